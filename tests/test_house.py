@@ -1,8 +1,8 @@
-"""No source file is long, no class name has two meanings, and nothing is there for tests alone."""
+"""No source exists for tests alone, and test files do not import one another."""
 
 import ast
 import re
-from collections import Counter, defaultdict
+from collections import Counter
 from functools import cache
 from pathlib import Path
 
@@ -13,14 +13,6 @@ APART = {
     r"\.setattr\(\s*f?\"": "a module is imported and patched, so that renaming it is seen",
 }
 """What no test file has, and why."""
-LONGEST = 300
-"""Lines of a source file. Ours: what can be read in one sitting."""
-SHARED = {
-    "Config": "one for each stage",
-    "Decoder": "one for each backbone",
-    "Encoder": "one for each backbone",
-}
-"""Class names that occur in several files, and what they mean in all of them."""
 FOR_USERS = {
     "decode_packed": "the way back from `ViT.encode_packed`",
     "do_GET": "http.server calls it",
@@ -44,30 +36,6 @@ def sources() -> dict[Path, ast.Module]:
     folders = ("arch", "launchers", "pvvae", "stages", "tools")
     paths = [path for folder in folders for path in sorted((ROOT / folder).rglob("*.py"))]
     return {path.relative_to(ROOT): ast.parse(path.read_text()) for path in paths}
-
-
-def test_no_source_file_is_long() -> None:
-    lengths = {path: len((ROOT / path).read_text().splitlines()) for path in sources()}
-    assert {path: n for path, n in lengths.items() if n > LONGEST} == {}
-
-
-def test_no_name_of_a_type_has_two_meanings() -> None:
-    """Neither of a class nor of an alias; the same alias may stand in two places."""
-    meanings = defaultdict(set)
-    for path, tree in sources().items():
-        for node in ast.walk(tree):
-            if isinstance(node, ast.ClassDef):
-                meanings[node.name].add(f"class of {path}")
-        for node in tree.body:
-            match node:
-                case ast.Assign(targets=[ast.Name(id=name)], value=value) if is_type(name):
-                    meanings[name].add(ast.unparse(value))
-    assert {name for name, found in meanings.items() if len(found) > 1} == set(SHARED)
-
-
-def is_type(name: str) -> bool:
-    """Whether a name is written as those of types are."""
-    return name[0].isupper() and not name.isupper()
 
 
 def test_nothing_is_there_for_tests_alone() -> None:

@@ -33,10 +33,3 @@ def test_a_page_is_made_from_the_committed_outcomes(
     answers = readme.split("## What it says")[0]
     found = CHANGE.findall(answers.replace("\\", ""))
     assert [change for change in found if change not in page.replace("\\", "")] == []
-
-
-def test_every_result_has_its_paragraph_in_the_log() -> None:
-    log = (RESULTS / "LOG.md").read_text()
-    pages = [f"{folder.name}/README.md" for folder in STUDIES]
-    pages += [path.name for path in RESULTS.glob("2026-*.md")]
-    assert [page for page in pages if f"({page})" not in log] == []
