@@ -7,11 +7,12 @@ frames, ``H W`` pixels; ``c`` latent channels, ``t = 1 + n`` groups, ``h w`` lat
 What the method needs of ``arch`` it imports from here and from the registry, nothing else.
 """
 
+import warnings
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Annotated, ClassVar
+from typing import Annotated, Any, ClassVar
 
 import torch
 from torch import Tensor, nn
@@ -81,8 +82,27 @@ class Shareable(Network):
         self.check_sharing(sequence.processes)
 
 
+class _AnywhereAlias:
+    """Keeps ``anywhere``, the former name of ``portable``, working as a method and as a hook."""
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        # Both names lead to the nearest override, so super() works under either of them.
+        super().__init_subclass__(**options)
+        names = {"portable", "anywhere"}
+        nearest = next(vars(base) for base in cls.__mro__ if names & vars(base).keys())
+        if "portable" not in nearest:
+            warnings.warn(
+                f"{cls.__name__}.anywhere is deprecated; rename it to portable",
+                FutureWarning,
+                stacklevel=3,
+            )
+        for missing in names - nearest.keys():
+            (defined,) = names - {missing}
+            setattr(cls, missing, nearest[defined])
+
+
 @dataclass(frozen=True, kw_only=True)
-class BackboneConfig(ABC):
+class BackboneConfig(_AnywhereAlias, ABC):
     """Base of all backbone configs; the subclass adds the network's own sizes."""
 
     name: ClassVar[str]
@@ -232,7 +252,7 @@ class PeerConfig(ABC):
 
 
 @dataclass(frozen=True, kw_only=True)
-class DenoiserConfig(ABC):
+class DenoiserConfig(_AnywhereAlias, ABC):
     """Base of all denoiser configs."""
 
     name: ClassVar[str]
