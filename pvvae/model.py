@@ -7,6 +7,7 @@ import torch
 from torch import Tensor, nn
 
 from arch.interface import Backbone, Network, Posterior
+from arch.layers.transfer import to_device
 from pvvae import seeding
 
 Pad = Literal["learnable", "gaussian", "repeat"]
@@ -83,7 +84,7 @@ class PredictiveVAE(Network):
                 seen = 1 + (observed - 1) * self.backbone.stride.time
                 posterior = self.backbone.encode(x[:, :, :seen])
             else:
-                observed = observed.to(x.device)
+                observed = to_device(observed, x.device)
                 posterior = self.backbone.encode(x, observed)
         z = self._complete(
             posterior, observed, groups, noise, noise if pad_noise is None else pad_noise
@@ -186,4 +187,5 @@ def _last(latents: Tensor, observed: int | Tensor) -> Tensor:
     """
     if isinstance(observed, int):
         return latents[:, :, observed - 1 : observed].detach()
-    return latents[torch.arange(len(latents)), :, observed - 1].unsqueeze(2).detach()
+    clips = torch.arange(len(latents), device=latents.device)
+    return latents[clips, :, observed - 1].unsqueeze(2).detach()

@@ -28,7 +28,7 @@ from pvvae.denoiser.rollout import check_window, frames_of
 from pvvae.denoiser.samples import LABELS, Shown, clip_path, show_samples
 from pvvae.denoiser.sampling import Done, Generation, Labels
 from pvvae.distributed.slots import check_sharing, check_teams
-from pvvae.engine import compile_whole, share_clips
+from pvvae.engine import KernelFlags, compile_whole, share_clips
 from pvvae.errors import ConfigError
 from pvvae.files import write_array, write_json
 from pvvae.pretrained.denoisers import load_denoiser
@@ -55,6 +55,8 @@ class Config(RunConfig):
     sampler: SamplerConfig = SamplerConfig()
     precision: Literal["fp32", "bf16"] = "fp32"
     """What the denoiser computes in; steps are summed up in fp32 either way."""
+    tf32: bool | None = None
+    """On a GPU, run float32 products and convolutions in TF32; null is true."""
     compile: bool = False
     """Compile the denoiser, and on a GPU record it as a CUDA graph: a minute at the start, and once
     more for a last batch that is smaller. Results differ in the last bits."""
@@ -117,10 +119,11 @@ def run(config: Config) -> None:
         team=config.sequence_parallel,
     )
     names = [classes[labels.of(i)] if classes else "" for i in range(config.num)]
-    for block in left:
-        decode = maker.begin(block, done=left.part)
-        if distributed.rank() % config.sequence_parallel == 0:  # all of a team hold the same
-            background.submit(partial(_write, decode, record.folder, block))
+    with KernelFlags(tf32=config.tf32 is not False).applied():
+        for block in left:
+            decode = maker.begin(block, done=left.part)
+            if distributed.rank() % config.sequence_parallel == 0:  # all of a team hold the same
+                background.submit(partial(_write, decode, record.folder, block))
     _conclude(record, config, names)
 
 

@@ -7,6 +7,7 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
+from arch.layers.transfer import to_device
 from pvvae.data.latent_format import check_facts
 
 
@@ -73,7 +74,7 @@ class LatentScale:
         return z * self._broadcast(self.deviation, z) + self._broadcast(self.mean, z)
 
     def _broadcast(self, value: Tensor, z: Tensor) -> Tensor:
-        return value.to(z.device, z.dtype)[:, None, None, None]
+        return to_device(value.to(z.dtype), z.device)[:, None, None, None]
 
 
 def encoder_digest(encoder: nn.Module) -> str:

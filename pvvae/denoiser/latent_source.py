@@ -17,6 +17,7 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from arch.interface import PeerConfig, Posterior
+from arch.layers.transfer import to_device
 from pvvae import distributed, seeding
 from pvvae.data.latent_scale import LatentScale
 from pvvae.data.latent_shards import LatentDataset
@@ -234,4 +235,4 @@ def _copied(stored: Tensor) -> Tensor:
 
 def _on_device(posterior: Posterior) -> Posterior:
     device = distributed.device()
-    return Posterior(posterior.mean.to(device), posterior.logvar.to(device))
+    return Posterior(to_device(posterior.mean, device), to_device(posterior.logvar, device))

@@ -8,6 +8,7 @@ from pathlib import Path
 import torch
 from torch import Tensor
 
+from arch.layers.transfer import to_device
 from pvvae import distributed, seeding
 from pvvae.data.data_facts import record_data
 from pvvae.data.idle_teams import say_idle
@@ -18,7 +19,7 @@ from pvvae.denoiser.steps_to_fvd import steps_to_fvd
 from pvvae.denoiser.times import TIME_LAWS, shift_of, shifted
 from pvvae.denoiser.validation_fvd import SampleFVD
 from pvvae.distributed.slots import map_over_teams, once, process_slots, teams_of
-from pvvae.engine import Engine, share_clips, step_all_or_none
+from pvvae.engine import Engine, KernelFlags, share_clips, step_all_or_none
 from pvvae.run import checkpoints
 from pvvae.run.folder import read_metrics
 from pvvae.run.run import Run
@@ -93,15 +94,23 @@ class DenoiserTrainer:
         self.wait = Wait()
         self.work = Work(count if peak_flops(config.watch.peak_tflops) else None)
         self._batches: Iterator[LatentBatch] = iter(())
+        self.kernels = KernelFlags.of(config.engine)
+        self._rollbacks = 0
+        self._drawn_ahead: dict[int, tuple[Tensor, ...]] = {}
 
     def start(self, step: int, *, rollbacks: int) -> None:
         """Point the latents at ``step``."""
+        self._rollbacks = rollbacks
         self._batches = self.latents.iterate(
             step, self.slots, rollbacks=rollbacks, teams=self.teams
         )
 
     def step(self, step: int) -> dict[str, Tensor] | None:
         """One step over this process's slots."""
+        with self.kernels.applied():
+            return self._step(step)
+
+    def _step(self, step: int) -> dict[str, Tensor] | None:
         applied = True
         rate = self.config.optimizer.rate(step, self.config.steps)
         total = torch.zeros((), device=distributed.device())
@@ -118,21 +127,32 @@ class DenoiserTrainer:
             clips += counted
             self.work.add(SlotWork((len(drawn.x), *self.latents.scale.shape[1:])))
             total += loss.detach() / passes
+            if self.engine.at_boundary and step + 1 < self.config.steps:
+                self._draw_ahead(step + 1, drawn.x.shape[1:])
             applied = step_all_or_none({self.engine: rate}, losses=[total])
         if not applied:
             return None
-        values = {"flow": total, "clips": total.new_tensor(clips)}
+        values = {"flow": total, "clips": total.new_full((), clips)}
         return once(values, team=self.config.sequence_parallel)
+
+    def _draw_ahead(self, step: int, shape: torch.Size) -> None:
+        """Draw the noise for the first slot of ``step`` while the GPU runs the backward pass."""
+        draw = self.latents.schedule.draw(
+            step, self.slots[0], rollbacks=self._rollbacks, teams=self.teams
+        )
+        self._drawn_ahead = {p: self._draw(p, shape) for p in map(int, draw.positions)}
 
     def noised(self, batch: LatentBatch) -> Noised:
         """A slot's latents, sampled and normalised, and all that is drawn for them."""
         posterior, device = batch.posterior, batch.posterior.mean.device
         shape = posterior.mean.shape[1:]
-        drawn = [self._draw(int(position), shape) for position in batch.positions]
+        drawn = [
+            self._drawn_ahead.get(p) or self._draw(p, shape) for p in map(int, batch.positions)
+        ]
         parts = [torch.stack(part) for part in zip(*drawn, strict=True)]
-        sampling, noise, time, uniform, known = (part.to(device) for part in parts)
+        sampling, noise, time, uniform, known = (to_device(part, device) for part in parts)
         label = drop_labels(
-            batch.labels.to(device),
+            to_device(batch.labels, device),
             uniform,
             rate=self.config.label_dropout,
             null_label=self.config.denoiser.num_classes,
@@ -183,7 +203,7 @@ class DenoiserTrainer:
         Held-out clips may show what no training class names, hence the null label.
         """
         values: dict[str, float] = {}
-        with self.engine.averaged():
+        with self.kernels.for_metrics().applied(), self.engine.averaged():
             if self.latents.held_out:
                 flow = self._validation()
                 values |= {"flow": flow, "score": -flow}

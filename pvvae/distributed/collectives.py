@@ -67,7 +67,7 @@ def agree(ok: bool) -> bool:
     """Whether all processes say yes."""
     import torch
 
-    return bool(sum_(torch.tensor(0.0 if ok else 1.0, device=device())).item() == 0)
+    return bool(sum_(torch.full((), 0.0 if ok else 1.0, device=device())).item() == 0)
 
 
 def from_main(make: Callable[[], T]) -> T:

@@ -1,8 +1,9 @@
 """The only part of the project that knows DeepSpeed."""
 
 from pvvae.engine.activation_checkpointing import LEVELS, Recomputed, recompute
-from pvvae.engine.compile import compile_whole
+from pvvae.engine.compile import compile_static, compile_whole
 from pvvae.engine.engine import Engine, step_all_or_none
+from pvvae.engine.kernel_flags import KernelFlags
 from pvvae.engine.precision import check_precision
 from pvvae.engine.processes import pretend, start, stop
 from pvvae.engine.sequence_parallel import share_clips
@@ -12,8 +13,10 @@ __all__ = [
     "LEVELS",
     "Engine",
     "EngineConfig",
+    "KernelFlags",
     "Recomputed",
     "check_precision",
+    "compile_static",
     "compile_whole",
     "pretend",
     "recompute",

@@ -1,5 +1,8 @@
 """torch.compile: segment by segment for training, whole for sampling."""
 
+from collections.abc import Callable
+from typing import Any
+
 import torch
 from torch import nn
 
@@ -25,11 +28,15 @@ def compile_segments(network: nn.Module) -> None:
     Raises:
         ConfigError: if the network names no segments.
     """
-    segments = segments_of(network, why="compile")
+    for segment in segments_of(network, why="compile"):
+        segment.forward = compile_static(segment.forward)  # type: ignore[method-assign]
+
+
+def compile_static(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Compile ``function`` once for each shape of its inputs."""
     torch._dynamo.config.recompile_limit = GRAPHS
     torch._dynamo.config.accumulated_recompile_limit = GRAPHS
-    for segment in segments:
-        segment.forward = torch.compile(segment.forward, dynamic=False)  # type: ignore[method-assign]
+    return torch.compile(function, dynamic=False)
 
 
 def compile_whole(network: nn.Module) -> None:

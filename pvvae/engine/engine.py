@@ -102,25 +102,41 @@ class Engine:
 
     def step(self, *, lr: float) -> None:
         """Count one backward pass; after the last one of the step, update the weights."""
+        norm = self._step(lr)
+        if norm is not None:
+            self.gradient_norm = float(norm)
+
+    def step_finite(self, *, lr: float) -> Tensor:
+        """Update the weights with a gradient that is known to be finite; returns its norm ().
+
+        This does not wait for the GPU. The caller must read the norm before the next forward pass:
+        with overlap, ZeRO 3 gathers the new weights on a stream that waits for no other.
+        """
+        with self._gradients.known_finite():
+            norm = self._step(lr)
+        assert norm is not None, "backward passes of this step are missing"
+        return torch.as_tensor(norm).to(distributed.device(), torch.float64).reshape(())
+
+    def _step(self, lr: float) -> Tensor | float | None:
+        """Count one backward pass; the gradient's norm if it was the last of the step."""
         for group in self._optimizer.param_groups:
             group["lr"] = lr
         boundary = self._engine.is_gradient_accumulation_boundary()
+        norm: Tensor | float | None = None
         if boundary and self.config.zero_stage == 0:
             # DeepSpeed knows no norm here: plain AdamW, gradients whole on every process.
             grads = [p.grad for p in self.network.parameters() if p.grad is not None]
-            self.gradient_norm = float(torch.nn.utils.get_total_norm(grads))
+            norm = torch.nn.utils.get_total_norm(grads)
         self._engine.step()
         if not boundary:
-            return
-        norm = self._engine.get_global_grad_norm()
-        if norm is not None and self.config.zero_stage > 0:
-            # A GPU has the new weights then as well: with overlap ZeRO 3 gathers them on a stream
-            # of its own, which waits for no other.
-            self.gradient_norm = float(norm)
+            return None
+        if self.config.zero_stage > 0:
+            norm = self._engine.get_global_grad_norm()
         if self._average is not None and self._engine.was_step_applied():
             assert self.config.ema_decay is not None
             for mean, shard in zip(self._average, self._sharding.weights(), strict=True):
                 mean.lerp_(shard.detach(), 1.0 - self.config.ema_decay)
+        return norm
 
     @property
     def at_boundary(self) -> bool:
@@ -284,10 +300,11 @@ def step_all_or_none(rates: Mapping[Engine, float], *, losses: Iterable[Tensor])
         return True
     squares = [engine.gradient_square() for engine in rates]
     squares += [loss.detach().to(squares[0]) * 0.0 for loss in losses]  # 0, or NaN
-    finite = bool(distributed.sum_(torch.stack(squares)).isfinite().all())
-    for engine, rate in rates.items():
-        if finite:
-            engine.step(lr=rate)
-        else:
+    if not distributed.sum_(torch.stack(squares)).isfinite().all():
+        for engine in rates:
             engine.skip()
-    return finite
+        return False
+    norms = torch.stack([engine.step_finite(lr=rate) for engine, rate in rates.items()])
+    for engine, norm in zip(rates, norms.tolist(), strict=True):
+        engine.gradient_norm = norm
+    return True

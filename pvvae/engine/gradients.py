@@ -5,9 +5,11 @@ from contextlib import contextmanager
 from typing import Any
 
 import torch
+from deepspeed.runtime.zero import stage3, stage_1_and_2
 from torch import Tensor, nn
 
 from pvvae import distributed
+from pvvae.engine.overriding import overridden
 
 
 class Gradients:
@@ -37,6 +39,26 @@ class Gradients:
         yield
         for gradient in gradients:  # used again: ZeRO 3 never writes to their padding
             gradient.zero_()
+
+    @contextmanager
+    def known_finite(self) -> Iterator[None]:
+        """Turn off ZeRO's own overflow checks, for a gradient that has been checked already.
+
+        Each of them waits for the GPU, and DeepSpeed has a setting for only the first. A version
+        that renames them just keeps checking.
+        """
+        checks = {
+            "is_invalid_grad_norm": lambda norm: False,
+            "mask_nan_or_inf_with_val_inplace": lambda norm, **_: None,
+        }
+        with (
+            overridden(self._optimizer, check_grad_overflow=False),
+            overridden(stage_1_and_2, **checks),
+            overridden(stage3, **checks),
+        ):
+            if hasattr(self._optimizer, "overflow"):
+                self._optimizer.overflow = False  # a skipped step leaves it set
+            yield
 
     @property
     def _offloaded(self) -> bool:

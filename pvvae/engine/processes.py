@@ -11,6 +11,7 @@ import deepspeed
 import torch
 import torch.distributed as dist
 from deepspeed.runtime import compiler
+from deepspeed.utils import groups
 from torch import nn
 from torch._C._distributed_c10d import HashStore
 
@@ -42,14 +43,26 @@ def bare_engine(network: nn.Module, *, config: EngineConfig, optimizer: Optimize
 TIMEOUT = datetime.timedelta(minutes=30)
 """How long a collective may wait. DeepSpeed's was 30 minutes until 0.19.6 made it 10, which a
 checkpoint of a large model on a busy file system can exceed."""
+TIMEOUT_STEPS = 3
+"""A collective may also wait this many longest steps, so that the hang watches, which write stack
+traces after one and two, come first."""
+_timeout = TIMEOUT
+
+
+def collective_timeout() -> datetime.timedelta:
+    """The timeout of this run's process groups. A new group does not inherit it."""
+    return _timeout
 
 
 NO_GPU = ("", "-1", "NoDevFiles")
 """What CUDA_VISIBLE_DEVICES is where no GPU is wanted; the last is Slurm's word."""
 
 
-def start() -> None:
+def start(*, longest_step: float | None = None) -> None:
     """Join the process group that a launcher described in the environment; alone without one.
+
+    Args:
+        longest_step: seconds that a step may take; a long one extends the timeout of collectives.
 
     Raises:
         ConfigError: if this process was given GPUs and torch sees none.
@@ -63,16 +76,22 @@ def start() -> None:
     distributed.share_cores()
     if dist.is_initialized():
         return
+    global _timeout
+    seconds = min(TIMEOUT_STEPS * (longest_step or 0.0), 1e6)  # as milliseconds it must fit int32
+    _timeout = max(TIMEOUT, datetime.timedelta(seconds=seconds))
     _compile_nothing_unused()
     backend = "nccl" if torch.cuda.is_available() else "gloo"
     if torch.cuda.is_available():
         torch.cuda.set_device(distributed.device())
     if "RANK" in os.environ:
-        dist.init_process_group(backend, timeout=TIMEOUT)
+        dist.init_process_group(backend, timeout=_timeout)
     else:
         os.environ["LOCAL_RANK"] = "0"  # DeepSpeed insists on a launcher's word
         dist.init_process_group(backend, store=HashStore(), rank=0, world_size=1)
-    deepspeed.init_distributed(dist_backend=backend, timeout=TIMEOUT, verbose=False)
+    deepspeed.init_distributed(dist_backend=backend, timeout=_timeout, verbose=False)
+    # ZeRO communicates in a copy of the world group, which DeepSpeed would create with the
+    # backend's default timeout: 10 minutes for NCCL.
+    groups._WORLD_GROUP = dist.new_group(timeout=_timeout)
 
 
 def _check_gpus() -> None:

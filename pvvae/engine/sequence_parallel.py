@@ -14,7 +14,7 @@ import torch.nn.functional as F
 from torch import Tensor
 
 from arch.interface import Shareable, TokenGroup
-from pvvae.engine.processes import TIMEOUT
+from pvvae.engine.processes import collective_timeout
 
 
 class Team(Protocol):
@@ -36,7 +36,7 @@ class ProcessTeam:
 
     def __init__(self, size: int) -> None:
         """Form all teams, for that is what torch asks of every process; a collective call."""
-        teams = dist.new_subgroups(size, timeout=TIMEOUT)  # type: ignore[no-untyped-call]
+        teams = dist.new_subgroups(size, timeout=collective_timeout())  # type: ignore[no-untyped-call]
         self._group: dist.ProcessGroup = teams[0]
         self.size, self.rank = size, self._group.rank()
 

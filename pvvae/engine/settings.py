@@ -68,15 +68,33 @@ class EngineConfig:
     compile: bool = False
     """Compile each segment with torch.compile, once for each size of its input. Off by default: the
     first steps take minutes, and what it gains on a GPU has not been measured. Under ZeRO 3 a graph
-    ends wherever weights are gathered."""
+    ends wherever weights are gathered. On a GPU, a VAE's LPIPS loss is compiled too."""
     offload: Literal["none", "optimizer"] = "none"
     """Keep fp32 weights, moments and average in the memory of the CPU, and take the optimizer's
     step there. Saves memory of the GPU (`pvvae plan` says how much), costs time at every step."""
     ema_decay: Decay | None = None
     """Decay of the averaged weights, None for no average. Latte: 0.9999 (its public code)."""
+    autotune: bool | None = None
+    """Let cuDNN time its convolution kernels for each new shape and keep the fastest. null is true
+    unless ``deterministic``. This key and the next two apply to the whole training step: where a
+    stage has two engines, the stricter setting wins."""
+    tf32: bool | None = None
+    """Run float32 products and convolutions of training steps in TF32. null is true unless
+    ``deterministic``. Validation never uses TF32."""
+    deterministic: bool | None = None
+    """Use only deterministic GPU kernels, so that a repeated or resumed run gives the same bits on
+    the same hardware. Slower. null is false."""
+    reduce_precision: Literal["fp32"] | None = None
+    """fp32 sums gradients across processes in float32, which doubles their traffic under bf16. null
+    sums them in ``precision``."""
 
     def __post_init__(self) -> None:
         check_ranges(self)
+        if self.deterministic and self.autotune:
+            raise ValueError(
+                "autotune chooses kernels by timing them, which is not deterministic; set only "
+                "one of autotune and deterministic"
+            )
         if self.zero_stage == 0 and self.precision == "bf16":
             raise ValueError(
                 "zero_stage 0 with bf16 would accumulate gradients in bf16, which DeepSpeed "
@@ -136,6 +154,7 @@ def deepspeed_settings(
         },
         "bf16": {"enabled": config.precision == "bf16", "check_grad_overflow": True},
         "data_types": {"grad_accum_dtype": "fp32"},
+        "communication_data_type": config.reduce_precision or config.precision,
         "zero_optimization": {
             "stage": config.zero_stage,
             "contiguous_gradients": True,

@@ -22,7 +22,7 @@ from pvvae.run.run import Run
 from pvvae.run.stop_request import Stopped, stop_asked
 from pvvae.training.monitoring.dead_networks import DeadNetworks, end_if
 from pvvae.training.monitoring.flops import Work
-from pvvae.training.monitoring.interval import first, summary
+from pvvae.training.monitoring.interval import LogInterval, first, summary
 from pvvae.training.monitoring.monitor import Monitor, MonitorConfig
 from pvvae.training.monitoring.ranks import note_ranks
 from pvvae.training.monitoring.throughput import Wait, memory
@@ -109,17 +109,17 @@ def run_loop(
         Stopped: if it was asked to leave, and has saved.
     """
     watching = Monitor(watch, folder=run.folder)
-    start, rollbacks = _resume(trainer, run, watching)
+    window = watching.window(trainer.wait, trainer.work)
+    start, rollbacks = _resume(trainer, run, watching, window)
     trainer.quarantine.restart(share=watch.max_unusable)
     trainer.start(start, rollbacks=rollbacks)
     writer = checkpoints.Writer(run.checkpoints, keep_last=config.keep_last)
-    window = watching.window(trainer.wait, trainer.work)
     clock = checkpoints.CheckpointClock(config.checkpoint_minutes)
     step, skips, dead = start, 0, DeadNetworks(watch.max_dead)
     with watching.on(), progress(run.title, steps, start=start) as bar, writer:
         if start == 0:
             _evaluate(trainer, run, 0)
-            window.begin()
+        window.begin()
         while step < steps:
             watching.before(step)
             values = trainer.step(step)
@@ -130,11 +130,11 @@ def run_loop(
             if skips == config.max_skips:
                 writer.wait()
                 distributed.barrier()
-                step, rollbacks = _roll_back(trainer, run, watching, done, config=config)
+                step, rollbacks = _roll_back(trainer, run, watching, window, done, config=config)
                 trainer.quarantine.restart(share=watch.max_unusable)
                 trainer.start(step, rollbacks=rollbacks)
-                window, skips = watching.window(trainer.wait, trainer.work), 0
-                dead = DeadNetworks(watch.max_dead)
+                window.begin()
+                skips, dead = 0, DeadNetworks(watch.max_dead)
                 bar.reset()
                 bar.update(step)
                 continue
@@ -146,7 +146,7 @@ def run_loop(
                 end_if(dead.step(norms, done=done), run.folder)
             if done % config.log_every == 0 or done == steps:
                 writer.check()
-                means = window.close() | _replaced(trainer, run, done, watch)
+                means = window.close(replaced=_replaced(trainer, run, done, watch))
                 # A skipped step has no norms, and a resumed run knows none of those before.
                 rates = trainer.rates(done - 1) if skips == 0 else {}
                 times = window.times | memory() | note_ranks(run.folder, done, window.own)
@@ -166,20 +166,22 @@ def run_loop(
                 clock.saved()
                 writer.save(done, write=_state(trainer, watching), facts={"score": score})
                 watching.alive(f"the checkpoint of step {done}")
-            # At a line of the log alone: its means are in no checkpoint, and processes meet anyway.
-            if at_line and done < steps and stop_asked():
-                _leave(trainer, run, watching, writer, done, saved=saves)
+            # After every step: the next log line may be further away than a job's grace time.
+            if skips == 0 and done < steps and stop_asked():
+                if not saves:
+                    unlogged = window.snapshot(replaced=_replaced(trainer, run, done, watch))
+                    state = _state(trainer, watching, unlogged)
+                    # No score: it must not become the best by that of an evaluation long ago.
+                    writer.save(done, write=state, facts={"score": None})
+                _leave(run, writer, done)
             window.begin()
     distributed.barrier()  # now every process's files are on disk
     run.finish({"steps": steps})
 
 
-def _replaced(
-    trainer: Trainer, run: Run, done: int, watch: MonitorConfig
-) -> dict[str, float | str]:
+def _replaced(trainer: Trainer, run: Run, done: int, watch: MonitorConfig) -> int:
     """How many clips others stood in for, if any, since the last line of the log."""
-    replaced = trainer.quarantine.settle(run.folder, done, share=watch.max_unusable)
-    return {"replaced": replaced} if replaced else {}
+    return trainer.quarantine.settle(run.folder, done, share=watch.max_unusable)
 
 
 def _evaluate(trainer: Trainer, run: Run, done: int) -> float | None:
@@ -192,7 +194,13 @@ def _evaluate(trainer: Trainer, run: Run, done: int) -> float | None:
 
 
 def _roll_back(
-    trainer: Trainer, run: Run, watching: Monitor, done: int, *, config: LoopConfig
+    trainer: Trainer,
+    run: Run,
+    watching: Monitor,
+    window: LogInterval,
+    done: int,
+    *,
+    config: LoopConfig,
 ) -> tuple[int, int]:
     """Take up the newest checkpoint; the step to go on from, and how often the run went back.
 
@@ -217,6 +225,7 @@ def _roll_back(
         )
     trainer.load(found.folder)
     watching.load(found.folder)
+    window.load(found.folder)
     run.rewind(found.step)
     run.log(found.step, "rollback", {"number": rollbacks + 1, "from_step": done}, times={})
     say(f"{skipped}; going on from step {found.step} with other data")
@@ -233,32 +242,22 @@ def _rollbacks(run: Run, step: int) -> tuple[int, int]:
     return total, here
 
 
-def _state(trainer: Trainer, watching: Monitor) -> checkpoints.Write:
+def _state(trainer: Trainer, watching: Monitor, *more: checkpoints.Write) -> checkpoints.Write:
     """Copies of everything a checkpoint holds."""
-    parts = (trainer.snapshot(), watching.snapshot())
+    parts = (trainer.snapshot(), watching.snapshot(), *more)
     return lambda folder: [path for write in parts for path in write(folder)]
 
 
-def _leave(
-    trainer: Trainer,
-    run: Run,
-    watching: Monitor,
-    writer: checkpoints.Writer,
-    done: int,
-    *,
-    saved: bool,
-) -> NoReturn:
-    """Save, unless that has just been done, and end."""
-    if not saved:
-        # Without a score: it must not become the best by that of an evaluation long ago.
-        writer.save(done, write=_state(trainer, watching), facts={"score": None})
+def _leave(run: Run, writer: checkpoints.Writer, done: int) -> NoReturn:
+    """End once the checkpoint is on disk and the trackers have sent their logs."""
     writer.wait()
-    distributed.barrier()
+    distributed.barrier()  # the run folder stays locked until every process has written
     run.close()
+    distributed.barrier()  # the launcher kills the main process as soon as another one exits
     raise Stopped(f"{run.folder}: stopped and saved at step {done}; repeat the command to continue")
 
 
-def _resume(trainer: Trainer, run: Run, watching: Monitor) -> tuple[int, int]:
+def _resume(trainer: Trainer, run: Run, watching: Monitor, window: LogInterval) -> tuple[int, int]:
     """The step to go on from, and how often the run went back before it."""
     # Reading all of a checkpoint to check it is enough work for one process.
     found = distributed.from_main(lambda: checkpoints.newest(run.checkpoints, warn=say))
@@ -268,6 +267,7 @@ def _resume(trainer: Trainer, run: Run, watching: Monitor) -> tuple[int, int]:
         return 0, 0
     trainer.load(found.folder)
     watching.load(found.folder)
+    window.load(found.folder)
     run.rewind(found.step)
     distributed.barrier()
     say(f"{run.folder}: going on from step {found.step}")

@@ -7,6 +7,7 @@ import torch
 from torch import Tensor
 
 from arch.interface import Backbone, Posterior
+from arch.layers.transfer import to_device
 from pvvae import distributed, seeding
 from pvvae.data.clips import ClipBatch
 from pvvae.engine import Engine
@@ -63,7 +64,7 @@ class Forward:
         x, dropped = drawn.x, drawn.dropped
         with torch.set_grad_enabled(graph):
             recon, mean, logvar = self._engine(x.to(self._engine.dtype), dropped, drawn.noise)
-        observed = None if isinstance(dropped, int) else (drawn.groups - dropped).to(x.device)
+        observed = None if isinstance(dropped, int) else to_device(drawn.groups - dropped, x.device)
         return SlotOutput(x, recon, Posterior(mean, logvar), dropped, observed, drawn.lpips_frames)
 
     def draw(self, batch: ClipBatch) -> SlotInputs:
@@ -82,7 +83,7 @@ class Forward:
         height, width = x.shape[3] // self._stride.space, x.shape[4] // self._stride.space
         shape = (self._channels, groups, height, width)
         draws = (seeding.torch_generator(self._seed, "posterior", p) for p in positions)
-        return torch.stack([torch.randn(shape, generator=g) for g in draws]).to(x.device)
+        return to_device(torch.stack([torch.randn(shape, generator=g) for g in draws]), x.device)
 
     def _lpips_frames(self, frames: int, position: int) -> Tensor | None:
         wanted = self._objective.lpips_frames
@@ -125,7 +126,7 @@ class StepSums:
         counts = {"clips": counted * len(slot.x), "pixels": counted * slot.x[:, 0].numel()}
         like = list(losses.values())[-1]
         parts = {name: share * loss for name, loss in losses.items()}
-        parts |= {name: like.new_tensor(count) for name, count in counts.items()}
+        parts |= {name: like.new_full((), count) for name, count in counts.items()}
         for name, part in parts.items():
             self.losses[name] = self.losses.get(name, 0.0) + part
         for name, square in gradients.squares().items():

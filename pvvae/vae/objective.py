@@ -41,6 +41,9 @@ class ObjectiveConfig:
     """VGG16 is what video VAEs train with (SSVAE, VidTok, CogVideoX)."""
     lpips_frames: Length | None = None
     """Frames of each clip that LPIPS looks at, drawn anew each time; None is all of them."""
+    lpips_precision: Literal["fp32", "bf16"] | None = None
+    """Precision of the LPIPS trunk in training steps; null is fp32. Validation and evaluation
+    always use fp32."""
     weight_gan: Weight = 0.1
     """lambda_gan, before adaptive scaling. Ours, between Open-Sora's 0.05 and VidTok's 0.2."""
     gan_weighting: Literal["adaptive", "fixed"] = "adaptive"
@@ -198,7 +201,8 @@ class Objective:
             discriminator: the network itself, not its engine; None while the GAN is off.
         """
         leaf = recon.detach().float().requires_grad_(True)
-        losses = self.pixel_losses(leaf, x.float(), frames=frames)
+        bf16 = self.config.lpips_precision == "bf16"
+        losses = self.pixel_losses(leaf, x.float(), frames=frames, lpips_bf16=bf16)
         weights = self.config
         rec = weights.weight_rec * (losses["mse"] + weights.weight_diff * losses["diff"])
         gradients = {"rec": torch.autograd.grad(rec, leaf)[0]}
@@ -225,7 +229,7 @@ class Objective:
         return self._adaptive.ratio(at_head)
 
     def pixel_losses(
-        self, recon: Tensor, x: Tensor, *, frames: Tensor | None = None
+        self, recon: Tensor, x: Tensor, *, frames: Tensor | None = None, lpips_bf16: bool = False
     ) -> dict[str, Tensor]:
         """The unweighted terms of Eq. 1 that compare pixels, as means over the clips."""
         losses = {
@@ -233,7 +237,7 @@ class Objective:
             "diff": temporal_difference(recon, x).mean(),
         }
         if self.perceptual is not None:
-            losses["lpips"] = self.perceptual(recon, x, frames=frames).mean()
+            losses["lpips"] = self.perceptual(recon, x, frames=frames, bf16=lpips_bf16).mean()
         return losses
 
     def _adversarial_gradient(

@@ -13,13 +13,13 @@ from pvvae.data.clips import ClipBatch
 from pvvae.data.data_facts import record_data
 from pvvae.data.idle_teams import say_idle
 from pvvae.distributed.slots import once, process_slots, teams_of
-from pvvae.engine import Engine, share_clips, step_all_or_none
+from pvvae.engine import Engine, KernelFlags, compile_static, share_clips, step_all_or_none
 from pvvae.pretrained.runs import checkpoint_of
 from pvvae.run import checkpoints
 from pvvae.run.run import Run
 from pvvae.training.loop import run_loop, write_snapshot
 from pvvae.training.monitoring.flops import CountFlops, SlotWork, Work, peak_flops, say_attention
-from pvvae.training.monitoring.latent_health import latent_health
+from pvvae.training.monitoring.latent_health import latent_health, load_moments, moments_state
 from pvvae.training.monitoring.throughput import Wait
 from pvvae.vae.config import VAETrainingConfig, build_discriminator, build_vae
 from pvvae.vae.discriminator_trainer import DiscriminatorTrainer
@@ -73,6 +73,10 @@ class VAETrainer:
         self.objective = Objective(
             config.objective, head=vae.backbone.head, device=distributed.device()
         )
+        self.kernels = KernelFlags.of(config.engine, config.discriminator_engine)
+        lpips = self.objective.perceptual
+        if lpips is not None and config.engine.compile and torch.cuda.is_available():
+            lpips.compiled = compile_static(lpips.distance)
         self.held_out = HeldOut(
             config.held_out,
             opened.held_out,
@@ -112,7 +116,6 @@ class VAETrainer:
     def start(self, step: int, *, rollbacks: int) -> None:
         """Point the data at ``step``."""
         self._batches = self.data.iterate(step, self.slots, rollbacks=rollbacks, teams=self.teams)
-        self._moments = None
 
     def step(self, step: int) -> dict[str, Tensor] | None:
         """One step of both networks over this process's slots, which all processes take or none.
@@ -121,6 +124,10 @@ class VAETrainer:
             This process's part of each loss's mean over the clips of the step; None if the step
             was not taken.
         """
+        with self.kernels.applied():
+            return self._step(step)
+
+    def _step(self, step: int) -> dict[str, Tensor] | None:
         with self.wait.measured():
             batches = next(self._batches)
         # DeepSpeed averages over all batches; with these shares that is the mean over clips,
@@ -250,7 +257,10 @@ class VAETrainer:
 
     def evaluate(self, step: int) -> dict[str, float]:
         """Held-out quality of the current weights, and a sample video."""
-        values, sample = self.held_out.measure(self.generator, folder=self.run.folder, step=step)
+        with self.kernels.for_metrics().applied():
+            values, sample = self.held_out.measure(
+                self.generator, folder=self.run.folder, step=step
+            )
         if sample is not None:
             self.run.log_video(step, "samples", sample)
         return values
@@ -258,14 +268,15 @@ class VAETrainer:
     def snapshot(self) -> checkpoints.Write:
         """Copies of this process's parts of both networks and their optimizers' states."""
         engines = {"generator": self.generator.snapshot()}
-        small: dict[str, Any] = {}
+        small = moments_state(self._moments)
         if self.discriminator is not None:
             engines["discriminator"] = self.discriminator.engine.snapshot()
-            small = self.discriminator.small_state()
+            small |= self.discriminator.small_state()
         return partial(write_snapshot, engines, small)
 
     def load(self, folder: Path) -> None:
         """Go on from :meth:`snapshot`."""
         self.generator.load(folder / "generator")
+        self._moments = load_moments(folder)
         if self.discriminator is not None:
             self.discriminator.load(folder)

@@ -25,6 +25,11 @@ DIGITS = 8
 """Hexadecimal digits of an address. Ours: a thousand runs share one with probability 1e-4."""
 LONGEST = 48
 """Characters of a label in a folder's name. Ours: a line of `pvvae status` stays readable."""
+_ENGINE_KEYS = tuple(
+    f"{engine}.{key}"
+    for engine in ("engine", "discriminator_engine")
+    for key in ("autotune", "tf32", "deterministic", "reduce_precision")
+)
 LATER_KEYS: Mapping[str, Sequence[str]] = {
     **dict.fromkeys(
         ("image_pretrain", "predictive", "decoder_finetune"),
@@ -32,15 +37,18 @@ LATER_KEYS: Mapping[str, Sequence[str]] = {
             *("loop.checkpoint_minutes", "objective.mean_over"),
             *("data.fps", "data.more", "data.bucket_per", "data.resize"),
             "backbone.patch_values",
+            *("objective.lpips_precision", *_ENGINE_KEYS),
         ),
     ),
     "latte": (
         *("init", "time_shift", "early.sampler.time_shift", "early.target"),
         *("early.real_features", "early.random_start"),
         *("loop.checkpoint_minutes", "latents.fps"),
+        *_ENGINE_KEYS,
     ),
+    "measure_training": _ENGINE_KEYS,
     "extract_latents": ("workers", "fps", "max_unusable"),
-    "generate": ("sampler.time_shift",),
+    "generate": ("sampler.time_shift", "tf32"),
     **dict.fromkeys(("evaluate_reconstruction", "evaluate_generation", "show_clips"), ("workers",)),
 }
 """By stage, keys that came after studies were published, whose null is as before. At null they are

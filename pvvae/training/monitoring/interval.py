@@ -3,6 +3,7 @@
 import time
 from collections import deque
 from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from statistics import fmean, pstdev
 from typing import Any
@@ -20,6 +21,8 @@ from pvvae.training.monitoring.throughput import Wait, pace
 
 FILE = "spikes.json"
 """In a checkpoint: the last values of each series; a resumed run would count others without."""
+UNLOGGED = "unlogged_steps.json"
+"""In a checkpoint taken between two log lines: the steps since the last line."""
 LEAST_DEVIATION = 1e-10
 """Below it a series stands still, and rounding would spike. OLMo-core's."""
 
@@ -117,6 +120,17 @@ COUNTS = ("clips", "pixels")
 """Values that say how much a step did, not how it went."""
 
 
+@dataclass(frozen=True)
+class _Unlogged:
+    """The steps of an interval that came before a stop, summed over processes."""
+
+    values: list[dict[str, float]] = field(default_factory=list)
+    norms: list[dict[str, float]] = field(default_factory=list)
+    count: int = 0
+    """Steps, including skipped ones."""
+    replaced: int = 0
+
+
 class LogInterval:
     """Means over its steps, what spiked in them, and how fast they were."""
 
@@ -139,6 +153,7 @@ class LogInterval:
         self._wait, self._work, self._spikes, self._peak = wait, work, spikes, peak
         self._taken: list[tuple[dict[str, Tensor], dict[str, float]]] = []
         self._count = 0
+        self._earlier = _Unlogged()
         self.times: dict[str, float] = {}
         self.own = RankTime(0.0, 0.0, 0.0)
         """What this process did in the steps of the last line."""
@@ -161,20 +176,54 @@ class LogInterval:
         self._count += 1
         self._taken.append(({name: v.detach() for name, v in values.items()}, dict(norms)))
 
-    def close(self) -> dict[str, float | str]:
+    def snapshot(self, *, replaced: int = 0) -> Write:
+        """Copy the steps so far, so that a resumed run logs the same line; a collective call.
+
+        ``replaced`` is the number of unusable clips that were replaced in them.
+        """
+        unlogged = self._unlogged(replaced)
+
+        def write(folder: Path) -> list[Path]:
+            if not unlogged.count or not distributed.is_main():
+                return []
+            write_json(folder / UNLOGGED, asdict(unlogged))
+            return [folder / UNLOGGED]
+
+        return write
+
+    def load(self, folder: Path) -> None:
+        """Replace the steps so far by those that a checkpoint holds, if any."""
+        path = folder / UNLOGGED
+        with expected_form(path):
+            self._earlier = _Unlogged(**read_object(path)) if path.exists() else _Unlogged()
+        self._taken, self._count = [], 0
+
+    def _unlogged(self, replaced: int) -> _Unlogged:
+        return _Unlogged(
+            values=self._earlier.values + self._summed(),
+            norms=self._earlier.norms + [norms for _, norms in self._taken],
+            count=self._earlier.count + self._count,
+            replaced=self._earlier.replaced + replaced,
+        )
+
+    def close(self, *, replaced: int = 0) -> dict[str, float | str]:
         """Means over the steps taken and all processes; a collective call; empties it.
 
         ``skipped`` counts the steps that were not taken, ``spikes`` those in which something
-        spiked; ``spiked`` says what.
+        spiked; ``spiked`` says what. ``replaced`` is as in :meth:`snapshot`.
         """
-        steps = self._summed()
+        unlogged = self._unlogged(replaced)
+        steps = unlogged.values
         means: dict[str, float | str] = {}
         for name in sorted({name for step in steps for name in step}):
             parts = [step[name] for step in steps if name in step]
             means[name] = sum(parts) / len(parts)
-        means["skipped"] = self._count - len(steps)
-        means |= self._spiked(steps)
-        sums = {name: sum(step.get(name, 0.0) for step in steps) for name in COUNTS}
+        means["skipped"] = unlogged.count - len(steps)
+        means |= self._spiked(steps, unlogged.norms)
+        if unlogged.replaced:
+            means["replaced"] = unlogged.replaced
+        timed = steps[len(self._earlier.values) :]
+        sums = {name: sum(step.get(name, 0.0) for step in timed) for name in COUNTS}
         for name in COUNTS:
             means.pop(name, None)
         seconds, waited = time.perf_counter() - self._began, self._wait.take()
@@ -190,7 +239,7 @@ class LogInterval:
             peak=None if self._peak is None else self._peak * distributed.world_size(),
         )
         self.times["processes"] = distributed.world_size()  # a run may go on with others
-        self._taken, self._count = [], 0
+        self._taken, self._count, self._earlier = [], 0, _Unlogged()
         self.begin()
         return means
 
@@ -208,11 +257,13 @@ class LogInterval:
         done = torch.tensor(self._work.take(), dtype=torch.float64, device=distributed.device())
         return float(distributed.sum_(done))
 
-    def _spiked(self, steps: Sequence[Mapping[str, float]]) -> dict[str, float | str]:
+    def _spiked(
+        self, steps: Sequence[Mapping[str, float]], all_norms: Sequence[Mapping[str, float]]
+    ) -> dict[str, float | str]:
         if self._spikes is None:
             return {}
         found = []
-        for step, (_, norms) in zip(steps, self._taken, strict=True):
+        for step, norms in zip(steps, all_norms, strict=True):
             losses = {name: value for name, value in step.items() if name not in COUNTS}
             found.append(self._spikes.look(losses | norms))
         names = sorted({name for names in found for name in names})

@@ -1,10 +1,17 @@
 """Health of the latent space: KL by channel, and size of first and later groups."""
 
+from pathlib import Path
+from typing import Any
+
 import torch
 from torch import Tensor
 
 from arch.interface import Posterior
+from pvvae import distributed
+from pvvae.config.reading import expected_form, read_object
 
+MOMENTS = "latent_moments.json"
+"""In a checkpoint taken between two log lines: each process's sums since the last line."""
 ACTIVE = 0.01
 """Mean KL (nats) of a channel's elements above which it counts as used. Ours: the number that
 Burda et al. (2016) put on the variance of a unit's mean; a channel below it carries
@@ -66,3 +73,20 @@ def latent_health(moments: Tensor) -> dict[str, float | list[float]]:
             found[f"latent_mean_{name}"] = mean
             found[f"latent_std_{name}"] = max(0.0, second / elements - mean**2) ** 0.5
     return found
+
+
+def moments_state(moments: Tensor | None) -> dict[str, Any]:
+    """What a checkpoint keeps of moments that are not logged yet, by file; a collective call."""
+    if moments is None:
+        return {}
+    return {MOMENTS: {"ranks": distributed.gather_objects(moments.tolist())}}
+
+
+def load_moments(folder: Path) -> Tensor | None:
+    """This process's share of a checkpoint's moments, however many processes saved them."""
+    path = folder / MOMENTS
+    if not path.exists():
+        return None
+    with expected_form(path):
+        ranks = torch.tensor(read_object(path)["ranks"], dtype=torch.float64)
+    return ranks[distributed.rank() :: distributed.world_size()].sum(0).to(distributed.device())

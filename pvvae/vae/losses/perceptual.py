@@ -1,11 +1,14 @@
 """The perceptual term of Eq. 1 (L_LPIPS): LPIPS between reconstruction and clip, differentiable."""
 
+from collections.abc import Callable
 from pathlib import Path
 
 import torch
 from einops import rearrange
 from torch import Tensor, nn
+from torch.func import functional_call
 
+from arch.layers.transfer import to_device
 from pvvae.errors import ConfigError
 from pvvae.metrics.lpips import TRUNKS, check_frames, lpips_network
 
@@ -33,12 +36,16 @@ class Perceptual(nn.Module):
         super().__init__()
         self.network = lpips_network(net, file=file, empty=empty)
         self.min_side = TRUNKS[net].min_side
+        self.compiled: Callable[[Tensor, Tensor, bool], Tensor] | None = None
+        """A compiled :meth:`distance`, which is used wherever a gradient is wanted."""
 
     def train(self, mode: bool = True) -> "Perceptual":
         """Stay in evaluation mode: the heads have dropout."""
         return super().train(False)
 
-    def forward(self, recon: Tensor, x: Tensor, *, frames: Tensor | None = None) -> Tensor:
+    def forward(
+        self, recon: Tensor, x: Tensor, *, frames: Tensor | None = None, bf16: bool = False
+    ) -> Tensor:
         """Mean LPIPS over the frames of each clip: -> (B,), float32 under any autocast.
 
         Only ``recon`` receives a gradient.
@@ -47,31 +54,45 @@ class Perceptual(nn.Module):
             recon, x: pixels (B, 3, T, H, W) in [-1, 1].
             frames: indices into T of the frames to compare, (F,) for all clips or (B, F) clip by
                 clip; None means all. The trunk's memory, the largest of all losses, goes with F.
+            bf16: run the trunk in bfloat16. Its features are still compared in float32.
 
         Raises:
             ConfigError: if the frames are too small for the trunk, or ``frames`` does not fit.
         """
         check_frames(recon, x, min_side=self.min_side)
         if frames is not None:
-            recon, x = (_chosen(clip, frames=frames.to(clip.device)) for clip in (recon, x))
+            frames = to_device(frames, x.device)
+            recon, x = (_chosen(clip, frames=frames) for clip in (recon, x))
         kind = "cpu" if recon.is_meta else recon.device.type  # torch has no autocast for meta
+        distance = self.compiled if self.compiled and recon.requires_grad else self.distance
         with torch.autocast(kind, enabled=False):
-            with torch.no_grad():
-                target = self.directions(x)
-            depths = zip(self.network.lins, self.directions(recon), target, strict=True)
-            distance = torch.stack(
-                [
-                    head.model[-1]((ours - theirs).square()).mean(dim=(1, 2, 3))  # (B F,)
-                    for head, ours, theirs in depths
-                ]
-            ).sum(dim=0)
+            return distance(recon, x, bf16)
+
+    def distance(self, recon: Tensor, x: Tensor, bf16: bool) -> Tensor:
+        """Mean LPIPS (B,) over all frames of clips that have been checked."""
+        with torch.no_grad():
+            target = self.directions(x, bf16=bf16)
+        depths = zip(self.network.lins, self.directions(recon, bf16=bf16), target, strict=True)
+        distance = torch.stack(
+            [
+                head.model[-1]((ours - theirs).square()).mean(dim=(1, 2, 3))  # (B F,)
+                for head, ours, theirs in depths
+            ]
+        ).sum(dim=0)
         per_frame: Tensor = rearrange(distance, "(b f) -> b f", b=len(x))
         return per_frame.mean(dim=1)
 
-    def directions(self, x: Tensor) -> list[Tensor]:
+    def directions(self, x: Tensor, *, bf16: bool = False) -> list[Tensor]:
         """Features of every frame at five depths, each (B F, channels, h, w) of length one."""
         pixels = rearrange(x, "b c f h w -> (b f) c h w").float()
-        features = self.network.net(self.network.scaling_layer(pixels))
+        pixels = self.network.scaling_layer(pixels)
+        if bf16:
+            # Explicit casts instead of autocast, so that a plan on the meta device sees them.
+            weights = {name: p.bfloat16() for name, p in self.network.net.named_parameters()}
+            pixels = pixels.to(torch.bfloat16, memory_format=torch.channels_last)
+            features = [f.float() for f in functional_call(self.network.net, weights, pixels)]
+        else:
+            features = self.network.net(pixels)
         return [f * (f.square().sum(dim=1, keepdim=True) + _EPSILON).rsqrt() for f in features]
 
 
