@@ -1,6 +1,7 @@
 """What many tests share: a little real data, and a process group of one."""
 
 import gc
+import os
 import re
 import threading
 from collections import Counter
@@ -22,6 +23,7 @@ LONGEST = ("stages", "launchers", "arch")
 
 follow_lifeline()  # `pvvae doctor` runs some of these tests, and they end when it is killed
 forget_power_loss()
+os.environ["PVVAE_OFFLINE"] = "1"  # no test, and no process that one starts, downloads weights
 
 
 @pytest.fixture(scope="session")
