@@ -146,6 +146,8 @@ class Latte(Denoiser):
         condition = self._condition(time, label)  # (B, 1 or t, width)
         of_frames = self.sequence.split(condition, dim=1) if time.ndim == 2 else condition
         tokens = self.embed(rearrange(x, "b c t h w -> b t (h w) c"))
+        # The token stream is float32 in a bfloat16 network too.
+        tokens = tokens.to(torch.promote_types(tokens.dtype, torch.float32))
         if not self.rotary:
             tokens = tokens + plane_positions(h, w, width=self.width, device=x.device)
         plane, line = self._angles(t, h, w, device=x.device)

@@ -45,7 +45,7 @@ def _attend(block: Block, x: Tensor) -> Tensor:
 
 def _linear(layer: nn.Linear, x: Tensor) -> Tensor:
     """PyTorch's own, whatever ``layer`` computes with."""
-    return F.linear(x, layer.weight, layer.bias)
+    return F.linear(x.to(layer.weight.dtype), layer.weight, layer.bias)
 
 
 def _norm(x: Tensor) -> Tensor:

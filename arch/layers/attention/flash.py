@@ -43,14 +43,14 @@ class FlashKernel(PackedKernel):
         return None if importable(self.module) else f"cannot be imported; install {self.install}"
 
     def plain(self, q: Tensor, k: Tensor, v: Tensor) -> Tensor:
-        return _output(self._functions().flash_attn_func(q, k, v))
+        return _output(self._functions().flash_attn_func(q, k, v, **_determinism()))
 
     def packed(
         self, q: Tensor, k: Tensor, v: Tensor, *, queries: list[int], keys: list[int]
     ) -> Tensor:
         ends = {"cu_seqlens_q": _ends(queries, q), "cu_seqlens_k": _ends(keys, q)}
         longest = {"max_seqlen_q": max(queries), "max_seqlen_k": max(keys)}
-        more = longest if self.names_longest else {}
+        more = (longest if self.names_longest else {}) | _determinism()
         return _output(self._functions().flash_attn_varlen_func(q, k, v, **ends, **more))
 
     def _functions(self) -> Any:
@@ -85,6 +85,11 @@ FLASH4 = FlashKernel(
 )
 
 
+def _determinism() -> dict[str, bool]:
+    """These packages do not read torch's switch themselves."""
+    return {"deterministic": True} if torch.are_deterministic_algorithms_enabled() else {}
+
+
 def _output(result: Any) -> Tensor:
     """Versions 3 and 4 return the output alone or before other things, as they were built."""
     out: Tensor = result[0] if isinstance(result, tuple) else result
@@ -93,4 +98,4 @@ def _output(result: Any) -> Tensor:
 
 def _ends(lengths: list[int], like: Tensor) -> Tensor:
     """Where packed sequences begin and end, as these kernels want it: (sequences + 1,) int32."""
-    return torch.tensor([0, *lengths]).cumsum(0).to(like.device, torch.int32)
+    return torch.tensor([0, *lengths]).cumsum(0).to(like.device, torch.int32, non_blocking=True)

@@ -21,6 +21,9 @@ SMALLEST_HEAD = 16
 MASKS = 64
 """Kept for sizes that come again; ours: more than buckets x observed groups."""
 
+GRAPHS = 1024
+"""Shapes that may be compiled. Beyond torch's own limit of 8, flex would write every logit."""
+
 
 class FlexKernel:
     """One call whatever is seen; gradients on GPUs alone (torch 2.13)."""
@@ -36,7 +39,9 @@ class FlexKernel:
     def __call__(self, q: Tensor, k: Tensor, v: Tensor, mask: Mask) -> Tensor:
         """(B, heads, N, D) and (B, heads, M, D) -> (B, heads, N, D)."""
         blocks = None if mask is None else block_mask(mask, q.shape[2], q.device)
-        kernel: Any = _compiled() if q.is_cuda else flex_attention
+        kernel: Any = flex_attention
+        if q.is_cuda and not torch.compiler.is_compiling():
+            kernel = _compiled()
         out: Tensor = kernel(q, k, v, block_mask=blocks)
         return out
 
@@ -56,4 +61,7 @@ def block_mask(mask: IntervalMask | PrefixMask, queries: int, device: torch.devi
 
 @cache
 def _compiled() -> Callable[..., Any]:
+    limits = torch._dynamo.config
+    limits.recompile_limit = max(limits.recompile_limit, GRAPHS)
+    limits.accumulated_recompile_limit = max(limits.accumulated_recompile_limit, GRAPHS)
     return torch.compile(flex_attention, dynamic=False)

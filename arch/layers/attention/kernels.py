@@ -11,6 +11,8 @@ from arch.layers.attention.call import Call, call_of
 from arch.layers.attention.flash import FLASH2, FLASH3, FLASH4
 from arch.layers.attention.flex import FlexKernel
 from arch.layers.attention.mask import IntervalMask, Mask, PrefixMask
+from arch.layers.attention.short import is_short, short_attention
+from arch.layers.attention.splitting import in_batches
 from arch.layers.attention.xformers import EfficientKernel
 
 Backend = Literal["auto", "flash-attn-4", "flash-attn-3", "flash-attn", "xformers", "flex", "sdpa"]
@@ -32,7 +34,8 @@ WITH_MASKS = [
     SDPBackend.MATH,
 ]
 """All but cuDNN's, whose gradients can be NaN on Hopper where it is given a mask (pytorch#196678):
-for 64, 192, 320 and so on keys, if all scores of a query are far below zero."""
+for 64, 192, 320 and so on keys, if all scores of a query are far below zero. NVIDIA's report
+(cudnn-frontend#628) names no mask, so those key counts avoid it without a mask too."""
 
 
 class TorchKernel:
@@ -52,7 +55,7 @@ class TorchKernel:
                 return F.scaled_dot_product_attention(q, k, v, attn_mask=mask.dense)
         if isinstance(mask, IntervalMask):
             return _by_run(q, k, v, mask)
-        return F.scaled_dot_product_attention(q, k, v)
+        return _unmasked(q, k, v)
 
 
 KERNELS: dict[Backend, Kernel] = {
@@ -108,13 +111,17 @@ def attention(
 
     Args:
         mask: what each query sees; None is everything.
-        backend: which kernel computes it.
+        backend: which kernel computes it. On a GPU, short unmasked sequences use none of them.
 
     Raises:
         ValueError: if a backend is asked for by name that is missing or cannot do this.
     """
     name, _ = choose(backend, call_of(q, k, v), mask)
-    return KERNELS[name](q, k, v, mask)
+    if not q.is_cuda:
+        return KERNELS[name](q, k, v, mask)
+    if mask is None and is_short(q, k):
+        return short_attention(q, k, v)
+    return in_batches(KERNELS[name], q, k, v, mask)
 
 
 def explained(backend: Backend, call: Call) -> str:
@@ -126,6 +133,8 @@ def explained(backend: Backend, call: Call) -> str:
     name, why = choose(backend, call)
     if why and call.capability is None:
         why = "flash-attn needs an NVIDIA GPU"
+    elif name == "sdpa" and "cannot be imported" in why:
+        why = "`pvvae doctor --install-kernels` installs flash-attn for this GPU"
     return f"attention: {name} on {call.device}" + (f" ({why})" if why else "")
 
 
@@ -138,9 +147,17 @@ def _order(call: Call, mask: Mask) -> tuple[Backend, ...]:
     return FASTEST_FIRST if packs else CUDNN_FIRST
 
 
+def _unmasked(q: Tensor, k: Tensor, v: Tensor) -> Tensor:
+    keys = k.shape[2]
+    if isinstance(keys, int) and keys % 128 == 64 and call_of(q, k, v).learns:
+        with sdpa_kernel(WITH_MASKS):
+            return F.scaled_dot_product_attention(q, k, v)
+    return F.scaled_dot_product_attention(q, k, v)
+
+
 def _by_run(q: Tensor, k: Tensor, v: Tensor, mask: IntervalMask) -> Tensor:
     parts = []
     for start, (queries, begin, end) in zip(mask.starts, mask.runs, strict=True):
         asking = q[:, :, start : start + queries]
-        parts.append(F.scaled_dot_product_attention(asking, k[:, :, begin:end], v[:, :, begin:end]))
+        parts.append(_unmasked(asking, k[:, :, begin:end], v[:, :, begin:end]))
     return torch.cat(parts, dim=2)

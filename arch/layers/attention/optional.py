@@ -19,6 +19,8 @@ importable._dynamo_marked_constant = True  # type: ignore[attr-defined]
 def module_or_none(name: str) -> ModuleType | None:
     """The module, or None where it is missing, broken or built for another torch."""
     try:
-        return importlib.import_module(name)
+        module = importlib.import_module(name)
     except Exception:  # built for another torch, a package may raise anything
         return None
+    # flash-attn 4 creates an empty namespace package under the name of version 2.
+    return None if module.__spec__ is not None and module.__spec__.origin is None else module
