@@ -6,6 +6,7 @@ counts is what is in the run folder: a launcher that a signal ends may well say 
 
 import argparse
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -19,7 +20,9 @@ from typing import Any
 from launchers.machines.local import UNFINISHED, exit_status
 from launchers.machines.nodes import (
     LAUNCH,
+    MOST_EXCLUDED,
     REPEATED,
+    avoided,
     examine_nodes,
     exclude,
     failed_first,
@@ -42,7 +45,7 @@ RETRIES = 1
 GRACE = 270
 """Seconds from Slurm's signal to queueing again without a checkpoint. The signal comes 300 to 360
 seconds before the limit (Slurm may be early, not late); the rest is for the queueing. A run saves
-at a line of its log, of which there is one in two minutes at the paper's size on one node."""
+after the step that it is in."""
 PORTS = range(20_000, 32_000)
 """Where the processes of a job meet, by its number. Linux gives ports from 32,768 on to outgoing
 connections, of which one would be in the way."""
@@ -93,7 +96,8 @@ def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) ->
     if wrong := not_yet_avoided(run, wrong):
         for node, why in wrong.items():
             _say(f"{node} is not right: {why}", 0)
-        return _again(run, job, STOPPED, without=tuple(wrong))
+        if _may_exclude(run, tuple(wrong)):
+            return _again(run, job, STOPPED, without=tuple(wrong))
     Path(node_environment(run)["PVVAE_FAILED"]).unlink(missing_ok=True)
     if task is not None:
         task.begin()
@@ -119,19 +123,35 @@ def _failing(run: Path) -> tuple[str, ...]:
     node = failed_first(run, but=(STOPPED, MISTAKE))
     if node is None or note_failed(run, node) < REPEATED or not not_yet_avoided(run, {node: ""}):
         return ()
-    if not _others_suffice(run, node):
+    if not _may_exclude(run, (node,)):
         return ()
     _say(f"{node} was the first to fail, {REPEATED} times", 0)
     return (node,)
 
 
-def _others_suffice(run: Path, node: str) -> bool:
-    """Whether the job could run without a node and those that it avoids, or would wait for ever."""
+def _may_exclude(run: Path, nodes: Sequence[str]) -> bool:
+    """Whether to exclude these nodes; if not, the log says why."""
+    most = max(MOST_EXCLUDED, len(_nodes()))
+    if len({*avoided(run), *nodes}) > most:
+        why = f"a run excludes at most {most} nodes (delete {run / DESK / 'avoided'} to reset)"
+    elif not _others_suffice(run, nodes):
+        why = "the partition has too few other nodes"
+    else:
+        return True
+    _say(f"keeping {', '.join(nodes)}: {why}", 0)
+    return False
+
+
+def _others_suffice(run: Path, nodes: Sequence[str]) -> bool:
+    """Whether the job could run without these and those that it avoids, or would wait for ever."""
     where = f"--partition={os.environ['SLURM_JOB_PARTITION']}"
     command = ["sinfo", "--noheader", "--Node", "--format=%N", where]
     listed = patiently(lambda: told(command)).split()
-    left = not_yet_avoided(run, dict.fromkeys(listed, "")).keys() - {node}
-    return len(left) >= len(_nodes())
+    left = not_yet_avoided(run, dict.fromkeys(listed, "")).keys() - set(nodes)
+    # A job that asked for a range of nodes needs only the lower end, which newer Slurms report.
+    job = patiently(lambda: told(["scontrol", "show", "job", _id(), "--oneliner"]))
+    fewest = re.search(r"\bReqTRES=\S*\bnode=(\d+)", job)
+    return len(left) >= (int(fewest[1]) if fewest else len(_nodes()))
 
 
 def _run(

@@ -21,6 +21,7 @@ examples:
   pvvae doctor configs/cnn/predictive.yaml        what this stage needs of it, half a minute
   pvvae doctor --accelerator --minutes 8          the checks of docs/gpu-checks.md; again goes on
   pvvae doctor --accelerator --only kernels i3d   some of them
+  pvvae doctor --install-kernels                  flash-attn or xformers for this GPU, verified
 
 Each line says ok, WRONG or - (not needed here), what was found, and what to do. The exit status is
 1 if anything is wrong. With a config, only what its stage needs is checked, and whether it would
@@ -109,11 +110,28 @@ def add(commands: "Commands") -> None:
         metavar="FOLDER",
         help="with --accelerator: write all results as Markdown, a page for each kind of machine",
     )
+    doctor.add_argument(
+        "--install-kernels",
+        nargs="*",
+        choices=("flash-attn-4", "flash-attn", "xformers"),
+        metavar="NAME",
+        help="install and verify flash-attn-4, flash-attn or xformers; without a name, those that "
+        "suit this GPU",
+    )
     add_overwrite(doctor)
     doctor.add_argument("--json", action="store_true", help="print JSON, for programs")
 
 
 def _doctor(arguments: argparse.Namespace) -> int:
+    if arguments.install_kernels is not None:
+        from launchers.doctor.install_kernels import install_kernels
+
+        if arguments.config or arguments.accelerator or arguments.json:
+            raise ConfigError(
+                "doctor: --install-kernels takes no config, --accelerator or --json; run it alone"
+            )
+        arguments.made, arguments.then = "the kernels work", ("pvvae doctor --accelerator",)
+        return install_kernels(arguments.install_kernels)
     if arguments.accelerator:
         arguments.made, arguments.then = "{results}", ("pvvae doctor",)  # which asks for the rest
         return _accelerator(arguments)

@@ -1,7 +1,9 @@
 """Correctness and speed of attention kernels at the networks' head sizes and masks."""
 
+import math
 import time
 from collections.abc import Iterator
+from functools import partial
 
 import torch
 from torch import Tensor
@@ -9,8 +11,10 @@ from torch import Tensor
 from arch.layers.attention import Backend, Interval, IntervalMask, Mask, PrefixMask
 from arch.layers.attention.call import call_of
 from arch.layers.attention.kernels import KERNELS, Kernel
+from arch.layers.attention.short import short_attention
+from arch.layers.attention.splitting import in_batches
 from launchers.doctor.figure import Figure
-from launchers.doctor.machine.attention import COMPILED, TOLERANCES, error
+from launchers.doctor.machine.attention import COMPILED, TOLERANCES, Attend, error
 from launchers.doctor.measurement import measurement
 
 HEADS = (64, 72, 128)
@@ -20,6 +24,8 @@ MANY = 65_536
 GROUPS = (5, 17)
 """Latent frames of 17 and 65 frames at a stride of four."""
 ROUNDS = 5
+LOW_KEYS, LOW_LOGIT = 576, -100.0
+"""A frame of 384 x 384 pixels, with logits at which cuDNN's gradients have been NaN."""
 CHUNK = "chunk of a stream"
 """The mask of which queries are fewer than keys."""
 
@@ -41,6 +47,18 @@ def kernels() -> Iterator[Figure]:
                     value=error(kernel, (asked, k, v), mask),
                     most=TOLERANCES[dtype],
                 )
+            finite = math.isfinite(error(kernel, _low_logits(width, device, dtype), None))
+            what = f"{name}, {width} wide, not finite at logits near {LOW_LOGIT:g}:"
+            yield Figure(name=what, value=float(not finite), most=0)
+
+
+def _low_logits(width: int, device: str, dtype: torch.dtype) -> tuple[Tensor, Tensor, Tensor]:
+    """Queries, keys and values whose first channel shifts every logit by ``LOW_LOGIT``."""
+    q, k, v = _inputs(1, 2, LOW_KEYS, width, device=device, dtype=dtype)
+    size = math.sqrt(-LOW_LOGIT * math.sqrt(width))
+    with torch.no_grad():
+        q[..., 0], k[..., 0] = size, -size
+    return q, k, v
 
 
 @measurement
@@ -48,10 +66,14 @@ def many_sequences() -> Iterator[Figure]:
     """Latte's attention in time: a sequence for each place, a token for each group."""
     device, dtype = _here()
     inputs = _inputs(MANY, 1, 5, 8 if device == "cpu" else 72, device=device, dtype=dtype)
-    for name, kernel in usable_kernels(device):
+    ways: dict[str, Attend] = {"plain products": lambda q, k, v, _: short_attention(q, k, v)}
+    for backend, kernel in usable_kernels(device):
         if not kernel.obstacle(call_of(*inputs)):
-            found = error(kernel, inputs, None)
-            yield Figure(name=f"{name}, {MANY:,} sequences:", value=found, most=TOLERANCES[dtype])
+            ways[backend] = partial(in_batches, kernel)
+    for name, attend in ways.items():
+        found = error(attend, inputs, None)
+        yield Figure(name=f"{name}, {MANY:,} sequences:", value=found, most=TOLERANCES[dtype])
+        yield Figure(name=f"{name}, forward:", value=_milliseconds(attend, inputs, None), unit="ms")
 
 
 @measurement
@@ -112,7 +134,7 @@ def _inputs(
     return q, k, v
 
 
-def _milliseconds(kernel: Kernel, inputs: tuple[Tensor, Tensor, Tensor], mask: Mask) -> float:
+def _milliseconds(kernel: Attend, inputs: tuple[Tensor, Tensor, Tensor], mask: Mask) -> float:
     """The fastest of some passes, after one that is not counted."""
     spent = []
     with torch.no_grad():

@@ -21,7 +21,7 @@ XL: Words = ("bench", "latte", "--depth", "28", "--batch", "4", "--bf16")
 XL += ("--warmup", "50", "--rounds", "100")
 TINY_LATTE: Words = ("bench", "latte", "--depth", "2", "--width", "32", "--heads", "2")
 TINY_LATTE += ("--size", "64", "--batch", "1", "--warmup", "0", "--rounds", "1", "--sampling", "1")
-TINY_LATTE += ("--whole", "0")
+TINY_LATTE += ("--whole", "0", "--bf16")
 TINY_METRICS: Words = ("bench", "metrics", "--clips", "2", "--clip", "17x32x32")
 TINY_METRICS += ("--statistics", "32")
 SPEEDS: Words = ("bench", "vae", "--models", "cnn", "vit", "wan2.2", "--bf16", "--train")
@@ -34,4 +34,4 @@ TINY_SPEEDS: Words = (
     "--clip",
     "5x32x32",
 )
-TINY_SPEEDS += ("--batch", "1", "--warmup", "0", "--rounds", "1", "--train")
+TINY_SPEEDS += ("--batch", "1", "--warmup", "0", "--rounds", "1", "--bf16", "--train")

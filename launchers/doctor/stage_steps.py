@@ -59,7 +59,8 @@ def stage_steps(path: Path, divisor: int, overrides: Sequence[str]) -> StageStep
     Raises:
         ConfigError: if their numbers were not finite.
     """
-    _, loaded = program.load(path, [*_alone(path), *overrides])
+    # Autotuning tries workspaces as large as the free memory, which would count as the peak.
+    _, loaded = program.load(path, [*_alone(path), "engine.autotune=false", *overrides])
     config = smaller(loaded, divisor)
     if config is None:
         return None

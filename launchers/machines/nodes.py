@@ -37,6 +37,11 @@ file system that all nodes read at once, which may take minutes and is no node's
 REPEATED = 2
 """Times that a node is the first to fail, after which it is done without. Ours: once may be chance,
 or a mistake that any node would have shown."""
+MOST_EXCLUDED = 3
+"""Nodes that a run may exclude, or as many as it runs on if that is more. Ours: a fault that
+follows a job further than that is the cluster's or the job's own."""
+ENDING = 60.0
+"""Seconds that srun has to end its step before it is killed."""
 OWN = ("driver", "doctor", "attention: sdpa")
 """Lines that are about the node even where there is no other to compare with."""
 RATES = ("read rate", "write rate")
@@ -83,14 +88,19 @@ def examine_nodes(
         path.unlink()
     command = [*srun, "bash", "-c", EXAMINE, sys.executable, *words]
     process = subprocess.Popen(command, env=step_environment(environment))
+    late = False
     try:
         process.wait(PATIENCE)
     except subprocess.TimeoutExpired as error:
         print(f"pvvae: doctor: {one_line(error)}; the job goes on", file=sys.stderr)
         process.terminate()  # killed, srun would leave a step that holds the GPUs
-        process.wait()
+        late = True
+        try:
+            process.wait(ENDING)
+        except subprocess.TimeoutExpired:
+            process.kill()
     names_in(folder)  # other nodes have written them
-    found = {node: _read(folder / f"{node}.json") for node in nodes}
+    found = {node: _read(folder / f"{node}.json", late=late) for node in nodes}
     for text in told_of(found):
         print(f"pvvae: {text}", file=sys.stderr, flush=True)
     return wrong_nodes(found)
@@ -151,10 +161,15 @@ def note_failed(run: Path, node: str) -> int:
     return [*before, node].count(node)
 
 
+def avoided(run: Path) -> list[str]:
+    """Nodes that jobs of this run have excluded."""
+    path = run / DESK / "avoided"
+    return path.read_text().split() if path.is_file() else []
+
+
 def not_yet_avoided(run: Path, wrong: Mapping[str, str]) -> dict[str, str]:
     """Wrong nodes that no job of this run was told to avoid; Slurm gave the others again."""
-    path = run / DESK / "avoided"
-    before = path.read_text().split() if path.is_file() else []
+    before = avoided(run)
     return {node: why for node, why in wrong.items() if node not in before}
 
 
@@ -226,8 +241,8 @@ def gpus_per_node(slurm: Mapping[str, Any]) -> int:
     return 1
 
 
-def _read(path: Path) -> list[dict[str, Any]]:
-    """A node's findings; one that says so, where it did not answer in full."""
+def _read(path: Path, *, late: bool = False) -> list[dict[str, Any]]:
+    """A node's findings; a missing answer is a fault, unless the node was only ``late``."""
     try:
         found = read_json(path)
     except (ConfigError, json.JSONDecodeError):
@@ -235,4 +250,11 @@ def _read(path: Path) -> list[dict[str, Any]]:
     if isinstance(found, list):
         return found
     why = "the doctor did not come to its end there; see the log"
-    return [{"name": "doctor", "found": why, "right": False, "advice": "look at the node"}]
+    return [
+        {
+            "name": "doctor",
+            "found": why,
+            "right": None if late else False,
+            "advice": "look at the node",
+        }
+    ]

@@ -1,10 +1,15 @@
 """The batch half of a Slurm job, without Slurm; test_slurm_jobs.py has one."""
 
+import subprocess
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
 from launchers import job
+from launchers.doctor.machine import devices
+from launchers.doctor.machine.examine import data
+from launchers.machines import nodes
 
 OUTGOING = 32_768
 """First port that Linux gives to connections that begin here."""
@@ -17,3 +22,53 @@ def test_processes_meet_at_a_port_that_no_outgoing_connection_has(
     monkeypatch.setenv("SLURM_JOB_ID", number)
     words = job._command(Path("config.yaml"), [], ["n1", "n2"], run=tmp_path)
     assert 1024 < int(words[words.index("--master_port") + 1]) < OUTGOING
+
+
+@pytest.mark.parametrize(("seconds", "right"), [(6, True), (30, True), (1000, None)])
+def test_a_slow_nvidia_smi_condemns_no_node(seconds, right, monkeypatch):
+    def answer(command, *, timeout, **_):
+        if seconds > timeout:
+            raise subprocess.TimeoutExpired(command, timeout)
+        return subprocess.CompletedProcess(command, 0, "H800\n" * 8, "")
+
+    monkeypatch.setattr(devices.shutil, "which", lambda name: name)
+    monkeypatch.setattr(subprocess, "run", answer)
+    found = data(devices.judge(*devices.driver(), built="13.0", seen=8, environment={}))
+    assert found[0]["right"] is right
+    assert nodes.wrong_nodes({"n1": found}) == {}
+
+
+@pytest.mark.parametrize("late", [True, False])
+def test_a_doctor_that_crashed_condemns_its_node_and_a_late_one_does_not(
+    late, tmp_path, monkeypatch
+):
+    srun = mock.Mock()
+    srun.wait.side_effect = subprocess.TimeoutExpired("srun", 1) if late else None
+    monkeypatch.setattr(subprocess, "Popen", lambda *_, **__: srun)
+    assert list(nodes.examine_nodes(["n1"], ["srun"], [], tmp_path)) == ([] if late else ["n1"])
+
+
+@pytest.mark.parametrize(("partition", "requeued"), [(100, 3), (2, 1), (1, 0)])
+def test_a_fault_on_every_node_requeues_a_few_times_and_then_the_run_starts(
+    partition, requeued, tmp_path, monkeypatch
+):
+    names = [f"n{i}" for i in range(partition)]
+    launch = mock.Mock(return_value=job.MISTAKE)
+    monkeypatch.setenv("SLURM_JOB_ID", "1")
+    monkeypatch.setenv("SLURM_JOB_PARTITION", "gpu")
+    monkeypatch.setattr(nodes, "told", lambda command: "")
+    (tmp_path / job.DESK).mkdir()
+    with mock.patch.multiple(
+        job,
+        told=lambda command: " ".join(names) if command[0] == "sinfo" else "",
+        _nodes=lambda: [names[len(nodes.avoided(tmp_path))]],
+        _run=lambda *_: (tmp_path, {}),
+        examine_nodes=lambda given, *_: dict.fromkeys(given, "driver: broken"),
+        _launch=launch,
+        claim=mock.DEFAULT,
+        signal=mock.DEFAULT,
+        GRACE=0,
+    ):
+        for _ in range(requeued + 1):
+            job.main(["config.yaml"])
+    assert (nodes.avoided(tmp_path), launch.call_count) == (names[:requeued], 1)

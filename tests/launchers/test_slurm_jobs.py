@@ -1,6 +1,7 @@
 """On a real Slurm of two nodes: what happens to a run there, and that it comes to its end."""
 
 import json
+import os
 from pathlib import Path
 
 import pytest
@@ -127,7 +128,12 @@ def test_a_wrong_node_is_left_out_when_the_job_queues_itself_again(
     (broken / "__init__.py").write_text("raise ImportError('undefined symbol: _ZN3')")
     (tmp_path / "site/sitecustomize.py").write_text(ON_THE_SECOND)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path / "site"))
-    job = submit(cluster, tmp_path, str(paced))
+    sinfo = tmp_path / "site/sinfo"  # a node is excluded only if the partition has a spare one
+    sinfo.write_text("#!/bin/sh\necho n1 n2 n3\n")
+    sinfo.chmod(0o755)
+    with monkeypatch.context() as patch:
+        patch.setenv("PATH", str(sinfo.parent), prepend=os.pathsep)
+        job = submit(cluster, tmp_path, str(paced))
     until(lambda: cluster.job(job)["ExcNodeList"] == "n2", "the queue to hear of a wrong node")
     alone = ("NumNodes=1", "NumTasks=1", "NumCPUs=1")  # there is no third one
     cluster.start_again(job, *alone)

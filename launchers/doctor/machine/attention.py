@@ -1,8 +1,9 @@
 """Which attention kernels can be loaded, and whether they agree with torch's."""
 
 import importlib
+import importlib.metadata
 import importlib.util
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final
 
 import torch
@@ -15,6 +16,7 @@ from arch.layers.attention.kernels import KERNELS, Kernel
 from launchers.doctor.machine.finding import Finding, register_check
 from launchers.doctor.machine.wanted import Wanted
 
+Attend = Callable[[Tensor, Tensor, Tensor, Mask], Tensor]
 HEAD_DIM = 128
 """Width of a head of the paper's Transformer VAE (section 5)."""
 TOLERANCES = {torch.float32: 2e-5, torch.bfloat16: 2e-2}
@@ -32,6 +34,8 @@ def attention(wanted: Wanted) -> Iterator[Finding]:
     for name, kernel in KERNELS.items():
         module = kernel.module if isinstance(kernel, FlashKernel) else _package(name)
         broken = None if module is None else import_trouble(module)
+        if broken and name == "flash-attn-4" and not is_installed(name):
+            broken = ABSENT  # version 2 ships a copy of the module, without its dependencies
         if broken is not None:
             absent = broken == ABSENT
             if absent and wanted.parts is not None and not wanted.needs(name):
@@ -51,7 +55,8 @@ def attention(wanted: Wanted) -> Iterator[Finding]:
 def computes(name: str, kernel: Kernel) -> Finding:
     """Whether a kernel's values and gradients are right on this machine's device."""
     device = "cuda" if torch.cuda.is_available() else "cpu"
-    dtype = torch.bfloat16 if device == "cuda" else torch.float32
+    bf16 = device == "cuda" and torch.cuda.is_bf16_supported(including_emulation=False)
+    dtype = torch.bfloat16 if bf16 else torch.float32
     q, k, v = (each.to(device, dtype).requires_grad_() for each in _inputs())
     if obstacle := kernel.obstacle(call_of(q, k, v)):
         return Finding(
@@ -70,7 +75,7 @@ def computes(name: str, kernel: Kernel) -> Finding:
     )
 
 
-def error(kernel: Kernel, inputs: tuple[Tensor, Tensor, Tensor], mask: Mask) -> float:
+def error(kernel: Attend, inputs: tuple[Tensor, Tensor, Tensor], mask: Mask) -> float:
     """Largest error of values and gradients, relative to the largest value; infinite if none."""
     q, k, v = (each.detach().double().requires_grad_() for each in inputs)
     wished = [*_with_gradients(KERNELS[REFERENCE], (q, k, v), mask)]
@@ -83,7 +88,7 @@ def error(kernel: Kernel, inputs: tuple[Tensor, Tensor, Tensor], mask: Mask) -> 
 
 
 def _with_gradients(
-    kernel: Kernel, inputs: tuple[Tensor, Tensor, Tensor], mask: Mask
+    kernel: Attend, inputs: tuple[Tensor, Tensor, Tensor], mask: Mask
 ) -> Iterator[Tensor]:
     q, k, v = inputs
     out = kernel(q, k, v, mask)
@@ -105,7 +110,8 @@ def _masks() -> tuple[IntervalMask | None, ...]:
 def import_trouble(module: str) -> str | None:
     """Why a module cannot be imported, None if it can."""
     try:
-        if importlib.util.find_spec(module) is None:
+        spec = importlib.util.find_spec(module)
+        if spec is None or spec.origin is None:  # flash-attn 4 leaves an empty `flash_attn`
             return ABSENT
         importlib.import_module(module)
     except Exception as error:  # a broken package may raise anything
@@ -114,6 +120,11 @@ def import_trouble(module: str) -> str | None:
         first = str(error).strip().splitlines() or [""]
         return f"cannot be imported: {type(error).__name__}: {first[0]}"
     return None
+
+
+def is_installed(distribution: str) -> bool:
+    """Whether pip has installed a package of this name."""
+    return any(True for _ in importlib.metadata.distributions(name=distribution))
 
 
 def _package(name: str) -> str | None:

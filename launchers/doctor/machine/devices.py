@@ -15,8 +15,9 @@ NONE_FOUND = "No devices were found"
 """What it says where there are GPUs that this process may not use, or none that works."""
 IN_JOB = "SLURM_JOB_ID"
 """Slurm's variable in every job."""
-PATIENCE = 5.0
-"""Seconds. Ours: nvidia-smi answers in one where the driver is well."""
+PATIENCE = 60.0
+"""Seconds. Without persistence mode, nvidia-smi can take half a minute on a healthy node."""
+SLOW = f"{SMI} did not answer in time"
 
 
 PAPER_WORKERS = 4
@@ -129,6 +130,14 @@ def judge(
             advice="ask for them: sbatch --gpus-per-node=8; --exclusive alone brings none",
         )
         return
+    if trouble == SLOW:
+        yield Finding(
+            name="driver",
+            found=f"{SLOW}; torch sees {seen} GPUs",
+            right=None,
+            advice="persistence mode (`nvidia-smi -pm 1`, as root) makes it answer sooner",
+        )
+        return
     if trouble:
         yield Finding(
             name="driver",
@@ -175,7 +184,9 @@ def driver() -> tuple[list[str], str]:
     query = [SMI, "--query-gpu=name,driver_version,memory.total", "--format=csv,noheader"]
     try:
         done = subprocess.run(query, capture_output=True, text=True, timeout=PATIENCE)
-    except (OSError, subprocess.TimeoutExpired) as error:
+    except subprocess.TimeoutExpired:
+        return [], SLOW
+    except OSError as error:
         return [], f"{SMI}: {error}"
     lines = done.stdout.strip().splitlines()
     if done.returncode or not lines:

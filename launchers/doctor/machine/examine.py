@@ -2,6 +2,7 @@
 
 import dataclasses
 import importlib
+import subprocess
 from collections.abc import Iterable, Iterator
 from typing import Any
 
@@ -11,7 +12,7 @@ from pvvae.errors import one_line
 
 MODULES = (
     *("versions", "cores", "memory", "file_system"),
-    *("devices", "attention", "weights", "slurm", "config_requirements"),
+    *("devices", "infiniband", "attention", "weights", "slurm", "config_requirements"),
 )
 """Files of this folder that hold checks, in the order in which they are made."""
 MARKS = {True: "ok", False: "WRONG", None: "-"}
@@ -26,6 +27,8 @@ def examine(wanted: Wanted) -> Iterator[Finding]:
     for name, check in CHECKS.items():
         try:
             yield from check(wanted)
+        except subprocess.TimeoutExpired as error:  # a slow answer is no fault of the machine
+            yield Finding(name=name, found=f"not checked: {error}", right=None)
         except Exception as error:  # one bad file under /proc must not hide the other lines
             yield Finding(
                 name=name,

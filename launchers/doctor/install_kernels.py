@@ -1,0 +1,114 @@
+"""Installing the builds of flash-attn and xformers that suit this GPU, and verifying them."""
+
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Sequence
+from importlib.metadata import version
+from pathlib import Path
+from typing import cast
+
+import torch
+
+from arch.layers.attention import Backend
+from arch.layers.attention.call import capability
+from arch.layers.attention.flash import FLASH2, FLASH4
+from arch.layers.attention.kernels import KERNELS
+from launchers.doctor.machine.attention import computes, is_installed
+from launchers.doctor.machine.examine import line
+from launchers.doctor.machine.finding import Finding
+from pvvae.errors import ConfigError
+
+OPTION = "--install-kernels"
+VERSIONS = {"flash-attn-4": "4.0.0b36", "flash-attn": "2.8.3.post2", "xformers": "0.0.35"}
+"""The releases whose interfaces arch/layers/attention is written for."""
+FLASH4_FIRST = (9, 10, 11)
+"""Major compute capabilities that version 4 is tuned for: Hopper and data-centre Blackwell."""
+
+
+def install_kernels(names: Sequence[str]) -> int:
+    """Install the named packages, or the best for this GPU; 0 if all of them compute correctly.
+
+    Raises:
+        ConfigError: without an NVIDIA GPU, or for packages that cannot work here.
+    """
+    gpu = capability(torch.device("cuda")) if torch.cuda.is_available() else None
+    if gpu is None:
+        raise ConfigError(
+            f"{OPTION}: torch sees no NVIDIA GPU; run this on a GPU node (a CPU needs no kernels)"
+        )
+    right = True
+    for name in choose_packages(names, major=gpu[0]):
+        finding = _install(name, major=gpu[0])
+        print(line(finding), flush=True)
+        right &= bool(finding.right)
+    return 0 if right else 1
+
+
+def choose_packages(names: Sequence[str], *, major: int) -> list[str]:
+    """The packages to install on a GPU of this major compute capability.
+
+    Raises:
+        ConfigError: if one cannot train on it, or they conflict with each other or the environment.
+    """
+    best = ["flash-attn", "xformers"] if major in FLASH2.backward_on else ["xformers"]
+    chosen = list(names) or (["flash-attn-4"] if major in FLASH4_FIRST else best)
+    for kernel in (FLASH2, FLASH4):
+        if kernel.install in chosen and major not in kernel.backward_on:
+            raise ConfigError(
+                f"{OPTION}: {kernel.install} cannot train on compute capability {major}.x; "
+                "leave out the names to get what suits this GPU"
+            )
+    # Versions 2 and 4 overwrite each other's files, and xformers mistakes 4 for 2 and fails.
+    together = {*chosen, *filter(is_installed, VERSIONS)}
+    if "flash-attn-4" in together and len(together) > 1:
+        others = " or ".join(sorted(together - {"flash-attn-4"}))
+        raise ConfigError(
+            f"{OPTION}: flash-attn-4 cannot share an environment with {others}; name only the "
+            "packages that you want, and `pip uninstall` the others"
+        )
+    return chosen
+
+
+def _install(name: str, *, major: int) -> Finding:
+    def failed(found: str, advice: str = "see above; training works without it") -> Finding:
+        return Finding(name=name, found=found, right=False, advice=advice)
+
+    cuda, new = torch.version.cuda or "", not is_installed(name)
+    if new:
+        extra = "[cu13]" if name == "flash-attn-4" and cuda.startswith("13.") else ""
+        # Naming torch keeps pip from replacing it to satisfy a dependency.
+        words = [f"{name}{extra}=={VERSIONS[name]}", f"torch=={version('torch')}"]
+        if name == "flash-attn":
+            if not _has_nvcc():
+                advice = f"load or install the CUDA {cuda} toolkit, or set CUDA_HOME"
+                return failed("is built from source, and nvcc is missing", advice)
+            words.append("--no-build-isolation")  # its setup.py imports torch
+        # One architecture and few jobs: by default the build takes hours and can exhaust memory.
+        if not _run("pip", "install", *words, FLASH_ATTN_CUDA_ARCHS=f"{major}0", MAX_JOBS="4"):
+            return failed("pip could not install it")
+    if _run(__name__, name):  # in a new process, which a faulty kernel may crash
+        return Finding(name=name, found="installed and verified")
+    # Left in place, it would be chosen by `attention_backend: auto`.
+    if new and _run("pip", "uninstall", "--yes", name):
+        return failed("failed verification and was removed again")
+    return failed("failed verification", f"run `pip uninstall {name}`, then this command again")
+
+
+def _has_nvcc() -> bool:
+    home = Path(os.environ.get("CUDA_HOME", "/usr/local/cuda"))
+    return shutil.which("nvcc") is not None or (home / "bin/nvcc").exists()
+
+
+def _run(module: str, *words: str, **defaults: str) -> bool:
+    """Whether ``python -m module`` succeeds, with ``defaults`` for unset environment variables."""
+    path = os.pathsep.join([str(Path(sys.executable).parent), *os.get_exec_path()])  # for ninja
+    environment = {**defaults, **os.environ, "PATH": path}
+    return subprocess.run([sys.executable, "-m", module, *words], env=environment).returncode == 0
+
+
+if __name__ == "__main__":
+    verified = computes(sys.argv[1], KERNELS[cast(Backend, sys.argv[1])])
+    print(line(verified))
+    sys.exit(0 if verified.right else 1)
