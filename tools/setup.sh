@@ -58,6 +58,7 @@ DS_ACCELERATOR=cpu install --no-deps --no-build-isolation -r requirements-source
 install --no-deps --no-build-isolation -r requirements-weights.lock
 wait $!
 install --no-deps --no-build-isolation -e .
+env -u PYTHONDONTWRITEBYTECODE .venv/bin/python tools/repair_torchvision.py
 # What a process imports is compiled once, here, and not each time; the environment may forbid it later.
 # MPLBACKEND is a notebook's, and names what this environment has not.
 env -u PYTHONDONTWRITEBYTECODE -u MPLBACKEND DS_ACCELERATOR=cpu .venv/bin/python tools/import_everything.py
