@@ -3,6 +3,8 @@
 from pathlib import Path
 from typing import Any
 
+import torch
+
 from stages import program
 from tests.tiny import CONFIGS
 
@@ -87,6 +89,10 @@ def overrides(stage: str, shards: Path, runs: Path, *, backbone: str = "cnn") ->
             "width=32",
         ],
     }
+    if torch.cuda.is_available():  # tests compare runs bit for bit, or within fp32 rounding
+        for name in ("image_pretrain", "predictive", "decoder_finetune", "latte"):
+            train[name].append("engine.deterministic=true")
+        train["generate"].append("tf32=false")
     return [f"run={runs}/{stage}", *train[stage]]
 
 

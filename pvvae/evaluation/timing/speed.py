@@ -102,9 +102,13 @@ def device_name() -> str:
     return f"CPU, {threads} thread{'s' if threads > 1 else ''}"
 
 
+SIDES = {"cuda": 8192, "cpu": 1536}
+"""Rows of the square matrices that :func:`ceiling` multiplies."""
+
+
 def ceiling(device: torch.device, dtype: torch.dtype) -> float:
     """FLOP/s of a large matrix product here, the best of some."""
-    size = 8192 if device.type == "cuda" else 1536  # ours: large enough to reach the peak, 0.1 s
+    size = SIDES.get(device.type, SIDES["cpu"])  # ours: large enough to reach the peak, 0.1 s
     a = torch.randn(size, size, device=device, dtype=dtype)
     best = float("inf")
     for _ in range(10):

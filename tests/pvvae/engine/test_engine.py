@@ -117,11 +117,11 @@ def test_the_network_has_the_averages_meanwhile_and_its_own_weights_after(stage,
     train(other)
     averages = Toy()
     averages.load_state_dict(engine.weights(averaged=True))
-    x = batch(9, 0).to(engine.dtype)
+    x = batch(9, 0).to(distributed.device(), engine.dtype)
     own = other.network(x)
     with engine.averaged():
         found = engine.network(x)
-    assert torch.equal(found, averages.to(engine.dtype)(x))
+    assert torch.equal(found, averages.to(x.device, x.dtype)(x))
     assert not torch.equal(found, own)
     assert torch.equal(engine.network(x), own)
     assert train(engine, start=4) == train(other, start=4)
@@ -204,5 +204,5 @@ def test_a_look_at_the_averaged_weights_between_steps_leaves_no_trace(stage):
     engine = build(stage, ema_decay=0.5)
     losses = train(engine, steps=4)
     with torch.no_grad(), engine.averaged():
-        engine(batch(4, 0))
+        engine(batch(4, 0).to(distributed.device()))
     assert losses + train(engine, start=4, steps=2) == expected

@@ -93,3 +93,16 @@ def test_what_does_not_fit_is_refused(perceptual):
         perceptual(_clips(0)[..., :12], _clips(1)[..., :12])
     with pytest.raises(ConfigError, match=r"frames must be \(F,\) or \(2, F\)"):
         perceptual(_clips(0), _clips(1), frames=torch.tensor([[0]]))
+
+
+def test_bf16_stays_close_to_fp32_and_compiles_to_one_graph() -> None:
+    torch.manual_seed(0)
+    lpips, x = Perceptual(), torch.rand(1, 3, 2, 32, 32) * 2 - 1
+    recon = (x + 0.2 * torch.randn_like(x)).requires_grad_()
+    exact, rounded = lpips(recon, x), lpips(recon, x, bf16=True)
+    assert not torch.equal(rounded, exact)
+    torch.testing.assert_close(rounded, exact, rtol=0.02, atol=0)
+    gradients = (torch.autograd.grad(loss, recon)[0].flatten() for loss in (exact, rounded))
+    assert torch.cosine_similarity(*gradients, dim=0) > 0.95
+    lpips.compiled = torch.compile(lpips.distance, backend="eager", fullgraph=True)
+    assert torch.equal(lpips(recon, x, bf16=True), rounded)

@@ -1,0 +1,176 @@
+"""Tests that need the simulated GPU; test_placement.py runs them."""
+
+import importlib
+from pathlib import Path
+
+import pytest
+import torch
+
+from arch.layers.attention import attention, kernels, splitting
+from launchers import cli
+from launchers.doctor import attention_kernels, checkpoint_pause, large_clips, stage_steps
+from launchers.doctor.check_commands import TINY_LATTE, TINY_SPEEDS
+from launchers.doctor.measurement import measurement_named
+from launchers.doctor.measurements import MODULES
+from pvvae import distributed
+from pvvae.denoiser.trainer import DenoiserTrainer
+from pvvae.evaluation.timing import speed
+from pvvae.run.folder import is_finished
+from pvvae.run.stop_request import VARIABLE
+from pvvae.training.monitoring.monitor import Monitor
+from pvvae.vae.objective import Objective
+from tests.pvvae.metrics.small_i3d import small_i3d
+from tests.simulated_gpu import GPU, WAITS, PlacementError
+from tests.stages import test_wan
+from tests.stages.short import STAGES, THIN, run_stage
+from tests.tiny import CONFIGS
+
+pytestmark = pytest.mark.usefixtures("group")
+
+BF16 = ["engine.precision=bf16", "engine.zero_stage=2"]
+SELDOM = ["loop={log_every: 9, evaluate_every: 9, checkpoint_every: 9}"]
+VAE = [*BF16, *SELDOM, "held_out.clips=1", "data.slots=1", "objective.lpips_frames=1"]
+GAN = [*VAE, "objective.gan_start=0", "discriminator_engine={precision: bf16, zero_stage: 1}"]
+FAST = ["engine.deterministic=false"]
+MISTAKES = {
+    "arithmetic": lambda x: x + torch.ones(2),
+    "concatenation": lambda x: torch.cat([x, torch.ones(2)]),
+    "weights": lambda x: torch.nn.Linear(2, 2)(x),
+    "indices": lambda x: torch.ones(2)[x.long()],
+    "numpy": lambda x: x.numpy(),
+    "generator": lambda x: torch.rand(2, device=x.device, generator=torch.Generator()),
+    "collective": lambda x: distributed.sum_(x.cpu()),
+}
+
+
+@pytest.mark.parametrize("name", MISTAKES)
+def test_the_simulation_refuses_what_cuda_refuses(name):
+    with pytest.raises(PlacementError):
+        MISTAKES[name](torch.ones(2, device=GPU))
+
+
+def test_the_simulation_counts_reads_and_blocking_copies():
+    WAITS.clear()
+    x = torch.ones(2).to(GPU, non_blocking=True) * 2
+    assert WAITS == []
+    float(x[0]), bool(x[0]), x.tolist(), x.cpu(), x.new_tensor(1), torch.ones(2).to(GPU)
+    assert len(WAITS) == 6
+
+
+@pytest.fixture(scope="module")
+def runs(shards: Path, tmp_path_factory: pytest.TempPathFactory, group: None) -> Path:
+    folder = tmp_path_factory.mktemp("stages")
+    training = {"image_pretrain": VAE, "predictive": GAN, "decoder_finetune": GAN, "latte": BF16}
+    with small_i3d():
+        for stage in STAGES:
+            words = [*training[stage], "steps=2"] if stage in training else []
+            run_stage(stage, shards, folder, *words, arch="cnn")
+    return folder
+
+
+def test_every_stage_runs(runs):
+    assert all(is_finished(runs / stage) for stage in STAGES)
+
+
+def test_wans_vae_trains(shards, tmp_path):
+    test_wan.train("predictive", shards, tmp_path, *GAN, "init=null", "steps=1")
+    assert is_finished(tmp_path / "predictive")
+
+
+@pytest.mark.parametrize(
+    ("stage", "arch", "words"),
+    [
+        ("predictive", "cnn", [*GAN, "objective.lpips_precision=bf16"]),
+        ("predictive", "vit", [*GAN, "init=null", "objective.drop=sample", "pad=repeat"]),
+        ("latte", "cnn", [*BF16, *SELDOM, "slots=2", "denoiser.positions=rope", "history=0.5"]),
+    ],
+    ids=["cnn", "vit", "latte"],
+)
+def test_a_step_waits_for_finiteness_norms_and_stop_requests_only(
+    stage, arch, words, shards, runs, tmp_path, monkeypatch
+):
+    marks = []
+    monkeypatch.setenv(VARIABLE, str(tmp_path / "stop"))
+    monkeypatch.setattr(Monitor, "before", lambda *_: marks.append(len(WAITS)))
+    run_stage(stage, shards, runs, *words, *FAST, "steps=3", f"run={tmp_path}/run", arch=arch)
+    waits = WAITS[marks[1] : marks[2]]
+    assert len(waits) == 3, "\n".join(waits)
+
+
+def flags() -> tuple[bool, ...]:
+    cudnn, matmul = torch.backends.cudnn, torch.backends.cuda.matmul
+    deterministic = torch.are_deterministic_algorithms_enabled()
+    return cudnn.benchmark, cudnn.allow_tf32, matmul.allow_tf32, deterministic
+
+
+@pytest.mark.parametrize("exact", [False, True])
+@pytest.mark.parametrize(
+    ("stage", "owner", "method"),
+    [("image_pretrain", Objective, "pixel_losses"), ("latte", DenoiserTrainer, "_velocity")],
+)
+def test_training_takes_the_fast_path_and_validation_does_not(
+    stage, owner, method, exact, shards, runs, tmp_path, monkeypatch
+):
+    before, seen, compute = flags(), {}, getattr(owner, method)
+
+    def watched(*args, **kwargs):
+        seen["training" if torch.is_grad_enabled() else "validation"] = flags()
+        return compute(*args, **kwargs)
+
+    monkeypatch.setattr(owner, method, watched)
+    words = ["steps=1", f"run={tmp_path}/run", f"engine.deterministic={str(exact).lower()}"]
+    run_stage(stage, shards, runs, *words)
+    assert seen == {"training": (*[not exact] * 3, exact), "validation": (*[False] * 3, exact)}
+    assert flags() == before
+
+
+@pytest.mark.parametrize(("tokens", "calls"), [(5, []), (16, [2, 2, 1])])
+def test_short_sequences_avoid_fused_kernels_and_large_batches_are_split(
+    tokens, calls, monkeypatch
+):
+    batches = []
+    monkeypatch.setattr(splitting, "SEQUENCES", 2)
+    monkeypatch.setattr(kernels, "_unmasked", lambda q, k, v: batches.append(len(q)) or q)
+    attention(*torch.randn(3, 5, 1, tokens, 8, device=GPU))
+    assert batches == calls
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        *("kernels", "many_sequences", "block_causal", "channels_last", "packed", "precision"),
+        *("matrix_product", "background_checkpoints", "copied_ahead", "hidden_decoding"),
+        *("large_clips", "wan_pipeline"),
+    ],
+)
+def test_the_doctor_measures(name, monkeypatch):
+    module = importlib.import_module(f"launchers.doctor.{MODULES[name]}")
+    at_cpu_sizes(module, monkeypatch)
+    monkeypatch.delitem(kernels.KERNELS, "flex")  # needs Triton
+    monkeypatch.setattr(large_clips, "_exported", lambda *_: 0.0)  # export needs a CUDA build
+    monkeypatch.setattr(checkpoint_pause, "stop", lambda: None)  # later tests need the group
+    for constant, small in {"MANY": 8, "GROUPS": (2,), "ROUNDS": 1}.items():
+        monkeypatch.setattr(attention_kernels, constant, small)
+    assert list(measurement_named(name)())
+
+
+@pytest.mark.parametrize("words", [TINY_LATTE, TINY_SPEEDS], ids=["latte", "vae"])
+def test_the_doctors_benchmarks_run_in_bf16(words, monkeypatch):
+    monkeypatch.setitem(speed.SIDES, "cuda", 64)
+    assert "--bf16" in words
+    assert cli.main(list(words)) == 0
+
+
+def test_the_doctor_takes_steps_with_zero_3_and_offloading(monkeypatch):
+    monkeypatch.setitem(speed.SIDES, "cuda", 64)
+    monkeypatch.setattr(stage_steps, "pretend", lambda processes: None)  # there is a group already
+    monkeypatch.setattr(stage_steps, "STEPS", 3)
+    words = [*THIN, *BF16, "engine.zero_stage=3", "engine.overlap=true", "engine.offload=optimizer"]
+    words += ["data.buckets=[{frames: 5, height: 32, width: 32, batch: 1}]"]
+    assert stage_steps.stage_steps(CONFIGS / "tiny/vit/predictive.yaml", 1, words).batch == 1
+
+
+def at_cpu_sizes(module, monkeypatch) -> None:
+    for table in vars(module).values():
+        if isinstance(table, dict) and table.keys() == {"cuda", "cpu"}:
+            monkeypatch.setitem(table, "cuda", table["cpu"])

@@ -1,0 +1,34 @@
+"""Device placement, checked by running tests on a simulated GPU.
+
+By hand: ``python -m tests.simulated_gpu tests/placement/on_gpu.py``, with any arguments of pytest.
+"""
+
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+import torch
+
+from tests.processes import ROOT
+
+
+@pytest.fixture
+def simulated_gpu(tmp_path: Path) -> Callable[..., None]:
+    """Runs pytest in a process with a simulated GPU, and fails if it does."""
+    if torch.cuda.is_available():
+        pytest.skip("the other tests use this machine's real GPU")
+
+    def run(*words: str) -> None:
+        command = [sys.executable, "-m", "tests.simulated_gpu", f"--basetemp={tmp_path}/inner"]
+        done = subprocess.run([*command, *words], cwd=ROOT, capture_output=True, text=True)
+        assert done.returncode == 0, done.stdout + done.stderr
+
+    return run
+
+
+@pytest.mark.timeout(900)
+def test_stages_and_the_doctors_checks_keep_their_tensors_on_the_right_device(simulated_gpu):
+    engine = ("test_engine.py", "test_activation_checkpointing.py")
+    simulated_gpu("tests/placement/on_gpu.py", *(f"tests/pvvae/engine/{name}" for name in engine))

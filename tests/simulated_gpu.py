@@ -1,0 +1,307 @@
+"""A simulated GPU: arithmetic runs on the CPU, and CUDA's rules of placement are enforced.
+
+Every storage is labelled as the host's or the GPU's. Tensors report the device of their label, and
+an operator that mixes the two raises ``PlacementError``. Whatever would make the host wait for a
+real GPU is appended to ``WAITS``. Kernels, streams, memory and other processes are not simulated.
+
+``install`` changes torch for good, so the fixture ``simulated_gpu`` gives it a process of its own.
+"""
+
+import os
+import sys
+import threading
+from collections.abc import Callable
+from contextlib import nullcontext
+from functools import wraps
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+from unittest import mock
+
+import torch
+import torch.distributed as dist
+from torch import Tensor
+from torch.utils._device import _device_constructors
+from torch.utils._python_dispatch import TorchDispatchMode
+
+HOST, GPU = torch.device("cpu"), torch.device("cuda", 0)
+WAITS: list[str] = []
+"""What waited, and the line that asked for it."""
+
+READS = {"_local_scalar_dense", "item", "is_nonzero", "equal", "nonzero", "masked_select"}
+"""Operators whose result, or its size, the host has to read."""
+COPIES = {"copy_", "_foreach_copy_"}
+INDEXING = {"index", "index_put", "index_put_", "_index_put_impl_"}
+SHAPES_ONLY = {"set_", "view_as", "expand_as", "reshape_as", "_has_compatible_shallow_copy_type"}
+FILLED = ("empty", "zeros", "ones", "full")
+FACTORIES = (
+    *(name + like for name in (*FILLED, "rand", "randn", "randint") for like in ("", "_like")),
+    *("tensor", "as_tensor", "arange", "linspace", "eye", "randperm", "empty_strided"),
+)
+_BASE = torch._C.TensorBase
+_TORCH = str(Path(torch.__file__).parent)
+
+
+class PlacementError(RuntimeError):
+    """CUDA would have refused this."""
+
+
+def _storage(tensor: Tensor) -> Any:
+    return _BASE.untyped_storage(tensor) if _BASE.is_cpu.__get__(tensor) else None
+
+
+def _place(tensor: Tensor) -> torch.device | None:
+    """None for meta tensors, and for those that torch's C++ made from nothing, which fit both."""
+    storage = _storage(tensor)
+    return None if storage is None else getattr(storage, "place", HOST)
+
+
+def _label(tensor: Tensor, place: torch.device | None) -> Tensor:
+    if (storage := _storage(tensor)) is not None:
+        storage.place = place
+    return tensor
+
+
+def _device(tensor: Tensor) -> torch.device:
+    return GPU if _place(tensor) is GPU else _BASE.device.__get__(tensor)
+
+
+def _named(device: Any) -> torch.device | None:
+    kind = "cuda" if isinstance(device, int) else torch.device(device).type
+    return {"cuda": GPU, "cpu": HOST}.get(kind)
+
+
+def _wait(what: str) -> None:
+    frame = sys._getframe()
+    while frame.f_back and frame.f_code.co_filename.startswith((__file__, _TORCH)):
+        frame = frame.f_back
+    WAITS.append(f"{what} at {frame.f_code.co_filename}:{frame.f_lineno}")
+
+
+def _tensors(value: Any) -> list[Tensor]:
+    if isinstance(value, list | tuple):
+        return [tensor for part in value for tensor in _tensors(part)]
+    return [value] if isinstance(value, Tensor) else []
+
+
+class _Rules(TorchDispatchMode):
+    """Checks the inputs of every operator, and labels its outputs."""
+
+    def __torch_dispatch__(self, func: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
+        kwargs, name = kwargs or {}, func._opname
+        inputs = _tensors([args, *kwargs.values()])
+        places = [_place(tensor) for tensor in inputs]
+        on_host = [_label(t, HOST) for t, p in zip(inputs, places, strict=True) if p is HOST]
+        if func.namespace == "c10d" and on_host and name != "barrier":
+            raise PlacementError(f"{name}: NCCL takes no host tensor")
+        if GPU in places:
+            _check(name, args, inputs, on_host)
+        result = func(*args, **kwargs)
+        known = any(t.ndim for t in on_host) or (on_host and None not in places)
+        place = GPU if GPU in places else HOST if known else None
+        for tensor in _tensors(result):
+            if getattr(_storage(tensor), "place", None) is None:
+                _label(tensor, place)
+        return result
+
+
+def _check(name: str, args: Any, inputs: list[Tensor], on_host: list[Tensor]) -> None:
+    """The rules for an operator with at least one input on the GPU."""
+    if name in READS or (name == "index" and any(t.dtype == torch.bool for t in inputs[1:])):
+        _wait(name)
+    if not on_host or name in SHAPES_ONLY:
+        return
+    if name in COPIES:
+        if not any(args[2:]):  # non_blocking
+            _wait(name)
+        return
+    if name in INDEXING and _place(args[0]) is GPU:
+        if any(_place(index) is HOST for index in _tensors(args[1])):
+            _wait("host indices")
+        on_host = [value for value in _tensors(args[2:]) if _place(value) is HOST]
+    writes_host = name.endswith("_") and _place(inputs[0]) is HOST
+    # Most operators take a host tensor without dimensions as a number.
+    if writes_host or name in ("stack", "equal") or any(tensor.ndim for tensor in on_host):
+        raise PlacementError(f"{name} of tensors on {[str(_device(t)) for t in inputs[:4]]}")
+
+
+class _Transfer(torch.autograd.Function):
+    @staticmethod
+    def forward(ctx: Any, tensor: Tensor, place: torch.device) -> Tensor:
+        ctx.source = _place(tensor)
+        return _label(tensor.clone(), place)
+
+    @staticmethod
+    def backward(ctx: Any, gradient: Tensor) -> tuple[Tensor, None]:
+        return _label(gradient.clone(), ctx.source), None
+
+
+def _to(tensor: Tensor, *args: Any, copy: bool = False, **kwargs: Any) -> Tensor:
+    if args and isinstance(args[0], Tensor):
+        args = (args[0].device, args[0].dtype, *args[1:])
+    device, dtype, non_blocking, layout = torch._C._nn._parse_to(*args, **kwargs)
+    place = None if device is None else _named(device)
+    real = HOST if place else device
+    result = _BASE.to(tensor, device=real, dtype=dtype, copy=copy, memory_format=layout)
+    if place is None or place is _place(result):
+        return result
+    if not non_blocking and _place(result) is not None:
+        _wait(f"copy to {place}")
+    return _Transfer.apply(result, place)
+
+
+def _placing(factory: Callable[..., Tensor]) -> Callable[..., Tensor]:
+    """A tensor factory that labels its result with the device it was asked for."""
+    name = factory.__name__
+
+    @wraps(factory)
+    def make(*args: Any, device: Any = None, pin_memory: bool = False, **kwargs: Any) -> Tensor:
+        if device is None:
+            like = args and isinstance(args[0], Tensor)
+            modes = torch.overrides._get_current_function_mode_stack()  # `with torch.device(...)`
+            default = [HOST, *(mode.device for mode in modes if hasattr(mode, "device"))][-1]
+            device = args[0].device if like else default
+        place = _named(device)
+        if place is GPU and kwargs.get("generator") is not None:
+            raise PlacementError(f"{name} on the GPU with a host generator")
+        result = factory(*args, device=HOST if place else device, **kwargs)
+        if name == "as_tensor":  # may share memory with its argument
+            return _to(result, device)
+        if place is GPU and name.endswith("tensor"):
+            _wait(name)
+        return result if "out" in kwargs else _label(result, place)
+
+    return make
+
+
+def _host_only(method: Callable[..., Any], name: str) -> Callable[..., Any]:
+    def call(tensor: Tensor, *args: Any, **kwargs: Any) -> Any:
+        if tensor.is_cuda and not kwargs.get("force"):
+            raise PlacementError(f"{name} of a tensor on the GPU")
+        return method(tensor, *args, **kwargs)
+
+    return call
+
+
+def _tolist(tensor: Tensor) -> Any:
+    if tensor.is_cuda:
+        _wait("tolist")
+    return _BASE.tolist(tensor)
+
+
+def _patch_tensors() -> None:
+    _device_constructors()  # cached, and must list the original factories
+    for name in FACTORIES:
+        setattr(torch, name, _placing(getattr(torch, name)))
+    for name in ("fftfreq", "rfftfreq"):
+        setattr(torch.fft, name, _placing(getattr(torch.fft, name)))
+    members = {
+        **{f"new_{name}": _placing(getattr(_BASE, f"new_{name}")) for name in (*FILLED, "tensor")},
+        "device": property(_device),
+        "is_cuda": property(lambda tensor: _device(tensor) == GPU),
+        "is_cpu": property(lambda tensor: _device(tensor) == HOST),
+        "to": _to,
+        "type_as": _to,
+        "cpu": lambda tensor: _to(tensor, HOST),
+        "cuda": lambda tensor: _to(tensor, GPU),
+        "tolist": _tolist,
+        "numpy": _host_only(_BASE.numpy, "numpy"),
+        "pin_memory": _host_only(lambda tensor: tensor.clone(), "pin_memory"),
+        "record_stream": lambda tensor, stream: None,
+        "__reduce_ex__": _host_only(Tensor.__reduce_ex__, "pickling"),
+        "__deepcopy__": lambda t, memo: t.detach().clone().requires_grad_(t.requires_grad),
+    }
+    for name, member in members.items():
+        setattr(Tensor, name, member)
+
+
+def _returning(value: Any) -> Callable[..., Any]:
+    return lambda *args, **kwargs: value
+
+
+class _Queue:
+    """A stream or an event, whose work is always done."""
+
+    __init__ = record = wait = wait_event = wait_stream = _returning(None)
+    query, elapsed_time = _returning(True), _returning(1.0)
+
+    def record_event(self) -> "_Queue":
+        return self
+
+    def synchronize(self) -> None:
+        _wait("synchronize")
+
+
+def _is_available() -> bool:
+    """True for the project and DeepSpeed. Other libraries would load the real driver."""
+    caller = sys._getframe(1).f_globals["__name__"].partition(".")[0]
+    return caller in ("arch", "pvvae", "stages", "launchers", "tests", "deepspeed")
+
+
+def _patch_cuda() -> None:
+    memory = 80 * 2**30
+    counters = ("memory_allocated", "memory_reserved")
+    answers = {
+        **dict.fromkeys(("set_device", "empty_cache", "reset_peak_memory_stats")),
+        **dict.fromkeys((*counters, *(f"max_{name}" for name in counters)), 2**30),
+        **dict.fromkeys(("current_stream", "default_stream"), _Queue()),
+        "stream": nullcontext(),
+        "device_count": 1,
+        "current_device": 0,
+        "is_bf16_supported": True,
+        "is_current_stream_capturing": False,
+        "get_device_name": "Simulated GPU",
+        "get_device_capability": (9, 0),
+        "get_device_properties": SimpleNamespace(major=9, minor=0, total_memory=memory),
+        "mem_get_info": (memory, memory),
+        "memory_stats": {},
+    }
+    for name, answer in answers.items():
+        setattr(torch.cuda, name, _returning(answer))
+    torch.cuda.is_available = _is_available
+    torch.cuda.Stream = torch.cuda.Event = _Queue
+    torch.cuda.synchronize = lambda device=None: _wait("synchronize")
+    torch.cuda.nvtx.range_push = torch.cuda.nvtx.range_pop = _returning(None)
+
+
+def _patch_collectives() -> None:
+    """NCCL becomes gloo, and sums are checked although a single process would skip them."""
+    from pvvae import distributed
+
+    def sum_(values: Tensor) -> Tensor:
+        if _place(values) is HOST or not values.is_contiguous():
+            raise PlacementError("NCCL sums only contiguous tensors on the GPU")
+        return values
+
+    init = dist.init_process_group
+    dist.init_process_group = lambda backend, **kwargs: init(
+        "gloo" if backend == "nccl" else backend, **kwargs
+    )
+    distributed.sum_ = distributed.collectives.sum_ = sum_
+
+
+def install() -> None:
+    """From now on this process has a GPU. Call it before DeepSpeed is imported."""
+    import torch._dynamo  # noqa: F401 - inspects the functions that are replaced below
+
+    os.environ["DS_ACCELERATOR"] = "cuda"
+    _patch_tensors()
+    _patch_cuda()
+    _patch_collectives()
+    run = threading.Thread.run
+
+    def run_checked(thread: threading.Thread) -> None:
+        with _Rules():  # dispatch modes belong to a thread
+            run(thread)
+
+    mock.patch.object(threading.Thread, "run", run_checked).start()
+    _Rules().__enter__()
+
+
+if __name__ == "__main__":
+    import pytest
+
+    from tests import simulated_gpu  # the module that tests import, not this __main__
+
+    simulated_gpu.install()
+    sys.exit(pytest.main(sys.argv[1:]))
