@@ -1,12 +1,15 @@
 """PV-VAE: predictive video VAEs, and Latte on their latents."""
 
+import re
 from pathlib import Path
 
 from setuptools import find_packages, setup
 
+INIT = (Path(__file__).parent / "pvvae" / "__init__.py").read_text(encoding="utf-8")
+
 setup(
     name="pvvae",
-    version="0.1.0",
+    version=re.findall(r'__version__ = "(.+)"', INIT)[0],
     description="Training system for predictive video VAEs and Latte on their latents",
     long_description=(Path(__file__).parent / "README.md").read_text(encoding="utf-8"),
     long_description_content_type="text/markdown",
@@ -17,6 +20,8 @@ setup(
     ],
     package_dir={"launchers.configs": "configs"},  # by itself the name is another project's
     package_data={
+        "arch": ["aliases.toml"],
+        "pvvae.study.spec": ["*.json"],
         "launchers.configs": ["**/*.yaml"],
         "pvvae.pretrained": ["models/*", "models/*/*"],
         "pvvae.report": ["*.css", "*.html", "*.js"],
@@ -27,6 +32,7 @@ setup(
         "deepspeed>=0.19.6",
         "lpips>=0.1.4",
         "einops",
+        "filelock",
         "webdataset>=1.0",
         "pyyaml",
         "wandb>=0.31",  # sends what a run logged offline, in several parts, as one
@@ -68,5 +74,5 @@ setup(
             "types-PyYAML",
         ],
     },
-    entry_points={"console_scripts": ["pvvae = launchers.cli:main"]},
+    entry_points={"console_scripts": ["pvvae = pvvae.launch:run"]},
 )

@@ -2,8 +2,13 @@
 
 import sys
 
-from launchers.cli import main
-from pvvae.run.process_lifetime import follow_lifeline
+from pvvae.packages import pin
 
-follow_lifeline()  # of a study, say, that gives this command
-sys.exit(main())
+if __name__ == "__main__":
+    pin()
+
+    from launchers.cli import main
+    from pvvae.run.process_lifetime import follow_lifeline
+
+    follow_lifeline()  # of a study, say, that gives this command
+    sys.exit(main())

@@ -14,6 +14,7 @@ from pathlib import Path
 from types import FrameType
 
 from launchers.arguments import BEGINS_ANEW, Parser
+from pvvae import __version__
 from pvvae.accelerator import kernel_line, settle_accelerator
 from pvvae.errors import ConfigError, memory_line, one_line, system_line
 
@@ -140,6 +141,7 @@ def parser() -> Parser:
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
     )
+    whole.add_argument("--version", action="version", version=f"pvvae {__version__}")
     commands = whole.add_subparsers(required=True, metavar="COMMAND", parser_class=Parser)
     for name in COMMANDS:
         # By name: some commands give others, and must be able to import this file.

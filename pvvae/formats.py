@@ -22,9 +22,12 @@ class NewerFormatError(ConfigError):
     """A file from a newer release. It is not damaged, so it must not be skipped or replaced."""
 
 
-def stamp(version: int = 1) -> dict[str, Any]:
-    """The keys that record a file's format version and the release that wrote it."""
-    return {FORMAT_KEY: version, RELEASE_KEY: __version__}
+def stamp(version: int = 1, *, prefix: str = "") -> dict[str, Any]:
+    """The keys that record a file's format version and the release that wrote it.
+
+    In a config of diffusers they need the ``prefix`` "_", or they would be taken for arguments.
+    """
+    return {prefix + FORMAT_KEY: version, prefix + RELEASE_KEY: __version__}
 
 
 def check(data: Mapping[str, Any], where: Path | str, newest: int = 1) -> dict[str, Any]:

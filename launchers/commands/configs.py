@@ -51,6 +51,9 @@ def add(commands: "Commands") -> None:
         metavar="WORD",
         help="only those with this in their path or description",
     )
+    configs.add_argument(
+        "--sbatch", action="store_true", help="print the path of the Slurm batch script instead"
+    )
 
 
 def runnable_configs() -> list[Path]:
@@ -73,6 +76,10 @@ def _number(path: Path) -> tuple[int, str]:
 
 
 def _configs(arguments: argparse.Namespace) -> int:
+    if arguments.sbatch:
+        print(Path(__file__).resolve().parents[1] / "slurm.sbatch")
+        arguments.made = ""
+        return 0
     rows = [(path, _title(path)) for path in runnable_configs()]
     word = re.compile(rf"\b{re.escape(arguments.word)}", re.IGNORECASE)
     found = [(p, t) for p, t in rows if word.search(f"{p.relative_to(ROOT)} {t}")]

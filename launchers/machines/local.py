@@ -18,6 +18,7 @@ from launchers.machines.hostfile import (
 from launchers.machines.priority import pass_on_niceness
 from pvvae.accelerator import given_devices
 from pvvae.errors import ConfigError
+from pvvae.launch import python_module
 from pvvae.run.folder import is_finished
 from pvvae.run.process_lifetime import hold_lifeline
 from pvvae.run.stop_request import STOPPED
@@ -53,7 +54,7 @@ def module_command(
     elif processes > 1:
         where = ["--num_accelerators", str(processes)]
     else:
-        return [sys.executable, "-m", module, *words]
+        return [*python_module(module), *words]
     return [
         *(sys.executable, "-m", LAUNCHER),
         *where,
@@ -63,6 +64,7 @@ def module_command(
         "--log_level",
         "critical",
         "--module",
+        "pvvae.launch",
         module,
         *words,
     ]

@@ -3,11 +3,7 @@
 import os
 from pathlib import Path
 
-PACKAGED = Path(__file__).resolve().parents[1] / "configs"
-"""Where a wheel has them: setup.py puts the folder there."""
-ROOT = PACKAGED if PACKAGED.is_dir() else Path(__file__).resolve().parents[2] / "configs"
-"""In a working copy beside the packages. In a folder of installed packages that name is another
-project's."""
+from pvvae.config.shipped import ROOT as ROOT
 
 
 def config_named(name: str) -> Path:

@@ -3,6 +3,7 @@
 A file may say ``extends:`` (one or several files, merged left to right, relative to itself) and
 ``plugins:`` (Python files that register networks). Mappings merge key by key; one that changes
 its ``name`` replaces the other whole, since the keys belong to the name. ``null`` means None.
+Where ``extends: configs/...`` names no file relative to the YAML, it is the shipped config.
 """
 
 import dataclasses
@@ -18,6 +19,7 @@ from typing import Annotated, Any, TypeVar, Union, get_args, get_origin
 from arch import ranges, registry
 from pvvae.config.overrides import merge
 from pvvae.config.reading import list_of_texts, read_config_file
+from pvvae.config.shipped import find_config
 from pvvae.errors import ConfigError, one_line, quoted, shown
 
 ConfigT = TypeVar("ConfigT")
@@ -55,7 +57,8 @@ def _read(path: Path, *, below: tuple[Path, ...], count: Iterator[int]) -> dict[
     data["plugins"] = [str((path.parent / plugin).resolve()) for plugin in plugins]
     merged: dict[str, Any] = {}
     for base in bases:
-        merged = merge(merged, _read(path.parent / base, below=(*below, whole), count=count))
+        found = find_config(base, path.parent)
+        merged = merge(merged, _read(found, below=(*below, whole), count=count))
     plugins = [*merged.get("plugins", []), *data["plugins"]]
     return merge(merged, data) | {"plugins": list(dict.fromkeys(plugins))}
 

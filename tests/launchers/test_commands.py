@@ -133,7 +133,7 @@ def test_a_dry_run_prints_the_config_and_the_command_and_makes_nothing(
     printed = capsys.readouterr().out
     assert "lr: 0.0003" in printed
     assert "--num_accelerators 2" in printed
-    assert f"--module stages {config} optimizer.lr=3e-4" in printed
+    assert f"--module pvvae.launch stages {config} optimizer.lr=3e-4" in printed
     assert not (tmp_path / "run").exists()
 
 
