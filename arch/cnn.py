@@ -7,7 +7,8 @@ parameter count with a narrow finest level, where time and memory go. Average an
 shortcuts around the resamplers: DC-AE. Attention within frames, in the middle: Wan, SSVAE.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from typing import Literal
 
 import torch
 import torch.nn.functional as F
@@ -18,7 +19,7 @@ from arch import ranges
 from arch.interface import Backbone, BackboneConfig, Posterior, Stride
 from arch.latents import INITIAL_LOGVAR
 from arch.layers.attention import attention
-from arch.layers.causal_conv import CausalConv3d
+from arch.layers.causal_conv import CausalConv3d, CausalUpsampleConv3d
 from arch.layers.norm import ChannelRMSNorm
 from arch.layers.resample import Downsample, Factor, Upsample, cells_of
 from arch.layers.streaming import Past, Stream, by_group, check_chunk, part, through
@@ -63,6 +64,10 @@ class CNNConfig(BackboneConfig):
     head_dim: Channels
     """Channels of one attention head; above 256 no flash kernel takes it."""
 
+    single_frame_taps: Literal["last", "all"] = "last"
+    """Which temporal taps of a kernel learn from a single frame. Runs that the first release began
+    continue with ``all``."""
+
     def __post_init__(self) -> None:
         """Refuse widths whose shortcuts or heads do not come out even.
 
@@ -73,6 +78,9 @@ class CNNConfig(BackboneConfig):
         latents = self.latent_channels
         _check_widths("encoder_channels", self.encoder_channels, 2 * latents, self.head_dim)
         _check_widths("decoder_channels", self.decoder_channels, latents, self.head_dim)
+
+    def portable(self) -> "CNNConfig":
+        return replace(self, single_frame_taps="last")  # it changes gradients only
 
     def build(self) -> "CNN":
         return CNN(self)
@@ -94,6 +102,9 @@ class CNN(Backbone):
         self.latent_channels = config.latent_channels
         self.encoder: Encoder = Encoder(config)
         self.decoder: Decoder = Decoder(config)
+        for layer in self.modules():
+            if isinstance(layer, CausalConv3d | CausalUpsampleConv3d):
+                layer.all_taps_learn = config.single_frame_taps == "all"
 
     @property
     def head(self) -> nn.Module:  # type: ignore[override]

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
 from pvvae.metrics.results import FILE
@@ -100,7 +101,7 @@ def _results(path: Path) -> Row:
     if not path.exists():
         return found
     with expected_form(path):
-        for name, value in read_object(path)["metrics"].items():
+        for name, value in formats.check(read_object(path), path)["metrics"].items():
             low, high = value.get("interval") or (None, None)
             found |= {f"results.{name}": value["value"]}
             if low is not None:

@@ -3,13 +3,19 @@
 import importlib
 import pkgutil
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 
 import stages
 from pvvae import config as codec
-from pvvae.errors import ConfigError
+from pvvae.config.defaults import with_defaults
+from pvvae.errors import ConfigError, one_line
+from pvvae.run.folder import check_same_config, is_begun, is_done, read_config
+from pvvae.run.migrations import former_folders, migrate
+from pvvae.run.request import Request, request_of
+from pvvae.run.stored_settings import stored_settings
 
 _NOT_STAGES = ("program", "__main__")
 LIKE = "like"
@@ -29,6 +35,66 @@ def load(path: Path, overrides: Sequence[str]) -> tuple[Callable[[Any], None], A
         ConfigError: for anything wrong with the file or the overrides.
     """
     return decode(codec.apply_overrides(codec.read_yaml(path), overrides), path)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Start:
+    """A stage that is ready to begin or to continue."""
+
+    run: Callable[[Any], None]
+    config: Any
+    request: Request
+    note: str = ""
+    """A line for the user if the run keeps settings that its config no longer gives."""
+
+    def already_finished(self) -> bool:
+        """Whether nothing is left to do, which is then printed.
+
+        Raises:
+            ConfigError: if the folder holds a run with other settings.
+        """
+        folder, plain = Path(self.config.run), resolved(self.config)
+        check_same_config(folder, plain, self.config)
+        done = is_done(folder, plain)
+        if done:
+            if self.note:
+                print(self.note)
+            print(f"{folder}: is finished; `pvvae report` shows it")
+        return done
+
+
+def resume(path: Path, sets: Mapping[str, Any]) -> Start:
+    """Like :func:`load`, but a begun run keeps its settings where the release has changed them.
+
+    Raises:
+        ConfigError: for anything wrong with the file or the overrides.
+    """
+    data, request = _read(path, sets)
+    folder = Path(str(data.get("run")))
+    if not is_begun(folder):
+        run, config = decode(data, path)
+        return Start(run=run, config=config, request=request)
+    try:
+        current = resolved(decode(data, path)[1])
+    except ConfigError:  # the user's keys may fit only the settings that the run began with
+        current = data
+    settings = stored_settings(folder, current, path, request)
+    run, config = decode(migrate(folder, read_config(folder), settings), path)
+    kept = codec.differences(resolved(config), with_defaults(current, config))
+    listed = "; ".join(line.replace(" != ", ", not ", 1) for line in kept)
+    note = f"{folder}: keeps the settings it began with ({listed}); a new run=... gets the new ones"
+    return Start(run=run, config=config, request=request, note=one_line(note) if kept else "")
+
+
+def run_folder(path: Path, sets: Mapping[str, Any]) -> Path:
+    """The run folder of a config, found without importing its stage."""
+    return Path(str(_read(path, sets)[0].get("run")))
+
+
+def _read(path: Path, sets: Mapping[str, Any]) -> tuple[dict[str, Any], Request]:
+    data = codec.apply_values(codec.read_yaml(path), sets)
+    request = request_of(path, sets)
+    return data | former_folders(data, request.stated), request
 
 
 def decode(plain: Mapping[str, Any], path: Path) -> tuple[Callable[[Any], None], Any]:

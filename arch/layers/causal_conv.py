@@ -50,6 +50,7 @@ class CausalConv3d(Stream, nn.Conv3d):
             in_channels, out_channels, kernel, stride, padding=(0, kernel // 2, kernel // 2)
         )
         self.past = kernel - 1
+        self.all_taps_learn = False
         _initialise(self)
 
     def forward(self, x: Tensor, before: Tensor | None = None) -> Tensor:
@@ -61,7 +62,8 @@ class CausalConv3d(Stream, nn.Conv3d):
             return super().forward(torch.cat([before, x], dim=2))
         if x.shape[2] > 1:
             return super().forward(repeat_first(x, self.past))
-        kernel = _present_learns(self.weight).sum(dim=2)  # every tap meets the same frame
+        weight = self.weight if self.all_taps_learn else _present_learns(self.weight)
+        kernel = weight.sum(dim=2)  # every tap meets the same frame
         image = F.conv2d(x[:, :, 0], kernel, self.bias, self.stride[1:], self.padding[1:])
         return image[:, :, None]
 
@@ -85,12 +87,13 @@ class CausalUpsampleConv3d(Stream, nn.Conv3d):
         super().__init__(in_channels, out_channels, 3, padding=(0, 1, 1))
         self.time = time
         self.past = 1 if time else 2
+        self.all_taps_learn = False
         _initialise(self)
 
     def forward(self, x: Tensor, before: Tensor | None = None) -> Tensor:
         """(B, C, T, H, W) -> (B, C', 2T - 1 or T, 2H, 2W); 2T or T with the frames ``before``."""
         if x.shape[2] == 1 and before is None:
-            weight = _present_learns(self.weight)
+            weight = self.weight if self.all_taps_learn else _present_learns(self.weight)
             kernel = _folded(weight, torch.ones(1, 3, device=x.device))[:, :, 0]
             image = F.conv_transpose2d(x[:, :, 0], kernel, self.bias, stride=2, padding=1)
             return image[:, :, None]

@@ -15,6 +15,7 @@ from launchers.bench import (
     optimizations,
     packing,
     scenes,
+    startup,
     tiles,
     vae,
 )
@@ -53,6 +54,7 @@ BENCHES: dict[str, Bench] = {
     "metrics": metrics,
     "prepare": packing,
     "scenes": scenes,
+    "startup": startup,
     "tiles": tiles,
     "vae": vae,
 }

@@ -75,6 +75,7 @@ def add(commands: "Commands") -> None:
 def _train(arguments: argparse.Namespace) -> int:
     from launchers.machines.command import StageCommand
     from pvvae import config as codec
+    from stages import program
 
     command = StageCommand(
         config=arguments.config,
@@ -86,7 +87,7 @@ def _train(arguments: argparse.Namespace) -> int:
         return _show(command)
     status = command.run()
     if status == 0:
-        _close(Path(command.load().run))
+        _close(program.run_folder(command.config, command.sets))
     return status
 
 

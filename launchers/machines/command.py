@@ -18,8 +18,10 @@ import yaml
 from launchers import cli
 from launchers.machines.local import check_machines, explain, run_to_end
 from launchers.machines.shipped_configs import ROOT, as_typed
+from launchers.machines.single import is_single, run_single
 from pvvae import config as codec
 from pvvae.errors import ConfigError
+from pvvae.launch import python_module
 from pvvae.run.folder import check_same_config, is_done
 from stages import program
 
@@ -53,8 +55,7 @@ class StageCommand:
         Raises:
             ConfigError: for anything wrong with the file or with a change.
         """
-        data = codec.apply_values(codec.read_yaml(self.config), self.sets)
-        return program.decode(data, self.config)[1]
+        return program.resume(self.config, self.sets).config
 
     def check(self) -> None:
         """Load the config and compare it with what its run folder was begun with.
@@ -63,7 +64,7 @@ class StageCommand:
             ConfigError: if the stage refuses it, or the folder holds another run.
         """
         config = self.load()
-        check_same_config(Path(config.run), program.resolved(config))
+        check_same_config(Path(config.run), program.resolved(config), config)
 
     @property
     def done(self) -> bool:
@@ -97,13 +98,13 @@ class StageCommand:
         Raises:
             ConfigError: for a config or a number of processes that cannot be.
         """
-        config = self.load()
+        if "torch" not in sys.modules and self.hostfile is None and is_single(self.processes):
+            return run_single(self.config, self.sets, self.overrides)
+        stage = program.resume(self.config, self.sets)
+        config = stage.config
         processes = self.processes_for(config)
         folder = Path(config.run)
-        plain = program.resolved(config)
-        check_same_config(folder, plain)
-        if is_done(folder, plain):
-            print(f"{folder}: is finished; `pvvae report` shows it")
+        if stage.already_finished():
             return 0
         if self.hostfile is None:
             config.check(processes)
@@ -133,7 +134,7 @@ class ConsoleCommand:
     @property
     def line(self) -> list[str]:
         """The command line of a process that gives it."""
-        return [sys.executable, "-m", "launchers", *self.words]
+        return [*python_module("launchers"), *self.words]
 
 
 Command = StageCommand | ConsoleCommand

@@ -15,6 +15,7 @@ from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.study.outcomes import read_outcomes
 from pvvae.study.runs.journal import Journal
+from pvvae.study.spec.added_keys import without_added_defaults
 from pvvae.study.spec.entries import Sets, StageEntry
 from pvvae.study.spec.expansion import Expansion, Task, Trial, expand
 from pvvae.study.spec.references import referred
@@ -190,7 +191,8 @@ class _Resolver:
         data = codec.merge({"run": "run"}, self._files[path])
         changes = {key: value for key, value in sets.items() if key != CONFIG}
         data = codec.apply_values(data, changes)
-        plain = program.resolved(program.decode(data, path)[1])
+        config = program.decode(data, path)[1]
+        plain = without_added_defaults(program.resolved(config), config)
         return {key: value for key, value in plain.items() if key != "run"}
 
     def _check_command(self, entry: StageEntry, words: Sequence[str]) -> None:

@@ -13,6 +13,7 @@ from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 
+from pvvae import formats
 from pvvae.files import write_json
 
 LOOKED_AT = "clips/about.json"
@@ -70,6 +71,7 @@ class Results:
             "seeds": dict(self.seeds),
             "weights": dict(self.weights),
             "versions": {name: version(name) for name in PACKAGES},
+            **formats.stamp(),
             **self.facts,
             "times": dict(self.times),
         }

@@ -7,6 +7,7 @@ from io import BytesIO
 from pathlib import Path
 from typing import Any
 
+from pvvae import formats
 from pvvae.addresses import is_remote, read_address
 from pvvae.errors import ConfigError
 
@@ -24,6 +25,8 @@ INDEXES = ("index.pvvae.json", "index.json", "train/stats.json")
 last has the statistics of all latents of a run of extract_latents."""
 DETAILS = b'"details": '
 """How the line of an index begins that came later, and without which the clips are the same."""
+STAMPS = tuple(f'"{key}": '.encode() for key in formats.stamp())
+"""How the lines of the version stamp begin: the same data has one digest in every release."""
 DIGITS = 12
 """Digits of a digest by which data are accepted. Ours: no two sets of one user's share as many."""
 
@@ -59,7 +62,7 @@ def _index_at(url: str) -> bytes:
 def _digest(lines: Iterable[bytes]) -> str:
     digest = hashlib.sha256()
     for line in lines:
-        if not line.startswith(DETAILS):
+        if not line.startswith(DETAILS) and not line.lstrip().startswith(STAMPS):
             digest.update(line)
     return digest.hexdigest()
 

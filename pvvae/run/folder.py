@@ -8,9 +8,12 @@ from pathlib import Path
 from typing import Any
 
 from pvvae import config as codec
+from pvvae.config.defaults import restricted, with_defaults
 from pvvae.config.reading import parse_json, read_text, read_yaml_text
 from pvvae.errors import ConfigError, quoted
 from pvvae.run.data_seen import DATA, data_seen, index_digest, is_accepted, value_at
+from pvvae.run.migrations import migrated_settings
+from pvvae.run.provenance_file import read_provenance
 
 FREE_KEYS = (
     *("run", "tracking", "plugins", "watch", "sequence_parallel", "real_features"),
@@ -24,6 +27,7 @@ FREE_WITHIN: Mapping[str, Sequence[str]] = {
         (
             *("zero_stage", "bucket_elements", "persistent_elements", "overlap"),
             *("activation_checkpointing", "compile", "offload"),
+            *("autotune", "tf32", "deterministic", "reduce_precision"),
         ),
     ),
     "early": ("real_features",),
@@ -37,9 +41,11 @@ READ_BY_OTHERS: Mapping[str, tuple[type, str]] = {
     "sampler": (dict, "a mapping"),
 }
 """Keys of a run's config that more than its own stage reads, and what they are there."""
+INHERITED = "inherited.json"
+"""In the run folder: facts that came with the weights that the run began with."""
 BEGUN = (
     *("config.yaml", "provenance.json", "data.json", "data_seen.json", "progress.json"),
-    *("wandb", "wandb_id", "stalls", "profile"),
+    *("wandb", "wandb_id", "stalls", "profile", INHERITED),
 )
 """What a run may write before its first result."""
 FREE_GOING_ON = (
@@ -100,6 +106,7 @@ def read_config(folder: Path) -> dict[str, Any]:
             "not a run folder (it has no config.yaml)" if folder.exists() else "no such run folder"
         )
         raise ConfigError(f"{folder}: {what}; `pvvae train` makes one, `pvvae status` lists them")
+    read_provenance(folder)  # refuses a run from a newer release
     data = read_yaml_text(path)
     if not isinstance(data, dict) or not all(isinstance(key, str) for key in data):
         raise ConfigError(f"{path}: damaged: a run's config is a mapping of words")
@@ -165,12 +172,14 @@ def step_of(line: str) -> int | None:
         return None  # the last line of a killed run
 
 
-def check_same_config(folder: Path, plain: Mapping[str, Any]) -> None:
+def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None) -> None:
     """Refuse to go on in a folder with another config; one without results may get any.
 
     Args:
         folder: of a run, or where one will be.
         plain: the resolved config, ``stage`` included.
+        config: its dataclass. Keys that are newer than the run must have its defaults; without it
+            they are left for the stage to check.
 
     Raises:
         ConfigError: naming the first key that differs.
@@ -178,13 +187,15 @@ def check_same_config(folder: Path, plain: Mapping[str, Any]) -> None:
     if not is_begun(folder):
         return
     then = read_config(folder)
-    found = codec.differences(bound(then), bound(plain))
+    now = restricted(plain, then) if config is None else plain
+    found = codec.differences(bound(with_defaults(then, config)), bound(now))
     other = [line for line in found if not _may_change(line.partition(": ")[0], folder, plain)]
     if other:
         raise ConfigError(
             f"{folder}: this run folder was made with another config: {other[0]}"
             f"{f' and {len(other) - 1} more' if len(other) > 1 else ''}; "
-            "choose another run=..., or remove the folder"
+            f"choose another run=..., or continue it as it began: "
+            f"pvvae train {folder / 'config.yaml'} run={folder}"
         )
 
 
@@ -196,17 +207,7 @@ def changes(folder: Path, plain: Mapping[str, Any]) -> list[str]:
     if not is_begun(folder):
         return []
     then = {key: value for key, value in read_config(folder).items() if key != "run"}
-    return codec.differences(then, _without_new_keys(plain, then))
-
-
-def _without_new_keys(plain: Mapping[str, Any], then: Mapping[str, Any]) -> dict[str, Any]:
-    return {
-        key: _without_new_keys(value, then[key])
-        if isinstance(value, Mapping) and isinstance(then[key], Mapping)
-        else value
-        for key, value in plain.items()
-        if key in then
-    }
+    return codec.differences(then, restricted(plain, then))
 
 
 def is_done(folder: Path, plain: Mapping[str, Any]) -> bool:
@@ -236,7 +237,8 @@ def _may_change(path: str, folder: Path, plain: Mapping[str, Any]) -> bool:
         return now is not None and bool(now == seen or is_accepted(now, plain))
     if path == "objective.drop":  # what "batch" was before it drew one number for all slots
         return (value_at(read_config(folder), path), value_at(plain, path)) == ("batch", "slot")
-    return path in FREE_GOING_ON
+    migrated = migrated_settings(folder, read_config(folder))
+    return path in FREE_GOING_ON or (path, value_at(plain, path)) in migrated.items()
 
 
 def _any_length(plain: Mapping[str, Any]) -> bool:

@@ -6,6 +6,7 @@ import os
 from pathlib import Path
 from typing import Any
 
+from pvvae import formats
 from pvvae.config.reading import file_digest, read_object
 from pvvae.errors import ConfigError
 from pvvae.run.folder import step_of_folder
@@ -16,7 +17,9 @@ MANIFEST = "manifest.json"
 def read_manifest(path: Path) -> dict[str, Any] | None:
     """The manifest of the checkpoint ``path``; None if there is none that can be read."""
     try:
-        manifest = read_object(path / MANIFEST)
+        manifest = formats.check(read_object(path / MANIFEST), path / MANIFEST)
+    except formats.NewerFormatError:
+        raise  # taken for damage, it would be skipped and then overwritten
     except ConfigError:
         return None
     return manifest if _is_manifest(manifest) else None
@@ -25,7 +28,7 @@ def read_manifest(path: Path) -> dict[str, Any] | None:
 def write_manifest(path: Path, manifest: dict[str, Any]) -> None:
     """Write the manifest of the checkpoint ``path``; it is on disk afterwards."""
     with (path / MANIFEST).open("w") as file:
-        json.dump(manifest, file, indent=1)
+        json.dump(manifest | formats.stamp(), file, indent=1)
         file.flush()
         os.fsync(file.fileno())
 

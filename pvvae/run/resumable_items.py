@@ -120,7 +120,9 @@ class ResumableItems(Generic[T]):
     def _leave(self) -> NoReturn:
         self._settle()
         self._note()
+        distributed.barrier()
         self._record.close()
+        distributed.barrier()  # the launcher kills all processes once the first one has ended
         raise Stopped(
             f"{self._record.folder}: stopped with {self._done} of {self._total} clips saved; "
             "run the same command again to continue"

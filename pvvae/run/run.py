@@ -19,10 +19,11 @@ import yaml
 
 from arch.ranges import Seed
 from pvvae import config as codec
-from pvvae import distributed
+from pvvae import distributed, formats
 from pvvae.files import raise_if_unwritable, write_json, write_text
-from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, other_data
+from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, other_data, value_at
 from pvvae.run.folder import (
+    INHERITED,
     QUARANTINE,
     changes,
     check_same_config,
@@ -30,10 +31,14 @@ from pvvae.run.folder import (
     is_done,
     is_finished,
     is_longer,
+    read_config,
     step_of,
 )
+from pvvae.run.migrations import MIGRATED, migrated_settings, numeric_changes
 from pvvae.run.process_lifetime import lock_folder
 from pvvae.run.progress_bar import say
+from pvvae.run.provenance_file import PROVENANCE, read_provenance
+from pvvae.run.request import CURRENT
 from pvvae.run.tracking import Tracker, TrackingConfig
 
 HANG_SECONDS = 600.0
@@ -69,6 +74,10 @@ class RunConfig:
             ConfigError: naming the key or the folder.
         """
 
+    def inherited(self) -> dict[str, Any] | None:
+        """Facts about the initial weights that the run folder has to keep, if there are any."""
+        return None
+
 
 class Run:
     """One run folder, held by this process for as long as it lives."""
@@ -83,10 +92,10 @@ class Run:
         self.stage = stage
         self._plain = {"stage": stage, **codec.encode(config)}
         self._tracker: Tracker | None = None
-        check_same_config(self.folder, self._plain)
+        check_same_config(self.folder, self._plain, config)
         goes_on = is_begun(self.folder) and not is_done(self.folder, self._plain)
         self._other = other_data(self.folder, self._plain) if goes_on else {}
-        distributed.from_main(lambda: self._open(config.tracking))
+        distributed.from_main(lambda: self._open(config, goes_on=goes_on))
 
     @property
     def title(self) -> str:
@@ -94,9 +103,16 @@ class Run:
         name = self.folder.name
         return name if name == self.stage else f"{name}, {self.stage}"
 
-    def _open(self, tracking: TrackingConfig) -> None:
+    def _open(self, config: RunConfig, *, goes_on: bool) -> None:
         """Take the folder, on the main process."""
         self._lock = lock_folder(self.folder)
+        if not is_begun(self.folder):  # what a failed start left may be of another config
+            for name in (PROVENANCE, INHERITED):
+                (self.folder / name).unlink(missing_ok=True)
+        else:
+            self._migrate(goes_on=goes_on)
+        if not (self.folder / INHERITED).exists() and (inherited := config.inherited()):
+            write_json(self.folder / INHERITED, inherited)
         changed = changes(self.folder, self._plain)
         changed += [f"{path}: other data, {digest}" for path, digest in self._other.items()]
         if changed:
@@ -106,7 +122,17 @@ class Run:
             write_json(self.folder / "provenance.json", provenance())
         if not self.finished:  # a run that is complete asks no server
             self._see_data()
-        self._tracker = Tracker(tracking, folder=self.folder, settings=self._plain)
+        self._tracker = Tracker(config.tracking, folder=self.folder, settings=self._plain)
+
+    def _migrate(self, *, goes_on: bool) -> None:
+        """Record how a run of an earlier release continues, before its config is rewritten."""
+        stored, known = read_config(self.folder), read_provenance(self.folder)
+        needed = migrated_settings(self.folder, stored)
+        applied = {key: new for key, new in needed.items() if value_at(self._plain, key) == new}
+        if applied and applied != known.get(MIGRATED):
+            write_json(self.folder / PROVENANCE, known | {MIGRATED: applied})
+        for reason in numeric_changes(self.folder, stored, self._plain) if goes_on else ():
+            say(f"{self.folder}: numbers will differ from the release that began it: {reason}")
 
     def _note(self, changed: list[str]) -> None:
         """Keep, with the run's provenance, that it goes on under another config."""
@@ -189,7 +215,10 @@ class Run:
 def provenance() -> dict[str, Any]:
     """Where a run comes from: command, code, versions, machine."""
     packages = ("torch", "deepspeed", "numpy", "lpips", "webdataset")
+    request = CURRENT.get()
     return {
+        **formats.stamp(),
+        **({"request": codec.encode(request)} if request else {}),
         "command": " ".join(sys.argv),
         "commit": _commit(),
         "python": platform.python_version(),
@@ -205,7 +234,10 @@ def _clock() -> str:
 
 def _commit() -> str | None:
     """The project's, if it came with its history and git is here."""
-    words = ["git", "-C", str(Path(__file__).resolve().parents[2]), "rev-parse", "HEAD"]
+    root = Path(__file__).resolve().parents[2]
+    if not (root / ".git").exists():  # an environment may lie inside the user's own repository
+        return None
+    words = ["git", "-C", str(root), "rev-parse", "HEAD"]
     try:
         found = subprocess.run(words, capture_output=True, text=True, check=False)
     except FileNotFoundError:

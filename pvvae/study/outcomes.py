@@ -11,6 +11,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
+from pvvae import formats
 from pvvae.errors import ConfigError
 from pvvae.run.folder import is_finished
 
@@ -94,7 +95,8 @@ def write_outcome(folder: Path, outcome: Outcome) -> Path:
 
     path = folder / OUTCOMES / file_name(outcome.arm, outcome.seed)
     # Keys are sorted in the file, so the order of factors is kept beside them.
-    write_json(path, plain_outcome(outcome) | {"factors": list(outcome.arm)}, shared=True)
+    plain = plain_outcome(outcome) | {"factors": list(outcome.arm)}
+    write_json(path, plain | formats.stamp(), shared=True)
     return path
 
 
@@ -120,7 +122,7 @@ def read_outcome(path: Path) -> Outcome:
         ConfigError: if the file is none.
     """
     try:
-        plain: dict[str, Any] = json.loads(path.read_text())
+        plain = formats.check(json.loads(path.read_text()), path)
         arm = {name: str(plain["arm"][name]) for name in plain.pop("factors")}
         curves, hours = (
             {name: tuple((float(x), float(y)) for x, y in points) for name, points in told.items()}
@@ -136,6 +138,8 @@ def read_outcome(path: Path) -> Outcome:
         }
         read = {"arm": arm, "curves": curves, "hours": hours, "shared": shared, "times": times}
         return Outcome(**plain | read)
+    except formats.NewerFormatError:
+        raise
     except (ValueError, KeyError, TypeError, AttributeError) as error:
         raise ConfigError(
             f"{path}: not an outcome of a study ({error}); remove it, and the same command makes "

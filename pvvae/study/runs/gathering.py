@@ -5,6 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
 from pvvae.run.device_hours import device_hours
@@ -219,7 +220,7 @@ def _lacks(measure: MeasureEntry, cell: Trial) -> bool:
 
 def _results(path: Path) -> dict[str, Any]:
     """A stage's results, whose metrics are a mapping of mappings."""
-    plain = read_object(path)
+    plain = formats.check(read_object(path), path)
     metrics = plain.get("metrics")
     if not isinstance(metrics, dict) or not all(isinstance(m, dict) for m in metrics.values()):
         raise ConfigError(f"{path}: damaged: metrics must be a mapping of values")

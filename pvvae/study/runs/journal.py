@@ -15,6 +15,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import IO, Any
 
+from pvvae import formats
 from pvvae.files import raise_if_unwritable
 
 FILE = "journal.jsonl"
@@ -77,7 +78,7 @@ class Journal:
             with self._path.open("ab+") as file:
                 with suppress(OSError):  # some network disks have no locks
                     fcntl.flock(file, fcntl.LOCK_EX)
-                text = json.dumps(line) + "\n"
+                text = json.dumps({**line, **formats.stamp()}) + "\n"
                 file.write(("" if _whole(file) else "\n").encode() + text.encode())
         except OSError as error:
             raise_if_unwritable(error, self._path)
@@ -128,10 +129,12 @@ class Journal:
 def _lines(path: Path) -> Iterator[dict[str, Any]]:
     """Whole lines of a journal."""
     for line in path.read_text().splitlines() if path.is_file() else []:
-        with suppress(ValueError):  # cut by a kill
+        try:
             found = json.loads(line)
-            if isinstance(found, dict):
-                yield found
+        except ValueError:  # cut by a kill
+            continue
+        if isinstance(found, dict):
+            yield formats.check(found, path)
 
 
 def _whole(file: IO[bytes]) -> bool:

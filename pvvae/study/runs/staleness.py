@@ -7,7 +7,10 @@ from pathlib import Path
 from typing import Any
 
 from pvvae import config as codec
+from pvvae.config.defaults import restricted
 from pvvae.run.folder import bound, is_run, read_config
+from pvvae.run.migrations import MIGRATED, migrate
+from pvvae.run.provenance_file import read_provenance
 from pvvae.study.outcomes import Outcome
 from pvvae.study.spec.expansion import DIGITS, RUNS, Task, Trial
 from pvvae.study.spec.references import REFERENCE, referred
@@ -23,16 +26,19 @@ def why_another(cell: Trial) -> str:
         lines = _differences(task, folders)
         if lines:
             return (
-                f"stage {stage}: {task.folder} was made with another config: {lines[0]}; remove "
-                "it and give the study again"
+                f"stage {stage}: {task.folder} was made with another config: {lines[0]}; move "
+                "it aside and give the study again"
             )
     return ""
 
 
 def _differences(task: Task, folders: Mapping[str, str]) -> list[str]:
-    then = bound(_config(task.folder, (task.folder / "config.yaml").stat().st_mtime_ns))
+    stored = _config(task.folder, (task.folder / "config.yaml").stat().st_mtime_ns)
+    then = bound(stored)
     now = bound({**task.plain, "seed": task.seed} if task.seed is not None else task.plain)
-    return codec.differences(then, {key: _asked(now[key], then.get(key), folders) for key in now})
+    now = migrate(task.folder, stored, now) if MIGRATED in read_provenance(task.folder) else now
+    asked = {key: _asked(now[key], then.get(key), folders) for key in now}
+    return codec.differences(restricted(then, asked), asked)  # see added_keys.py
 
 
 def _asked(now: Any, then: Any, folders: Mapping[str, str]) -> Any:
@@ -85,7 +91,7 @@ def _difference(run: Path, task: Task) -> str:
         return f"was made otherwise, in {run}"
     then = {k: v for k, v in bound(read_config(run)).items() if k != "seed"}
     now = {k: v for k, v in bound(task.plain).items() if k != "seed"}
-    lines = codec.differences(_masked(then), _masked(now))
+    lines = codec.differences(_masked(restricted(then, now)), _masked(now))
     if not lines:
         return "builds on other runs"
     path, _, values = lines[0].partition(": ")

@@ -58,7 +58,8 @@ def test_a_new_run_folder_says_what_it_is(folder: Path) -> None:
         "steps": 10,
     }
     facts = json.loads((folder / "provenance.json").read_text())
-    assert set(facts) == {"command", "commit", "packages", "processes", "python", "started"}
+    origin = {"command", "commit", "packages", "processes", "python", "started"}
+    assert set(facts) == origin | {"format_version", "pvvae_version"}
 
 
 def test_a_machine_without_git_has_runs_too(
@@ -72,6 +73,7 @@ def test_a_machine_without_git_has_runs_too(
 def test_the_first_provenance_stays(folder: Path) -> None:
     opened(folder).close()
     (folder / "provenance.json").write_text("{}")
+    (folder / "metrics.jsonl").touch()  # a folder without results begins anew
     opened(folder).close()
     assert (folder / "provenance.json").read_text() == "{}"
 
