@@ -5,10 +5,12 @@ it goes on practising, and latents are the same either way.
 """
 
 from dataclasses import dataclass
+from typing import Any
 
 from arch.ranges import Steps
 from pvvae.errors import ConfigError
 from pvvae.planning.flops import slot_counter
+from pvvae.pretrained.inherited import inherited_from
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig
 from pvvae.vae.trainer import train
@@ -29,6 +31,9 @@ class Config(VAETrainingConfig):
                 "init: this stage trains the decoder of a trained VAE; name its run folder or "
                 "file of weights (init=RUN)"
             )
+
+    def inherited(self) -> dict[str, Any] | None:
+        return inherited_from(self.init, frozen_encoder=True)
 
 
 def run(config: Config) -> None:

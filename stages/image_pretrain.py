@@ -1,10 +1,12 @@
 """Stage 1: the VAE learns images at several resolutions (section 3.2)."""
 
 from dataclasses import dataclass
+from typing import Any
 
 from arch.interface import DiscriminatorConfig
 from arch.ranges import Steps
 from pvvae.planning.flops import slot_counter
+from pvvae.pretrained.inherited import inherited_from
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig
 from pvvae.vae.trainer import train
@@ -21,6 +23,9 @@ class Config(VAETrainingConfig):
     """No GAN among images. Section 3.2 starts it at step 5,000 "during training" without saying of
     which stage; ours: of the video stage, since 5,000 steps from scratch are too early for every
     peer (they wait for 20,000 to 50,000) and right after a long image pretraining."""
+
+    def inherited(self) -> dict[str, Any] | None:
+        return inherited_from(self.init, frozen_encoder=False)
 
 
 def run(config: Config) -> None:

@@ -1,9 +1,11 @@
 """Stage 2: predictive reconstruction of video (sections 3.1 and 3.2)."""
 
 from dataclasses import dataclass
+from typing import Any
 
 from arch.ranges import Steps
 from pvvae.planning.flops import slot_counter
+from pvvae.pretrained.inherited import inherited_from
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig
 from pvvae.vae.trainer import train
@@ -16,6 +18,9 @@ class Config(VAETrainingConfig):
     steps: Steps = 50_000
     """Section 3.2."""
     objective: ObjectiveConfig = ObjectiveConfig()
+
+    def inherited(self) -> dict[str, Any] | None:
+        return inherited_from(self.init, frozen_encoder=False)
 
 
 def run(config: Config) -> None:

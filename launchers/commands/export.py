@@ -1,6 +1,7 @@
 """``pvvae export``: a trained network for use elsewhere."""
 
 import argparse
+import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -29,7 +30,7 @@ pretrained    a folder for pvvae.autoencoder.Autoencoder.from_pretrained, for di
               (pvvae.diffusers.AutoencoderPV), and for all commands that take a trained VAE
 diffusers     a folder for diffusers' own class, for Wan's VAEs. If only the decoder was trained,
               it replaces the VAE in a pipeline. Otherwise the latents have changed: latents_mean
-              and latents_std are then 0 and 1, and extract_latents measures them
+              and latents_std are then 0 and 1, unless --latents gives measured ones
 torch-export  a folder with encoder and decoder as graphs of fixed shapes, which run without this
 and onnx      project; its README.md says how. With --stream they process long videos in chunks
 """
@@ -37,7 +38,7 @@ FORMATS = ("safetensors", "pretrained", "diffusers", "torch-export", "onnx")
 GRAPHS = ("torch-export", "onnx")
 OPTIONS = {
     "--network": ("safetensors",),
-    "--latents": ("pretrained", *GRAPHS),
+    "--latents": ("pretrained", "diffusers", *GRAPHS),
     "--clip": GRAPHS,
     "--stream": GRAPHS,
 }
@@ -126,6 +127,7 @@ def _weights(arguments: argparse.Namespace) -> int:
 
     from pvvae.files import write_atomic
     from pvvae.pretrained.checkpoint_weights import networks_in, read_network
+    from pvvae.pretrained.inherited import WeightFacts, file_metadata, weight_facts
     from pvvae.pretrained.runs import checkpoint_of
 
     run, out = arguments.run, arguments.out
@@ -135,7 +137,8 @@ def _weights(arguments: argparse.Namespace) -> int:
         raise ConfigError(f"{out}: is a folder; name a file, like {out / name}.safetensors")
     check_ending(out, ".safetensors", what="a file of weights")  # by which stages know it
     weights = read_network(found.folder, name)
-    write_atomic(out, lambda partial: save_file(weights, partial))
+    metadata = file_metadata(weight_facts(run) if name == "vae" else WeightFacts())
+    write_atomic(out, lambda partial: save_file(weights, partial, metadata))
     print(f"{out}: {name} of {run} after {found.step} steps")
     if name == "vae":
         arguments.then = ("pvvae train CONFIG init={out}",)
@@ -155,10 +158,19 @@ def _pretrained(arguments: argparse.Namespace) -> int:
 
 def _backbone(arguments: argparse.Namespace) -> int:
     """A folder of the backbone's own class."""
+    from pvvae.pretrained.inherited import weight_facts
     from pvvae.pretrained.vae_source import export_backbone
 
-    step = export_backbone(arguments.run, arguments.out, step=arguments.step)
+    step = export_backbone(
+        arguments.run, arguments.out, step=arguments.step, latents=arguments.latents
+    )
     print(f"{arguments.out}: backbone of {arguments.run} after {step} steps, without its pad")
+    if arguments.latents is None and weight_facts(arguments.run).latents is None:
+        print(
+            f"pvvae: {arguments.out}: latents_mean is 0 and latents_std is 1, because none are "
+            "known for this encoder; run stage extract_latents and pass it as --latents",
+            file=sys.stderr,
+        )
     arguments.made = "{out}, for pipelines of diffusers"
     return 0
 

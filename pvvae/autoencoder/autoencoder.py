@@ -3,6 +3,7 @@
 diffusers itself is not needed; its pipelines take :class:`pvvae.diffusers.AutoencoderPV`.
 """
 
+import warnings
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Self
@@ -13,7 +14,9 @@ from torch import Tensor, nn
 from pvvae.autoencoder.outputs import Decoded, Encoded, LatentDistribution
 from pvvae.autoencoder.tiling import Tiles, Tiling
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.runs import channel_facts, load_vae, trained_frames, vae_config
+from pvvae.pretrained.box import pretrained_name
+from pvvae.pretrained.inherited import lost_statistics, weight_facts
+from pvvae.pretrained.runs import channel_facts, load_vae, vae_config
 from pvvae.pretrained.vae_folder import (
     AutoencoderConfig,
     describe,
@@ -74,7 +77,7 @@ class Autoencoder(nn.Module):
         """What :meth:`save_pretrained` wrote, in evaluation mode, on the CPU.
 
         Args:
-            folder: a local folder, or an id of the Hugging Face hub.
+            folder: a local folder, an id of the Hugging Face hub, or ``box:NAME``.
             subfolder: of it, that holds the VAE.
             torch_dtype: of the weights; None leaves them as stored.
             revision: of the hub's repository.
@@ -84,6 +87,7 @@ class Autoencoder(nn.Module):
         Raises:
             ConfigError: one line about what is missing or does not fit.
         """
+        folder, revision = pretrained_name(folder, revision)
         found = find_folder(folder, subfolder=subfolder, revision=revision, variant=variant)
         vae, config = read_folder(found, plugins=plugins, variant=variant)
         dtype = torch_dtype or stored_dtype(find(found, variant))
@@ -98,7 +102,8 @@ class Autoencoder(nn.Module):
         Args:
             run: folder of a VAE stage.
             latents: folder of a run of extract_latents, whose statistics become
-                ``latents_mean`` and ``latents_std``; None leaves zeros and ones.
+                ``latents_mean`` and ``latents_std``; None keeps those that came with the encoder
+                if it has not been trained since, and otherwise leaves zeros and ones.
             step: of the checkpoint; None means the newest.
 
         Raises:
@@ -106,10 +111,14 @@ class Autoencoder(nn.Module):
         """
         vae = load_vae(Path(run), step=step).requires_grad_(True)
         backbone, _ = vae_config(Path(run))
-        frames = trained_frames(Path(run))
-        if latents is None:
+        known = weight_facts(Path(run))
+        frames, facts = known.trained_frames, known.latents
+        if latents is not None:
+            facts = channel_facts(Path(latents), vae=vae, run=Path(run))
+        elif known.lost_source:
+            warnings.warn(lost_statistics(Path(run), known), stacklevel=2)
+        if facts is None:
             return cls(vae, describe(vae, backbone, trained_frames=frames))
-        facts = channel_facts(Path(latents), vae=vae, run=Path(run))
         config = describe(
             vae,
             backbone,

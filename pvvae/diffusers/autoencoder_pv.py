@@ -20,7 +20,7 @@ from pvvae.diffusers.config import PipelineAttributes, PipelineConfig, completed
 from pvvae.diffusers.loading import PublishedModel
 from pvvae.errors import ConfigError
 from pvvae.model import Pad, PredictiveVAE
-from pvvae.pretrained.vae_folder import AutoencoderConfig
+from pvvae.pretrained.vae_folder import STAMP, AutoencoderConfig
 
 
 class LatentGaussian(DiagonalGaussianDistribution):  # type: ignore[misc]
@@ -107,7 +107,7 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
             )
         super().__init__(vae, config)
         self.gradient_checkpointing = False
-        self.register_to_config(**codec.encode(config))
+        self.register_to_config(**codec.encode(config), **STAMP)
 
     def __getattr__(self, name: str) -> Any:
         """Parts of the network first: ``backbone`` and ``pad`` are entries of the config too."""

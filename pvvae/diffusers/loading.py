@@ -17,8 +17,9 @@ from pvvae.autoencoder import Autoencoder
 from pvvae.diffusers.config import KEYS
 from pvvae.errors import ConfigError, one_line, shown
 from pvvae.pretrained import weight_files
+from pvvae.pretrained.box import pretrained_name
 from pvvae.pretrained.tensor_files import check_finite
-from pvvae.pretrained.vae_folder import find_folder, hub_errors, read_published_config
+from pvvae.pretrained.vae_folder import STAMP, find_folder, hub_errors, read_published_config
 from pvvae.pretrained.weight_files import placing
 
 HUB = frozenset({"cache_dir", "force_download", "local_files_only", "token"})
@@ -67,8 +68,9 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
     @classmethod
     def from_pretrained(  # type: ignore[override]
         cls,
-        pretrained_model_name_or_path: str | Path,
+        pretrained_model_name_or_path: str | Path | None = None,
         *,
+        folder: str | Path | None = None,
         subfolder: str | None = None,
         revision: str | None = None,
         variant: str | None = None,
@@ -80,7 +82,8 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
         """Load what :meth:`save_pretrained` wrote, in evaluation mode.
 
         Args:
-            pretrained_model_name_or_path: a local folder, or an id of the Hugging Face hub.
+            pretrained_model_name_or_path: a local folder, a Hugging Face hub id, or ``box:NAME``.
+            folder: deprecated name of the first argument.
             subfolder: of it, that holds the VAE.
             revision: of the hub's repository.
             variant: of the weights, such as "fp16".
@@ -100,9 +103,11 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
         if use_safetensors is False:
             raise ConfigError("use_safetensors: weights are safetensors and nothing else")
         device = place(arguments)
-        with file_errors(pretrained_model_name_or_path):
+        given = _first_argument(pretrained_model_name_or_path, folder)
+        with file_errors(given):
+            name, revision = pretrained_name(given, revision)
             folder = find_folder(
-                pretrained_model_name_or_path,
+                name,
                 subfolder=subfolder,
                 revision=revision,
                 variant=variant,
@@ -119,19 +124,21 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
             )
             check_complete(info, folder)
             check_finite(present(vae), where=str(folder))
-        vae.register_to_config(_name_or_path=str(pretrained_model_name_or_path))
+        vae.register_to_config(_name_or_path=str(given), **STAMP)
         vae = vae if device is None else vae.to(device)
         return (vae, info) if output_loading_info else vae
 
     def save_pretrained(  # type: ignore[override]
         self,
-        save_directory: str | Path,
+        save_directory: str | Path | None = None,
         is_main_process: bool = True,
         save_function: None = None,
         safe_serialization: bool = True,
         variant: str | None = None,
         max_shard_size: int | str = "10GB",
         push_to_hub: bool = False,
+        *,
+        folder: str | Path | None = None,
         **hub: Any,
     ) -> None:
         """Write ``config.json`` and the weights: whole, or not at all.
@@ -144,6 +151,7 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
             variant: of the weights, such as "fp16"; others beside it stay.
             max_shard_size: of a file; larger weights become several, with an index.
             push_to_hub: whether to send them to the Hugging Face hub as well.
+            folder: deprecated name of the first argument.
             hub: ``repo_id`` (the folder's name unless given), ``token``, ``private``,
                 ``commit_message``, ``create_pr``.
 
@@ -154,7 +162,7 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
             return
         if not safe_serialization:
             warnings.warn("safe_serialization: weights are safetensors all the same", stacklevel=2)
-        folder = Path(save_directory)
+        folder = Path(_first_argument(save_directory, folder))
         check_finite(self.state_dict(), where=str(folder))
         write = super(Autoencoder, self).save_pretrained
         sizes = {"variant": variant, "max_shard_size": max_shard_size}
@@ -164,6 +172,16 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
             hub.setdefault("repo_id", folder.resolve().name)
             with TemporaryDirectory() as copy, hub_errors(hub["repo_id"]):
                 write(copy, push_to_hub=True, **sizes, **hub)
+
+
+def _first_argument(given: str | Path | None, folder: str | Path | None) -> str | Path:
+    """The folder, which the first release took as ``folder=``."""
+    if given is not None and folder is None:
+        return given
+    if given is not None or folder is None:
+        raise TypeError("give the folder once, as the first argument")
+    warnings.warn("folder= is deprecated; pass it as the first argument", FutureWarning, 3)
+    return folder
 
 
 def accepted(arguments: Mapping[str, Any]) -> dict[str, Any]:

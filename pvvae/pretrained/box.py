@@ -17,6 +17,7 @@ import torch
 from arch.interface import Denoiser, DenoiserConfig
 from arch.ranges import Count
 from pvvae import config as codec
+from pvvae import formats
 from pvvae.config.reading import file_digest, read_object
 from pvvae.data.latent_scale import LatentScale
 from pvvae.errors import ConfigError, shown
@@ -133,7 +134,7 @@ def open_box(folder: Path | None = None) -> Box:
             if folder == SHIPPED
             else f"{path}: {what}; name the folder of one, or leave --box away for the project's"
         )
-    plain = read_object(path)
+    plain = formats.check(read_object(path), path)
     found = plain.get("format")
     if found != FORMAT:
         raise ConfigError(
@@ -172,6 +173,14 @@ def located(source: str | Path) -> Path:
             f"{source}: the box has no {shown(name)}; it has {', '.join((*box.vaes, *box.lattes))}"
         )
     return box.folder / name
+
+
+def pretrained_name(name: str | Path, revision: str | None) -> tuple[str | Path, str | None]:
+    """The folder or hub id, and the revision, of a name that may begin with box: or hub:."""
+    if str(name).startswith(HUB):
+        repository, _, pinned = str(name).removeprefix(HUB).partition("@")
+        return repository, revision or pinned or None
+    return (located(name) if str(name).startswith(PREFIX) else name), revision
 
 
 def is_boxed_latte(folder: Path) -> bool:

@@ -9,6 +9,7 @@ from safetensors.torch import save_file
 
 from arch.interface import Denoiser, DenoiserConfig
 from pvvae import config as codec
+from pvvae import formats
 from pvvae.data.latent_scale import LatentScale
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic, write_json, write_text
@@ -85,7 +86,7 @@ def write_box(
             f"{folder}: {total / 2**20:.1f} MiB, and a box has {MOST_BYTES / 2**20:.0f} at most; "
             "leave a network out"
         )
-    write_json(folder / MANIFEST, codec.encode(manifest))
+    write_json(folder / MANIFEST, codec.encode(manifest) | formats.stamp())
     return total
 
 

@@ -1,6 +1,5 @@
 """Loading trained networks from run folders, without DeepSpeed."""
 
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -9,15 +8,16 @@ from torch import Tensor, nn
 
 from arch.interface import BackboneConfig, DiscriminatorConfig
 from pvvae import config as codec
+from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.latent_shards import STATISTICS
 from pvvae.errors import ConfigError, shown
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.pretrained.box import located
 from pvvae.pretrained.checkpoint_weights import read_network
+from pvvae.pretrained.inherited import ChannelFacts, path_in_run, weight_facts
 from pvvae.pretrained.tensor_files import fill, inflate, read_tensors
 from pvvae.pretrained.vae_folder import (
-    TRAINED_FRAMES,
     WEIGHTS,
     is_published,
     read_folder,
@@ -25,8 +25,7 @@ from pvvae.pretrained.vae_folder import (
 )
 from pvvae.run import checkpoints
 from pvvae.run.checkpoints import Checkpoint
-from pvvae.run.data_seen import value_at
-from pvvae.run.folder import is_run, read_config
+from pvvae.run.folder import read_config
 from pvvae.run.progress_bar import say
 
 
@@ -86,7 +85,7 @@ def vae_config(run: Path) -> tuple[BackboneConfig, Pad]:
 def trained_frames(run: Path) -> int:
     """Frames of the longest clips that the VAE of a run, or of a published folder, learned from.
 
-    Those of the run that it began with count too, if that is still there: the decoder alone may
+    Those of the run that it began with count too: the decoder alone may
     have been trained on shorter ones. Where nothing says how many it is the paper's number, 17.
 
     Raises:
@@ -95,14 +94,8 @@ def trained_frames(run: Path) -> int:
     run = located(run)
     if is_published(run):
         return read_published_config(run).trained_frames
-    plain = read_config(run)
-    buckets = value_at(plain, "data.buckets") or ()
-    with expected_form(run / "config.yaml"):
-        own = max((int(bucket["frames"]) for bucket in buckets), default=TRAINED_FRAMES)
-    first = located(Path(plain.get("init") or run))
-    if first != run and (is_published(first) or is_run(first)):
-        return max(own, trained_frames(first))
-    return own
+    read_config(run)
+    return weight_facts(run).trained_frames
 
 
 def _backbone(run: Path, plain: dict[str, Any]) -> BackboneConfig:
@@ -124,15 +117,6 @@ def load_run_plugins(run: Path, plain: dict[str, Any]) -> None:
     if not isinstance(plugins, list) or not all(isinstance(one, str) for one in plugins):
         raise ConfigError(f"{run}/config.yaml: damaged: plugins must be a list of files")
     codec.load_plugins({"plugins": plugins})
-
-
-@dataclass(frozen=True)
-class ChannelFacts:
-    """Mean and deviation of each latent channel, and whose latents were measured."""
-
-    mean: tuple[float, ...]
-    std: tuple[float, ...]
-    measured_on: str
 
 
 def channel_facts(latents: Path, *, vae: PredictiveVAE, run: Path) -> ChannelFacts:
@@ -162,13 +146,13 @@ def channel_facts(latents: Path, *, vae: PredictiveVAE, run: Path) -> ChannelFac
             f"{latents}: has latents of another project's VAE, {shown(maker)}, not "
             f"of {run}; name the latents that {run} made"
         )
-    other = Path(maker)
+    other = path_in_run(latents, maker)
     if other.resolve() != run.resolve() and not _same_encoder(load_vae(other), vae):
         raise ConfigError(
-            f"{latents}: has latents of another encoder, that of {other}, not of "
+            f"{latents}: has latents of another encoder, that of {maker}, not of "
             f"{run}; name the latents that {run} made"
         )
-    facts = read_object(path)
+    facts = formats.check(read_object(path), path)
     with expected_form(path):
         mean, std = (tuple(map(float, facts[name])) for name in ("mean", "std"))
         return ChannelFacts(mean, std, f"{int(facts['count'])} clips, {latents}")

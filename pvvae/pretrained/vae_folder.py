@@ -16,6 +16,7 @@ from safetensors.torch import save_file
 from arch.interface import BackboneConfig
 from arch.ranges import Channels, Count, Length, Positive, Range
 from pvvae import config as codec
+from pvvae import formats
 from pvvae.config import check_ranges
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, quoted
@@ -29,6 +30,7 @@ WEIGHTS = weight_files.name_of(None)
 """The file of weights where there is one, and no variant of it."""
 CLASS = "AutoencoderPV"
 """What ``config.json`` says it is; the class is in ``pvvae.diffusers``."""
+STAMP = formats.stamp(prefix="_")
 TRAINED_FRAMES = 17
 """Frames of clips in training where nothing says how many: those of section 4.1 and of the box."""
 
@@ -139,7 +141,7 @@ def write_folder(folder: Path, vae: PredictiveVAE, config: AutoencoderConfig) ->
         save_file(tensors, partial, metadata={"format": "pt"})
 
     write_atomic(folder / WEIGHTS, save)
-    write_json(folder / CONFIG, {"_class_name": CLASS, **codec.encode(config)})
+    write_json(folder / CONFIG, {"_class_name": CLASS, **codec.encode(config)} | STAMP)
     weight_files.remove_others(folder, {WEIGHTS}, variant=None)
 
 
@@ -269,6 +271,7 @@ def _parse(path: Path) -> dict[str, Any]:
             f"{path}: no such file; name the folder of the VAE itself, or a subfolder"
         )
     data = read_object(path)
+    formats.check({key.removeprefix("_"): value for key, value in data.items()}, path)
     found = data.pop("_class_name", None)
     if found != CLASS:
         raise ConfigError(f"{path}: _class_name must be {CLASS!r}, got {quoted(found)}")

@@ -13,7 +13,9 @@ from pvvae.files import apply_umask, write_json
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import located
 from pvvae.pretrained.checkpoint_weights import read_network
+from pvvae.pretrained.inherited import lost_statistics, weight_facts
 from pvvae.pretrained.runs import (
+    channel_facts,
     check_published,
     checkpoint_of,
     load_published,
@@ -140,11 +142,14 @@ def load_foreign(vae: PredictiveVAE, backbone: BackboneConfig, path: Path) -> No
         vae.backbone.load_state_dict(backbone.pretrained(path))
 
 
-def export_backbone(run: Path, folder: Path, *, step: int | None = None) -> int:
+def export_backbone(
+    run: Path, folder: Path, *, step: int | None = None, latents: Path | None = None
+) -> int:
     """Write the backbone of a run's VAE as others read it; the step it had come to.
 
     A run of decoder_finetune leaves the encoder as it was, so its latents keep the mean and
-    deviation that the folder in ``init`` has for them.
+    deviation that the folder in ``init`` had for them. ``latents``, a run of extract_latents,
+    supplies measured ones instead.
 
     Raises:
         ConfigError: if its kind of backbone has no format but ours, or ``folder`` is no folder.
@@ -159,28 +164,18 @@ def export_backbone(run: Path, folder: Path, *, step: int | None = None) -> int:
     }
     if folder.is_file():
         raise ConfigError(f"{folder}: is a file; name a folder")
+    known = weight_facts(run)
+    facts = known.latents
+    if latents is not None:
+        facts = channel_facts(latents, vae=load_vae(run, step=step), run=run)
+    elif known.lost_source:
+        raise ConfigError(lost_statistics(run, known))
     with said_of(str(run)):
         backbone.export(folder, weights)
-    start = _same_encoder(run)
-    if start is not None:
-        _keep_latents(start / CONFIG, folder / CONFIG)
+    if facts is not None and (folder / CONFIG).is_file():
+        statistics = dict(zip(LATENTS, (facts.mean, facts.std), strict=True))
+        write_json(folder / CONFIG, read_object(folder / CONFIG) | statistics)
     for path in folder.iterdir():
         if path.is_file():
             apply_umask(path)
     return found.step
-
-
-def _same_encoder(run: Path) -> Path | None:
-    """The folder of another project whose encoder a run still has, if it is still there."""
-    plain = read_config(run)
-    if plain["stage"] != "decoder_finetune" or plain.get("init") is None:
-        return None
-    start = Path(plain["init"])
-    return start if is_foreign(start) and not is_ours(start) else None
-
-
-def _keep_latents(theirs: Path, ours: Path) -> None:
-    """Say of latents what the config of the folder with the same encoder says, or leaves out."""
-    known, made = read_object(theirs), read_object(ours)
-    kept = {name: known[name] for name in LATENTS if name in known}
-    write_json(ours, {k: v for k, v in made.items() if k not in LATENTS} | kept)

@@ -11,6 +11,7 @@ import torch
 from torch import Tensor
 from torch.export import ExportedProgram
 
+from pvvae import formats
 from pvvae.autoencoder.export.graphs import Graph
 from pvvae.autoencoder.export.guide import DESCRIPTION, guide
 from pvvae.errors import ConfigError
@@ -116,7 +117,8 @@ def write_graphs(
         shutil.rmtree(partial, ignore_errors=True)
         partial.mkdir(parents=True)
         files = [WRITERS[format](graph, partial) for graph in graphs]
-        write_json(partial / DESCRIPTION, _described(graphs, files, config, format=format))
+        described = _described(graphs, files, config, format=format)
+        write_json(partial / DESCRIPTION, described | formats.stamp())
         write_text(partial / "README.md", guide(graphs, format=format))
         if out.exists():
             os.replace(out, before)
