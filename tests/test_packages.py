@@ -1,6 +1,7 @@
 """``arch``, ``stages`` and ``configs`` are names on the package index too: ours are imported."""
 
 import importlib
+import shutil
 import subprocess
 import sys
 import sysconfig
@@ -10,7 +11,9 @@ import pytest
 
 from launchers import cli
 from launchers.commands.configs import runnable_configs
+from pvvae import __version__
 from pvvae.data.video.video import write_video
+from pvvae.run.folder import read_metrics
 from tests.launchers.squares import moving_squares
 from tests.processes import ROOT
 from tests.small_box import small_box
@@ -89,3 +92,61 @@ def test_what_the_demonstration_suggests_runs_where_there_is_no_project(elsewher
         _, *words = line.split()
         give(elsewhere, "fresh/bin/pvvae", *words, *(fewer if words[0] == "train" else ()))
     assert (elsewhere / "runs/own/cpu/finished.json").is_file()
+
+
+def namesakes(folder: Path) -> Path:
+    """Fill ``folder`` with a user's modules that have the names of our packages."""
+    for name in ("arch", "stages", "launchers"):
+        (folder / f"{name}.py").write_text(f"raise SystemExit('the user\\'s {name}.py ran')")
+    return folder
+
+
+@pytest.mark.matrix
+def test_the_wheel_trains_an_extended_config_beside_namesakes(elsewhere, shards, tmp_path):
+    pvvae = elsewhere / "fresh/bin/pvvae"
+    shutil.copytree(ROOT / "tests/releases/project", namesakes(tmp_path), dirs_exist_ok=True)
+    shutil.copytree(shards, tmp_path / "data/clips")
+    words = ["train", "vit.yaml", "steps=1", "objective={weight_lpips: 1, lpips_net: alex}"]
+    give(tmp_path, "env", f"PYTHONPATH={tmp_path}", pvvae, *words)
+    assert read_metrics(tmp_path / "runs/vit", "train")[0]["lpips"] > 0
+    assert give(tmp_path, pvvae, "--version") == f"pvvae {__version__}\n"
+    script = Path(give(tmp_path, pvvae, "configs", "--sbatch").strip())
+    assert script.is_relative_to(elsewhere) and "#SBATCH" in script.read_text()
+
+
+@pytest.mark.matrix
+def test_the_wheel_names_a_clash_with_the_arch_of_pypi(elsewhere):
+    (packages,) = (elsewhere / "fresh/lib").glob("python*/site-packages")
+    (packages / "arch-8.0.0.dist-info").mkdir()
+    done = subprocess.run([elsewhere / "fresh/bin/pvvae", "demo"], capture_output=True, text=True)
+    (packages / "arch-8.0.0.dist-info").rmdir()
+    (line,) = done.stderr.splitlines()
+    assert done.returncode == 2 and "the PyPI package 'arch' and pvvae both install" in line
+
+
+def test_our_processes_ignore_namesakes(tmp_path):
+    line = [sys.executable, "-m", "pvvae.launch", "--local_rank=0", "stages", "--help"]
+    assert "usage: stages" in give(namesakes(tmp_path), *line)
+    (tmp_path / "stages.py").unlink()
+    assert "usage: stages" in give(tmp_path, sys.executable, "-m", "stages", "--help")
+
+
+def test_the_python_api_names_a_user_s_arch(tmp_path):
+    line = [sys.executable, "-c", "import pvvae.autoencoder"]
+    done = subprocess.run(line, cwd=namesakes(tmp_path), capture_output=True, text=True)
+    last = done.stderr.splitlines()[-1]
+    assert last.startswith(f"ImportError: {tmp_path}/arch.py: hides the package 'arch'")
+
+
+def test_a_former_path_can_be_the_first_import(tmp_path):
+    give(tmp_path, sys.executable, "-c", "from pvvae.lifeline import hold_lifeline")
+
+
+def test_the_launcher_of_one_process_imports_no_torch(tmp_path):
+    code = (
+        "import sys; from launchers import cli; from launchers.machines import single; "
+        "single.run_command = lambda line: 0; "
+        "print(cli.main('train configs/own/cpu.yaml --processes 1'.split()), "
+        "'torch' in sys.modules)"
+    )
+    assert give(tmp_path, sys.executable, "-c", code) == "0 False\n"

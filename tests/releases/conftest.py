@@ -1,0 +1,26 @@
+"""A user's project folder, as each release left it."""
+
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from launchers.machines import local
+from tests.processes import run_python
+from tests.releases.record import HERE, RELEASES
+
+
+@pytest.fixture(params=RELEASES)
+def release(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
+    """The release whose project is the working folder. Stages start in forks, to save imports."""
+    with tarfile.open(HERE / f"{request.param}.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    monkeypatch.chdir(tmp_path)
+
+    def forked(command: list[str], hostfile: None) -> int:
+        ended = run_python(command[1:], folder=tmp_path, env={"OMP_NUM_THREADS": "1"})
+        print(ended.stdout + ended.stderr)
+        return ended.returncode
+
+    monkeypatch.setattr(local, "run_command", forked)
+    return request.param
