@@ -1,4 +1,4 @@
-"""Optical flow by RAFT (Teed and Deng 2020), where torchvision's weights of it are given."""
+"""Optical flow by RAFT (Teed and Deng 2020), with torchvision's weights."""
 
 import re
 from itertools import pairwise
@@ -16,6 +16,7 @@ from pvvae.data.clips import to_pixels
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 from pvvae.metrics.endpoint_error import padded, sintel_padding
+from pvvae.metrics.released_weights import fetch
 from pvvae.metrics.weight_catalog import RAFT
 from pvvae.pretrained.tensor_files import fill
 
@@ -29,14 +30,14 @@ class Raft:
     """Frames to flow, by the large or the small network, whichever the weights are of."""
 
     def __init__(self, file: Path | None = None) -> None:
-        """Load torchvision's file, from the cache unless another is named.
+        """Load torchvision's file, downloaded on first use unless another is named.
 
         It is read as weights alone, so nothing in it runs.
 
         Raises:
             ConfigError: if it is missing, damaged, or of another network.
         """
-        path = RAFT.named_or_found(file)
+        path = fetch(RAFT) if file is None else RAFT.named_or_found(file)
         digest = file_digest(path)
         begins = re.search(r"-([0-9a-f]{8})\.pth$", path.name)  # as torch.hub checks it
         if begins is not None and not digest.startswith(begins[1]):

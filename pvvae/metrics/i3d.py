@@ -49,10 +49,10 @@ class I3D(nn.Module):
     """Clips to 400 logits each, averaged over time as the release does."""
 
     def __init__(self, *, file: Path | None = None) -> None:
-        """Load the released weights, from ``file`` if one is named, else from their package.
+        """Load the released weights, from ``file`` if one is named.
 
         Raises:
-            ConfigError: if the weights are not installed or not the released ones.
+            ConfigError: if the weights cannot be found or are not the released ones.
         """
         super().__init__()
         tree = released_weights.load(I3D_KINETICS, file=file)
