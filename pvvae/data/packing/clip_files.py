@@ -11,7 +11,7 @@ from pvvae.data.packing.sources import Source, frame_files, iterate_pictures
 from pvvae.data.packing.tree import told, tree_of
 from pvvae.data.video.crops import Crop
 from pvvae.data.video.frames import resize_to_cover
-from pvvae.data.video.images import IMAGE_SUFFIXES
+from pvvae.data.video.images import IMAGE_SUFFIXES, RARE_IMAGE_SUFFIXES
 from pvvae.data.video.video import VIDEO_SUFFIXES, Frames, count_frames, iterate_video, probe
 from pvvae.errors import ConfigError
 from pvvae.run.progress_bar import say
@@ -34,7 +34,10 @@ def find_clip_files(folder: Path) -> tuple[str, list[Source]]:
     """
     if not folder.is_dir():
         raise ConfigError(f"{folder}: no such folder; name one with {VIDEOS}, {FOLDERS} or {NPY}")
-    tree = tree_of(folder, suffixes=VIDEO_SUFFIXES | IMAGE_SUFFIXES | {NPY})
+    suffixes = VIDEO_SUFFIXES | IMAGE_SUFFIXES | {NPY}
+    tree = tree_of(folder, suffixes=suffixes - RARE_IMAGE_SUFFIXES)
+    if not tree.paths:
+        tree = tree_of(folder, suffixes=suffixes)
     found: dict[str, set[Path]] = {}
     for path in tree.paths:
         suffix = path.suffix.lower()
@@ -70,9 +73,9 @@ def find_clip_files(folder: Path) -> tuple[str, list[Source]]:
 def is_lossless(source: Source) -> bool:
     """Whether the pixels are those that were computed, not what a codec made of them."""
     if source.path.is_dir():
-        lossy = (".jpg", ".jpeg", ".webp")  # WebP can be either
+        lossy = (".jpg", ".jpeg", ".webp", ".gif", ".avif")  # WebP can be either
         return not any(path.suffix.lower() in lossy for path in frame_files(source))
-    return source.path.suffix.lower() in (NPY, ".png", ".bmp")
+    return source.path.suffix.lower() in (NPY, ".png", ".bmp", ".tif", ".tiff")
 
 
 def known_length(source: Source) -> int | None:

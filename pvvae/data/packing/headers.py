@@ -12,7 +12,7 @@ from pvvae.data.packing.content import content_key
 from pvvae.data.packing.cutting import too_short
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Check, Source, frame_files, reason_of
-from pvvae.data.video.decoding import opened
+from pvvae.data.video.decoding import from_first_key, opened
 from pvvae.data.video.images import check_image
 from pvvae.data.video.listing import read_listing
 from pvvae.data.video.moments import EVEN, uneven_times
@@ -52,7 +52,7 @@ class Header:
     reason: str = ""
     """Why it is certain to give none."""
     size: tuple[int, int] = (0, 0)
-    """Rows and columns of a video's frames, as stored; of others not looked at."""
+    """Rows and columns of a video's frames or an image, as stored; of folders not looked at."""
 
 
 def read_headers(
@@ -88,13 +88,17 @@ def read_job(
 def _header(source: Source, settings: PackSettings, check: Check) -> Header:
     try:
         if source.is_image:
-            check_image(source.file(), name=str(source.path))
-            return Header(source, _key(source), 1, 1)
+            size = check_image(source.file(), name=str(source.path))
+            return Header(source, _key(source), 1, 1, size=size)
         if check == "headers" and not source.is_folder:
             source = replace(source, listing=read_listing(source.file(), name=str(source.path)))
         known = None if source.is_folder else _probe(source)
         if source.seconds is not None and known is not None:
             source = _in_frames(source, source.seconds, known)
+        elif source.may_be_cut and source.stop is not None and known is not None:
+            length = source.stop - source.start
+            if 0 < known.frames < min(source.stop - BEYOND * known.fps, LONGER * length):
+                source = replace(source, start=0, stop=None)
     except (ConfigError, OSError) as error:
         reason = reason_of(error, source)
         return Header(replace(source, seconds=None), _key(source), 0, 0, reason)
@@ -149,6 +153,10 @@ def _probe(source: Source) -> _Length:
     size = known.height, known.width
     if known.frames is not None:
         return _Length(known.frames, known.fps, True, size)
-    with opened(file, name) as (container, _):
-        frames = round((container.duration or 0) / av.time_base * known.fps)
+    with opened(file, name) as (container, stream):
+        seconds = (container.duration or 0) / av.time_base
+        skipped, packets = from_first_key(container.demux(stream))
+        if skipped and (key := next(packets).pts) is not None:
+            seconds -= float((key - (stream.start_time or 0)) * stream.time_base)
+    frames = max(round(seconds * known.fps), 0)
     return _Length(frames, known.fps, False, size)

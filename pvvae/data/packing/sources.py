@@ -10,7 +10,12 @@ from typing import Literal, NamedTuple
 from pvvae.data.file_names import printable
 from pvvae.data.packing.tree import OUTSIDE, told, tree_of
 from pvvae.data.shards.tars import Extent, read_extent
-from pvvae.data.video.images import IMAGE_SUFFIXES, read_image
+from pvvae.data.video.images import (
+    COMMON_IMAGE_SUFFIXES,
+    IMAGE_SUFFIXES,
+    RARE_IMAGE_SUFFIXES,
+    read_image,
+)
 from pvvae.data.video.listing import Listing
 from pvvae.data.video.video import VIDEO_SUFFIXES, Frames, iterate_wanted
 from pvvae.errors import ConfigError
@@ -44,6 +49,8 @@ class Source:
     """Frame after the last; None is the end."""
     seconds: tuple[float, float | None] | None = None
     """The part in seconds instead, until the file's rate is known."""
+    may_be_cut: bool = False
+    """Whether the file may already be the part that ``start`` and ``stop`` describe."""
     video: str | None = None
     """The recording that this was cut from, if others were too."""
     member: Member | None = None
@@ -110,9 +117,12 @@ def find_sources(
     suffixes = KINDS[only] if only and not frame_folders else VIDEO_SUFFIXES | IMAGE_SUFFIXES
     tree = tree_of(folder, suffixes=suffixes)
     passed_over, paths = tree.passed_over.copy(), set()
+    common = {p.parent for p in tree.paths if p.suffix.lower() in COMMON_IMAGE_SUFFIXES}
     for path in tree.paths:
         if path.suffix.lower() in VIDEO_SUFFIXES or not frame_folders:
             paths.add(path)
+        elif path.parent in common and path.suffix.lower() not in COMMON_IMAGE_SUFFIXES:
+            passed_over[path.suffix.lower()] += 1
         elif path.parent != folder:
             paths.add(path.parent)
         else:
@@ -121,6 +131,10 @@ def find_sources(
         others = f" ({told(passed_over)})" if passed_over else ""
         known = " ".join(sorted(suffixes))
         raise ConfigError(f"{folder}: nothing to pack in it{others}; known files: {known}")
+    loose = {path for path in paths if path.parent == folder}
+    if loose < paths and all(path.suffix.lower() in RARE_IMAGE_SUFFIXES for path in loose):
+        paths -= loose  # a logo beside the class folders must not cost the classes
+        passed_over.update(OUTSIDE for _ in loose)
     inside = sum(path.parent == folder for path in paths)
     sources = [
         Source(
@@ -185,10 +199,11 @@ def iterate_pictures(source: Source, *, start: int = 0) -> Iterator[Frames]:
 def frame_files(source: Source) -> list[Path]:
     """Images of a folder of frames by name, numbers by value: frame 10 comes after frame 9.
 
-    Hidden files (a leading dot) are no frames.
+    Hidden files (a leading dot) are no frames, nor are rare formats beside common ones.
     """
     images = (p for p in source.path.iterdir() if p.suffix.lower() in IMAGE_SUFFIXES)
-    return sorted((p for p in images if not p.name.startswith(".")), key=_numbered)
+    frames = sorted((p for p in images if not p.name.startswith(".")), key=_numbered)
+    return [p for p in frames if p.suffix.lower() in COMMON_IMAGE_SUFFIXES] or frames
 
 
 def _numbered(path: Path) -> list[tuple[int, str]]:

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pvvae.data.file_names import is_hidden
+from pvvae.data.video.images import is_animation
 from pvvae.errors import ConfigError
 
 HIDDEN, LINKED, CLOSED = "hidden", "linked folders", "folders that cannot be read"
@@ -65,6 +66,8 @@ def _passed_over(path: Path, suffixes: frozenset[str]) -> str | None:
     if path.exists() and not path.is_file():
         return SPECIAL
     suffix = path.suffix.lower()
+    if suffix == ".gif" and suffix in suffixes and is_animation(path):
+        return "animated .gif"
     return None if suffix in suffixes else suffix or BARE
 
 

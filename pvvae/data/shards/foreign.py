@@ -19,7 +19,7 @@ from pvvae.data.file_names import printable
 from pvvae.data.shards import tars
 from pvvae.data.shards.samples import Contents, Reject, Sample, Shard, columns_of
 from pvvae.data.shards.scan_record import ScanRecord, TarContents
-from pvvae.data.video.images import IMAGE_SUFFIXES
+from pvvae.data.video.images import COMMON_IMAGE_SUFFIXES, IMAGE_SUFFIXES, RARE_IMAGE_SUFFIXES
 from pvvae.data.video.listing import read_list
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.distributed import visible_cores
@@ -27,7 +27,11 @@ from pvvae.errors import ConfigError
 from pvvae.run.process_lifetime import end_with_parent
 from pvvae.run.progress_bar import progress, say
 
-MEDIA = ("npy", *sorted(suffix[1:] for suffix in VIDEO_SUFFIXES | IMAGE_SUFFIXES))
+MEDIA = (
+    "npy",
+    *sorted(suffix[1:] for suffix in VIDEO_SUFFIXES | COMMON_IMAGE_SUFFIXES),
+    *sorted(suffix[1:] for suffix in RARE_IMAGE_SUFFIXES),
+)
 """Extensions that hold pixels, in order of preference: what is decoded already comes first."""
 LARGEST = 2**31 - 1
 """Frames, rows, columns and rates above this are no facts. Ours: what containers can count to."""

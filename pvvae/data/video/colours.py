@@ -12,6 +12,9 @@ import numpy as np
 from av.video.reformatter import Interpolation, VideoReformatter
 from numpy.typing import NDArray
 
+from pvvae.data.video.alpha import on_white
+from pvvae.data.video.hdr import HLG, PQ, tone_mapped
+
 EXACT = (
     Interpolation.BILINEAR
     | Interpolation.ACCURATE_RND
@@ -62,6 +65,19 @@ class Colours:
         A frame of another size is brought to that of ``out``. What lies outside the part may be
         written too.
         """
+        height, width = out.shape[:2]
+        if frame.color_trc in (HLG, PQ):
+            signal = self._converted(frame, "gbrp16le", height=height, width=width).to_ndarray()
+            out[:] = tone_mapped(signal, transfer=frame.color_trc, primaries=frame.color_primaries)
+        else:
+            self._write_sdr(frame, out, part)
+        if frame.format.name not in QUICK and any(c.is_alpha for c in frame.format.components):
+            alpha = self._converted(frame, "rgba", height=height, width=width).to_ndarray()[..., 3]
+            # Screen recorders leave the fourth byte of 32-bit RGB at zero; that is not alpha.
+            if alpha.any() or frame.format.name != "bgra":
+                out[:] = on_white(out, alpha)
+
+    def _write_sdr(self, frame: Any, out: NDArray[np.uint8], part: Region) -> None:
         height, width = out.shape[:2]
         same = (frame.height, frame.width) == (height, width)
         if not same or height % 2 or frame.format.name not in QUICK:
@@ -121,6 +137,8 @@ class Colours:
 
 def shrinks(frame: Any) -> bool:
     """Whether parts of an ``av.VideoFrame`` can be cut out of it as it is stored."""
+    if frame.color_trc in (HLG, PQ):
+        return False
     return frame.format.name in QUICK and not (frame.height % 2 or frame.width % 2)
 
 

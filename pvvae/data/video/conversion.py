@@ -24,11 +24,14 @@ def everything(height: int, width: int) -> Region:
 class Conversion:
     """Converts the frames of one video, all to the size of its first."""
 
-    def __init__(self, aspect: Fraction) -> None:
-        """``aspect`` is the width of a stored pixel by its height."""
+    def __init__(self, aspect: Fraction, size: tuple[int, int] | None = None) -> None:
+        """``aspect`` is the width of a stored pixel by its height.
+
+        After a seek, ``size`` gives the stored rows and columns of the video's first frame.
+        """
         self._aspect = aspect
         self._colours = Colours()
-        self._size: tuple[int, int] | None = None
+        self._size = size
 
     def __call__(self, frame: Any) -> NDArray[np.uint8]:
         """(H, W, 3) of an ``av.VideoFrame``.
@@ -52,7 +55,7 @@ class Conversion:
         """
         if not is_square(self._aspect) or any(map(display_matrix, frames)):
             return np.stack(list(map(self, frames)))
-        size = frames[0].height, frames[0].width
+        size = self._size or (frames[0].height, frames[0].width)
         part = looked(*size)
         if isinstance(part, Shrunk):
             if all(shrinks(frame) and (frame.height, frame.width) == size for frame in frames):

@@ -7,8 +7,10 @@ have no checksum (docs/videos.md has the share, `tools/bitflips.py` measures it)
 """
 
 import io
-from collections.abc import Iterator, Mapping
+import re
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from itertools import chain
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any, BinaryIO
@@ -33,6 +35,13 @@ ANY: Mapping[str, str] = MappingProxyType({})
 UNDECODED: Mapping[str, str] = MappingProxyType({"codec_whitelist": "none", "probesize": "32"})
 """Options with which FFmpeg decodes nothing to learn what an MP4's header says already: opening one
 takes 0.6 ms, else 0.6 to 3."""
+ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
+"""FFmpeg's own decoders ignore the alpha plane that WebM stores beside each packet."""
+SIZE_HEADERS = {
+    **dict.fromkeys(("mpeg1video", "mpeg2video"), re.compile(rb"(?s)\0\0\x01\xb3(...)")),
+    "mpeg4": re.compile(rb"(?s)\0\0\x01\x20(.+?)(?:\0\0\x01|\Z)"),
+}
+"""The bytes that hold width and height: in the sequence header, or the video object layer."""
 SLACK = 0.1  # ours: seconds; rounding of a duration in a Matroska header is below a millisecond
 
 
@@ -127,12 +136,16 @@ class _Decoder:
 
     def __init__(self, stream: Any, source: Path | str | bytes, *, begun: bool) -> None:
         self._context, self._source, self._begun = stream.codec_context, source, begun
+        self._coded_size = b""
+        if has_side_alpha(stream):
+            self._context = av.CodecContext.create(ALPHA_DECODERS[self._context.name], "r")
+            _set_up(self._context, errors=STRICT)
 
     def frames(self, packet: Any) -> list[Any]:
         """What comes out when ``packet`` goes in."""
         is_first, self._begun = not self._begun, True
         try:
-            return list(self._context.decode(packet))
+            return [*self._before_resize(packet), *self._context.decode(packet)]
         except av.FFmpegError:
             if not is_first or self._context.name != "h264":
                 raise
@@ -141,13 +154,29 @@ class _Decoder:
         _set_up(self._context, errors=LENIENT)
         return list(self._context.decode(packet))
 
+    def _before_resize(self, packet: Any) -> list[Any]:
+        """The delayed frame that FFmpeg's MPEG-1/2/4 decoders would drop when the size changes."""
+        if not packet.is_keyframe or self._context.name not in SIZE_HEADERS:
+            return []
+        header = SIZE_HEADERS[self._context.name]
+        before = self._coded_size
+        stream_header = b"" if before else self._context.extradata or b""
+        if found := header.search(bytes(packet)) or header.search(stream_header):
+            self._coded_size = found[1]
+        if before in (b"", self._coded_size):
+            return []
+        frames = list(self._context.decode(None))
+        self._context.flush_buffers()
+        return frames
+
 
 def decoded(
     container: Any, stream: Any, source: Path | str | bytes, *, before: int = 0
 ) -> Iterator[Any]:
     """All frames of a stream as FFmpeg's, checked for damage; ``before`` of them were passed over.
 
-    Two kinds of packets promise no frame. Those that the container discards: an edit list hides
+    Packets before the first key frame are passed over, as players do. Two other
+    kinds of packets promise no frame. Those that the container discards: an edit list hides
     what comes before the first frame to be shown. And those that are shown before the first coded
     one, which refer to what a cut took away; they come if they can be decoded.
 
@@ -163,14 +192,16 @@ def decoded(
     packets = promised = frames = kept = before
     first: int | None = None
     end = 0.0
-    for packet in container.demux(stream):
+    skipped, coded = from_first_key(container.demux(stream))
+    packets += skipped
+    for packet in coded:
         if packet.size:
             first = packet.pts if first is None else first
             packets += not packet.is_discard
             promised += not (packet.is_discard or _leads(packet, first))
         if packet.is_corrupt:
             raise DamagedError(f"damaged at frame {frames}")
-        if before and packet.size and _leads(packet, first):
+        if (before or skipped) and packet.size and _leads(packet, first):
             continue  # refers to what was passed over
         for frame in decoder.frames(packet):
             if frame.is_corrupt and not _leads(frame, first):
@@ -192,6 +223,26 @@ def decoded(
             raise DamagedError(f"only {end:.2f} of {length:.2f} s can be decoded")
 
 
+def from_first_key(packets: Iterable[Any]) -> tuple[int, Iterator[Any]]:
+    """How many visible packets precede the first key frame, and the packets from it on.
+
+    A stream that marks no key frame is left whole, for the decoder to judge.
+    """
+    rest, before = iter(packets), list[Any]()
+    for packet in rest:
+        if packet.size and packet.is_keyframe:
+            return sum(bool(p.size) and not p.is_discard for p in before), chain([packet], rest)
+        before.append(packet)
+    return 0, iter(before)
+
+
+def has_side_alpha(stream: Any) -> bool:
+    """Whether a stream needs one of :data:`ALPHA_DECODERS`."""
+    return stream.codec_context.name in ALPHA_DECODERS and any(
+        (key.lower(), value) == ("alpha_mode", "1") for key, value in stream.metadata.items()
+    )
+
+
 def counts_frames(container: Any) -> bool:
     """Whether the container's format says how many frames there are (MP4 and its kin)."""
     return "mov" in container.format.name.split(",")
@@ -210,6 +261,8 @@ def has_leading(container: Any, stream: Any) -> bool:
             # Leading ones follow their key frame at once in coded order.
             return _leads(packet, first)
         if packet.size and first is None:
+            if not packet.is_keyframe:
+                return True
             first = packet.pts
     return False
 

@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 from PIL import Image, ImageOps, UnidentifiedImageError
 
 from pvvae.config.reading import MISTAKES
+from pvvae.data.video.alpha import on_white
 from pvvae.data.video.decoding import source_name
 from pvvae.errors import ConfigError
 
@@ -32,7 +33,10 @@ _BITS, _KIND, _REDUCED = 258, 254, 1
 made smaller (TIFF 6.0, section 8)."""
 _ANIMATED = ("PNG", "WEBP", "GIF", "AVIF")
 """Formats whose further frames are moments. Those of a phone's JPEG (MPO) are other sizes."""
-IMAGE_SUFFIXES = frozenset((".jpg", ".jpeg", ".png", ".webp", ".bmp"))
+COMMON_IMAGE_SUFFIXES = frozenset((".jpg", ".jpeg", ".png", ".webp", ".bmp"))
+RARE_IMAGE_SUFFIXES = frozenset((".tif", ".tiff", ".gif", ".avif"))
+"""Beside another file of the same sample, these are previews or depth maps."""
+IMAGE_SUFFIXES = COMMON_IMAGE_SUFFIXES | RARE_IMAGE_SUFFIXES
 IMAGE_FORMATS = ("JPEG", "PNG", "WEBP", "BMP", "TIFF", "GIF", "AVIF")
 """Pillow's names of the formats that are opened, whatever a file is called: others run programs
 (EPS) or have not been looked after for long."""
@@ -42,24 +46,37 @@ MAX_IMAGE_PIXELS = 2**26
 """Ours: 67 million; cameras' 61 fit, and decoding takes below 1 GiB. Pillow refuses from 179."""
 
 
-def read_image(source: Path | str | bytes, *, name: str | None = None) -> NDArray[np.uint8]:
-    """One image (H, W, 3), turned and mirrored as its EXIF says; transparency is dropped.
+def read_image(
+    source: Path | str | bytes, *, name: str | None = None, composite: bool = True
+) -> NDArray[np.uint8]:
+    """One image (H, W, 3), turned and mirrored as its EXIF says.
+
+    Transparent pixels are shown on white; without ``composite`` they keep their hidden colours.
 
     Raises:
         ConfigError: naming the file and the reason; for an animation, and for floats too.
     """
     with _opened_image(source, name) as (image, data):
-        return _rgb_levels(image, data)
+        return _rgb_levels(image, data, composite=composite)
 
 
-def check_image(source: Path | str | bytes, *, name: str | None = None) -> None:
-    """Look at the header alone: its pixels may be damaged all the same.
+def check_image(source: Path | str | bytes, *, name: str | None = None) -> tuple[int, int]:
+    """Height and width, from the header alone: its pixels may be damaged all the same.
 
     Raises:
         ConfigError: if the file is missing, is no image or is too large.
     """
-    with _opened_image(source, name, whole=False):
-        pass
+    with _opened_image(source, name, whole=False) as (image, _):
+        return image.height, image.width
+
+
+def is_animation(path: Path) -> bool:
+    """Whether an image file has several frames; False if it cannot be read."""
+    try:
+        with _opened_image(path, None, whole=False) as (image, _):
+            return bool(getattr(image, "is_animated", False))
+    except ConfigError:
+        return False
 
 
 def image_size(path: Path) -> tuple[int, int]:
@@ -68,8 +85,7 @@ def image_size(path: Path) -> tuple[int, int]:
     Raises:
         ConfigError: as for :func:`check_image`.
     """
-    with _opened_image(path, None, whole=False) as (image, _):
-        return image.height, image.width
+    return check_image(path)
 
 
 @contextmanager
@@ -104,12 +120,13 @@ def _quiet() -> Iterator[None]:
         yield
 
 
-def _rgb_levels(image: Image.Image, data: bytes) -> NDArray[np.uint8]:
-    """An open image as (H, W, 3), turned as its EXIF says; transparency is dropped.
+def _rgb_levels(image: Image.Image, data: bytes, *, composite: bool) -> NDArray[np.uint8]:
+    """An open image as (H, W, 3), turned as its EXIF says.
 
     Args:
         image: as Pillow opened it.
         data: the bytes of its file.
+        composite: whether transparent pixels are shown on white.
 
     Raises:
         ValueError: if it is an animation or has several pages, or its numbers are no levels
@@ -130,8 +147,9 @@ def _rgb_levels(image: Image.Image, data: bytes) -> NDArray[np.uint8]:
         image = Image.fromarray(_of_16_bits(data))
     elif image.mode not in _EXACT:
         raise ValueError(f"has pixels of a kind that is not read (Pillow's {image.mode})")
-    elif image.mode in ("P", "PA"):  # its colours; straight to RGB, Pillow may warn of transparency
-        image = image.convert("RGBA")
+    if image.has_transparency_data:
+        rgba = np.asarray(image.convert("RGBA"))
+        image = Image.fromarray(on_white(rgba[..., :3], rgba[..., 3]) if composite else rgba)
     colours = image.convert("RGB")
     colours.getexif()[ORIENTATION] = turn
     return np.asarray(ImageOps.exif_transpose(colours))
@@ -154,7 +172,7 @@ def _check_tiff(image: Any) -> None:
 
 
 def _of_16_bits(data: bytes) -> NDArray[np.uint8]:
-    """Levels (H, W, 3) of a PNG of 16 bits, rounded; Pillow would clip grey and cut off colours."""
+    """RGB or RGBA of a PNG of 16 bits, rounded; Pillow would clip grey and cut off colours."""
     decoder = av.CodecContext.create("png", "r")
     try:
         frames = [*decoder.decode(av.Packet(data)), *decoder.decode(None)]
@@ -166,6 +184,5 @@ def _of_16_bits(data: bytes) -> NDArray[np.uint8]:
     plane, channels = frame.planes[0], _CHANNELS[frame.format.name]
     rows = np.frombuffer(plane, ">u2").reshape(frame.height, plane.line_size // 2)
     wide = rows[:, : frame.width * channels].reshape(frame.height, frame.width, channels)
-    colours = wide[..., : 1 if channels < 3 else 3].astype(np.uint32)
-    levels = ((colours + WIDE // 2) // WIDE).astype(np.uint8)
-    return np.ascontiguousarray(np.broadcast_to(levels, (*levels.shape[:2], 3)))
+    order = [0, 0, 0, 1][: channels + 2] if channels < 3 else list(range(channels))
+    return np.ascontiguousarray((wide[..., order].astype(np.uint32) + WIDE // 2) // WIDE, np.uint8)

@@ -2,7 +2,7 @@
 
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain, islice, pairwise
+from itertools import accumulate, chain, islice, pairwise
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -14,6 +14,7 @@ from pvvae.data.video.decoding import (
     DamagedError,
     counts_frames,
     decoded,
+    from_first_key,
     has_leading,
     listed_packets,
     opened,
@@ -96,7 +97,7 @@ def sought(container: Any, stream: Any, wanted: Sequence[int]) -> list[Any] | No
     know, there are fewer frames, one that is wanted does not come or is damaged, or frames come in
     another order than their times say.
     """
-    packets = [packet for packet in container.demux(stream) if packet.size]
+    packets = list(_packets(container, stream))
     shown = _shown(packets)
     if shown is None or len(shown) <= wanted[-1]:
         return None
@@ -187,9 +188,20 @@ def _longest_group(coded: Iterable[Any]) -> int:
     return longest
 
 
+def _packets(container: Any, stream: Any) -> Iterator[Any]:
+    """The packets that decoding uses.
+
+    MP4 and AVI keep those before the first key frame, and are then read from the start: one counts
+    them in its list, and the other has no times that tell which later frames need them.
+    """
+    packets = (packet for packet in container.demux(stream) if packet.size)
+    keeps_all = counts_frames(container) or container.format.name == "avi"
+    return packets if keeps_all else from_first_key(packets)[1]
+
+
 def _coded(container: Any, stream: Any) -> list[_Coded]:
     """All packets of a stream, in coded order."""
-    packets = (packet for packet in container.demux(stream) if packet.size)
+    packets = _packets(container, stream)
     return [
         _Coded(p.pts, p.is_keyframe, p.is_discard, p.is_corrupt, p.size, p.stream) for p in packets
     ]
@@ -208,10 +220,20 @@ def _shown(packets: Sequence[Any]) -> list[int] | None:
         or any(later == now for now, later in pairwise(times))
         or any(packet.is_corrupt or _may_be_empty(packet) for packet in packets)
         or packets[0].pts != times[0]
+        or not packets[0].is_keyframe
+        or _clock_restarts(packets)
     ):
         return None
     hidden = {packet.pts for packet in packets if packet.is_discard}
     return [time for time in times if time not in hidden]
+
+
+def _clock_restarts(packets: Sequence[Any]) -> bool:
+    """Whether time jumps back at a key frame, as where recordings were joined."""
+    if not packets[0].stream.container.format.name.startswith("mpeg"):
+        return False  # only MPEG streams can be joined by appending their bytes
+    latest = accumulate((packet.pts for packet in packets), max)
+    return any(p.is_keyframe and p.pts < time for p, time in zip(packets, latest, strict=True))
 
 
 def _may_be_empty(packet: Any) -> bool:

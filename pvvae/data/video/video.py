@@ -8,6 +8,7 @@ is abandoned and torchvision has dropped video.
 
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import partial
@@ -27,10 +28,12 @@ from pvvae.data.video.decoding import (
     counts_frames,
     decoded,
     has_leading,
+    has_side_alpha,
     listed_packets,
     opened,
     source_name,
 )
+from pvvae.data.video.interlacing import deinterlaced, with_neighbours
 from pvvae.data.video.seeking import (
     first_frames,
     frames_from,
@@ -134,14 +137,36 @@ def iterate_wanted(
     Raises:
         ConfigError: as :func:`iterate_video`.
     """
-    for first in (start, 0) if start else (0,):
+    for first in dict.fromkeys((start, max(start - 1, 0), 0)):
         with opened(source, name) as (container, stream):
+            aspect = sample_aspect(stream) if squared else Fraction(1)
+            declared = _declared_size(container, stream)
             coming = frames_from(container, stream, source, first)
-            if coming is not None:
-                convert = Conversion(sample_aspect(stream) if squared else Fraction(1))
-                for frame in islice(coming, start - first, None):
-                    yield convert(frame) if wanted() else None
+            if coming is None:
+                continue
+            if (opening := next(coming, None)) is None:
                 return
+            if opening.interlaced_frame and first == start > 0:
+                continue  # deinterlacing needs the frame before
+            is_known = not first or declared == (opening.height, opening.width)
+            size = (opening.height, opening.width) if is_known else _first_size(source, name)
+            convert = Conversion(aspect, size)
+            for window in islice(with_neighbours(chain([opening], coming)), start - first, None):
+                yield convert(deinterlaced(*window)) if wanted() else None
+            return
+
+
+def _declared_size(container: Any, stream: Any) -> tuple[int, int] | None:
+    """The first frame's size where the header gives it reliably. Decoding overwrites it."""
+    return (stream.height, stream.width) if counts_frames(container) else None
+
+
+def _first_size(source: Path | str | bytes, name: str | None) -> tuple[int, int] | None:
+    """Stored rows and columns of the first frame; None if it is damaged, which a seek survives."""
+    with suppress(ConfigError), opened(source, name) as (container, stream):
+        for frame in decoded(container, stream, source):
+            return frame.height, frame.width
+    return None
 
 
 def read_video(
@@ -186,9 +211,17 @@ def read_frames(
         with opened(source, name) as (container, stream):
             if ways[0] is near_frames and not lists_frames(container, stream):
                 ways.pop(0)
+            if has_side_alpha(stream):
+                break
+            aspect, declared = sample_aspect(stream), _declared_size(container, stream)
             found = ways.pop(0)(container, stream, wanted)
-            if found is not None:
-                return Conversion(sample_aspect(stream)).clip(found, looked)
+            if found is None:
+                continue
+            if any(frame.interlaced_frame for frame in found):
+                break
+            is_declared = declared == (found[0].height, found[0].width)
+            size = None if is_declared or not wanted[0] else _first_size(source, name)
+            return Conversion(aspect, size).clip(found, looked)
     first = wanted[0]
     steps = {later - now for now, later in pairwise(wanted)} or {1}
     if len(steps) == 1:

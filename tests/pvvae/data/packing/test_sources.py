@@ -12,7 +12,7 @@ SMALL = {"short_side": 32, "shards": 2, "clips_per_shard": 2}
 
 
 def test_what_is_passed_over_is_counted(dataset, tmp_path, image):
-    for name in ("a.gif", "b.GIF", "c.avif", "d.tiff", "e.json", "notes"):
+    for name in ("a.svg", "b.SVG", "c.exr", "d.psd", "e.json", "notes"):
         (dataset / "cats" / name).write_bytes(b"x")
     for name in ("._a.mp4", "cats/._a.mp4", ".DS_Store", "__MACOSX/x.mp4"):
         (dataset / name).parent.mkdir(exist_ok=True)
@@ -21,7 +21,7 @@ def test_what_is_passed_over_is_counted(dataset, tmp_path, image):
     os.mkfifo(dataset / "cats" / "pipe.mp4")
     report = pack(dataset, tmp_path / "out", **SMALL)
     assert report.notes == (
-        "passed over 12: 4 hidden, 2 .gif, 1 .avif, 1 .json, 1 .tiff, 1 linked folders, "
+        "passed over 12: 4 hidden, 2 .svg, 1 .exr, 1 .json, 1 .psd, 1 linked folders, "
         "1 special files, 1 without a suffix",
     )
     assert report.folders[0].classes == ("cats", "dogs")
@@ -29,9 +29,9 @@ def test_what_is_passed_over_is_counted(dataset, tmp_path, image):
     assert pack(dataset, tmp_path / "out", **SMALL).notes == report.notes
     only = tmp_path / "only"
     only.mkdir()
-    (only / "a.gif").write_bytes(b"x")
+    (only / "a.svg").write_bytes(b"x")
     with pytest.raises(
-        ConfigError, match=r"nothing to pack in it \(passed over 1: 1 \.gif\); known"
+        ConfigError, match=r"nothing to pack in it \(passed over 1: 1 \.svg\); known"
     ):
         pack(only, tmp_path / "none", **SMALL)
 

@@ -46,6 +46,7 @@ def saved(image: Image.Image, kind: str, **words: object) -> bytes:
 def test_a_level_of_16_bits_is_its_257th_part(kind, channels, colours):
     values = np.random.default_rng(0).integers(0, 65536, (5, 7, channels))
     values[0, :5] = np.array([0, 128, 129, 65535, 32768])[:, None]  # 128 / 257 is below a half
+    values[..., colours:] = 65535
     found = read_image(png16(values, kind))
     expected = np.rint(values[..., :colours] / 257).astype(np.uint8)
     assert np.array_equal(found, np.broadcast_to(expected, (5, 7, 3)))
@@ -122,14 +123,21 @@ def test_the_first_picture_of_a_phone_is_its_image():
 
 
 @pytest.mark.filterwarnings("error")
-@pytest.mark.parametrize("transparency", [None, 1, bytes([0, 128, 255])])
-def test_a_palette_shows_its_colours_whatever_is_transparent(transparency):
+@pytest.mark.parametrize(
+    ("transparency", "shown"),
+    [
+        (None, [[10, 20, 30], [200, 100, 0]]),
+        (1, [[10, 20, 30], [255, 255, 255]]),
+        (bytes([0, 128, 255]), [[255, 255, 255], [227, 177, 127]]),
+    ],
+)
+def test_a_palette_is_composited_on_white(transparency, shown):
     image = Image.new("P", (3, 1))
     image.putpalette([10, 20, 30, 200, 100, 0, 0, 0, 250])
     image.putdata([0, 1, 2])
     words = {} if transparency is None else {"transparency": transparency}
     found = read_image(saved(image, "PNG", **words))
-    assert found.tolist() == [[[10, 20, 30], [200, 100, 0], [0, 0, 250]]]
+    assert found.tolist() == [[*shown, [0, 0, 250]]]
 
 
 @pytest.mark.parametrize(
@@ -137,11 +145,11 @@ def test_a_palette_shows_its_colours_whatever_is_transparent(transparency):
     [
         ("1", 1, (255, 255, 255)),
         ("L", 77, (77, 77, 77)),
-        ("LA", (77, 0), (77, 77, 77)),
-        ("RGBA", (9, 8, 7, 0), (9, 8, 7)),
+        ("LA", (77, 0), (255, 255, 255)),
+        ("RGBA", (9, 8, 7, 0), (255, 255, 255)),
     ],
 )
-def test_grey_and_transparent_pixels_keep_their_colour(mode, pixel, shown):
+def test_grey_stays_grey_and_transparent_pixels_are_white(mode, pixel, shown):
     assert read_image(saved(Image.new(mode, (2, 2), pixel), "PNG"))[0, 0].tolist() == list(shown)
 
 

@@ -31,6 +31,7 @@ def video(request: pytest.FixtureRequest, tmp_path: Path) -> bytes:
     with av.open(str(tmp_path / request.param), "w") as container:
         stream = container.add_stream(codec, rate=25, options=options)
         stream.height, stream.width, stream.pix_fmt = 48, 64, "yuv420p"
+        stream.codec_context.thread_count = 3  # MPEG-4's packet sizes would follow the cores
         for i in range(FRAMES):
             picture = av.VideoFrame.from_ndarray(np.roll(noise, 2 * i, axis=1), format="rgb24")
             container.mux(stream.encode(picture))

@@ -1,0 +1,12 @@
+"""Telling the user that pixels were adjusted for display."""
+
+import os
+import sys
+from functools import cache
+
+
+@cache
+def announce(adjustment: str) -> None:
+    """Print one line per kind of adjustment and reading process, on the first rank only."""
+    if os.environ.get("RANK", "0") == "0":
+        print(f"{adjustment}; these pixels differ from what pvvae 0.1.0 read", file=sys.stderr)
