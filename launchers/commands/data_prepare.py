@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from launchers.arguments import Commands
     from pvvae.data.packing.headers import Header
 
-COLUMNS = ("file", "start", "end", "times", "label", "split", "video")
+COLUMNS = ("file", "start", "end", "times", "start_frame", "end_frame", "label", "split", "video")
 """What columns of a table can say; ``pvvae.data.packing.layouts.table.Columns`` says how."""
 RULES = """\
 A folder's name is the class of the files in it. Identical files are never split between training
@@ -96,7 +96,7 @@ def add(commands: "Commands") -> None:
         nargs="+",
         default=[],
         metavar="WHAT=NAME",
-        help="columns of a table: file, start, end, times, label, split, video",
+        help=f"columns of a table: {', '.join(COLUMNS)}; WHAT= uses none",
     )
     prepare.add_argument(
         "--split",

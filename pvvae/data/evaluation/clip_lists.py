@@ -4,18 +4,20 @@ Paths are relative to the list's folder, or to ``UCF-101`` beside that. Labels a
 without any, clips have none.
 """
 
-import csv
 import os
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from pvvae.config.reading import expected_form, parse_json
+from pvvae.config.reading import expected_form
 from pvvae.data.packing.layouts.split_folders import side
 from pvvae.data.packing.sources import Source
+from pvvae.data.tables.names import KNOWN, describe, matching
+from pvvae.data.tables.reader import TableReader
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.errors import ConfigError
+from pvvae.run.progress_bar import say
 
 KINETICS = "youtube_id"
 """The column by which Kinetics' annotations (CVDF: ``label,youtube_id,time_start,time_end,split``)
@@ -27,7 +29,7 @@ UCF101 = "UCF-101"
 def read_clip_list(path: Path) -> list[Source]:
     """All clips of a list, sorted by name; whether their files are there shows when they are read.
 
-    Understood are:
+    Understood are, in every form that ``pvvae.data.tables`` reads:
 
     - ``.csv`` with a header that has ``path`` and may have ``label``; without one these are the
       columns, or ``path number`` with a blank between, as in SlowFast's lists;
@@ -41,14 +43,9 @@ def read_clip_list(path: Path) -> list[Source]:
     """
     if not path.is_file():
         raise ConfigError(f"{path}: no such list of clips, and no such folder")
-    try:
-        text = path.read_text(encoding="utf-8-sig")
-    except UnicodeDecodeError:
-        raise ConfigError(f"{path}: not a list of clips: it is not text") from None
-    readers = {".csv": _csv_rows, ".jsonl": _json_rows}
     sources: dict[str, Source] = {}
-    with expected_form(path, OSError, csv.Error):  # of names that no file system takes, too
-        rows = list(readers.get(path.suffix.lower(), _plain_rows)(path, text))
+    with expected_form(path, OSError):  # of names that no file system takes, too
+        rows = _rows(path)
         files = _kinetics_files(path, rows) if rows and KINETICS in rows[0] else {}
         for source in (_source(path, row, files) for row in rows):
             if source.name in sources:
@@ -70,6 +67,8 @@ def _source(listing: Path, row: ListRow, files: Mapping[str, Path]) -> Source:
     label = row.get("label") or None
     if KINETICS not in row:
         name = str(row["path"])
+        if not (listing.parent / name).exists():
+            name = name.replace("\\", "/")
         places = [folder / name for folder in (listing.parent, listing.parent.parent / UCF101)]
         path = next((place for place in places if place.exists()), places[0])
         return Source(path=path, name=name, label=label)
@@ -123,41 +122,26 @@ def _letters(name: str) -> str:
     return re.sub(r"[\W_]", "", name).lower()
 
 
-def _csv_rows(path: Path, text: str) -> Iterator[ListRow]:
-    lines = text.splitlines()
-    header = next(csv.reader(lines), [])
-    if KINETICS in header or "path" in header:
-        for number, row in enumerate(csv.DictReader(lines), 2):
-            if not row.get(KINETICS if KINETICS in header else "path"):
-                raise ConfigError(f"{path}:{number}: has no path")
-            yield row
-        return
-    for number, columns in enumerate(csv.reader(lines), 1):
-        if len(columns) == 1:
-            yield from _plain_rows(path, columns[0])
-        elif len(columns) == 2:
-            yield {"path": columns[0].strip(), "label": columns[1].strip()}
-        elif columns:
-            raise ConfigError(
-                f"{path}:{number}: a list has the columns path and label, or a header that names "
-                f"path, or {KINETICS}; this line has {len(columns)}"
-            )
-
-
-def _json_rows(path: Path, text: str) -> Iterator[ListRow]:
-    for number, line in enumerate(text.splitlines(), 1):
-        if not line.strip():
-            continue
-        row = parse_json(line, f"{path}:{number}")
-        if not isinstance(row, dict) or not isinstance(row.get("path"), str):
-            raise ConfigError(f"{path}:{number}: must be an object with a path")
-        label = row.get("label")
-        yield {"path": row["path"], "label": None if label is None else str(label)}
-
-
-def _plain_rows(path: Path, text: str) -> Iterator[ListRow]:
-    """``path`` or ``path number``; a path may have blanks."""
-    for line in text.splitlines():
-        if line.strip():
-            found = re.fullmatch(r"(.*\S)\s+(\d+)", line.strip())
-            yield ({"path": found[1], "label": found[2]} if found else {"path": line.strip()})
+def _rows(path: Path) -> list[ListRow]:
+    """The cells that an evaluation uses; other columns are named on the terminal."""
+    table = TableReader(path)
+    names, rows = table.load()
+    roles = {"path": KNOWN["file"], "label": KNOWN["label"]}
+    times = {"time_start": KNOWN["start"], "time_end": KNOWN["end"]}
+    if matching(names, [KINETICS]) and (matching(names, times) or not matching(names, ["path"])):
+        roles = {KINETICS: (KINETICS,), "label": KNOWN["label"], "split": KNOWN["split"], **times}
+    used = {role: next(iter(matching(names, usual)), None) for role, usual in roles.items()}
+    file = used.get("path") or used.get(KINETICS)
+    found: list[ListRow] = []
+    for row in rows:
+        if file is None or not row.text(file):
+            raise ConfigError(f"{path}:{row.number}: has no path; put one in a column called path")
+        if not isinstance(row.cells[file], str):
+            raise ConfigError(f"{path}:{row.number}: must be an object with a path")
+        cells = {role: row.text(name) for role, name in used.items()}
+        found.append(cells | {role: str(row.seconds(used[role])) for role in times if role in used})
+    if set(names) - set(used.values()):
+        table.note(describe(names, used))
+    for note in table.notes:
+        say(note)
+    return found

@@ -6,11 +6,13 @@ from pathlib import Path
 
 from pvvae.data.file_names import is_hidden
 from pvvae.data.packing.layouts.columns import TABLES, read_rows
+from pvvae.data.packing.layouts.recordings import with_recordings
 from pvvae.data.packing.layouts.split_folders import side, split_folder
 from pvvae.data.packing.layouts.table import table_sources
 from pvvae.data.packing.layouts.tar_files import tar_sources
-from pvvae.data.packing.layouts.ucf101 import recording, test_clips
+from pvvae.data.packing.layouts.ucf101 import test_clips
 from pvvae.data.packing.sources import FoundSources, Only, Source, find_sources
+from pvvae.data.tables.names import matching
 from pvvae.errors import ConfigError
 
 KINETICS = {"label", "youtube_id", "time_start", "time_end"}
@@ -51,15 +53,15 @@ def find_any(
     if place.is_file():
         if place.suffix.lower() not in TABLES:
             raise ConfigError(f"{place}: name a folder, or a table: {' '.join(sorted(TABLES))}")
-        return table_sources(place, files=files, chosen=columns)
+        return with_recordings(table_sources(place, files=files, chosen=columns))
     tars = tar_sources(place) if place.is_dir() else FoundSources(())
     if tars.sources:
-        return tars
+        return with_recordings(tars)
     try:
         found = _find_files(place, files=files, split=split, frame_folders=frame_folders, only=only)
     except ConfigError as error:
         raise ConfigError("; ".join((str(error), *tars.notes[:1]))) from None
-    return replace(found, notes=(*tars.notes, *found.notes))
+    return with_recordings(replace(found, notes=(*tars.notes, *found.notes)))
 
 
 def _find_files(
@@ -86,7 +88,7 @@ def _find_files(
     sources = [
         replace(
             source,
-            video=addresses.get(source.path.stem) or recording(source.path),
+            video=addresses.get(source.path.stem),
             label=None if addresses or source.path.parent in numbered else source.label,
         )
         for source in found_there.sources
@@ -98,7 +100,14 @@ def _find_files(
 def _kinetics(folder: Path) -> list[Path]:
     """Tables of Kinetics in a folder, or in one below it."""
     tables = [*sorted(folder.glob("[!.]*.csv")), *sorted(folder.glob("[!.]*/[!.]*.csv"))]
-    return [path for path in tables if next(read_rows(path), {}).keys() >= KINETICS]
+    return [path for path in tables if _is_kinetics(path)]
+
+
+def _is_kinetics(table: Path) -> bool:
+    try:
+        return len(matching(next(read_rows(table), {}), KINETICS)) == len(KINETICS)
+    except ConfigError:  # some other file, which is counted among those passed over
+        return False
 
 
 def _clip_addresses(folder: Path) -> dict[str, str]:

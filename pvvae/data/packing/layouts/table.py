@@ -1,23 +1,17 @@
 """Tables of files with optional start and end times: Kinetics, WebVid, OpenVid, Panda-70M."""
 
-import ast
-import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
-from typing import Any
 
 from pvvae.data.file_names import printable
-from pvvae.data.packing.layouts.columns import SourceRow, read_rows
+from pvvae.data.packing.layouts.file_lookup import AmbiguousNameError, FileLookup
 from pvvae.data.packing.layouts.split_folders import side
 from pvvae.data.packing.sources import FoundSources, Source
-from pvvae.data.packing.tree import tree_of
-from pvvae.data.video.images import IMAGE_SUFFIXES
-from pvvae.data.video.video import VIDEO_SUFFIXES
+from pvvae.data.tables.names import KNOWN, describe, matching
+from pvvae.data.tables.reader import TableReader
+from pvvae.data.tables.row import Row
 from pvvae.errors import ConfigError
-
-CLOCK = re.compile(r"(?:(\d+):)?(\d+):(\d+(?:\.\d+)?)")
-"""A time such as 0:00:08.600 or 1:05."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,26 +25,15 @@ class Columns:
     end: str | None = None
     times: str | None = None
     """Several clips of one file: a list of pairs of times, as Panda-70M has it."""
+    start_frame: str | None = None
+    """The first frame, counted from 0, in rows without times."""
+    end_frame: str | None = None
+    """The frame after the last."""
     label: str | None = None
     split: str | None = None
     """"train", or what data sets call the other side."""
     video: str | None = None
     """The video that clips were cut from: those of one video are on one side of the split."""
-
-
-KNOWN: dict[str, tuple[str, ...]] = {
-    "file": (
-        *("path", "file", "video_path", "file_path", "filepath", "filename", "file_name"),
-        *("video", "clip", "image", "videoid", "video_id", "youtube_id"),
-    ),
-    "start": ("start", "time_start", "start_time", "start_sec"),
-    "end": ("end", "time_end", "end_time", "end_sec"),
-    "times": ("timestamp", "timestamps"),
-    "label": ("label", "class", "category"),
-    "split": ("split", "subset"),
-    "video": ("youtube_id", "source_video", "videoid", "video_id", "url"),
-}
-"""What data sets call each column, in any case; the first that is there counts."""
 
 
 def choose_columns(path: Path, names: Sequence[str], chosen: Mapping[str, str]) -> Columns:
@@ -64,21 +47,23 @@ def choose_columns(path: Path, names: Sequence[str], chosen: Mapping[str, str]) 
     Raises:
         ConfigError: if no column has files, or a chosen one is missing.
     """
-    there = {name.lower(): name for name in reversed(names)}
-    found = {}
-    for field in fields(Columns):
-        wanted = chosen.get(field.name)
-        if wanted is not None and wanted not in names:
+    found: dict[str, str] = {}
+    for role, usual in KNOWN.items():
+        wanted = chosen.get(role)
+        if wanted == "":
+            continue
+        fitting = matching(names, usual if wanted is None else [wanted])
+        if wanted and not fitting:
             raise ConfigError(f"{path}: has no column {wanted!r}; there are {', '.join(names)}")
-        known = next((there[name] for name in KNOWN[field.name] if name in there), None)
-        if (wanted or known) is not None:
-            found[field.name] = wanted or known
+        if fitting:
+            # An ID that names the file may be the clip's own; another column then has its video.
+            found[role] = min(fitting, key=lambda name: name == found.get("file"))
     if "file" not in found:
         raise ConfigError(
             f"{path}: which column has the files? There are {', '.join(names)}; "
             "say it with --columns file=NAME"
         )
-    return Columns(**found)  # type: ignore[arg-type]
+    return Columns(**found)
 
 
 def table_sources(
@@ -94,84 +79,84 @@ def table_sources(
     Raises:
         ConfigError: if the table cannot be read, or lists nothing.
     """
-    folder = files or path.parent
-    rows = read_rows(path)
-    first = next(rows, None)
-    if first is None:
+    table = TableReader(path, [name for name in (chosen or {}).values() if name])
+    names, rows = table.load()
+    if not rows:
         raise ConfigError(f"{path}: lists nothing")
-    columns = choose_columns(path, list(first), chosen or {})
-    places = _Files(folder)
+    columns = choose_columns(path, names, chosen or {})
+    table.note(describe(names, asdict(columns)))
+    places = FileLookup(files or path.parent, (row.text(columns.file) for row in rows))
     sources: dict[str, Source] = {}
     held_out, twice = set(), 0
-    for row in _chain(first, rows):
-        for source in _sources(row, columns, places):
+    for row in rows:
+        try:
+            clips = list(_sources(row, columns, places)) if row.text(columns.file) else []
+        except AmbiguousNameError as error:
+            remedy = "write the path in full, or name its folder with --files"
+            raise row.error(columns.file, f"{error}; {remedy}") from None
+        for source in clips:
             twice += source.name in sources
             sources[source.name] = source
-            if columns.split and side(str(row[columns.split])):
+            if side(row.text(columns.split)):
                 held_out.add(source.name)
-    notes = [f"listed more than once: {twice}"] if twice else []
+    if not sources:
+        raise ConfigError(f"{path}: column {columns.file} is empty; use --columns file=NAME")
+    notes = [*table.notes, *_doubts(rows, columns)]
+    notes += [f"listed more than once: {twice}"] if twice else []
     return FoundSources(tuple(sources.values()), tuple(notes), frozenset(held_out))
 
 
-def _chain(first: SourceRow, rest: Iterator[SourceRow]) -> Iterator[SourceRow]:
-    yield first
-    yield from rest
+def _doubts(rows: Sequence[Row], columns: Columns) -> Iterator[str]:
+    """A line for each kind of cell that may not mean what it is taken for."""
+    spellings: dict[str, str] = {}
+
+    def is_respelled(label: str) -> bool:
+        return spellings.setdefault(label.casefold(), label) != label
+
+    for column, applies, outcome in (
+        (columns.file, lambda text: not text, "names no file, so the row is left out"),
+        (columns.split, lambda text: side(text) is None, "is no known split, so counts as train"),
+        (columns.label, is_respelled, "differs from another class only in case, and stays apart"),
+    ):
+        if column and (found := [row for row in rows if applies(row.text(column))]):
+            yield str(found[0].error(column, f"{outcome} ({len(found)} of {len(rows)} rows)"))
 
 
-class _Files:
-    """The files below a folder, by whatever a table may call them."""
-
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self._by_name: dict[str, Path] = {}
-        for path in tree_of(folder, suffixes=VIDEO_SUFFIXES | IMAGE_SUFFIXES).paths:
-            for name in (path.stem, path.name):
-                self._by_name.setdefault(name, path)
-
-    def find(self, name: str) -> Path | None:
-        """A file by its path, its name, or its name without the ending."""
-        path = self.folder / name
-        if path.suffix.lower() in VIDEO_SUFFIXES | IMAGE_SUFFIXES and path.is_file():
-            return path
-        return self._by_name.get(name.rpartition("/")[2])
-
-
-def _sources(row: SourceRow, columns: Columns, files: _Files) -> Iterator[Source]:
+def _sources(row: Row, columns: Columns, files: FileLookup) -> Iterator[Source]:
     """The clips of one row."""
-    name = str(row[columns.file])
+    name, label = row.text(columns.file), row.text(columns.label)
+    hints = [hint for hint in (label, row.text(columns.split)) if hint]
+    if label and len(row.cells) == 2 and files.find(f"{name} {label}"):
+        name, label = f"{name} {label}", ""  # a list's "take 2" is the file "take 2.mp4"
     times = _times(row, columns)
-    label = row[columns.label] if columns.label else None
-    video = str(row[columns.video]) if columns.video else None
     for start, end in times or [(0.0, None)]:
         # Kinetics' clips are cut already, and say in their names from where.
-        cut = files.find(f"{name}_{int(start):06d}_{int(end):06d}") if end is not None else None
-        path = cut or files.find(name) or files.folder / name
+        cut = None if end is None else files.find(f"{name}_{int(start):06d}_{int(end):06d}", hints)
+        path = cut or files.find(name, hints) or files.folder / name
         inside = path.relative_to(files.folder) if path.is_relative_to(files.folder) else path
         part = (start, end) if times and cut is None else None
-        yield Source(
+        source = Source(
             path=path,
             name=printable(inside.as_posix()) + (f" from {start:g} s" if part else ""),
-            label=None if label in (None, "") else printable(str(label)),
-            video=video or (str(path) if part else None),
+            label=printable(label) or None,
+            video=row.text(columns.video) or (str(path) if part else None),
             seconds=part,
         )
+        yield source if times else _with_frames(source, row, columns)
 
 
-def _times(row: SourceRow, columns: Columns) -> list[tuple[float, float | None]]:
+def _times(row: Row, columns: Columns) -> Sequence[tuple[float, float | None]]:
     """Pairs of seconds; none where the whole file is meant."""
-    if columns.times and row[columns.times] not in (None, ""):
-        value = row[columns.times]
-        pairs = ast.literal_eval(value) if isinstance(value, str) else value
-        return [(_seconds(start), _seconds(end)) for start, end in pairs]
-    start, end = (row[name] if name else None for name in (columns.start, columns.end))
-    if start in (None, "") and end in (None, ""):
-        return []
-    return [(_seconds(start or 0), None if end in (None, "") else _seconds(end))]
+    if pairs := row.pairs(columns.times):
+        return pairs
+    start, end = row.seconds(columns.start), row.seconds(columns.end)
+    return [] if start is None and end is None else [(start or 0.0, end)]
 
 
-def _seconds(value: Any) -> float:
-    clock = CLOCK.fullmatch(str(value).strip())
-    if clock is None:
-        return float(value)
-    hours, minutes, seconds = clock.groups()
-    return int(hours or 0) * 3600 + int(minutes) * 60 + float(seconds)
+def _with_frames(source: Source, row: Row, columns: Columns) -> Source:
+    """The part of a file that a row gives in frame numbers, if it does."""
+    start, stop = row.frame(columns.start_frame) or 0, row.frame(columns.end_frame)
+    if not start and stop is None:
+        return source
+    name, video = f"{source.name} from frame {start}", source.video or str(source.path)
+    return replace(source, name=name, start=start, stop=stop, video=video, may_be_cut=True)

@@ -10,9 +10,10 @@ from typing import Any
 
 from pvvae.config.reading import expected_form
 from pvvae.data.file_names import printable
+from pvvae.data.packing.layouts.recordings import recording_in
 from pvvae.data.packing.sources import FoundSources, Member, Source
 from pvvae.data.shards import tars
-from pvvae.data.video.images import IMAGE_SUFFIXES
+from pvvae.data.video.images import IMAGE_SUFFIXES, RARE_IMAGE_SUFFIXES
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.errors import ConfigError
 
@@ -33,7 +34,8 @@ def tar_sources(folder: Path) -> FoundSources:
         samples, problem = tars.list_whole(path)
         notes += [] if problem is None else [f"{problem}; what is whole of it is used"]
         for key, members in samples.items():
-            media = next((name for name in members if _suffix(name) in MEDIA), None)
+            names = sorted(members, key=lambda name: _suffix(name) in RARE_IMAGE_SUFFIXES)
+            media = next((name for name in names if _suffix(name) in MEDIA), None)
             if media is None:
                 others += 1
                 continue
@@ -54,7 +56,7 @@ def _suffix(extension: str) -> str:
 
 
 def _source(path: Path, key: str, member: Member, facts: dict[str, Any]) -> Source:
-    label, video = facts.get("label"), facts.get("url", facts.get("source"))
+    label, video = facts.get("label"), recording_in(facts) or facts.get("source")
     return Source(
         path=path,
         name=f"{path.name}/{key}{member.suffix}",

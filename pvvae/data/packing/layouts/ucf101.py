@@ -2,10 +2,10 @@
 
 import re
 from collections.abc import Sequence
-from pathlib import Path
+from pathlib import Path, PureWindowsPath
 
-from pvvae.config.reading import read_text
 from pvvae.data.packing.sources import Source
+from pvvae.data.tables.reader import TableReader
 from pvvae.errors import ConfigError
 
 CLIP = re.compile(r"(v_\w+_g\d\d)_c\d\d")
@@ -39,7 +39,7 @@ def test_clips(folder: Path, sources: Sequence[Source], *, split: int | None) ->
         there = f"there are {sorted(lists)}" if lists else "there are none"
         raise ConfigError(f"{folder}: no list of split {split or SPLIT} in it; {there}")
     # Folders and lists write some classes with other capitals (HandstandPushups), so names decide.
-    listed = {line.rpartition("/")[2].strip().lower() for line in read_text(path).splitlines()}
+    listed = {PureWindowsPath(row.text("path")).name.lower() for row in TableReader(path)}
     found = frozenset(source.name for source in sources if source.path.name.lower() in listed)
     if not found:
         raise ConfigError(f"{path}: lists none of the {len(sources)} files in {folder}")

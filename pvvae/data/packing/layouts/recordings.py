@@ -1,0 +1,58 @@
+"""Finding the video that a clip was cut from, so that its clips stay on one side of the split."""
+
+import json
+import re
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from pvvae.data.packing.layouts.ucf101 import recording
+from pvvae.data.packing.sources import FoundSources, Source
+from pvvae.data.tables.names import KNOWN, matching
+
+CLIP_NAMES = (
+    re.compile(r"([\w-]{11})_\d{6}_\d{6}"),  # Kinetics: ID, start, end
+    re.compile(r"(.+)_\d+_\d+to\d+"),  # OpenVid: ID, clip, frames
+    re.compile(r"(.+)[-_]scene[-_]\d+", re.IGNORECASE),  # PySceneDetect
+)
+
+
+def with_recordings(found: FoundSources) -> FoundSources:
+    """Fill in each source's video from the JSON file beside it, or else from its name."""
+    sources, unreadable = [], []
+    for source in found.sources:
+        if source.video in (None, str(source.path)):
+            try:
+                video = _from_sidecar(source)
+            except (OSError, ValueError, RecursionError):
+                video = None
+                unreadable.append(source.name)
+            source = replace(source, video=video or _from_name(source) or source.video)
+        sources.append(source)
+    notes = list(found.notes)
+    if unreadable:
+        notes.append(
+            f"the JSON beside {len(unreadable)} files, such as {unreadable[0]}, cannot be read; "
+            "they may be split from other clips of their video"
+        )
+    return replace(found, sources=tuple(sources), notes=tuple(notes))
+
+
+def recording_in(facts: Mapping[str, Any]) -> str | None:
+    """The source video that a sample's metadata names."""
+    values = (facts[name] for name in matching(facts, ("url", *KNOWN["video"])))
+    return next((str(value) for value in values if value not in (None, "")), None)
+
+
+def _from_sidecar(source: Source) -> str | None:
+    if source.member or not (path := source.path.with_suffix(".json")).is_file():
+        return None
+    facts = json.loads(path.read_bytes())
+    return recording_in(facts) if isinstance(facts, dict) else None
+
+
+def _from_name(source: Source) -> str | None:
+    path = Path(source.name) if source.member else source.path
+    matches = (pattern.fullmatch(path.stem) for pattern in CLIP_NAMES)
+    return recording(path) or next((match[1] for match in matches if match), None)

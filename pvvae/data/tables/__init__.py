@@ -1,0 +1,1 @@
+"""Tables and lists of files, as people and spreadsheets save them."""

@@ -1,0 +1,149 @@
+"""Delimited text: finding its separator and header, or reading it as a list without a header."""
+
+import csv
+import os
+import re
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import chain, islice, zip_longest
+from pathlib import Path
+
+from pvvae.data.tables.names import KNOWN, folded
+from pvvae.data.tables.row import Row
+from pvvae.data.video.images import IMAGE_SUFFIXES
+from pvvae.data.video.video import VIDEO_SUFFIXES
+from pvvae.errors import ConfigError, quoted
+
+SEPARATORS = ",;\t| "
+HEADER_WITHIN = 50
+"""Lines in which the header is looked for."""
+SUFFIX = "(?i:" + "|".join(map(re.escape, sorted(VIDEO_SUFFIXES | IMAGE_SUFFIXES))) + ")"
+NAMES_FILE = re.compile(rf"""\S{SUFFIX}(?:["'\s,;|]|$)""")
+END = "\0"
+"""Appended to the input; it ends up inside a cell if a quote is never closed."""
+
+
+@dataclass(frozen=True)
+class _Header:
+    number: int
+    separator: str
+    names: list[str]
+
+
+def delimited_rows(
+    path: Path, lines: Iterator[str], wanted: Collection[str], note: Callable[[str], None]
+) -> Iterator[Row]:
+    """The rows below the header; without a header, the columns are ``path`` and ``label``.
+
+    Raises:
+        ConfigError: naming the first row that cannot be split into its columns.
+    """
+    known = set(map(folded, chain(wanted, *KNOWN.values())))
+    head = list(islice(lines, HEADER_WITHIN))
+    header = _find_header(path, head, known)
+    if header is None:
+        for number, line in enumerate(chain(head, lines), 1):
+            if _is_comment(line):
+                note("lines that begin with # are comments")
+            elif not _is_empty(line):
+                yield _list_row(path, number, line.strip())
+        return
+    if not all(map(_is_empty, head[: header.number - 1])):
+        note(f"the header is row {header.number}; the text above it is ignored")
+    keys = [key for key in map(folded, header.names) if key in known]
+    if twice := [name for name in header.names if keys.count(folded(name)) > 1]:
+        raise ConfigError(
+            f"{path}: row {header.number} has the column {twice[0]} twice; rename one of them"
+        )
+    # Unquoted separators are harmless in a last column of free text, if it is the only such column.
+    may_overflow = [name for name in header.names if folded(name) not in known] == header.names[-1:]
+    width = len(header.names)
+    for number, cells in _records(path, chain(head[header.number :], lines), header):
+        if _is_comment(" ".join(cells)):
+            note("lines that begin with # are comments")
+        elif any(cells) and cells != header.names:
+            if len(cells) > width and (not may_overflow or cells[width - 1][:1].isdigit()):
+                raise ConfigError(
+                    f"{path}: row {number} has {len(cells)} cells and the header has {width}; put "
+                    f"double quotes around cells that contain {header.separator!r}"
+                )
+            named = dict(zip_longest(header.names, cells[:width], fillvalue=""))
+            yield Row(path, number, named, decimal_comma=header.separator == ";")
+
+
+def _find_header(path: Path, head: Sequence[str], known: set[str]) -> _Header | None:
+    """The line above the data with the most known names, and then with the most cells."""
+    is_table = path.suffix.lower() in (".csv", ".tsv")
+    best, best_score = None, (0, 0)
+    for number, line in enumerate(head, 1):
+        is_data = bool(NAMES_FILE.search(line))
+        if is_data and best_score[0]:
+            break
+        for separator in SEPARATORS:
+            names = _split(line, separator)
+            hits = len(known.intersection(map(folded, names)))
+            is_prose = hits < max(2, min(len(names), 3)) or re.search(r"[,;\t|]", line)
+            if not names or (separator == " " and is_prose):
+                continue
+            if hits < 2 and (is_data or not (hits and is_table)):
+                exists = bool(names[0]) and os.path.exists(path.parent / names[0])
+                if is_data or exists or re.search(r"(^|[\s,;|])\d+\s*$|/", line):
+                    continue
+            if (hits or (is_table and len(names) > 1)) and (hits, len(names)) > best_score:
+                best, best_score = _Header(number, separator, names), (hits, len(names))
+    return best
+
+
+def _records(path: Path, lines: Iterable[str], header: _Header) -> Iterator[tuple[int, list[str]]]:
+    reader = csv.reader(chain(lines, [END]), delimiter=header.separator, skipinitialspace=True)
+    number = header.number + 1
+    swallowed_row = re.compile(rf"\n.*{SUFFIX}{re.escape(header.separator)}|{END}")
+    for cells in reader:
+        if cells == [END]:
+            return
+        if header.number + reader.line_num > number and any(map(swallowed_row.search, cells)):
+            raise ConfigError(f"{path}: row {number} opens a quote that it does not close; add one")
+        yield number, _trimmed(cells)
+        number = header.number + reader.line_num + 1
+
+
+def _list_row(path: Path, number: int, line: str) -> Row:
+    """A path, which may contain spaces, and perhaps a label."""
+    after_file = re.search(rf"""{SUFFIX}["']?(?: *([,;\t|])| )""", line)
+    if re.search(f"{SUFFIX}$", line) or os.path.exists(path.parent / line):
+        cells = [line]
+    elif after_file:
+        name = line[: after_file.end() - 1].strip().strip("\"'")
+        rest = line[after_file.end() :]
+        separator = after_file[1] or (" " if re.fullmatch(r"[\d. ]+", rest) else "\t")
+        cells = [name, *_split(rest, separator)]
+    else:
+        separators = ",;\t" if path.suffix.lower() == ".csv" else "\t"
+        cells = max((_split(line, separator) for separator in separators), key=len)
+        if len(cells) == 1 and (numbered := re.fullmatch(r"(.*\S)\s+(\d+)", cells[0])):
+            cells = list(numbered.groups())
+    if len(cells) > 2:
+        raise ConfigError(
+            f"{path}:{number}: a list has the columns path and label, but {quoted(line)} has "
+            f"{len(cells)}; add a header that names them, such as path,start,end,label"
+        )
+    return Row(path, number, dict(zip(("path", "label"), cells, strict=False)))
+
+
+def _split(line: str, separator: str) -> list[str]:
+    return _trimmed(next(csv.reader([line], delimiter=separator, skipinitialspace=True), []))
+
+
+def _trimmed(cells: Iterable[str]) -> list[str]:
+    found = [cell.strip() for cell in cells]
+    while found and not found[-1]:
+        found.pop()
+    return found
+
+
+def _is_empty(line: str) -> bool:
+    return not re.search(r'[^\s,;|"]', line)
+
+
+def _is_comment(line: str) -> bool:
+    return line.startswith("# ") or (line.startswith("#") and not NAMES_FILE.search(line))

@@ -1,0 +1,59 @@
+"""Rows from JSON Lines, from indented objects, or from one JSON array."""
+
+import json
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from itertools import chain
+from pathlib import Path
+from typing import Any
+
+from pvvae.data.tables.names import folded
+from pvvae.data.tables.row import Row
+from pvvae.errors import ConfigError, shown
+
+BETWEEN_VALUES = re.compile(r"(?:[\s,\x1e]|(?:#|//).*)*")
+
+
+def json_rows(path: Path, lines: Iterator[str]) -> Iterator[Row]:
+    """One row for each object. Every key takes the spelling that it first had.
+
+    Raises:
+        ConfigError: naming the line, for anything but objects.
+    """
+    first_spelling: dict[str, str] = {}
+    for line, value in _values(path, lines):
+        for number, item in enumerate(value if isinstance(value, list) else [value], line):
+            if not isinstance(item, dict):
+                raise ConfigError(
+                    f"{path}:{number}: must be an object with a path, got {shown(item)}"
+                )
+            cells = {first_spelling.setdefault(folded(k), k.strip()): v for k, v in item.items()}
+            if cells:
+                yield Row(path, number, cells)
+
+
+def _values(path: Path, lines: Iterator[str]) -> Iterator[tuple[int, Any]]:
+    """Values and their line numbers, streamed for as long as each line holds one."""
+    for number, line in enumerate(lines, 1):
+        if not line.strip():
+            continue
+        with suppress(json.JSONDecodeError):
+            yield number, json.loads(line)
+            continue
+        yield from _spread_values(path, "".join(chain([line], lines)), number)
+
+
+def _spread_values(path: Path, text: str, first: int) -> Iterator[tuple[int, Any]]:
+    decoder, number, begin, end = json.JSONDecoder(strict=False), first, 0, 0
+    while (gap := BETWEEN_VALUES.match(text, end)) and gap.end() < len(text):
+        number += text.count("\n", begin, gap.end())
+        begin = gap.end()
+        try:
+            value, end = decoder.raw_decode(text, begin)
+        except json.JSONDecodeError as error:
+            raise ConfigError(
+                f"{path}:{first + error.lineno - 1}: not JSON at column {error.colno} "
+                f"({error.msg}); correct or remove the line"
+            ) from None
+        yield number, value

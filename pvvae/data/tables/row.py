@@ -1,0 +1,88 @@
+"""One row of a table, and its cells as text, times and frame numbers."""
+
+import math
+import re
+import unicodedata
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from pvvae.errors import ConfigError, quoted
+
+CLOCK = re.compile(r"(?:(\d+):)?(\d+):(\d+(?:\.\d+)?)")
+"""A time such as 0:00:08.600 or 1:05."""
+THOUSANDS = re.compile(r"[1-9]\d{0,2}[.,]\d{3}")
+"""A number whose separator may group thousands."""
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """Cells by column. A column that is None or absent reads as an empty cell."""
+
+    path: Path
+    number: int
+    """Its line in the file, counted from 1."""
+    cells: Mapping[str, Any]
+    decimal_comma: bool = False
+    """Whether the table's form says that a comma in a number is a decimal point."""
+
+    def error(self, column: str | None, problem: str) -> ConfigError:
+        """One line that names row, column and value."""
+        value = quoted(self.text(column))
+        return ConfigError(f"{self.path}: row {self.number}, column {column}: {value} {problem}")
+
+    def text(self, column: str | None) -> str:
+        """A cell without surrounding spaces."""
+        value = self.cells.get(column) if column else None
+        if value is None or (isinstance(value, float) and math.isnan(value)):
+            return ""
+        return str(value).strip().strip("\u200b")
+
+    def seconds(self, column: str | None) -> float | None:
+        """A time in seconds or as H:MM:SS."""
+        text = self.text(column)
+        return self._seconds(column, text) if text else None
+
+    def frame(self, column: str | None) -> int | None:
+        """A frame number."""
+        if not (text := self.text(column)):
+            return None
+        whole = re.fullmatch(r"\+?(\d{1,12})(?:[.,]0+)?", text)
+        if whole is None or THOUSANDS.fullmatch(text):
+            raise self.error(column, "is not a frame number; write a whole number such as 1250")
+        return int(whole[1])
+
+    def pairs(self, column: str | None) -> list[tuple[float, float]]:
+        """One pair of times or a list of pairs: ``[1, 2]``, ``[[1, 2], [3, 4]]`` or ``1-2``."""
+        text = self.text(column)
+        found = []
+        for pair in filter(None, re.findall(r"[\[(]([^\[\]()]*)[\])]", text) or [text]):
+            times = re.findall(r"""['"]([^'"]*)['"]""", pair)
+            for separator in (r"-->|(?<=[\ds])\s*[-\u2013;]", r",?\s+", ","):
+                if len(times) != 2 and (separator != "," or pair != text or not self.decimal_comma):
+                    times = re.split(separator, pair.strip())
+            if len(times) != 2:
+                raise self.error(
+                    column,
+                    "is not a pair of times; write [1.5, 4], or ignore it with --columns times=",
+                )
+            found.append((self._seconds(column, times[0]), self._seconds(column, times[1])))
+        return found
+
+    def _seconds(self, column: str | None, text: str) -> float:
+        text = unicodedata.normalize("NFKC", text).strip()
+        text = re.sub(r"\s*(s|secs?|seconds?)$", "", text, flags=re.IGNORECASE)
+        if "," in text and THOUSANDS.fullmatch(text) and not self.decimal_comma:
+            either = f"{text.replace(',', '.')} or {text.replace(',', '')}"
+            raise self.error(column, f"is ambiguous; write {either}")
+        text = text.replace(",", ".")
+        if clock := CLOCK.fullmatch(text):
+            return int(clock[1] or 0) * 3600 + int(clock[2]) * 60 + float(clock[3])
+        try:
+            value = float(text)
+        except ValueError:
+            value = math.nan
+        if not 0 <= value < math.inf:
+            raise self.error(column, "is not a time; write seconds or H:MM:SS, or leave it empty")
+        return value

@@ -1,0 +1,50 @@
+"""Decoding text whose encoding is not declared."""
+
+import codecs
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+from pvvae.errors import ConfigError
+
+BOMS = {
+    "utf-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),
+    "utf-16": (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE),
+}
+
+
+def text_lines(path: Path, note: Callable[[str], None]) -> Iterator[str]:
+    """The lines of a file in UTF-8, UTF-16 or UTF-32, or else, with a note, in Windows-1252.
+
+    Raises:
+        ConfigError: if the file cannot be read or is in none of these.
+    """
+    try:
+        with path.open(encoding=_encoding(path), errors="surrogateescape") as file:
+            for line in file:
+                try:
+                    line.encode()
+                except UnicodeEncodeError:
+                    line = line.encode(errors="surrogateescape").decode("cp1252")
+                    note("not UTF-8, so read as Windows-1252; save it as UTF-8 if names look wrong")
+                if "\0" in line:
+                    raise UnicodeError
+                if line.startswith("```"):  # pasted from Markdown
+                    line = "\n"
+                yield line.lstrip("\ufeff").rstrip("\x1a")  # joined files have several BOMs
+    except OSError as error:
+        raise ConfigError(f"{path}: cannot be read: {error.strerror}") from None
+    except UnicodeError:
+        raise ConfigError(
+            f"{path}: it is not text in a known encoding; save it as CSV in UTF-8"
+        ) from None
+
+
+def _encoding(path: Path) -> str:
+    with path.open("rb") as file:
+        head = file.read(256)
+    for encoding, marks in BOMS.items():
+        if head.startswith(marks):
+            return encoding
+    if head.count(0) > len(head) / 4:
+        return "utf-16-le" if head[1::2].count(0) > head[::2].count(0) else "utf-16-be"
+    return "utf-8"
