@@ -7,6 +7,7 @@ facts tell them apart.
 from pathlib import Path
 from typing import Any
 
+from pvvae import formats
 from pvvae.data.schedule import Schedule
 from pvvae.files import write_json
 
@@ -36,4 +37,4 @@ def data_facts(schedule: Schedule, *, unique: int) -> dict[str, Any]:
 
 def record_data(run: Path, schedule: Schedule, *, unique: int) -> None:
     """Write :func:`data_facts`; for one process to call."""
-    write_json(run / FILE, data_facts(schedule, unique=unique))
+    write_json(run / FILE, data_facts(schedule, unique=unique) | formats.stamp())

@@ -18,6 +18,7 @@ from safetensors import SafetensorError, safe_open
 from safetensors.torch import load_file, save_file
 from torch import Tensor
 
+from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.channel_statistics import ChannelStatistics
 from pvvae.data.latent_format import open_shard
@@ -121,7 +122,7 @@ def write_statistics(
     }
     labels, shape = _look(paths)
     write_index(folder, labels, shape=shape)
-    write_json(folder / STATISTICS, data)
+    write_json(folder / STATISTICS, data | formats.stamp())
 
 
 def write_index(folder: Path, labels: Sequence[Tensor], *, shape: Sequence[int]) -> None:
@@ -175,7 +176,7 @@ class LatentDataset(LatentScale):
                 f"{path}: no such file; the latents are missing or unfinished: run "
                 "stage extract_latents to its end first"
             )
-        facts = read_object(path)
+        facts = formats.check(read_object(path), path)
         self._opened: OrderedDict[int, Any] = OrderedDict()
         shape = self._find()
         with expected_form(path):

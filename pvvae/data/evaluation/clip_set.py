@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from pvvae import distributed
+from pvvae import distributed, formats
 from pvvae.config import differences
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.evaluation.candidates import Candidates, open_candidates
@@ -166,7 +166,7 @@ def write_manifest(path: Path, clips: EvaluationClips) -> None:
         ConfigError: if the disk is full or refuses.
     """
     if distributed.is_main():
-        write_json(path, clips.plain())
+        write_json(path, clips.plain() | formats.stamp())
 
 
 def _read_manifest(
@@ -181,7 +181,7 @@ def _read_manifest(
     """
     if not path.exists():
         return None
-    known = read_object(path)
+    known = formats.check(read_object(path), path)
     with expected_form(path):
         changed = differences(known["draw"] | {"where": draw.where}, asdict(draw))
         chosen = tuple(Chosen(**clip) for clip in known["clips"])

@@ -8,8 +8,9 @@ from contextlib import suppress
 from dataclasses import asdict, replace
 from pathlib import Path
 
+from pvvae import formats
 from pvvae.config import differences
-from pvvae.config.reading import parse_json, read_text
+from pvvae.config.reading import read_object
 from pvvae.data.packing.headers import Header
 from pvvae.data.packing.indexing import fingerprint, write_index
 from pvvae.data.packing.records import RECORDS, Identity, SourceRecord, Unit, read_units, unit_lines
@@ -91,7 +92,7 @@ class FolderPacker:
             shutil.rmtree(self._rest, ignore_errors=True)  # a kill may have left a part of it
         else:
             self._rest.mkdir(parents=True, exist_ok=True)
-            write_json(self._rest / SETTINGS, asdict(self.settings), shared=True)
+            write_json(self._rest / SETTINGS, asdict(self.settings) | formats.stamp(), shared=True)
 
     def claim(self) -> bool:
         """Whether this call, of several that share the work, is the one to put all in place."""
@@ -159,7 +160,7 @@ class FolderPacker:
         if index is not None:
             there = index["settings"]
         elif begun.exists():
-            there = parse_json(read_text(begun), str(begun))
+            there = formats.check(read_object(begun), begun)
         else:
             check_no_other_index(self.out)
             if tars.shard_files(self.out):

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from pvvae.data.packing import first_release
 from pvvae.data.packing.alike import alike
 from pvvae.data.packing.copies import leave_out_copies
 from pvvae.data.packing.folder import FolderPacker
@@ -112,6 +113,10 @@ def pack(
     if check == "headers" and (settings.store != "file" or settings.drop_cuts):
         asked = "--drop-cuts" if settings.store == "file" else f"--store {settings.store}"
         raise ConfigError(f"--check headers: only with --store file; {asked} decodes every video")
+    wish = Wish(names=held_out, fraction=held_out_fraction)
+    begun = first_release.original_sides(source, out, settings, wish, frame_folders=frame_folders)
+    if begun:
+        return _complete(begun, settings, processes=processes, on_progress=on_progress)
     found = (
         find_any(
             Path(source),
@@ -135,7 +140,8 @@ def pack(
     sides = choose_sides(
         replace(found, sources=tuple(header.source for header in headers.values())),
         headers,
-        Wish(names=held_out, fraction=held_out_fraction),
+        wish,
+        min_side=settings.smallest_side,
         trained=_contents(out / "train"),
         measured=_contents(out / "held_out"),
     )
@@ -168,6 +174,28 @@ def pack(
         sides.notes.append(BELIEVED)
     sides.notes.extend(folder.enlarged for folder in folders if folder.enlarged)
     return PackReport(folders=folders, notes=tuple(sides.notes), same=_same(folders))
+
+
+def _complete(
+    sides: Mapping[Path, Sequence[Source]],
+    settings: PackSettings,
+    *,
+    processes: int,
+    on_progress: Callable[[int, int], None],
+) -> PackReport:
+    """Keep the folders that the first release finished, and pack the others with its split."""
+    reports: list[FolderReport] = []
+    for folder, sources in sides.items():
+        if report := first_release.finished_report(folder):
+            reports.append(report)
+            continue
+        headers = read_headers(sources, settings, processes=processes)
+        first_release.restart(folder)
+        packers = [FolderPacker(folder, sources, headers, settings)]
+        _read(packers, processes=processes, part=None, on_progress=on_progress)
+        _check_clips(packers)
+        reports.extend(_finish(packers, reports[0].classes if reports else ()))
+    return PackReport(folders=tuple(reports))
 
 
 def _read(
@@ -268,9 +296,10 @@ def _same(folders: Sequence[FolderReport]) -> tuple[tuple[str, ...], ...]:
     )
 
 
-def _finish(packers: Sequence[FolderPacker]) -> Iterator[FolderReport]:
+def _finish(
+    packers: Sequence[FolderPacker], classes: tuple[str, ...] = ()
+) -> Iterator[FolderReport]:
     """Put all in place. Held-out labels mean what they mean in training; new classes come last."""
-    classes: tuple[str, ...] = ()
     for packer in packers:
         labels = {s.label for s in packer.sources.values() if s.label is not None}
         classes = (*classes, *sorted(labels - set(classes)))

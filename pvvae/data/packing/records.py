@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from pvvae import formats
 from pvvae.config.reading import expected_form, parse_json
 from pvvae.data.shards.samples import Shard
 
@@ -105,7 +106,8 @@ def plain_key(content: str) -> str:
 
 def unit_lines(unit: Unit) -> str:
     """The text of a unit in ``sources.jsonl``."""
-    lines = [{"shards": [vars(shard) for shard in unit.shards]}, *map(vars, unit.sources)]
+    head = {"shards": [vars(shard) for shard in unit.shards]} | formats.stamp()
+    lines = [head, *map(vars, unit.sources)]
     return "".join(json.dumps(line) + "\n" for line in lines)
 
 
@@ -121,7 +123,7 @@ def read_units(path: Path) -> Iterator[Unit]:
         shards: tuple[Shard, ...] | None = None
         sources: list[SourceRecord] = []
         for line in file:
-            data = parse_json(line, str(path))
+            data = formats.check(parse_json(line, str(path)), path)
             if "shards" in data:
                 if shards is not None:
                     yield Unit(shards, tuple(sources))

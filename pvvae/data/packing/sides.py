@@ -46,6 +46,7 @@ def choose_sides(
     headers: Mapping[str, Header],
     wish: Wish,
     *,
+    min_side: int = 0,
     trained: Set[str] = frozenset(),
     measured: Set[str] = frozenset(),
 ) -> Sides:
@@ -58,6 +59,7 @@ def choose_sides(
         found: the sources.
         headers: of each, by name.
         wish: what is held out.
+        min_side: smaller sources give no clips, and do not count for the fraction.
         trained: contents that were trained on before, which no fraction takes away.
         measured: contents that were held out before, which a fraction keeps.
 
@@ -67,8 +69,16 @@ def choose_sides(
     sources, notes = list(found.sources), list(found.notes)
     contents = {name: header.content for name, header in headers.items()}
     keys = _together(sources, contents)
+    readable = {name for name, header in headers.items() if header.clips}
+    usable = {name for name in readable if not 0 < min(headers[name].size) < min_side} or readable
     is_given = wish.fraction is None and not wish.names and bool(found.held_out)
     if is_given:
+        shared = {keys[name] for name in found.held_out & usable}
+        if mixed := sorted(name for name in usable - found.held_out if keys[name] in shared):
+            notes.append(
+                f"the data set's own split has {len(mixed)} training clips, such as {mixed[0]}, "
+                "of held-out videos; --held-out-fraction splits by video instead"
+            )
         # The data set's own word stands, whatever its clips were cut from; copies go along.
         copied = {contents[name] for name in found.held_out}
         keys = {name: "held out" if key in copied else name for name, key in contents.items()}
@@ -82,23 +92,29 @@ def choose_sides(
             chosen = {"held out"}
         elif len(sources) == 1:
             return _by_time(sources[0], headers[sources[0].name], notes)
+        elif len(usable) == 1:
+            (only,) = (source for source in sources if source.name in usable)
+            sides = _by_time(only, headers[only.name], notes)
+            return replace(sides, train=[*sides.train, *(s for s in sources if s is not only)])
         else:
-            fraction = min(USUAL, MOST / len(sources))
+            fraction = min(USUAL, MOST / max(len(usable), 1))
     stay: set[str] = set()
     if fraction:
         if not 0 < fraction < 1:
             raise ConfigError(f"--held-out-fraction: must be between 0 and 1, got {fraction}")
-        if not chosen and len(groups) == 1 == len({s.whole for s in sources}) < len(sources):
+        is_one_file = len(groups) == 1 == len({s.whole for s in sources}) < len(sources)
+        is_one_video = len({keys[n] for n in usable}) == 1 < len({contents[n] for n in usable})
+        if not chosen and (is_one_file or is_one_video):
             return _by_parts(sources, headers, fraction=fraction, trained=trained, notes=notes)
         old = {key: {contents[name] for name in names} for key, names in groups.items()}
         chosen = chosen | {key for key in groups if old[key] & measured}
+        counted = {key: [name for name in names if name in usable] for key, names in groups.items()}
         free = {
             key: names
-            for key, names in groups.items()
-            if not (key in chosen or old[key] & trained)
-            and any(headers[name].clips for name in names)  # else there would be none to measure on
+            for key, names in counted.items()
+            if names and not (key in chosen or old[key] & trained)
         }
-        wanted = round(fraction * len(sources)) - sum(len(groups[key]) for key in chosen)
+        wanted = round(fraction * len(usable)) - sum(len(counted[key]) for key in chosen)
         chosen |= _fraction(free, wanted, at_least_one=not chosen)
         # Earlier versions took parts of a file for videos of their own.
         stay = {name for name, content in contents.items() if content in trained}
@@ -191,6 +207,8 @@ def _by_parts(
         parts = sorted(sources, key=lambda source: source.start)
         usable = [part.name for part in parts if headers[part.name].clips]
         held = set(usable[1:][-max(round(fraction * len(usable)), 1) :])
+        contents = {headers[name].content for name in held}
+        held = {name for name in usable if headers[name].content in contents}
     notes = [*notes, ALONE if held else ONE_CLIP]
     return Sides(
         train=_labelled([source for source in sources if source.name not in held], notes),
@@ -201,8 +219,10 @@ def _by_parts(
 
 def _labelled(train: list[Source], notes: list[str]) -> list[Source]:
     """Sources that all have classes, or else none."""
-    bare = sum(source.label is None for source in train)
-    if not 0 < bare < len(train):
+    if all(source.label is None for source in train):
+        return train
+    bare = sum(source.label is None and source.path.exists() for source in train)
+    if not bare:  # a table's row of totals has no class, and no file either
         return train
     notes.append(f"clips have no classes: {bare} of {len(train)} videos and images have none")
     return [replace(source, label=None) for source in train]

@@ -10,6 +10,7 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
+from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.data.shards import tars
 from pvvae.errors import ConfigError
@@ -44,13 +45,14 @@ def write_shapes(out: Path, *, clips: int, seed: int, shards: int, side: int = S
     made, path = {"clips": clips, "seed": seed, "shards": shards}, out / MADE
     if side != SIDE:  # folders that were begun before there were others do not name it
         made["side"] = side
-    there = read_object(path) if path.is_file() else None
+    there = formats.check(read_object(path), path) if path.is_file() else None
     if there != made and tars.shard_files(out):
         raise ConfigError(
             f"{out}: holds other clips ({there or 'of another command'}); choose another folder or "
             "delete this one"
         )
-    write_json(path, made)
+    if there != made:
+        write_json(path, made | formats.stamp())
     for shard in range(shards):
         path, part = out / f"{shard:05d}.tar", range(shard, clips, shards)
         if not path.exists():

@@ -1,9 +1,10 @@
 """Photographs that scenes are made of: those that installed packages ship, or a folder's."""
 
 import hashlib
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
-from functools import cache
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cache, partial
+from itertools import islice
 from pathlib import Path
 
 import numpy as np
@@ -13,7 +14,8 @@ from PIL import Image
 from pvvae.data.installed_files import PackagedFile
 from pvvae.data.packing.sample_videos import BUNNY, CARPHONE, CITY
 from pvvae.data.packing.tree import tree_of
-from pvvae.data.video.images import IMAGE_SUFFIXES, read_image
+from pvvae.data.video.decoding import opened
+from pvvae.data.video.images import COMMON_IMAGE_SUFFIXES, IMAGE_SUFFIXES, read_image
 from pvvae.data.video.video import Frames, iterate_video
 from pvvae.errors import ConfigError
 
@@ -52,6 +54,15 @@ class Pictures:
     images: tuple[Frames, ...]
     digest: str
     """Digest of the pixels of all images."""
+    earlier: Callable[[], Iterable[Frames]] | None = field(default=None, compare=False, repr=False)
+    """Reads the same files as an earlier release did."""
+
+    def matching(self, digest: object) -> "Pictures":
+        """These pictures as an earlier release read them, if that gives a stored digest."""
+        if digest in (None, self.digest) or self.earlier is None:
+            return self
+        earlier = Pictures.of(self.earlier())
+        return earlier if earlier.digest == digest else self
 
     @classmethod
     def of(cls, images: Iterable[Frames]) -> "Pictures":
@@ -91,7 +102,22 @@ def packaged_pictures() -> Pictures:
     """
     images = [read_image(photograph.path()) for photograph in PHOTOGRAPHS]
     images += [next(iterate_video(video.path(), start=frame)) for video, frame in FRAMES]
-    return Pictures.of(images)
+    return replace(Pictures.of(images), earlier=_packaged_with_fast_colours)
+
+
+def _packaged_with_fast_colours() -> Iterable[Frames]:
+    """The first release converted frames with swscale's default flags, about a level darker."""
+    yield from (read_image(photograph.path()) for photograph in PHOTOGRAPHS)
+    for video, number in FRAMES:
+        with opened(video.path(), None) as (container, stream):
+            frame = next(islice(container.decode(stream), number, None))
+            yield frame.reformat(format="rgb24", threads=1).to_ndarray()
+
+
+def _without_compositing(paths: Sequence[Path]) -> Iterable[Frames]:
+    """Version 0.1.0 dropped alpha, and knew fewer suffixes."""
+    known = (path for path in paths if path.suffix.lower() in COMMON_IMAGE_SUFFIXES)
+    return (read_image(path, composite=False) for path in known)
 
 
 def pictures_in(folder: Path) -> Pictures:
@@ -103,4 +129,5 @@ def pictures_in(folder: Path) -> Pictures:
     paths = tree_of(folder, suffixes=IMAGE_SUFFIXES).paths
     if not paths:
         raise ConfigError(f"{folder}: no images in it; known: {' '.join(sorted(IMAGE_SUFFIXES))}")
-    return Pictures.of(read_image(path) for path in paths)
+    pictures = Pictures.of(read_image(path) for path in paths)
+    return replace(pictures, earlier=partial(_without_compositing, paths))

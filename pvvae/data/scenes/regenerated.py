@@ -53,6 +53,7 @@ def scene_shards(folder: Path, *, pictures: Path | None = None) -> SceneShards |
     if settings["scenes"] != VERSION:
         return "another version drew these scenes"
     known = packaged_pictures() if pictures is None else pictures_in(pictures)
+    known = known.matching(settings.get("pictures"))
     if settings.get("pictures") != known.digest:
         which = "the packaged ones" if pictures is None else f"those of {pictures}"
         return f"these scenes are made of pictures that are not {which}"

@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 
 from arch.ranges import Count, Seed
+from pvvae import formats
 from pvvae.config import check_ranges, differences
 from pvvae.config.reading import file_digest, read_object
 from pvvae.data.scenes.ground_truth import truth_of
@@ -81,8 +82,12 @@ def write_scenes(
         ConfigError: if ``out`` holds something else, or cannot be written.
     """
     plain = json.loads(json.dumps(asdict(scenes)))  # as it will be read
-    identity = {"scenes": VERSION, "pictures": pictures.digest} | plain
     known = read_index(out / PACKED_INDEX)
+    if known is not None:
+        pictures = pictures.matching(known["settings"].get("pictures"))
+    elif (out / UNFINISHED).exists():
+        pictures = pictures.matching(read_object(out / UNFINISHED).get("pictures"))
+    identity = {"scenes": VERSION, "pictures": pictures.digest} | plain
     if known is not None:
         _check_same(out, known["settings"], identity)
     else:
@@ -98,14 +103,14 @@ def _begin(out: Path, identity: dict[str, Any]) -> None:
     """Say what is being made, or go on with it."""
     path = out / UNFINISHED
     if path.exists():
-        _check_same(out, read_object(path), identity)
+        _check_same(out, formats.check(read_object(path), path), identity)
         return
     check_no_other_index(out)
     if tars.shard_files(out):
         raise ConfigError(
             f"{out}: has shards that hold other things than scenes; choose another folder"
         )
-    write_json(path, identity)
+    write_json(path, identity | formats.stamp())
 
 
 def _check_same(out: Path, there: dict[str, Any], identity: dict[str, Any]) -> None:

@@ -14,6 +14,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from pvvae import formats
 from pvvae.addresses import is_remote
 from pvvae.data.shards import tars
 from pvvae.data.shards.digests import stored_digest
@@ -240,6 +241,8 @@ def _check_subset(folder: Path) -> None:
         manifest = json.loads(path.read_bytes())
     except (OSError, ValueError, RecursionError):
         raise ConfigError(f"{path}: cannot be read; {advice}") from None
+    if isinstance(manifest, dict):
+        manifest = formats.check(manifest, path)
     index = read_index(folder / PACKED_INDEX)
     if index is None:
         raise ConfigError(

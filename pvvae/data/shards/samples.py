@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from pvvae import formats
 from pvvae.data.shards.columns import Parts, column_texts, map_columns, write_columns
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
@@ -133,6 +134,7 @@ def save_contents(
 
     parts = {
         "format": (json.dumps(FORMAT if inline else MAPPED),),
+        **{key: (json.dumps(value),) for key, value in formats.stamp().items()},
         "settings": (json.dumps(dict(settings)),),
         "classes": (json.dumps(contents.classes),),
         "shards": (json.dumps([vars(shard) for shard in contents.shards]),),
@@ -166,6 +168,7 @@ def read_index(path: Path) -> dict[str, Any] | None:
         raise _unreadable(path, error) from None
     if not isinstance(data, dict) or not (data.keys() >= OURS or _names_us(data)):
         return None
+    data = formats.check(data, path)
     if data.get("format") not in (FORMAT, MAPPED):
         found = repr(data.get("format"))[:40]
         raise ConfigError(

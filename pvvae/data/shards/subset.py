@@ -16,7 +16,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from pvvae import seeding
+from pvvae import formats, seeding
 from pvvae.config import differences
 from pvvae.data.shards.index import PACKED_INDEX, SUBSET, ShardIndex
 from pvvae.data.shards.samples import read_index, save_contents
@@ -77,7 +77,7 @@ def make_subset(source: Path, out: Path, *, fraction: Fraction, seed: int) -> Su
         return subset
     for shard in index.shards:
         link_tar(source / shard.name, out / shard.name)
-    write_json(out / SUBSET, vars(subset))
+    write_json(out / SUBSET, vars(subset) | formats.stamp())
     save_contents(out / PACKED_INDEX, index.only(chosen), settings=identity)
     return subset
 

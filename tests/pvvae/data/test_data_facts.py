@@ -2,6 +2,7 @@ import json
 
 from pvvae.data.data_facts import record_data
 from pvvae.data.schedule import Bucket, Schedule
+from pvvae.formats import unstamped
 
 
 def schedule(*, steps, num_samples):
@@ -12,7 +13,7 @@ def schedule(*, steps, num_samples):
 def recorded(folder, **words):
     unique = words.pop("unique")
     record_data(folder, schedule(**words), unique=unique)
-    return json.loads((folder / "data.json").read_text())
+    return unstamped(json.loads((folder / "data.json").read_text()))
 
 
 def test_repeated_data_are_not_more_data(tmp_path):

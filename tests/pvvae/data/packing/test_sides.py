@@ -1,5 +1,8 @@
+import json
 import shutil
 from dataclasses import replace
+
+import pytest
 
 from pvvae.data.packing.pack import pack
 from pvvae.data.packing.sources import Source
@@ -79,3 +82,28 @@ def test_parts_that_were_shared_out_before_stay_where_they_are(dataset, tmp_path
     report = pack(together, tmp_path / "out", **options)
     assert [folder.already_done for folder in report.folders] == [True, True]
     assert sources_of(tmp_path / "out") == before
+
+
+def test_the_share_counts_usable_videos(tmp_path, make_video):
+    for number in range(16):
+        size = (32, 32) if number < 10 else (8, 8)
+        make_video(tmp_path / f"{number}.mp4", frames=17 + number, size=size)
+    (tmp_path / "list.txt").write_text("".join(f"{n}.mp4 cat\n" for n in range(90)) + "Total")
+    pack(tmp_path / "list.txt", tmp_path / "out", **SMALL, held_out_fraction=None)
+    assert [len(side) for side in sources_of(tmp_path / "out")] == [9, 1]
+    assert ShardIndex.open(tmp_path / "out/train").classes == ("cat",)
+
+
+@pytest.mark.parametrize("source", ["", "list.txt"])
+@pytest.mark.parametrize("pattern", ["{}{}", "{}-Scene-00{}", "{}bcdefghijk_00000{}_000010"])
+def test_sidecars_and_names_keep_clips_together(pattern, source, tmp_path, make_video):
+    folder = tmp_path / "in"
+    names = [pattern.format(video, clip) + ".mp4" for video in "ab" for clip in (1, 2)]
+    for number, name in enumerate(names):
+        path = make_video(folder / name, frames=17 + number, size=(32, 32))
+        if pattern == "{}{}":
+            path.with_suffix(".json").write_text(json.dumps({"url": name[0]}))
+    (folder / "list.txt").write_text("\n".join(names))
+    pack(folder / source, tmp_path / "out", **SMALL, held_out_fraction=None)
+    videos = [[name[:1] for name in side] for side in sources_of(tmp_path / "out")]
+    assert sorted(videos) == [[b"a", b"a"], [b"b", b"b"]]

@@ -55,7 +55,8 @@ def test_a_flipped_bit_is_found_at_an_address_too(files, server):
 def test_an_index_without_digests_is_of_the_same_clips(files):
     path = files / "index.json"
     seen, lines = index_digest(files), path.read_text().splitlines(keepends=True)
-    path.write_text("".join(line for line in lines if not line.startswith('"details"')))
+    later = ('"details"', '"format_version"', '"pvvae_version"')
+    path.write_text("".join(line for line in lines if not line.startswith(later)))
     assert index_digest(files) == seen == hashlib.sha256(path.read_bytes()).hexdigest()
     flip(files, 1)
     index = ShardIndex.open(files)
