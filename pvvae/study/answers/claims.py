@@ -3,9 +3,10 @@
 import math
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
+from pvvae.study.answers.parents import differ_in_given_weights, unrepeated_runs
 from pvvae.study.cells import Condition, cell_of
 from pvvae.study.outcomes import arm_name
 from pvvae.study.spec.entries import ClaimEntry, Measure
@@ -45,12 +46,12 @@ def answer_claims(study: Study, cells: Sequence[Condition]) -> list[Answered]:
             if (arm := cell_of(cells, study.arm(claim.arm) | place)) is not None
             and (against := cell_of(cells, study.arm(claim.against) | place)) is not None
         ]
-        answers.append(_answer(claim, measures[claim.measure], pairs))
+        answers.append(_answer(study, claim, measures[claim.measure], pairs))
     return answers
 
 
 def _answer(
-    claim: ClaimEntry, measure: Measure, pairs: Sequence[tuple[Condition, Condition]]
+    study: Study, claim: ClaimEntry, measure: Measure, pairs: Sequence[tuple[Condition, Condition]]
 ) -> Answered:
     """Answer a claim from pairs of cells: one pair, or one at each value of ``claim.over``."""
     if claim.over:
@@ -66,6 +67,15 @@ def _answer(
         for gap in cell.gaps(measure)
     )
     sentence = sentence_of(claim.subject, measure, effect, noun=noun)
+    if effect is not None and effect.interval is not None:
+        if once := [s for pair in pairs for s in unrepeated_runs(study, *pair, measure.stage)]:
+            effect = replace(effect, interval=None, bootstrap=None, standardised=None)
+            sentence = (
+                f"{claim.subject}: {measure.label} {_moved(effect, measure)}, with no interval: "
+                f"all seeds of an arm share one run of {once[0]}"
+            )
+        elif any(differ_in_given_weights(study, *pair, measure.stage) for pair in pairs):
+            sentence += "; for these weights only, which all seeds share"
     if gaps:
         both = len(effect.pairs) if effect is not None else 0
         asked = sum(len(arm.seeds) for arm, _ in pairs)
@@ -111,6 +121,8 @@ def sentence_of(
             "seed shows nothing"
         )
     seeds = f"{effect.agreeing} of {len(effect.pairs)} {noun}"
+    if effect.seeds < len(effect.pairs):
+        seeds += f", interval over {effect.seeds} seeds"
     if not effect.seen:
         inside = f"{amount(effect.change, effect, measure)} {ends_of(effect, sign=1)}, {seeds}"
         return f"{subject}: no effect on {measure.label} seen ({inside})"

@@ -24,14 +24,16 @@ def relate(study: Study, cells: Sequence[Condition]) -> Related:
     """Answer a study of kind correlation."""
     labels = {measure.name: measure.label for measure in study.columns}
     x, y = study.answer.x, study.answer.y
-    runs = tuple(
-        (cell.name, outcome.values[x], outcome.values[y])
+    usable = tuple(
+        (cell.name, outcome)
         for cell in cells
         for outcome in cell.sound
         if all(math.isfinite(outcome.values.get(each, math.nan)) for each in (x, y))
     )
+    runs = tuple((name, outcome.values[x], outcome.values[y]) for name, outcome in usable)
+    seeds = [outcome.seed for _, outcome in usable]
     omitted = "".join(left_out(cells, one) for one in study.columns if one.name in (x, y))
-    found = relation([x for _, x, _ in runs], [y for _, _, y in runs])
+    found = relation([x for _, x, _ in runs], [y for _, _, y in runs], units=seeds)
     if found is None:
         words = (
             f"{labels[y]} and {labels[x]}: runs are too few ({len(runs)}), or too alike{omitted}."
@@ -45,7 +47,6 @@ def relate(study: Study, cells: Sequence[Condition]) -> Related:
 def is_seen(found: Relation) -> bool:
     """Whether the correlation's interval excludes zero, and chance would rarely do as much."""
     ends = found.pearson.interval
-    # Runs drawn again from three tell a relation of unrelated measures 24 times in 100.
     likely = found.chance <= 1.0 - LEVEL
     return likely and ends is not None and not ends[0] <= 0.0 <= ends[1]
 

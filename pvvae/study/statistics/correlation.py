@@ -1,5 +1,6 @@
 """Correlation coefficients with confidence intervals over clustered runs."""
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -7,21 +8,19 @@ import numpy as np
 from numpy.typing import NDArray
 from scipy.stats import pearsonr, rankdata
 
-from pvvae import seeding
+from pvvae.study.statistics.jackknife import jackknife_reach, leave_one_out
 
 Floats = NDArray[np.float64]
 XY = tuple[Floats, Floats]
-RESAMPLES = 2000
-"""Efron and Tibshirani, "An Introduction to the Bootstrap" (1993), section 13.3: 1,000 or more."""
 LEVEL = 0.95
 """Confidence level of the intervals."""
 FEWEST = 3
-"""Fewest runs, and parts of an interval: two points always lie on a line."""
+"""Fewest runs: two points always lie on a line."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Estimate:
-    """A statistic over runs (NaN where it has no value) and its 95% interval over blocks."""
+    """A statistic over runs (NaN where it has no value) and its 95% interval over seeds."""
 
     value: float
     interval: tuple[float, float] | None
@@ -39,7 +38,7 @@ class Relation:
     slope: float
     intercept: float
     band: tuple[Floats, Floats]
-    """95% of the lines of runs drawn again, at ``places``: lower and upper ends (m,)."""
+    """95% interval of the line at ``places``, lower and upper ends (m,); without one, the line."""
     places: Floats
     """(m,) from the least to the greatest x."""
 
@@ -49,21 +48,27 @@ class Relation:
         return self.intercept + self.slope * self.places
 
 
-def relation(x: Sequence[float], y: Sequence[float], *, seed: int = 0) -> Relation | None:
+def relation(
+    x: Sequence[float], y: Sequence[float], *, units: Sequence[int] | None = None, seed: int = 0
+) -> Relation | None:
     """How y (n,) goes with x (n,); None with fewer than three runs or where one is constant.
 
-    Intervals are of runs drawn again, each by itself.
+    Args:
+        units: the seed of each run; runs that share one count once in the intervals. None if all
+            runs are independent.
+        seed: has no effect, since nothing is drawn.
     """
     across, up = np.asarray(x, dtype=np.float64), np.asarray(y, dtype=np.float64)
     if len(across) < FEWEST or not np.ptp(across) or not np.ptp(up):
         return None
     parts = [(across[n : n + 1], up[n : n + 1]) for n in range(len(across))]
-    counts = drawn(len(parts), seed)
+    counts = leave_one_out(range(len(parts)) if units is None else units)
     places = np.linspace(across.min(), across.max(), 32)
     slopes, intercepts = _lines(across, up, counts)
-    known = np.isfinite(slopes[1:])
-    lines = intercepts[1:][known, None] + slopes[1:][known, None] * places
-    low, high = np.quantile(lines, [(1 - LEVEL) / 2, (1 + LEVEL) / 2], axis=0)
+    with np.errstate(invalid="ignore"):
+        lines = intercepts[:, None] + slopes[:, None] * places
+    reach = np.nan_to_num(jackknife_reach(lines))
+    low, high = lines[0] - reach, lines[0] + reach
     return Relation(
         runs=len(parts),
         pearson=correlation(parts, counts),
@@ -77,20 +82,20 @@ def relation(x: Sequence[float], y: Sequence[float], *, seed: int = 0) -> Relati
 
 
 def _lines(x: Floats, y: Floats, counts: Floats) -> tuple[Floats, Floats]:
-    """Least squares of the runs as often as each is drawn: slopes and intercepts, a draw each."""
+    """Least squares under each row of weights: slopes and intercepts."""
     n = counts.sum(axis=1)
-    middle, level = counts @ x / n, counts @ y / n
     with np.errstate(invalid="ignore", divide="ignore"):
+        middle, level = counts @ x / n, counts @ y / n
         slopes = (counts @ (x * y) / n - middle * level) / (counts @ (x * x) / n - middle**2)
     return slopes, level - slopes * middle
 
 
 def correlation(parts: Sequence[XY], counts: Floats) -> Estimate:
-    """Pearson's correlation over the runs of all parts, and its interval over parts.
+    """Pearson's correlation over the runs of all parts, and its interval over units.
 
     Args:
         parts: x (n,) and y (n,) of each.
-        counts: how often each part is drawn (1 + RESAMPLES, parts), as ``drawn`` gives it.
+        counts: weights of the parts, as ``leave_one_out`` gives them.
     """
     middle = [np.concatenate(each).mean() for each in zip(*parts, strict=True)]
     centred = [(x - middle[0], y - middle[1]) for x, y in parts]
@@ -98,7 +103,11 @@ def correlation(parts: Sequence[XY], counts: Floats) -> Estimate:
     n, x, y, xx, xy, yy = (counts @ np.array(sums)).T
     with np.errstate(invalid="ignore", divide="ignore"):
         values = (xy - x * y / n) / np.sqrt((xx - x * x / n) * (yy - y * y / n))
-    return estimated(values if len(parts) >= FEWEST else values[:1])
+    # Fisher's z is closer to normal, and keeps the interval within [-1, 1].
+    ends = estimated(np.arctanh(values.clip(-1 + 1e-12, 1 - 1e-12))).interval
+    if ends is None or n.min() < FEWEST:
+        return Estimate(value=float(values[0]), interval=None)
+    return Estimate(value=float(values[0]), interval=(math.tanh(ends[0]), math.tanh(ends[1])))
 
 
 def ranked(parts: Sequence[XY]) -> list[XY]:
@@ -111,17 +120,8 @@ def ranked(parts: Sequence[XY]) -> list[XY]:
     return list(zip(x, y, strict=True))
 
 
-def drawn(num: int, seed: int) -> Floats:
-    """How often each part is drawn (1 + RESAMPLES, num); in the first row once each."""
-    draw = seeding.numpy_generator(seed, "correlation")
-    resampled = draw.multinomial(num, np.full(num, 1 / num), RESAMPLES)
-    return np.concatenate([np.ones((1, num)), resampled])
-
-
 def estimated(values: Floats) -> Estimate:
-    """The first value, and the interval of those after it, where there are any."""
-    value, rest = float(values[0]), values[1:]
-    if not len(rest) or not np.isfinite(value):
-        return Estimate(value=value, interval=None)
-    low, high = np.quantile(rest[np.isfinite(rest)], [(1 - LEVEL) / 2, (1 + LEVEL) / 2])
-    return Estimate(value=value, interval=(float(low), float(high)))
+    """A statistic and its interval, from its values under the rows of ``leave_one_out``."""
+    value, reach = float(values[0]), float(jackknife_reach(values))
+    known = math.isfinite(value + reach)
+    return Estimate(value=value, interval=(value - reach, value + reach) if known else None)

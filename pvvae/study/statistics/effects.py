@@ -1,13 +1,16 @@
 """The effect of a factor on a measure, over runs paired by seed.
 
 Both runs of a pair share data order, initial weights and samples as far as their seed decides
-them, so their difference varies less than either. Intervals are Student's, of the mean over pairs:
+them, so their difference varies less than either. Intervals are Student's, of the mean over seeds:
 of normal differences they cover the truth in 95% of studies, with two seeds as with ten. The
 percentile bootstrap is too narrow here. Of three values its 95% interval goes from the smallest to
 the largest, which all lie on one side of the truth in a quarter of studies: it covers 75%, of two
 values 50%, of ten still no more than 89%. It is given beside. What Student's interval assumes, that
 differences are normal, three of them cannot show; and though all three agree, a sign test says no
 more than p = 0.25.
+
+The independent unit is the seed. Pairs that share one, such as several data sizes or checkpoints
+of one run, are averaged first and count once.
 """
 
 import math
@@ -34,18 +37,23 @@ class Effect:
     relative: bool
     """Whether changes are shares of the other arm's value; else differences in its unit."""
     change: float
-    """Mean over pairs: of ratios the geometric one, less 1."""
+    """Mean over seeds: of ratios the geometric one, less 1."""
     interval: ConfidenceInterval | None
-    """95%, Student's; None with one pair."""
+    """95%, Student's; None with one seed."""
     bootstrap: ConfidenceInterval | None
-    """95%, of resampled pairs: too narrow with few."""
+    """95%, of resampled seeds: too narrow with few."""
     standardised: float | None
     """Mean over deviation of the paired changes (of logarithms, if relative), corrected for few
-    pairs (Hedges, 1981); None with fewer than three, or where all pairs change alike."""
+    seeds (Hedges, 1981); None with fewer than three, or where all seeds change alike."""
     pairs: tuple[Pair, ...]
     """What the two runs of each have in common, in order."""
     changes: tuple[float, ...]
     """Change of each pair, in their order."""
+
+    @property
+    def seeds(self) -> int:
+        """Number of independent units."""
+        return len({_seed(pair) for pair in self.pairs})
 
     @property
     def agreeing(self) -> int:
@@ -75,15 +83,21 @@ def paired_effect(
         return None
     after, before = (np.array([values[pair] for pair in pairs]) for values in (arm, against))
     steps = np.log(after / before) if relative else after - before
+    seeds = np.array([_seed(pair) for pair in pairs])
+    units = np.array([steps[seeds == seed].mean() for seed in np.unique(seeds)])
     return Effect(
         relative=relative,
-        change=_change(float(steps.mean()), relative),
-        interval=_changes(mean_with_interval(steps)[1], relative),
-        bootstrap=_changes(mean_interval(steps, seed=0), relative),
-        standardised=_standardised(steps),
+        change=_change(float(units.mean()), relative),
+        interval=_changes(mean_with_interval(units)[1], relative),
+        bootstrap=_changes(mean_interval(units, seed=0), relative),
+        standardised=_standardised(units),
         pairs=tuple(pairs),
         changes=tuple(_change(float(step), relative) for step in steps),
     )
+
+
+def _seed(pair: Pair) -> int:
+    return pair[0] if isinstance(pair, tuple) else pair
 
 
 def mean_with_interval(values: Floats) -> tuple[float, ConfidenceInterval | None]:

@@ -37,6 +37,8 @@ class SizeSample:
     """(N,): index of each run's size."""
     losses: Floats
     """(N,)."""
+    seeds: tuple[int, ...] = ()
+    """The seed of each run."""
 
     @property
     def counts(self) -> Floats:
@@ -90,7 +92,12 @@ def sample_of(observations: Sequence[Observation]) -> SizeSample:
         raise ConfigError(f"a scaling law needs at least {PARAMETERS} sizes, got {len(sizes)}")
     if not losses.min() > 0:
         raise ConfigError(f"a scaling law needs losses above zero, got {losses.min():g}")
-    return SizeSample(sizes=sizes.astype(np.float64), where=where.astype(np.int64), losses=losses)
+    return SizeSample(
+        sizes=sizes.astype(np.float64),
+        where=where.astype(np.int64),
+        losses=losses,
+        seeds=tuple(run.seed for run in ordered),
+    )
 
 
 SIZE_NAMES = {"unique_samples": "unique samples", "parameters": "parameters"}

@@ -2,7 +2,8 @@
 
 FVD has another level in every study, and in every seed another draw of the same denoiser. So runs
 are compared at equal study and seed: in a *block*. Quality enters as its logarithm, in which
-ratios are differences.
+ratios are differences. Intervals are over seeds: at equal seed, studies share initial weights and
+often whole runs.
 """
 
 from collections import defaultdict
@@ -17,10 +18,10 @@ from pvvae.study.statistics.correlation import (
     Estimate,
     Floats,
     correlation,
-    drawn,
     estimated,
     ranked,
 )
+from pvvae.study.statistics.jackknife import leave_one_out
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -63,6 +64,7 @@ class _Block:
     """Runs of one study and seed: the number (n,) and log FVD (n,)."""
 
     study: str
+    seed: int
     x: Floats
     y: Floats
 
@@ -74,7 +76,7 @@ def predictor(runs: Sequence[RatedRun], name: str, *, seed: int = 0) -> Predicto
         runs: of any studies; those without the number, or whose FVD is not above zero, do not
             count, nor does a run that is alone in its block.
         name: of the number.
-        seed: of the bootstrap, which draws blocks.
+        seed: has no effect, since nothing is drawn.
 
     Returns:
         None with fewer than three such runs, or where the number is the same throughout each block.
@@ -83,7 +85,7 @@ def predictor(runs: Sequence[RatedRun], name: str, *, seed: int = 0) -> Predicto
     num = sum(len(block.x) for block in blocks)
     if num < FEWEST or not any(np.ptp(block.x) > 0 for block in blocks):
         return None
-    counts = drawn(len(blocks), seed)
+    counts = leave_one_out([block.seed for block in blocks])
     within, pooled = _differences(blocks), [(block.x, block.y) for block in blocks]
     slopes = _slopes_of_others(blocks)
     return Predictor(
@@ -94,7 +96,7 @@ def predictor(runs: Sequence[RatedRun], name: str, *, seed: int = 0) -> Predicto
         spearman=correlation(ranked(within), counts),
         pooled_pearson=correlation(pooled, counts),
         pooled_spearman=correlation(ranked(pooled), counts),
-        pairs=_share([_pairs(block, slopes) for block in blocks], counts),
+        pairs=_share([_pairs(block, slopes) for block in blocks], counts, most=1.0),
         explained=_less(_share([_errors(block, slopes) for block in blocks], counts)),
     )
 
@@ -107,10 +109,11 @@ def _blocks(runs: Sequence[RatedRun], name: str) -> list[_Block]:
     return [
         _Block(
             study,
+            seed,
             np.array([run.numbers[name] for run in some]),
             np.log([run.quality for run in some]),
         )
-        for (study, _), some in sorted(found.items())
+        for (study, seed), some in sorted(found.items())
         if len(some) > 1
     ]
 
@@ -119,12 +122,18 @@ def _differences(blocks: Sequence[_Block]) -> list[XY]:
     return [(block.x - block.x.mean(), block.y - block.y.mean()) for block in blocks]
 
 
-def _share(parts: Sequence[tuple[float, float]], counts: Floats) -> Estimate:
-    """First over second sum of the parts."""
+def _share(
+    parts: Sequence[tuple[float, float]], counts: Floats, *, most: float = np.inf
+) -> Estimate:
+    """First over second sum of the parts, which lies between 0 and ``most``."""
     first, second = (counts @ np.array(parts, dtype=np.float64)).T
     with np.errstate(invalid="ignore", divide="ignore"):
         values = first / second
-    return estimated(values if len(parts) >= FEWEST else values[:1])
+    share = estimated(values)
+    if share.interval is None:
+        return share
+    low, high = share.interval
+    return Estimate(value=share.value, interval=(max(low, 0.0), min(high, most)))
 
 
 def _less(share: Estimate) -> Estimate:

@@ -36,7 +36,7 @@ class Scaling:
     intervals: Intervals | None
     """None with no more runs than parameters."""
     by_seeds: Intervals | None
-    """From runs drawn again within each size; None where a size has one."""
+    """Drawn around the measured means, not the law; None where a size has one seed."""
     rivals: Rivals
     forecast: Forecast | None
     """None with fewer than four sizes."""
@@ -85,8 +85,8 @@ def measure_scaling(observations: Sequence[Observation], *, seed: int = 0) -> Sc
         scale=float(law.scales[0]),
         exponent=float(law.exponents[0]),
         smallest=law.smallest,
-        intervals=intervals(drawn),
-        by_seeds=intervals(redrawn_by_seeds(sample, seed=seed)),
+        intervals=intervals(drawn, fitted=law),
+        by_seeds=intervals(redrawn_by_seeds(sample, seed=seed), fitted=law),
         rivals=against_rivals(sample, law),
         forecast=forecast_largest(observations, seed=seed),
         degenerate=reasons(sample, law, drawn),

@@ -1,17 +1,14 @@
 """Bootstrap of scaling laws over runs.
 
-Relative residuals of all runs are drawn again, put around the law, and the law is fitted anew.
-They are made wider by what was fitted (n / (n - 3)) and by Student's quantile over the normal one,
-as the spread of few runs is itself a guess. On simulated laws 90% intervals of E, A and β then
-cover the truth in 86 to 93% of studies (4 to 6 sizes of one to three seeds, noise of 2 and 5%).
-They take runs for independent: what a seed does to all sizes alike is not in them. Beside them
-stand those of runs drawn again within each size, which trust no law.
+Where every size has several seeds, the seed is the independent unit: each seed's deviations from
+the mean curve get one random weight for all sizes, and the law is fitted anew. Otherwise relative
+residuals of single runs are drawn again, which cannot show what a seed does to all sizes alike.
+Both are widened by Student's quantile over the normal one, as the spread of few runs is a guess.
 """
 
 from dataclasses import dataclass
 
 import numpy as np
-from numpy.typing import NDArray
 from scipy.special import ndtri, stdtrit
 
 from pvvae import seeding
@@ -43,9 +40,22 @@ def redrawn(sample: SizeSample, law: PowerLaws, *, seed: int, num: int = DRAWS) 
     left = residuals(sample, law)
     if left is None:
         return None
-    draws = seeding.numpy_generator(seed, "scaling").integers(0, len(left), (num, len(left)))
     expected = law.at(sample.sizes)[0][sample.where]
+    if sample.counts.min() >= 2:
+        return sample.laws(expected * _seed_noise(sample, seed=seed, num=num), rounds=ROUGH)
+    draws = seeding.numpy_generator(seed, "scaling").integers(0, len(left), (num, len(left)))
     return sample.laws(expected * (1.0 + left[draws]), rounds=ROUGH)
+
+
+def _seed_noise(sample: SizeSample, *, seed: int, num: int) -> Floats:
+    """Factors (num, N) by which the mean of each run's size could differ with other seeds."""
+    seeds, which = np.unique(sample.seeds or range(len(sample.losses)), return_inverse=True)
+    weights = seeding.numpy_generator(seed, "scaling by seeds").standard_normal((num, len(seeds)))
+    deviations = sample.losses / sample.middle[sample.where] - 1.0
+    counts = sample.counts
+    widening = np.sqrt(counts / (counts - 1.0)) * _student(len(seeds) - 1)
+    factors: Floats = np.exp(sample.means(weights[:, which] * deviations) * widening)
+    return factors[:, sample.where]
 
 
 def residuals(sample: SizeSample, law: PowerLaws) -> Floats | None:
@@ -60,17 +70,12 @@ def residuals(sample: SizeSample, law: PowerLaws) -> Floats | None:
 
 
 def redrawn_by_seeds(sample: SizeSample, *, seed: int) -> PowerLaws | None:
-    """Laws (DRAWS) of runs drawn again within their size; None where a size has one run."""
+    """Laws (DRAWS) drawn around the measured means, not a law; None where a size has one run."""
     counts = sample.counts
     if counts.min() < 2:
         return None
     means = sample.middle[sample.where]
-    shown = np.sqrt(counts / (counts - 1.0))[sample.where]  # of r runs, (r - 1) / r of the variance
-    left = (sample.losses / means - 1.0) * shown * _student(len(means) - len(counts))
-    first = np.searchsorted(sample.where, sample.where)
-    uniform = seeding.numpy_generator(seed, "scaling by seeds").random((DRAWS, len(left)))
-    draws: NDArray[np.int64] = first + (uniform * counts[sample.where]).astype(np.int64)
-    return sample.laws(means * (1.0 + left[draws]), rounds=ROUGH)
+    return sample.laws(means * _seed_noise(sample, seed=seed, num=DRAWS), rounds=ROUGH)
 
 
 def interval(values: Floats) -> ConfidenceInterval:
@@ -85,15 +90,20 @@ def ends(values: Floats) -> Floats:
     return found
 
 
-def intervals(laws: PowerLaws | None) -> Intervals | None:
-    """Intervals of the parameters of redrawn laws; None if there are none."""
+def intervals(laws: PowerLaws | None, *, fitted: PowerLaws | None = None) -> Intervals | None:
+    """Intervals of the parameters of redrawn laws; None if there are none.
+
+    They are extended to hold the ``fitted`` law: at a bound of the fit, nearly all draws can fall
+    on one side of it.
+    """
     if laws is None:
         return None
-    return Intervals(
-        floor=interval(laws.floors),
-        scale=interval(laws.scales),
-        exponent=interval(laws.exponents),
-    )
+
+    def of(name: str) -> ConfidenceInterval:
+        held = [*interval(getattr(laws, name)), *getattr(fitted, name, ())]
+        return float(min(held)), float(max(held))
+
+    return Intervals(floor=of("floors"), scale=of("scales"), exponent=of("exponents"))
 
 
 def _student(freedom: int) -> float:
