@@ -32,9 +32,11 @@ from launchers.machines.nodes import (
     step_environment,
 )
 from launchers.machines.queue import DESK, claim, patiently, queued_jobs, told
+from launchers.machines.shipped_configs import config_named
 from launchers.studies.array_task import ArrayTask, read_array_task
 from launchers.studies.attempt import MISTAKE
 from pvvae.accelerator import settle_accelerator
+from pvvae.config import read_overrides
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
 from pvvae.run.folder import check_same_config, checkpoint_folders, is_done, is_finished
@@ -60,7 +62,7 @@ class OutOfTimeError(Exception):
 def main(words: Sequence[str] | None = None) -> int:
     """Exit status: 0 finished, 2 a mistake of the user's, others as the run's."""
     parser = argparse.ArgumentParser(prog="launchers/slurm.sbatch", description=__doc__)
-    parser.add_argument("config", type=Path, help="a YAML file that names a stage")
+    parser.add_argument("config", type=config_named, help="a YAML file that names a stage")
     parser.add_argument("overrides", nargs="*", metavar="key.path=value")
     given = sys.argv[1:] if words is None else list(words)
     settle_accelerator()
@@ -161,7 +163,7 @@ def _run(
     from stages import program
 
     try:
-        _, config = program.load(path, overrides)
+        config = program.resume(path, read_overrides(overrides)).config
         plain = program.resolved(config)
         check_same_config(Path(config.run), plain)
     except ConfigError as error:
@@ -216,7 +218,7 @@ def _command(path: Path, overrides: Sequence[str], nodes: Sequence[str], *, run:
     where = ["--hostfile", str(hosts), "--no_ssh", "--log_level", "critical"]
     # The batch half runs on the first node, which is where rank 0 will be.
     where += ["--master_addr", socket.gethostname(), "--master_port", str(port)]
-    stage = ["--module", "stages", str(path), *overrides]
+    stage = ["--module", "pvvae.launch", "stages", str(path), *overrides]
     return [*_srun(nodes), "bash", "-c", LAUNCH, sys.executable, *where, *stage]
 
 

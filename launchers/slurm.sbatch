@@ -21,4 +21,4 @@
 trap '' USR2 # until the program below listens: before that there is nothing to save
 python=${PVVAE_PYTHON:-.venv/bin/python}
 command -v "$python" >/dev/null || python=python3
-exec "$python" -m launchers.job "$@"
+exec "$python" -m pvvae.launch launchers.job "$@"

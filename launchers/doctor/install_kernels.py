@@ -88,7 +88,7 @@ def _install(name: str, *, major: int) -> Finding:
         # One architecture and few jobs: by default the build takes hours and can exhaust memory.
         if not _run("pip", "install", *words, FLASH_ATTN_CUDA_ARCHS=f"{major}0", MAX_JOBS="4"):
             return failed("pip could not install it")
-    if _run(__name__, name):  # in a new process, which a faulty kernel may crash
+    if _run("pvvae.launch", __name__, name):  # a new process: a faulty kernel may crash it
         return Finding(name=name, found="installed and verified")
     # Left in place, it would be chosen by `attention_backend: auto`.
     if new and _run("pip", "uninstall", "--yes", name):

@@ -12,6 +12,7 @@ from launchers.doctor.figure import Figure
 from launchers.doctor.measurement import measurement
 from launchers.doctor.stage_steps import NO_MEMORY, StageSteps
 from pvvae.errors import ConfigError
+from pvvae.launch import python_module
 
 STAGES = {
     "cuda": ("cnn/predictive", "vit/predictive", "cnn/latte"),
@@ -84,7 +85,7 @@ def largest(attempt: TrySize) -> tuple[int, StageSteps]:
 
 def _attempt(name: str, overrides: tuple[str, ...], divisor: int) -> StageSteps | None:
     """A process of its own: what is left of one that ran out of memory is no measure."""
-    command = [sys.executable, "-m", "launchers.doctor.stage_steps"]
+    command = python_module("launchers.doctor.stage_steps")
     words = [f"configs/{name}.yaml", str(divisor), *overrides]
     done = subprocess.run([*command, *words], capture_output=True, text=True)
     print(done.stderr, end="", file=sys.stderr)

@@ -32,9 +32,9 @@ LONGEST = 600
 SKIPPED = re.compile(r"^(?!.*\bpassed\b).*\b\d+ skipped\b")
 """pytest's last line where no test could be made."""
 PROGRAMS = {
-    "bench": (sys.executable, "-m", "launchers.doctor.bench_ratios"),
+    "bench": (sys.executable, "-m", "pvvae.launch", "launchers.doctor.bench_ratios"),
     "pytest": (sys.executable, "-m", "pytest"),
-    "measure": (sys.executable, "-m", "launchers.doctor.measurements"),
+    "measure": (sys.executable, "-m", "pvvae.launch", "launchers.doctor.measurements"),
 }
 """By the first word of a check's program."""
 

@@ -21,7 +21,10 @@ from pvvae.vae.config import VAETrainingConfig
 
 SWITCH = "PVVAE_DOCTOR"
 """Set to 0, a job does not ask whether its nodes are right; ``slurm.doctor: false`` does."""
-EXAMINE = '"$0" -m launchers doctor "$@" --json > "$PVVAE_FOUND/$SLURMD_NODENAME.json"; exit 0'
+EXAMINE = (
+    '"$0" -m pvvae.launch launchers doctor "$@" --json '
+    '> "$PVVAE_FOUND/$SLURMD_NODENAME.json"; exit 0'
+)
 """Run by bash on every node: the doctor, into a file of the node's own; one that finds something
 must not end the others."""
 LAUNCH = f"""\

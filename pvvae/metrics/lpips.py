@@ -1,8 +1,8 @@
 """LPIPS: how far apart two frames look to a classifier. Zhang et al., CVPR 2018, version 0.1.
 
 AlexNet is what video autoencoders report (WF-VAE, Open-Sora-Plan, LeanVAE); VGG16 is what they
-train with. The network is the ``lpips`` package's own; its weights come from installed packages,
-without a download (``released_weights``).
+train with. The network is the ``lpips`` package's own; its weights come from
+``released_weights``.
 """
 
 import importlib

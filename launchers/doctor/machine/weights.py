@@ -18,6 +18,14 @@ def weights(wanted: Wanted) -> Iterator[Finding]:
         path = source.find()
         name = f"weights: {source.name}"
         copied = isinstance(source, WeightFile) and source.copy.is_file()
+        if path is None and not copied and isinstance(source, WeightFile):
+            if local := source.local_files():
+                yield Finding(name=name, found=f"{local[0]}, verified on first use", right=None)
+                continue
+            if source.releases and not weight_catalog.is_offline():
+                advice = "for nodes without internet, run `pvvae weights --fetch` first"
+                yield Finding(name=name, found="downloaded on first use", right=None, advice=advice)
+                continue
         if path is None:
             yield Finding(
                 name=name,

@@ -13,7 +13,7 @@ def install(monkeypatch):
         commands = []
 
         def noted(module, *words, **defaults):
-            commands.append(" ".join(words) if module == "pip" else f"verify {words[0]}")
+            commands.append(" ".join(words) if module == "pip" else f"verify {words[-1]}")
             return module == "pip" or verifies
 
         monkeypatch.setattr(torch.cuda, "is_available", lambda: major is not None)

@@ -14,6 +14,7 @@ from pvvae.metrics.weight_catalog import LPIPS_ALEX
 @pytest.fixture(autouse=True)
 def catalog(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PVVAE_CACHE", str(tmp_path))
+    monkeypatch.setenv("PVVAE_OFFLINE", "1")
     other = replace(LPIPS_ALEX, name="other", sha256="0" * 64)
     missing = replace(LPIPS_ALEX, name="missing", package="no_such_package")
     monkeypatch.setattr(weight_catalog, "ALL", (LPIPS_ALEX, other, missing))
@@ -28,3 +29,9 @@ def test_a_wrong_checksum_is_wrong_and_a_missing_file_only_where_it_is_needed():
     (needed,) = weights(Wanted(weights=("missing",)))
     assert (needed.right, needed.found) == (False, "missing")
     assert list(weights(Wanted(weights=()))) == []
+
+
+def test_weights_that_can_be_downloaded_are_no_fault(monkeypatch):
+    monkeypatch.delenv("PVVAE_OFFLINE")
+    (needed,) = weights(Wanted(weights=("missing",)))
+    assert needed.right is None and "pvvae weights --fetch" in needed.advice
