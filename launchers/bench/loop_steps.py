@@ -57,6 +57,7 @@ def measure(name: str, folder: Path, *, blocks: int) -> dict[str, Any]:
         blocks: samples of each way.
     """
     from launchers.bench.ratio import Ratio
+    from pvvae.engine import KernelFlags
     from pvvae.run.run import Run
     from pvvae.training.loop import LoopConfig, run_loop
     from pvvae.training.monitoring.monitor import MonitorConfig
@@ -67,7 +68,8 @@ def measure(name: str, folder: Path, *, blocks: int) -> dict[str, Any]:
     trainer = _alternating(config, run)
     never = LOG_EVERY * steps
     periods = LoopConfig(log_every=LOG_EVERY, evaluate_every=never, checkpoint_every=never)
-    run_loop(trainer, run, steps=steps, config=periods, watch=MonitorConfig())
+    with KernelFlags.of(config.engine).applied():  # the bare steps get the same kernels
+        run_loop(trainer, run, steps=steps, config=periods, watch=MonitorConfig())
     taken = slice(LOG_EVERY, steps - 1)
     loop, bare = trainer.laps["loop"][taken], trainer.laps["bare"][taken]
     clocks = {

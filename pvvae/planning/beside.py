@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 from pvvae.distributed.slots import turns
 from pvvae.planning.stage import Stage
-from pvvae.planning.states import Sizes, weight_bytes
+from pvvae.planning.states import FP32, Sizes, weight_bytes
 
 PIXELS_A_SECOND = 40e6
 """Pixels that one core decodes, crops and hands over in a second. Measured by `pvvae bench data` on
@@ -42,6 +42,9 @@ def sent_bytes(stage: Stage, *, zero: int, processes: int) -> Sent:
         during, then = _elements(sizes, level, passes)
         width = weight_bytes(config) * others
         backward, after = backward + width * during, after + width * then
+        if config.reduce_precision == "fp32":
+            gradients = sizes.trainable * (passes if level > 1 else 1)
+            backward += (FP32 * others - width) * gradients
     return Sent(int(backward), int(after))
 
 

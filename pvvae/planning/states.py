@@ -119,7 +119,9 @@ def _buckets(sizes: Sizes, config: EngineConfig, width: int, stage: int, process
     elements = min(config.bucket_elements, sizes.trainable)
     if stage == 0:
         return 0
+    widened = config.reduce_precision == "fp32" and width < FP32 and stage > 1
+    copy = FP32 * elements if widened else 0
     if stage < 3:  # ZeRO 1 fills a bucket with sums in fp32; with overlap one is sent meanwhile
-        return (FP32 if stage == 1 else width) * elements * (2 if config.overlap else 1)
+        return (FP32 if stage == 1 else width) * elements * (2 if config.overlap else 1) + copy
     gathered = 0 if processes == 1 else width * min(sizes.total - sizes.small, GATHERED)
-    return width * elements + gathered
+    return width * elements + gathered + copy

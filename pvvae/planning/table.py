@@ -137,7 +137,7 @@ def _batches(plan: Plan) -> str:
     rows = [
         [
             f"{shape(each.bucket)}, {_starred(level, plan.level)}",
-            *(str(at.largest_batch[zero]) for zero in ZERO_STAGES),
+            *(str(at.largest_batch[zero]) if plan.runs_at[zero] else "-" for zero in ZERO_STAGES),
         ]
         for each in plan.buckets
         for level, at in each.levels.items()

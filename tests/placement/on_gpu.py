@@ -1,6 +1,7 @@
 """Tests that need the simulated GPU; test_placement.py runs them."""
 
 import importlib
+import json
 from pathlib import Path
 
 import pytest
@@ -13,16 +14,18 @@ from launchers.doctor.check_commands import TINY_LATTE, TINY_SPEEDS
 from launchers.doctor.measurement import measurement_named
 from launchers.doctor.measurements import MODULES
 from pvvae import distributed
+from pvvae.config import encode
 from pvvae.denoiser.trainer import DenoiserTrainer
 from pvvae.evaluation.timing import speed
 from pvvae.run.folder import is_finished
 from pvvae.run.stop_request import VARIABLE
 from pvvae.training.monitoring.monitor import Monitor
 from pvvae.vae.objective import Objective
+from stages import program
+from tests.arch.published_wan import WAN22
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.simulated_gpu import GPU, WAITS, PlacementError
-from tests.stages import test_wan
-from tests.stages.short import STAGES, THIN, run_stage
+from tests.stages.short import STAGES, THIN, overrides, run_stage
 from tests.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
@@ -73,7 +76,11 @@ def test_every_stage_runs(runs):
 
 
 def test_wans_vae_trains(shards, tmp_path):
-    test_wan.train("predictive", shards, tmp_path, *GAN, "init=null", "steps=1")
+    parts = [f"{CONFIGS}/tiny/{p}.yaml" for p in ("shared/predictive", "discriminator/patchgan3d")]
+    (tmp_path / "wan.yaml").write_text(json.dumps({"extends": parts, "backbone": encode(WAN22)}))
+    words = [*overrides("predictive", shards, tmp_path, backbone="wan"), *GAN]
+    run, config = program.load(tmp_path / "wan.yaml", [*words, "init=null", "steps=1"])
+    run(config)
     assert is_finished(tmp_path / "predictive")
 
 

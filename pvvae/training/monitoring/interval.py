@@ -258,7 +258,7 @@ class LogInterval:
         return float(distributed.sum_(done))
 
     def _spiked(
-        self, steps: Sequence[Mapping[str, float]], all_norms: Sequence[Mapping[str, float]]
+        self, steps: Sequence[Mapping[str, float]], all_norms: Sequence[dict[str, float]]
     ) -> dict[str, float | str]:
         if self._spikes is None:
             return {}

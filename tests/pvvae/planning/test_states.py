@@ -57,3 +57,8 @@ def test_the_average_is_sharded_with_the_weights_it_averages() -> None:
     config = EngineConfig(zero_stage=1, ema_decay=0.9999)
     assert states(SIZES, config, stage=1, processes=4).average == N
     assert states(SIZES, config, stage=0, processes=4).average == 4 * N
+
+
+def test_reducing_bf16_gradients_in_fp32_takes_a_copy_of_the_bucket() -> None:
+    configs = (EngineConfig(bucket_elements=10, reduce_precision=p) for p in (None, "fp32"))
+    assert [states(SIZES, c, stage=2, processes=4).buckets for c in configs] == [20, 60]

@@ -7,11 +7,13 @@ import pytest
 import torch
 from torch import Tensor
 
+from pvvae import distributed
 from pvvae.errors import ConfigError
 from pvvae.run import checkpoints
 from pvvae.run.folder import read_metrics
 from pvvae.run.quarantine import Quarantine
 from pvvae.run.run import Run, RunConfig
+from pvvae.run.stop_request import VARIABLE, Stopped
 from pvvae.training.loop import LoopConfig, run_loop
 from pvvae.training.monitoring.flops import Work
 from pvvae.training.monitoring.monitor import MonitorConfig
@@ -108,3 +110,13 @@ def test_evaluations_and_checkpoints_are_in_no_step_s_time(
     run_loop(trainer, run, steps=6, config=LOOP, watch=MonitorConfig())
     lines = read_metrics(run.folder, "train")
     assert [line["times"]["seconds_per_step"] for line in lines] == [1, 1, 1]
+
+
+def test_no_process_leaves_before_the_trackers_are_closed(tmp_path, monkeypatch):
+    run, order = Run(RunConfig(run=str(tmp_path / "run")), stage="predictive"), []
+    monkeypatch.setenv(VARIABLE, str(tmp_path))
+    monkeypatch.setattr(run._tracker, "close", lambda: order.append("close"))
+    monkeypatch.setattr(distributed, "barrier", lambda: order.append("barrier"))
+    with pytest.raises(Stopped):
+        run_loop(Dying(dies=9), run, steps=9, config=LoopConfig(), watch=MonitorConfig())
+    assert order[-2:] == ["close", "barrier"]

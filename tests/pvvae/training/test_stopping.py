@@ -11,12 +11,8 @@ from deepspeed.utils import groups
 
 from pvvae import distributed
 from pvvae.engine import start, stop
-from pvvae.run.run import Run, RunConfig
 from pvvae.run.stop_request import VARIABLE, Stopped
-from pvvae.training.loop import LoopConfig, run_loop
-from pvvae.training.monitoring.monitor import MonitorConfig
 from tests.processes import run_group
-from tests.pvvae.training.test_loop import Dying
 from tests.stages.cuts import metrics
 from tests.stages.short import run_stage
 
@@ -54,16 +50,6 @@ def test_a_run_stops_after_the_current_step_and_later_logs_the_same_lines(ended)
 def test_zeros_group_has_the_runs_timeout_and_reduces_in_fp32(ended):
     assert "timeout 3000.0" in ended[1]
     assert f"reduced in {{{torch.float32}}}" in ended[1]
-
-
-def test_no_process_leaves_before_the_trackers_are_closed(tmp_path, monkeypatch):
-    run, order = Run(RunConfig(run=str(tmp_path / "run")), stage="predictive"), []
-    monkeypatch.setenv(VARIABLE, str(tmp_path))
-    monkeypatch.setattr(run._tracker, "close", lambda: order.append("close"))
-    monkeypatch.setattr(distributed, "barrier", lambda: order.append("barrier"))
-    with pytest.raises(Stopped):
-        run_loop(Dying(dies=9), run, steps=9, config=LoopConfig(), watch=MonitorConfig())
-    assert order[-2:] == ["close", "barrier"]
 
 
 if __name__ == "__main__":
