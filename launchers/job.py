@@ -165,7 +165,7 @@ def _run(
     try:
         config = program.resume(path, read_overrides(overrides)).config
         plain = program.resolved(config)
-        check_same_config(Path(config.run), plain)
+        check_same_config(Path(config.run), plain, config)
     except ConfigError as error:
         if task is not None:
             task.note(MISTAKE, seconds=0.0, why=str(error))
