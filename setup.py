@@ -36,12 +36,12 @@ setup(
         "webdataset>=1.0",
         "pyyaml",
         "wandb>=0.31",  # sends what a run logged offline, in several parts, as one
-        "av>=14",
+        "av>=18",
         "matplotlib",
         "numpy",
         "opencv-python-headless",  # optical flow (pvvae analyze)
         "packaging",
-        "pillow",
+        "pillow>=11.3",  # reads AVIF
         "safetensors",
         "scipy",
         "shtab",

@@ -131,7 +131,7 @@ def _sample(arguments: argparse.Namespace) -> int:
     vae = str(arguments.vae) if arguments.vae else latte_vae(arguments.run)
     config = _config(arguments, vae)
     try:
-        check_same_config(Path(config.run), program.resolved(config))
+        check_same_config(Path(config.run), program.resolved(config), config)
     except ConfigError:
         if arguments.out is None or not arguments.overwrite:
             raise

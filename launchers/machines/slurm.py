@@ -198,7 +198,7 @@ def _run_job(command: StageCommand, jobs: Sequence[Job], barrier: int, pipeline:
             f"{pipeline.path}: commands {same[0] + 1} and {len(jobs) + 1} write one run folder, "
             f"{config.run}; give one of them another run=..."
         )
-    check_same_config(Path(config.run), plain)
+    check_same_config(Path(config.run), plain, config)
     check_nodes(config, pipeline.slurm, command.processes)
     named = set(_texts(plain))
     needed = [k for k, job in enumerate(jobs) if any(_same(job.name, text) for text in named)]

@@ -16,6 +16,7 @@ from launchers.studies.array_task import ArrayTask, array_task, read_array_task
 from launchers.studies.request import StudyRequest
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
+from pvvae.formats import stamp
 from pvvae.study.outcomes import MARK
 from pvvae.study.runs.gathering import settle
 from pvvae.study.runs.journal import BEGAN, FILE, Journal
@@ -130,7 +131,7 @@ def test_of_an_attempt_that_was_killed_it_is_known_that_it_began(ask: Ask, give:
     journal = asked.folder / FILE
     assert give(given, f"cp {journal} {journal}.then; exit 1") == 1
     then = [json.loads(line) for line in Path(f"{journal}.then").read_text().splitlines()]
-    assert then == [{BEGAN: images.address}]
+    assert then == [{BEGAN: images.address} | stamp()]
     given.begin()  # the next one never ended
     assert give(given, f"echo '{{}}' > {images.folder}/finished.json") == 0
     assert Journal(asked.folder).seconds(images.address) == 0  # not known
