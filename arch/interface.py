@@ -160,6 +160,19 @@ class Backbone(Shareable, ABC):
     head: nn.Module
     """Last module of the decoder: linear in its own parameters, and in training mode its output
     *is* the reconstruction. The adaptive GAN weight differentiates through it alone."""
+    starts_from_data: bool = False
+    """Whether a run without ``init`` begins with :meth:`fitted_weights`."""
+
+    def fitted_weights(self, clips: list[Tensor]) -> dict[str, Tensor]:
+        """Start values of some parameters, by name, from batches (B, 3, T, H, W) on the CPU."""
+        return {}
+
+    def decode_padded(self, z: Tensor, observed: int | Tensor) -> Tensor:
+        """:meth:`decode`, knowing that groups from ``observed`` on are pads; a number, or (B,).
+
+        Training decodes through this method. With no group padded it equals :meth:`decode`.
+        """
+        return self.decode(z)
 
     @property
     def streams(self) -> bool:

@@ -89,7 +89,7 @@ class PredictiveVAE(Network):
         z = self._complete(
             posterior, observed, groups, noise, noise if pad_noise is None else pad_noise
         )
-        return self.backbone.decode(z), posterior.mean, posterior.logvar
+        return self.backbone.decode_padded(z, observed), posterior.mean, posterior.logvar
 
     def latter_half(self, frames: int) -> tuple[int, int]:
         """Groups to drop and frames left to see when the latter half is withheld (Figure 6).

@@ -1,0 +1,109 @@
+"""Residual branches on tokens (B, t, h, w, D). Each starts at zero, which preserves the fit."""
+
+import torch
+import torch.nn.functional as F
+from einops import rearrange, repeat
+from torch import Tensor, nn
+
+from arch.layers.streaming import Past, Stream
+from arch.layers.trunk import TransformerStack, TrunkConfig
+
+NORM_EPS = 0.02
+"""Large, so that flat regions are not amplified and a block can still tell contrast."""
+CHANGE_GAIN = 3.0
+"""Differences between groups are smaller than the tokens; this brings them to a similar scale."""
+BRANCH_GAIN = 0.25
+"""Scale of a branch's output: roughly the error of the fit in one component."""
+PREDICTION_GAIN = 3.0
+"""The error of repeating the last group is that much larger."""
+
+
+def zero_linear(inputs: int, outputs: int) -> nn.Linear:
+    """A linear layer whose output starts at zero."""
+    layer = nn.Linear(inputs, outputs)
+    nn.init.zeros_(layer.weight)
+    nn.init.zeros_(layer.bias)
+    return layer
+
+
+class ConvBlock(Stream, nn.Module):
+    """A gated MLP around a depthwise 3 x 3 convolution; ``temporal`` adds the previous group."""
+
+    gain: Tensor
+
+    def __init__(self, gain: Tensor, *, expansion: int, temporal: bool) -> None:
+        super().__init__()
+        channels, hidden = len(gain), expansion * len(gain)
+        self.temporal = temporal
+        self.register_buffer("gain", gain.clone(), persistent=False)
+        self.norm = nn.RMSNorm(channels, eps=NORM_EPS, elementwise_affine=False)
+        self.expand = nn.Linear((1 + temporal) * channels, 2 * hidden)
+        self.conv = nn.Conv2d(2 * hidden, 2 * hidden, 3, padding=1, groups=2 * hidden)
+        self.conv.weight.data[:, :, 1, 1] += 0.7  # a token starts by attending mostly to itself
+        self.out = zero_linear(hidden, channels)
+
+    def forward(self, x: Tensor) -> Tensor:
+        return self.stream(x, None)[0]
+
+    def stream(self, x: Tensor, past: Past | None) -> tuple[Tensor, Past]:
+        y = self.norm(x * self.gain)
+        kept: Past = ()
+        if self.temporal:
+            kept = (y[:, -1:].clone(),)
+            before = torch.cat([y[:, :1] if past is None else past[0], y], dim=1)[:, :-1]
+            y = torch.cat([y, CHANGE_GAIN * (y - before)], dim=-1)
+        y = self.conv(self.expand(y).flatten(0, 1).permute(0, 3, 1, 2))  # stays channels-last
+        gate, value = rearrange(y, "(b t) d h w -> b t h w d", b=x.shape[0]).chunk(2, dim=-1)
+        return torch.add(x, self.out(F.silu(gate) * value), alpha=BRANCH_GAIN), kept
+
+
+class TransformerBranch(Stream, nn.Module):
+    """The trunk of ``vit`` as one residual branch."""
+
+    gain: Tensor
+
+    def __init__(self, gain: Tensor, *, config: TrunkConfig, blocks: int) -> None:
+        super().__init__()
+        self.register_buffer("gain", gain.clone(), persistent=False)
+        self.embed = nn.Linear(len(gain), config.width)
+        self.trunk = TransformerStack(config, blocks=blocks)
+        self.out = zero_linear(config.width, len(gain))
+
+    def forward(self, x: Tensor, observed: Tensor | None = None) -> Tensor:
+        y = self.trunk(self.embed(x * self.gain), None if self.trunk.causal else observed)
+        return torch.add(x, self.out(y), alpha=BRANCH_GAIN)
+
+    def stream(self, x: Tensor, past: Past | None) -> tuple[Tensor, Past]:
+        y, past = self.trunk.stream(self.embed(x * self.gain), past)
+        return torch.add(x, self.out(y), alpha=BRANCH_GAIN), past
+
+
+class Predictor(nn.Module):
+    """Decoder blocks that change padded groups only.
+
+    Prediction errors are many times larger than reconstruction errors. Blocks that must serve both
+    learn reconstruction far more slowly.
+    """
+
+    def __init__(self, gain: Tensor, *, latent_channels: int, blocks: int, expansion: int) -> None:
+        super().__init__()
+        self.embed = zero_linear(latent_channels + 2, len(gain))
+        self.blocks = nn.Sequential(
+            *(ConvBlock(gain, expansion=expansion, temporal=True) for _ in range(blocks))
+        )
+
+    def forward(self, x: Tensor, z: Tensor, ahead: Tensor) -> Tensor:
+        """The correction to ``x``.
+
+        Args:
+            x: tokens (B, t, 2h, 2w, D).
+            z: padded latents (B, t, h, w, c).
+            ahead: (B, t) groups since the last observed one; 0 where observed.
+        """
+        ahead = ahead.to(x.dtype)[:, :, None, None, None]
+        padded = ahead.clamp(max=1)
+        horizon = torch.cat([0.5**ahead, torch.tanh(ahead / 4)], dim=-1)
+        pad = self.embed(torch.cat([z, horizon.expand(*z.shape[:4], 2)], dim=-1))
+        x = x + repeat(pad * (BRANCH_GAIN * padded), "b t h w d -> b t (h 2) (w 2) d")
+        correction: Tensor = (self.blocks(x) - x) * (PREDICTION_GAIN * padded)
+        return correction

@@ -1,0 +1,139 @@
+"""The linear path of the lapped backbones: its trainable layers, and their fit to clips.
+
+Three levels of tokens cover 4, 8 and 16 pixels a side, and 4 frames. Each holds principal
+components of the level before. Tokens of the middle level are mixed across the borders of latent
+cells, so the basis functions overlap and fade out instead of ending in a seam.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import torch
+import torch.nn.functional as F
+from einops import rearrange
+from torch import Tensor, nn
+
+from arch.latents import Stride
+from arch.layers.components import principal_components, smooth_noise
+from arch.layers.patches import merge, to_patches
+
+PATCH = Stride(time=4, space=4)
+PATCH_SIZE = 3 * PATCH.time * PATCH.space**2
+STRIDE = Stride(time=4, space=16)
+AXES = (2, 3)
+"""Height and width in tokens (B, t, h, w, D)."""
+LINEAR_RATE = 1 / 16
+"""Learning rate of the linear path relative to that of the blocks: it starts near an optimum."""
+
+
+def whitening(channels: int, *, level: int) -> Tensor:
+    """Factors (channels,) that bring the leading components of a level to the scale of the others.
+
+    In natural video, the deviation of component k falls roughly as k^-0.9. Powers of two are exact
+    in every float type.
+    """
+    deviation = 10 * 2**level * torch.arange(1.0, channels + 1) ** -0.9
+    return torch.exp2(-deviation.clamp(min=1.0).log2().round())
+
+
+class Projection(nn.Module):
+    """A linear map whose weights are stored for whitened inputs.
+
+    Adam moves all weights by similar amounts. Unscaled, the steps on the strongest component would
+    drown the weak ones.
+    """
+
+    scale: Tensor
+
+    def __init__(self, gain: Tensor, outputs: int) -> None:
+        super().__init__()
+        self.register_buffer("scale", gain * LINEAR_RATE, persistent=False)
+        self.weight = nn.Parameter(torch.eye(outputs, len(gain)) / self.scale)
+
+    def forward(self, x: Tensor) -> Tensor:
+        return F.linear(x, self.weight * self.scale)
+
+
+class Overlap(Projection):
+    """Mixes the two tokens on either side of each border between latent cells, along one axis."""
+
+    def __init__(self, gain: Tensor, *, axis: int) -> None:
+        super().__init__(gain.repeat(2), 2 * len(gain))
+        self.axis = axis
+
+    def forward(self, x: Tensor) -> Tensor:
+        return mix_pairs(x, self.weight * self.scale, axis=self.axis)
+
+
+def mix_pairs(x: Tensor, matrix: Tensor, *, axis: int) -> Tensor:
+    """Apply ``matrix`` (2D, 2D) to tokens (1, 2), (3, 4), ... of ``x`` (B, t, h, w, D)."""
+    x = x.transpose(axis, 3)
+    first, inner, last = torch.split(x, [1, x.shape[3] - 2, 1], dim=3)
+    pairs = inner.reshape(*x.shape[:3], inner.shape[3] // 2, len(matrix))
+    mixed = F.linear(pairs, matrix).reshape(inner.shape)
+    return torch.cat([first, mixed, last], dim=3).transpose(axis, 3)
+
+
+@dataclass(frozen=True)
+class Transform:
+    """The encoder's matrices. Their rows are orthonormal, so the decoder's are the transposes."""
+
+    levels: tuple[Tensor, Tensor, Tensor]
+    overlaps: tuple[Tensor, ...]
+    """One for each of ``AXES``."""
+
+
+def fit_transform(clips: Sequence[Tensor], *, channels: tuple[int, int, int]) -> Transform:
+    """Fit level after level to ``clips``, each (B, 3, T, H, W) of any valid size."""
+    videos = [_animated(x) if x.shape[2] == 1 else x for x in clips]
+    videos.append(smooth_noise(STRIDE, patches=4 * channels[2]))
+    tokens = [to_patches(x, PATCH) for x in videos]
+    fine = principal_components(tokens, channels[0])
+    tokens = [merge(F.linear(x, fine)) for x in tokens]
+    middle = principal_components(tokens, channels[1])
+    tokens = [F.linear(x, middle) for x in tokens]
+    basis = rearrange(
+        middle.view(len(middle), 4, -1) @ fine,
+        "k (i j) (planes p q) -> k planes (i p) (j q)",
+        i=2,
+        p=PATCH.space,
+        q=PATCH.space,
+    )
+    overlaps = tuple(_overlap(basis, axis=axis) for axis in AXES)
+    for axis, matrix in zip(AXES, overlaps, strict=True):
+        tokens = [mix_pairs(x, matrix, axis=axis) for x in tokens]
+    coarse = principal_components(map(merge, tokens), channels[2])
+    return Transform((fine, middle, coarse), overlaps)
+
+
+def _animated(images: Tensor) -> Tensor:
+    """Images as clips that drift by one pixel, so that some components are left for motion."""
+    shifted = F.pad(images, (1, 0, 1, 0, 0, 0), mode="replicate")[..., :-1, :-1]
+    return torch.cat([images.lerp(shifted, i / PATCH.time) for i in range(1 + PATCH.time)], dim=2)
+
+
+def _overlap(basis: Tensor, *, axis: int) -> Tensor:
+    """The rotation of two adjacent tokens that is nearest to the prefilter on their pixels."""
+    empty = torch.zeros_like(basis)
+    pair = torch.cat([torch.cat([basis, empty], axis), torch.cat([empty, basis], axis)])
+    pair = pair.movedim(axis, -1)
+    projected = F.linear(pair, _prefilter(basis.shape[axis])).flatten(1) @ pair.flatten(1).T
+    left, _, right = torch.linalg.svd(projected.T.double())
+    rotation: Tensor = (left @ right).float()
+    return rotation
+
+
+def _prefilter(side: int) -> Tensor:
+    """The orthogonal prefilter (2 side, 2 side) of a time-domain lapped transform.
+
+    It keeps the part of a signal that is symmetric about a border, and rotates the antisymmetric
+    part from a DCT-IV to a DCT-II basis: a ramp across the border becomes a step.
+    """
+    centres = torch.arange(side) + 0.5
+    dct2, dct4 = (
+        F.normalize(torch.cos(torch.pi / side * frequencies[:, None] * centres), dim=1)
+        for frequencies in (centres - 0.5, centres)
+    )
+    same = torch.eye(side)
+    even, odd = (torch.cat([same, sign * same.flip(0)], dim=1) for sign in (1, -1))
+    return (even.T @ even + odd.T @ dct2.T @ dct4 @ odd) / 2
