@@ -26,6 +26,7 @@ from pvvae.metrics.psnr import frame_psnr
 from pvvae.metrics.results import Results, Value
 from pvvae.metrics.weight_catalog import I3D_KINETICS, LPIPS_ALEX
 from pvvae.model import PredictiveVAE
+from pvvae.pretrained.baseline import FIT_CLIPS, fit_crops, read_baseline, write_baseline
 from pvvae.pretrained.encoded_clips import EncodedClips
 from pvvae.pretrained.runs import load_vae
 from pvvae.run.item_results import ItemResults
@@ -48,7 +49,8 @@ class Config(EncodedClips, EvaluationConfig):
     clips: str
     """What to measure on: a folder of shards, of videos or of frames, or a list of them."""
     train: str | None = None
-    """Shards of the training set, whose mean frame is the reconstruction that knows nothing."""
+    """Shards of the training set, for two baselines: its mean frame, and a PCA of its patches at
+    the evaluated size. With null, the PCA is the one in the run folder of ``vae``, if any."""
     latent_clips: Number = 1000
     """Clips whose latents are compared for Figure 5c and d (section 4.3), the first ones drawn."""
     shown: Number = 6
@@ -101,6 +103,18 @@ def _predictor(config: Config, vae: PredictiveVAE) -> PredictiveVAE | None:
     return predictor.to(distributed.device())
 
 
+def _baseline(config: Config, vae: PredictiveVAE, folder: Path) -> PredictiveVAE | None:
+    """The PCA at the latent shape of ``vae``; one that is fitted here is stored in ``folder``."""
+    if config.train is None:
+        return read_baseline(Path(config.vae)) if isinstance(config.vae, str) else None
+    if read_baseline(folder) is None:
+        known = config.held_out_clips(config.train, limit=FIT_CLIPS)
+        clips = read_all(known, range(len(known)), workers=config.workers or 0)
+        crops = fit_crops((to_pixels(clip.frames) for clip in clips), vae.backbone)
+        write_baseline(folder, like=vae.backbone, clips=crops)
+    return read_baseline(folder)
+
+
 def _measure(
     vae: PredictiveVAE,
     predictor: PredictiveVAE | None,
@@ -118,6 +132,7 @@ def _measure(
         fvd_frames=config.fvd_frames,
         seed=config.seed,
         real_features=config.features_folder,
+        baseline=distributed.from_main(lambda: _baseline(config, vae, record.folder)),
     )
     items = ResumableItems(record, range(len(clips)), kept=kept.has)
     with closing(read_all(clips, items.mine(), workers=config.workers or 0)) as ahead:

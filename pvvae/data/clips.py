@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from contextlib import closing
+from copy import copy
 from dataclasses import dataclass
 from itertools import islice
 from typing import Annotated
@@ -73,6 +74,8 @@ class DataConfig:
     1280 x 720 to 256 x 256, for pixels 0.3 levels of 255 off on average. null is pillow."""
     flip: Share = 0.5
     """Probability of a horizontal flip; Latte's."""
+    camera_motion: Share | None = None
+    """Probability that a clip's crop pans and zooms, for videos from a fixed camera; null is 0."""
     workers: Workers = 0
     """Processes that decode ahead, for each training process; 0 decodes in the training process."""
 
@@ -145,6 +148,7 @@ class TrainingClips:
             min_scale=config.min_scale,
             flip=config.flip,
             resize=config.resize or "pillow",
+            camera_motion=config.camera_motion or 0.0,
         )
 
     def _look(self, i: int, folder: int) -> None:
@@ -182,6 +186,27 @@ class TrainingClips:
         """
         stored = Batches(self.schedule, self._reader, self._choose, [slot]).read(step)
         return self._batch(stored, SentClips(stored.clips, distributed.device()))
+
+    def preview(self, count: int) -> Iterator[Tensor]:
+        """Batches (B, 3, T, H, W) on the CPU, of ``count`` clips in all, drawn as training draws.
+
+        They do not depend on the run's slots or steps, and leave no trace in the quarantine.
+        """
+        other = copy(self)
+        other.schedule = Schedule(
+            self.config.buckets,
+            slots=1,
+            steps=count,
+            num_samples=len(self.samples),
+            seed=0,
+            image_ratio=self.config.image_ratio,
+        )
+        batches = Batches(other.schedule, self._reader, other._choose, [0])
+        with closing(batches.read_ahead(0, workers=self.config.workers)) as stored:
+            while count > 0:
+                x = to_pixels(next(stored).clips[:count])
+                count -= len(x)
+                yield x
 
     def iterate(
         self, start_step: int, slots: Sequence[int], *, rollbacks: int = 0, teams: int = 1

@@ -15,11 +15,14 @@ from pvvae.metrics.frame_protocol import FRAME_PROTOCOL, PREDICTION_PROTOCOL
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.latent_distance import LatentDistance
 from pvvae.metrics.lpips import LPIPS
+from pvvae.metrics.moving_error import moving_errors
 from pvvae.metrics.per_frame import PerFrame, to_unit
+from pvvae.metrics.pooled_ratio import pooled_ratio
 from pvvae.metrics.prediction_error import prediction_error
 from pvvae.metrics.psnr import frame_psnr
 from pvvae.metrics.results import Value
 from pvvae.metrics.score_catalog import SCORES
+from pvvae.metrics.seams import column_steps
 from pvvae.metrics.ssim import frame_ssim
 from pvvae.model import PredictiveVAE
 from pvvae.run.item_results import ItemRow
@@ -43,6 +46,7 @@ class Examiner:
         fvd_frames: str,
         seed: int = 0,
         real_features: Path | None = None,
+        baseline: PredictiveVAE | None = None,
     ) -> None:
         """Load what judges.
 
@@ -53,11 +57,13 @@ class Examiner:
             fvd_frames: see :class:`FVD`.
             seed: of a Gaussian pad's noise.
             real_features: folder of :class:`KnownFeatures`, for the originals.
+            baseline: the PCA of the same latent shape, to be scored beside ``vae``.
 
         Raises:
             ConfigError: if weights are missing or not the released ones.
         """
         self.vae, self.predictor, self._seed = vae, predictor, seed
+        self._baseline = None if baseline is None else baseline.to(device)
         self._perceptual = LPIPS(JUDGE).to(device)
         self._videos = FVD(device=str(device), frames=fvd_frames)
         self._known = KnownFeatures(self._videos, folder=real_features, device=device)
@@ -78,6 +84,10 @@ class Examiner:
         recon = in_8_bits(recon)
         pictures = {"original": x, "reconstruction": recon}
         row = self._frames(recon, x)
+        row["column_steps"] = column_steps(recon, stride=self.vae.backbone.stride.space)
+        if self._baseline is not None:
+            linear = in_8_bits(self._baseline(x)[0])
+            row["pca_psnr"] = frame_psnr(to_unit(linear), to_unit(x))
         if latent:
             row["latent"] = mean
         for name, features_of in (
@@ -105,6 +115,7 @@ class Examiner:
         row = {f"{PREDICTION}{k}": v for k, v in self._frames(prediction, x).items()}
         for name, clip in (("predicted", prediction), ("repeated", repeated)):
             row[f"{ERROR}{name}"] = prediction_error(to_unit(clip), to_unit(x), seen)
+        row["moving_errors"] = moving_errors(to_unit(prediction), to_unit(x), observed=seen)
         return {**row, "observed": torch.tensor(seen)}
 
 
@@ -140,7 +151,7 @@ def summarise(
         for name in ("original", "reconstruction"):
             videos.add(row[f"{FEATURES}{name}"], frames=frames, real=name == "original")
     distance = videos.compute(paired=True, seed=seed)
-    metrics |= distance.values()
+    metrics |= distance.values() | _against_baselines(rows, seed=seed)
     facts: dict[str, Any] = {
         "curves": {name: curve.frames for name, curve in curves.items()},
         "flicker": {name: _flicker(curve) for name, curve in curves.items()},
@@ -162,6 +173,20 @@ def summarise(
         facts["latent_distance"] = _latent_distance(latents)
         protocol["latent_distance"] = {"clips": len(latents), "scale": "each channel's deviation"}
     return Summary(metrics=metrics, protocol=protocol, facts=facts)
+
+
+def _against_baselines(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
+    """The scores that all rows allow: an evaluation begun by an earlier release lacks some."""
+    found: dict[str, Value] = {}
+    if all("pca_psnr" in row for row in rows):
+        found |= _measured(row["pca_psnr"] for row in rows).values("pca_psnr", seed=seed)
+        gains = (row["psnr"] - row["pca_psnr"] for row in rows)
+        found |= _measured(gains).values("psnr_over_pca", seed=seed)
+    for name, key in (("seam_ratio", "column_steps"), ("moving_error_ratio", "moving_errors")):
+        if all(key in row for row in rows):
+            ratio = pooled_ratio(torch.stack([row[key].cpu() for row in rows]), seed=seed)
+            found |= {} if ratio is None else {name: ratio}
+    return found
 
 
 def _predictions(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:

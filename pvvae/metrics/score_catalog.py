@@ -93,6 +93,17 @@ _SECONDS = ScoreEntry(
 
 SCORES: Mapping[str, ScoreEntry] = {
     "psnr": ScoreEntry(label="PSNR", unit="dB", better="higher", form=".2f", parts=("psnr",)),
+    "pca_psnr": ScoreEntry(label="PSNR of the PCA", unit="dB", form=".2f", parts=("psnr",)),
+    "psnr_over_pca": ScoreEntry(
+        label="PSNR over the PCA", unit="dB", better="higher", form="+.2f", parts=("psnr",)
+    ),
+    "seam_ratio": ScoreEntry(label="Seam ratio", form=".2f", parts=("psnr",)),
+    "moving_error_ratio": ScoreEntry(
+        label="Error on moving pixels over the best blur's",
+        better="lower",
+        form=".2f",
+        parts=("prediction",),
+    ),
     "ssim": ScoreEntry(label="SSIM", better="higher", form=".4f", printed=".2f", parts=("ssim",)),
     "lpips": ScoreEntry(label="LPIPS", better="lower", form=".4f", printed=".3f", parts=("lpips",)),
     "rfvd": replace(_FVD, label="rFVD", parts=("fvd", "rfvd")),
@@ -134,6 +145,7 @@ SCORES: Mapping[str, ScoreEntry] = {
 HELD_OUT: Mapping[str, ScoreEntry] = {
     "step": ScoreEntry(label="Step", form=",.0f"),
     "psnr": SCORES["psnr"],
+    "pca_psnr": SCORES["pca_psnr"],
     "lpips": SCORES["lpips"],
     "mse": ScoreEntry(label="Squared error", in_study="MSE", better="lower", form=".5f"),
     "diff": ScoreEntry(label="Temporal difference", better="lower", form=".5f"),

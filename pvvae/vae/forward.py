@@ -78,6 +78,13 @@ class Forward:
         frames = self._lpips_frames(x.shape[2], batch.draw.slot_position)
         return SlotInputs(x, groups, dropped, self._noise(x, groups, positions), frames)
 
+    def frame_weights(self, slot: SlotOutput, predicted: float) -> Tensor:
+        """(B or 1, 1, T, 1, 1): 1 at the frames that the encoder saw, ``predicted`` at the rest."""
+        groups = slot.posterior.mean.shape[2] if slot.observed is None else slot.observed[:, None]
+        frame = torch.arange(slot.x.shape[2], device=slot.x.device)[None]
+        seen = (frame <= (groups - 1) * self._stride.time).float()
+        return (seen + predicted * (1 - seen))[:, None, :, None, None]
+
     def _noise(self, x: Tensor, groups: int, positions: Sequence[int]) -> Tensor:
         """Standard normal (B, c, t, h, w) for the posterior's sample."""
         height, width = x.shape[3] // self._stride.space, x.shape[4] // self._stride.space

@@ -35,6 +35,10 @@ class ObjectiveConfig:
     weight 1 (0.0024 against 0.035 at 32 dB), so 10 restores their balance."""
     weight_diff: Weight = 1.0
     """Weight of L_Diff within the bracket of Eq. 1, where it is 1; 0 is Table 4 without it."""
+    weight_predicted: Weight | None = None
+    """Factor on the gradient of all pixel losses at withheld frames; null is 1, as in Eq. 1. Their
+    errors are many times larger, and in a short run they drown the observed frames. Less than 1
+    also weakens how much prediction shapes the latents. Logged losses are not weighted."""
     weight_lpips: Weight = 1.0
     """lambda_lpips: SSVAE, VidTok, WF-VAE."""
     lpips_net: Literal["vgg", "alex"] = "vgg"

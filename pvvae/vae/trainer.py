@@ -14,14 +14,18 @@ from pvvae.data.data_facts import record_data
 from pvvae.data.idle_teams import say_idle
 from pvvae.distributed.slots import once, process_slots, teams_of
 from pvvae.engine import Engine, KernelFlags, compile_static, share_clips, step_all_or_none
+from pvvae.metrics.verdict import verdict
 from pvvae.pretrained.runs import checkpoint_of
 from pvvae.run import checkpoints
+from pvvae.run.folder import read_metrics
+from pvvae.run.progress_bar import say
 from pvvae.run.run import Run
 from pvvae.training.loop import run_loop, write_snapshot
 from pvvae.training.monitoring.flops import CountFlops, SlotWork, Work, peak_flops, say_attention
 from pvvae.training.monitoring.latent_health import latent_health, load_moments, moments_state
 from pvvae.training.monitoring.throughput import Wait
 from pvvae.vae.config import VAETrainingConfig, build_discriminator, build_vae
+from pvvae.vae.data_fit import DataFit
 from pvvae.vae.discriminator_trainer import DiscriminatorTrainer
 from pvvae.vae.forward import Forward, Look, SlotOutput, StepSums
 from pvvae.vae.losses.reconstruction import kl_divergence
@@ -49,6 +53,8 @@ def train(
         if distributed.is_main():
             record_data(run.folder, trainer.data.schedule, unique=len(trainer.data.samples))
         run_loop(trainer, run, steps=config.steps, config=config.loop, watch=config.watch)
+        if distributed.is_main() and (outcome := verdict(read_metrics(run.folder))):
+            say(f"{run.folder}: {outcome}")
 
 
 class VAETrainer:
@@ -67,6 +73,9 @@ class VAETrainer:
         self.quarantine = self.data.quarantine
         say_idle(self.data.schedule, team=team)
         vae = build_vae(config)
+        fit = DataFit(vae.backbone, self.data)
+        if config.init is None:
+            fit.initialise()
         if freeze_encoder:
             vae.freeze_encoder()
         share_clips(vae.backbone, team=team)
@@ -84,6 +93,7 @@ class VAETrainer:
             team=team,
             seed=config.seed,
             workers=config.data.workers,
+            baseline=None if opened.held_out is None else fit.baseline(run.folder),
         )
         self.generator = Engine(
             vae, config=config.engine, optimizer=config.optimizer, accumulation=len(self.slots)
@@ -190,7 +200,10 @@ class VAETrainer:
     ) -> dict[str, Tensor]:
         """Send the pixel gradients and the KL's through the VAE in one backward pass."""
         kl = kl_divergence(slot.posterior, slot.observed).mean()
-        pixels = (slot.recon * gradients.total.to(slot.recon.dtype)).sum()
+        total = gradients.total
+        if self.config.objective.weight_predicted is not None:
+            total = total * self.forward.frame_weights(slot, self.config.objective.weight_predicted)
+        pixels = (slot.recon * total.to(slot.recon.dtype)).sum()
         self.generator.backward(weight * (pixels + self.config.objective.weight_kl * kl))
         return {"kl": kl.detach()}
 

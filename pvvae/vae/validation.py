@@ -70,6 +70,7 @@ class HeldOut:
         team: int,
         seed: int,
         workers: int = 0,
+        baseline: PredictiveVAE | None = None,
     ) -> None:
         """Read the clips, with ``workers``; None measures nothing. A team shares each; a collective
         call.
@@ -77,6 +78,7 @@ class HeldOut:
         ``seed`` and a clip's number decide a Gaussian pad's noise, the same at every look.
         """
         self.config, self.objective, self.team, self.seed = config, objective, team, seed
+        self.baseline = None if baseline is None else baseline.to(distributed.device())
         self.clips: ValidationClips[Frames] | None = None
         if clips is not None:
             read = frames_of(clips, workers=workers)
@@ -94,7 +96,7 @@ class HeldOut:
             ``mse diff lpips psnr kl score``, those of :meth:`HeldOutLatents.numbers` and, for
             video, ``prediction_mse`` and ``repeated_mse`` (on [0, 1], over the frames of the
             dropped half; of the last frame seen, repeated) with ``prediction_ratio``, the one over
-            the other; the sample's path.
+            the other; the baseline's ``pca_psnr``; the sample's path.
         """
         if self.clips is None:
             return {}, None
@@ -116,6 +118,11 @@ class HeldOut:
             latents.keep(index, posterior.mean, posterior.logvar)
             if index == 0 and distributed.is_main():
                 write_video(video, _side_by_side(list(pictures.values())), fps=SAMPLE_FPS)
+            if self.baseline is not None:
+                pictures["baseline"] = self.baseline(x)[0]
+                row["pca_psnr"] = float(frame_psnr(_unit(pictures["baseline"]), _unit(x)).mean())
+            if step == 0:
+                pictures["start"] = pictures["reconstruction"]
             if index < SHOWN and distributed.rank() % self.team == 0:
                 self._keep(pictures, folder / "clips", index)
             return row

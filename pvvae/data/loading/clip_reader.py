@@ -8,6 +8,8 @@ from pvvae import seeding
 from pvvae.data.fitting import FittingSamples
 from pvvae.data.schedule import Bucket
 from pvvae.data.shards.clip import read_clip
+from pvvae.data.video.camera_motion import write_moving
+from pvvae.data.video.conversion import everything
 from pvvae.data.video.crops import Crop, Resize
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
@@ -40,6 +42,7 @@ class ClipReader:
         min_scale: float,
         flip: float,
         resize: Resize,
+        camera_motion: float = 0.0,
     ) -> None:
         """See ``DataConfig``."""
         self.samples, self._fitting = fitting.samples, fitting
@@ -47,6 +50,7 @@ class ClipReader:
         """Samples that are not to be touched, since they ended or held up who read them."""
         self._seed, self._stride, self._fps = seed, stride, fps
         self._min_scale, self._flip, self._resize = min_scale, flip, resize
+        self._camera_motion = camera_motion
 
     def read(
         self,
@@ -103,6 +107,8 @@ class ClipReader:
             top=top,
             where=index.sample(number).key,
         )
+        moves = not bucket.is_image and generator.random() < self._camera_motion
+        looked = crop.shrunk if self._resize == "swscale" else crop.looked
         clip = read_clip(
             index,
             number,
@@ -110,6 +116,9 @@ class ClipReader:
             stride=self._stride,
             fps=self._fps,
             choose=lambda starts: int(begin * starts),
-            looked=crop.shrunk if self._resize == "swscale" else crop.looked,
+            looked=everything if moves else looked,
         )
-        crop.write(clip, out, mirrored=flip < self._flip)
+        if moves:
+            write_moving(clip, out, crop=crop, generator=generator, mirrored=flip < self._flip)
+        else:
+            crop.write(clip, out, mirrored=flip < self._flip)

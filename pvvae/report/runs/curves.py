@@ -68,7 +68,9 @@ PANELS = (
     Panel(title=HELD_OUT["mse"].label, name="mse", log=True),
     Panel(title=HELD_OUT["diff"].label, name="diff", log=True),
     Panel(title=HELD_OUT["lpips"].label, name="lpips"),
-    Panel(title=f"{_PSNR.label}, held out ({_PSNR.unit})", name="psnr"),
+    Panel(
+        title=f"{_PSNR.label}, held out ({_PSNR.unit}); dashed: PCA", name="psnr", floor="pca_psnr"
+    ),
     Panel(
         title=f"{HELD_OUT['prediction_mse'].label} (MSE), held out",
         name="prediction_mse",

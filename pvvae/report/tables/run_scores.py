@@ -81,6 +81,7 @@ def _latent_distance() -> Score:
 
 SCORES = (
     *_of_frames("psnr"),
+    *(measured(RECONSTRUCTION, name) for name in ("pca_psnr", "psnr_over_pca", "seam_ratio")),
     _computed("above_mean_frame", above_mean_frame),
     *_of_frames("ssim"),
     *_of_frames("lpips"),
@@ -88,6 +89,7 @@ SCORES = (
     measured(RECONSTRUCTION, "predicted_mse"),
     measured(RECONSTRUCTION, "repeated_mse"),
     _computed("against_repeating", against_repeating),
+    measured(RECONSTRUCTION, "moving_error_ratio"),
     _latent_distance(),
     measured(GENERATION, "fvd"),
     replace(measured(GENERATION, "kvd"), beside=counts_of(GENERATION)),

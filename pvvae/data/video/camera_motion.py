@@ -1,0 +1,32 @@
+"""Synthetic camera motion: a crop that pans and zooms at a constant speed."""
+
+from dataclasses import replace
+
+import numpy as np
+from PIL import Image
+
+from pvvae.data.video.crops import Crop
+from pvvae.data.video.video import Frames
+
+PAN, ZOOM = 0.02, 0.005
+"""Standard deviations per frame, as shares of the room around the crop and of its side."""
+
+
+def write_moving(
+    clip: Frames, out: Frames, *, crop: Crop, generator: np.random.Generator, mirrored: bool
+) -> None:
+    """Fill ``out`` with a crop of ``clip`` (T, H, W, 3) that starts at ``crop`` and stays inside.
+
+    Raises:
+        ConfigError: if the clip is smaller than the crop.
+    """
+    travel = len(clip) * generator.normal(0.0, (PAN, PAN, ZOOM))
+    left, top, scale = np.clip(np.add((crop.left, crop.top, crop.scale), travel), 0.0, 1.0)
+    rows, columns = clip.shape[1:3]
+    end = replace(crop, left=left, top=top, scale=scale)
+    boxes = np.linspace(crop.box(rows, columns), end.box(rows, columns), len(clip))
+    for frame, target, box in zip(clip, out, boxes.clip(0, (columns, rows) * 2), strict=True):
+        # Resampled even at the original size: whole-pixel steps would make a slow pan jerk.
+        size = crop.width, crop.height
+        image = Image.fromarray(frame).resize(size, Image.Resampling.BICUBIC, box=tuple(box))
+        target[:] = image.transpose(Image.Transpose.FLIP_LEFT_RIGHT) if mirrored else image

@@ -1,0 +1,22 @@
+"""Whether a VAE run was worth it: its held-out PSNR against the PCA baseline and its own start."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+
+def verdict(lines: Sequence[Mapping[str, Any]]) -> str:
+    """One sentence from the lines of metrics.jsonl; empty before a validation after step 0."""
+    scored = [x for x in lines if x["kind"] == "held_out" and isinstance(x.get("psnr"), float)]
+    if not scored or scored[-1]["step"] == 0:
+        return ""
+    first, last = scored[0], scored[-1]
+    references = {
+        "the PCA baseline": last.get("pca_psnr"),
+        "its own start": first["psnr"] if first["step"] == 0 else None,
+    }
+    gains = [
+        f"{abs(last['psnr'] - psnr):.2f} dB {'BELOW' if last['psnr'] < psnr else 'above'} {name}"
+        for name, psnr in references.items()
+        if isinstance(psnr, float)
+    ]
+    return f"held-out PSNR is {last['psnr']:.2f} dB, {' and '.join(gains)}" if gains else ""
