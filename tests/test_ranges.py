@@ -37,8 +37,9 @@ ZERO = {
     *("persistent_elements", "ema_decay", "max_rollbacks", "profile_start", "max_drop_ratio"),
     *("weight_rec", "weight_diff", "weight_lpips", "weight_gan", "weight_lecam", "lecam_decay"),
     *("gan_start", "discriminator_warmup", "weight_kl", "retries", "samples", "clips"),
+    "weight_predicted",
     *("encoder_blocks", "decoder_blocks", "encoder_attentions", "decoder_attentions", "min_side"),
-    *("speed", "predictability", "sprites", "max_unusable", "quality"),
+    *("speed", "predictability", "sprites", "max_unusable", "quality", "camera_motion"),
 }
 """Keys of which 0 means something in every class that has them, but for those in ``NEEDED``."""
 NEEDED = {"ViTConfig.encoder_blocks", "ViTConfig.decoder_blocks", "HeldOutConfig.clips"}

@@ -20,12 +20,14 @@ from arch.lapped.transform import (
     STRIDE,
     Overlap,
     Projection,
+    constant,
     fit_transform,
     whitening,
 )
 from arch.layers.attention import Call, explained
 from arch.layers.patches import from_patches, merge, to_patches, unmerge
 from arch.layers.streaming import Past, Stream, check_chunk, part, through
+from arch.layers.token_group import TokenGroup, check_heads
 from arch.layers.trunk import SelfAttention, TransformerBlock, TransformerStack, TrunkConfig
 from arch.ranges import Channels, Depth, Range
 from arch.registry import register
@@ -161,6 +163,19 @@ class Lapped(Backbone):
             if isinstance(module, TransformerStack | SelfAttention):
                 module.window = min(groups, module.window or groups)
 
+    def check_sharing(self, processes: int) -> None:
+        if self.trunk_config is None:
+            super().check_sharing(processes)
+        else:
+            check_heads(self.trunk_config.heads, processes)
+
+    def share(self, sequence: TokenGroup) -> None:
+        """The Transformer blocks see this process's part of the tokens, other layers all."""
+        super().share(sequence)
+        for module in self.modules():
+            if isinstance(module, TransformerStack | SelfAttention):
+                module.sequence = sequence
+
     def attention_used(self, device: torch.device, dtype: torch.dtype) -> str | None:
         if (trunk := self.trunk_config) is None:
             return None
@@ -176,8 +191,9 @@ class Encoder(Stream, nn.Module):
     def __init__(self, config: LappedCNNConfig) -> None:
         super().__init__()
         fine, middle, coarse = config.gains()
-        self.register_buffer("gain", coarse[: config.latent_channels].clone(), persistent=False)
-        self.embed = Projection(torch.full((PATCH_SIZE,), PIXEL_GAIN), len(fine))
+        latent = coarse[: config.latent_channels]
+        self.register_buffer("gain", constant(latent), persistent=False)
+        self.embed = Projection(fine.new_full((PATCH_SIZE,), PIXEL_GAIN), len(fine))
         self.fine = config.level_blocks(0, config.encoder_blocks[0])
         self.to_middle = Projection(fine.repeat(4), len(middle))
         self.middle = config.level_blocks(1, config.encoder_blocks[1])
@@ -186,7 +202,7 @@ class Encoder(Stream, nn.Module):
         self.coarse = config.level_blocks(2, config.encoder_blocks[2])
         self.mean = Projection(coarse, config.latent_channels)
         self.logvar = zero_linear(config.latent_channels, config.latent_channels)
-        self.logvar.bias.data.copy_(2 * torch.log(INITIAL_NOISE * self.gain))
+        self.logvar.bias.data.copy_(2 * torch.log(INITIAL_NOISE * latent))
 
     def forward(self, x: Tensor, observed: Tensor | None = None) -> Tensor:
         x = self.fine(self.embed(to_patches(x, PATCH)))
@@ -218,8 +234,9 @@ class Decoder(Stream, nn.Module):
     def __init__(self, config: LappedCNNConfig) -> None:
         super().__init__()
         fine, middle, coarse = config.gains()
-        self.register_buffer("gain", coarse[: config.latent_channels].clone(), persistent=False)
-        self.embed = Projection(self.gain, len(coarse))
+        latent = coarse[: config.latent_channels]
+        self.register_buffer("gain", constant(latent), persistent=False)
+        self.embed = Projection(latent, len(coarse))
         self.coarse = config.level_blocks(2, config.decoder_blocks[2])
         self.to_middle = Projection(coarse, 4 * len(middle))
         self.overlaps = nn.Sequential(*(Overlap(middle, axis=axis) for axis in AXES[::-1]))

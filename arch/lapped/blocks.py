@@ -5,6 +5,7 @@ import torch.nn.functional as F
 from einops import rearrange, repeat
 from torch import Tensor, nn
 
+from arch.lapped.transform import constant
 from arch.layers.streaming import Past, Stream
 from arch.layers.trunk import TransformerStack, TrunkConfig
 
@@ -35,11 +36,12 @@ class ConvBlock(Stream, nn.Module):
         super().__init__()
         channels, hidden = len(gain), expansion * len(gain)
         self.temporal = temporal
-        self.register_buffer("gain", gain.clone(), persistent=False)
+        self.register_buffer("gain", constant(gain), persistent=False)
         self.norm = nn.RMSNorm(channels, eps=NORM_EPS, elementwise_affine=False)
         self.expand = nn.Linear((1 + temporal) * channels, 2 * hidden)
         self.conv = nn.Conv2d(2 * hidden, 2 * hidden, 3, padding=1, groups=2 * hidden)
-        self.conv.weight.data[:, :, 1, 1] += 0.7  # a token starts by attending mostly to itself
+        if not self.conv.weight.is_meta:
+            self.conv.weight.data[:, :, 1, 1] += 0.7  # the centre dominates at first
         self.out = zero_linear(hidden, channels)
 
     def forward(self, x: Tensor) -> Tensor:
@@ -64,7 +66,7 @@ class TransformerBranch(Stream, nn.Module):
 
     def __init__(self, gain: Tensor, *, config: TrunkConfig, blocks: int) -> None:
         super().__init__()
-        self.register_buffer("gain", gain.clone(), persistent=False)
+        self.register_buffer("gain", constant(gain), persistent=False)
         self.embed = nn.Linear(len(gain), config.width)
         self.trunk = TransformerStack(config, blocks=blocks)
         self.out = zero_linear(config.width, len(gain))

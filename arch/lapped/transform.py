@@ -32,8 +32,13 @@ def whitening(channels: int, *, level: int) -> Tensor:
     In natural video, the deviation of component k falls roughly as k^-0.9. Powers of two are exact
     in every float type.
     """
-    deviation = 10 * 2**level * torch.arange(1.0, channels + 1) ** -0.9
+    deviation = 10 * 2**level * torch.arange(1.0, channels + 1, device="cpu") ** -0.9
     return torch.exp2(-deviation.clamp(min=1.0).log2().round())
+
+
+def constant(values: Tensor) -> Tensor:
+    """A copy on the default device. Arithmetic on the meta device would import torch's compiler."""
+    return torch.tensor(values.tolist())
 
 
 class Projection(nn.Module):
@@ -47,8 +52,9 @@ class Projection(nn.Module):
 
     def __init__(self, gain: Tensor, outputs: int) -> None:
         super().__init__()
-        self.register_buffer("scale", gain * LINEAR_RATE, persistent=False)
-        self.weight = nn.Parameter(torch.eye(outputs, len(gain)) / self.scale)
+        self.register_buffer("scale", constant(gain * LINEAR_RATE), persistent=False)
+        self.weight = nn.Parameter(torch.zeros(outputs, len(gain)))
+        self.weight.data.diagonal().copy_(1 / (gain[:outputs] * LINEAR_RATE))
 
     def forward(self, x: Tensor) -> Tensor:
         return F.linear(x, self.weight * self.scale)

@@ -145,11 +145,13 @@ def every_parameter_learns(config: BackboneConfig) -> None:
         backbone = awake(config)
         posterior = backbone.encode(clip(backbone, groups))
         noise = torch.randn(posterior.mean.shape)
-        backbone.decode(posterior.sample(noise)).square().mean().backward()
+        backbone.decode_padded(posterior.sample(noise), groups).square().mean().backward()
         idle = [
             name
             for name, parameter in backbone.named_parameters()
-            if parameter.grad is None or not parameter.grad.abs().sum() > 0
+            if parameter.grad is None
+            # A predictor is in the graph, and learns only where groups are padded.
+            or not (parameter.grad.abs().sum() > 0 or ".predictor." in name)
         ]
         assert idle == []
 

@@ -24,7 +24,11 @@ Told = Callable[..., str]
         ("objective.max_drop=1", "objective.max_drop", "did you mean 'max_drop_ratio'?"),
         ("stepz=3", "stepz", "did you mean 'steps'?"),
         ("stage=predict", "no stage is called 'predict'", "known stages: decoder_finetune, "),
-        ("backbone.name=unet", "backbone.name", "known names: cnn, toy, vit"),
+        (
+            "backbone.name=unet",
+            "backbone.name",
+            "known names: cnn, lapped_cnn, lapped_vit, pca, toy",
+        ),
         ("sequence_parallel=0", "sequence_parallel", "at least 1"),
         ("steps=many", "steps", "must be a whole number"),
         ("steps=1.5", "steps", "must be a whole number"),

@@ -115,6 +115,7 @@ def test_a_run_that_may_write_no_more_goes_on_when_it_may(
     config: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     words = ["backbone.latent_channels=512", "steps=9", "loop.keep_last=9", "--processes", "2"]
+    words.insert(0, "data.held_out=null")  # the baseline would be the first file too large
     limits = resource.getrlimit(resource.RLIMIT_FSIZE)
     # More than a file of a checkpoint (38 KB), less than nine lines with 512 numbers each.
     resource.setrlimit(resource.RLIMIT_FSIZE, (85_000, limits[1]))

@@ -76,7 +76,7 @@ def test_a_gaussian_pad_is_never_anything_else_than_noise(vae):
     assert not torch.equal(noise, gaussian.draw_pad(x, seed=6, clips=[0, 9]))
     with torch.no_grad():
         z = torch.cat([vae.backbone.encode(x[:, :, :9]).mean, noise[:, :, 3:]], dim=2)
-        assert torch.equal(gaussian(x, 2, pad_noise=noise)[0], vae.backbone.decode(z))
+        assert torch.equal(gaussian(x, 2, pad_noise=noise)[0], vae.backbone.decode_padded(z, 3))
         with pytest.raises(ValueError, match="a Gaussian pad needs noise where groups are dropped"):
             gaussian(x, 2)
         assert torch.equal(gaussian(x)[0], vae(x)[0])  # nothing is dropped, and nothing padded
@@ -88,7 +88,7 @@ def test_a_repeated_pad_is_the_last_observed_group_with_a_vector_added(vae):
         known = vae.backbone.encode(x[:, :, :9]).mean
         pad = known[:, :, 2:] + repeating.pad[:, None, None, None]
         z = torch.cat([known, pad, pad], dim=2)
-        torch.testing.assert_close(repeating(x, 2)[0], vae.backbone.decode(z))
+        torch.testing.assert_close(repeating(x, 2)[0], vae.backbone.decode_padded(z, 3))
         each = repeating(x, torch.tensor([2, 2]))[0]
     torch.testing.assert_close(each, repeating(x, 2)[0], rtol=1e-4, atol=1e-5)
     assert repeating.draw_pad(x, seed=0, clips=[0, 1]) is None

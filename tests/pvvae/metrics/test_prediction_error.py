@@ -23,5 +23,5 @@ def test_all_clips_may_share_one_number():
 
 
 def test_a_clip_observed_whole_is_refused():
-    with pytest.raises(ConfigError, match="must leave some of 5 frames"):
+    with pytest.raises(ConfigError, match="must be less than 5 frames"):
         prediction_error(*_brightening(), torch.tensor([1, 5]))
