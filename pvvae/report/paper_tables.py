@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from pvvae import formats
 from pvvae.files import write_json, write_text
 from pvvae.report.formats.grid import upright
 from pvvae.report.formats.html import html_table
@@ -75,7 +76,10 @@ def write_tables(
     grids = [upright(table) for table in made]
     write_text(folder / "table.md", "\n".join(map(markdown_table, grids)))
     write_text(folder / "table.tex", "\n".join(map(latex_table, grids)))
-    write_json(folder / "table.json", {"title": title, "tables": [plain(table) for table in made]})
+    write_json(
+        folder / "table.json",
+        {"title": title, "tables": [plain(table) for table in made]} | formats.stamp(),
+    )
     table = Section(key="table", head="Table", body=html_tables(made))
     page = shell([table, *sections], title=title, heading=title)
     write_text(folder / "index.html", page)

@@ -45,7 +45,7 @@ INHERITED = "inherited.json"
 """In the run folder: facts that came with the weights that the run began with."""
 BEGUN = (
     *("config.yaml", "provenance.json", "data.json", "data_seen.json", "progress.json"),
-    *("wandb", "wandb_id", "stalls", "profile", INHERITED),
+    *("wandb", "wandb_id", "stalls", "profile", "baseline", INHERITED),
 )
 """What a run may write before its first result."""
 FREE_GOING_ON = (

@@ -7,6 +7,7 @@ from html import escape
 from pathlib import Path
 from typing import Any
 
+from pvvae import formats
 from pvvae.files import write_json, write_text
 from pvvae.metrics.analysis_catalog import ANALYSIS, PATHS
 from pvvae.metrics.score_catalog import HELD_OUT, SCORES
@@ -40,8 +41,8 @@ LEAD = (
     "runs together, though studies differ. Pairs ranked correctly: how often the number says which "
     "of two VAEs of one study and seed has the better samples, its direction taken from the other "
     "studies; half is guessing. Explained: share of the variance that the other studies’ line "
-    "predicts; zero or less is nothing. In brackets 95% intervals, of blocks of one study and "
-    "seed drawn again. Numbers of latents depend on their shape, and a study may compare shapes."
+    "predicts; zero or less is nothing. In brackets 95% intervals over seeds. "
+    "Numbers of latents depend on their shape, and a study may compare shapes."
 )
 
 Predictors = Mapping[str, Predictor]
@@ -71,6 +72,7 @@ def write_page(gathered: Gathered, found: Predictors, out: Path) -> Path:
             "runs": runs,
             "left_out": [*gathered.left_out],
             "notes": [*gathered.notes],
+            **formats.stamp(),
         },
     )
     studies = sorted({run.study for run in gathered.runs})

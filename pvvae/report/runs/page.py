@@ -10,6 +10,7 @@ from pvvae.report.html_shell import Section, shell
 from pvvae.report.runs import measurements, provenance
 from pvvae.report.runs import sections as clips
 from pvvae.report.runs.player import controls
+from pvvae.report.runs.progress import before_and_after
 from pvvae.report.runs.run_records import RunGroup, find_groups
 from pvvae.report.runs.summary import name, results_of, summary
 from pvvae.report.tables.run_scores import SCORES
@@ -48,6 +49,13 @@ def report_page(runs: Path) -> str:
     """
     groups, title = find_groups(runs), runs.resolve().name
     sections = [
+        Section(
+            key="progress",
+            head="Before and after",
+            lead="Held-out clips, a PCA of patches with the same latent shape, and the VAE before "
+            "and after its training on video.",
+            body=before_and_after(groups),
+        ),
         Section(
             key="predictions",
             head="Predicted futures",

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Sequence
 from html import escape
 
+from pvvae.metrics.verdict import verdict
 from pvvae.report.runs.run_records import RunGroup, RunRecord
 from pvvae.report.tables.run_scores import above_mean_frame, against_repeating
 from pvvae.report.tables.scores import (
@@ -35,7 +36,13 @@ def summary(groups: Sequence[RunGroup]) -> str:
     """The first paragraphs of the page."""
     if len(groups) >= MANY:
         return f"<p>{len(groups)} networks. {_best(groups)}</p>"
-    sentences = [_trained(groups), _rebuilt(groups), _predicted(groups), _generated(groups)]
+    sentences = [
+        _trained(groups),
+        _validated(groups),
+        _rebuilt(groups),
+        _predicted(groups),
+        _generated(groups),
+    ]
     return "\n".join(f"<p>{sentence}</p>" for sentence in sentences if sentence)
 
 
@@ -75,6 +82,18 @@ def _trained(groups: Sequence[RunGroup]) -> str:
     latte = _steps(groups, "latte")
     then = f" Latte then learned their latents for {latte} steps." if latte else ""
     return f"{_listed(who)} {kind}{trained}.{then}"
+
+
+def _validated(groups: Sequence[RunGroup]) -> str:
+    """How each VAE's predictive stage, or else its last one, compares with baseline and start."""
+    sentences = []
+    for group in groups:
+        record = (
+            group.of("predictive") or group.of("decoder_finetune") or group.of("image_pretrain")
+        )
+        if record and (outcome := verdict(record.metrics)):
+            sentences.append(f"{name(group)}, stage {record.stage}: {outcome}.")
+    return " ".join(sentences)
 
 
 def _data(groups: Sequence[RunGroup]) -> list[str]:

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from html import escape
 from pathlib import Path
 
+from pvvae import formats
 from pvvae.files import write_json, write_text
 from pvvae.report.formats.grid import Grid
 from pvvae.report.formats.html import html_table, printed
@@ -27,8 +28,8 @@ REMARKS = {
     "many seeds change that way. Bold where the interval excludes no change.",
     "law": "Dots are runs; law and band are fitted to all seeds of a curve.",
     "pareto": "Means of arms. Filled: no other arm is at once as good and as cheap.",
-    "relation": "Dots are runs; the line is fitted to all of them, the band is its 95% bootstrap "
-    "interval.",
+    "relation": "Dots are runs; the line is fitted to all of them, the band is its 95% "
+    "interval over seeds.",
     "curves": "A line a seed. Over cost, a cell's whole cost is spread evenly over the steps.",
     "hours": "A line a seed. Hours are those of the measured run's own training steps up to each "
     "look, times its processes. FLOPs are a cell's whole ones, spread evenly over the steps.",
@@ -89,7 +90,7 @@ def write_study_page(
     }
     for plot in (plot for row in plots.values() for plot in row):
         write_text(folder / "plots" / f"{plot.name}.svg", stand_alone(plot.svg))
-    write_json(folder / "study.json", plain_analysis(analysis))
+    write_json(folder / "study.json", plain_analysis(analysis) | formats.stamp())
     write_text(folder / "runs.csv", runs_csv(analysis))
     write_text(folder / "study.md", markdown_page(analysis))
     write_text(folder / "index.html", _page(analysis, plots))

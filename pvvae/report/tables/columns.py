@@ -16,7 +16,7 @@ INCEPTION_SCORES = (
     "is_i3d_k400_one_split",
 )
 QUALITY: dict[Kind, tuple[str, ...]] = {
-    "reconstruction": ("rfvd", "psnr", "ssim", "lpips"),
+    "reconstruction": ("rfvd", "psnr", "pca_psnr", "ssim", "lpips"),
     "generation": ("fvd", "kvd", *INCEPTION_SCORES),
 }
 """Metrics of each size or data set, from left to right."""

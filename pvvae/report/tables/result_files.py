@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
+from pvvae import formats
 from pvvae.config.reading import read_json
 from pvvae.errors import ConfigError, shown
 
@@ -24,6 +25,8 @@ def read_results(path: Path) -> dict[str, Any]:
         data = read_json(path)
     except ConfigError as error:
         raise ConfigError(f"{path}: cannot be read as results: {error}") from None
+    if isinstance(data, dict):
+        formats.check(data, path)
     if not _has_form(data):
         raise ConfigError(f"{path}: {OTHER_FORM}")
     for name, form in FORMS.items():
