@@ -51,11 +51,11 @@ class LatteConfig(DenoiserConfig):
     a little slower to converge; on where training diverges."""
 
     mlp: Literal["gelu", "swiglu"]
-    """gelu is the published network's; swiglu costs as much."""
+    """Type of MLP: gelu as published, or swiglu at equal cost."""
 
     positions: Literal["sinusoids", "rope"]
-    """sinusoids, added once for space and once for time, are the published network's; rope turns
-    queries and keys in every block, so that other sizes and lengths look more alike."""
+    """Position encoding: additive sinusoids as published, or rotary (rope) in every block, which
+    suits other sizes and lengths better."""
 
     attention_backend: Backend
     """Kernel: auto, or by name one of :data:`arch.layers.attention.Backend`."""

@@ -71,7 +71,7 @@ def add_clips(parser: "Parser", *, out: str, num: int = 1000, shown: bool = True
         parser.add_argument(
             "--flow",
             choices=("truth", "dis", "raft"),
-            help="how pixels move; default: the truth where it is known, else DIS",
+            help="optical flow method; default: ground truth if known, else DIS",
         )
         parser.add_argument(
             "--raft",

@@ -19,33 +19,33 @@ from pvvae.accelerator import kernel_line, settle_accelerator
 from pvvae.errors import ConfigError, memory_line, one_line, system_line
 
 COMMANDS = (
-    "configs",
+    "demo",
     "data",
-    "plan",
-    "dry_run",
     "train",
-    "pipeline",
     "status",
+    "report",
     "reconstruct",
     "predict",
     "sample",
-    "demo",
     "export",
-    "push",
+    "configs",
+    "plan",
+    "doctor",
+    "pipeline",
+    "study",
+    "watch",
+    "evaluate",
     "metrics",
+    "compare",
     "analyze",
     "probe",
-    "evaluate",
-    "study",
-    "compare",
-    "report",
-    "watch",
+    "push",
     "weights",
-    "doctor",
+    "dry_run",
     "bench",
     "completion",
 )
-"""Modules of ``launchers.commands``, in the order in which one needs them."""
+"""Modules of ``launchers.commands``, everyday commands first."""
 
 START = """\
 start with:
@@ -136,8 +136,7 @@ def parser() -> Parser:
     """All commands; made once, since a study reads a line of words for each of its runs."""
     whole = Parser(
         prog="pvvae",
-        description="Train and use predictive video VAEs, and Latte on their latents.",
-        epilog=START,
+        description=f"Train and use predictive video VAEs, and Latte on their latents.\n\n{START}",
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
     )

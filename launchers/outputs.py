@@ -28,7 +28,7 @@ OWN = frozenset(
 
 def add_overwrite(parser: argparse.ArgumentParser) -> None:
     """Declare ``--overwrite``."""
-    parser.add_argument("--overwrite", action="store_true", help="replace what is there already")
+    parser.add_argument("--overwrite", action="store_true", help="overwrite existing output")
 
 
 def check_output(

@@ -41,7 +41,7 @@ def add_packing_options(command: "Parser", *, held_out: float | None) -> None:
         "--clips-per-shard",
         type=number(Count),
         metavar="N",
-        help="most clips in one tar file; default: 256",
+        help="maximum number of clips per shard; default: 256",
     )
     command.add_argument(
         "--store",
@@ -53,8 +53,8 @@ def add_packing_options(command: "Parser", *, held_out: float | None) -> None:
         "--check",
         choices=("frames", "headers"),
         default="frames",
-        help="decode every video to see that it is whole (frames), or believe what the files say "
-        "of themselves and copy them, with --store file (headers); default: frames",
+        help="frames: decode every video to detect damage; headers: check container headers "
+        "without decoding, with --store file; default: frames",
     )
     command.add_argument(
         "--group",
@@ -66,7 +66,7 @@ def add_packing_options(command: "Parser", *, held_out: float | None) -> None:
         "--quality",
         type=number(Number),
         metavar="CRF",
-        help="with --store video: quality, less is better; default: 18",
+        help="with --store video: CRF; lower gives higher quality and larger files; default: 18",
     )
     command.add_argument(
         "--held-out",
@@ -113,7 +113,7 @@ def _add_clip_words(command: "Parser") -> None:
         "--fps",
         type=number(Positive),
         metavar="F",
-        help="take no more frames a second than this; default: all",
+        help="maximum frame rate; default: all",
     )
     command.add_argument(
         "--short-side",
@@ -131,5 +131,5 @@ def _add_clip_words(command: "Parser") -> None:
         "--max-clips-per-video",
         type=number(Count),
         metavar="N",
-        help="most clips that are taken from one video; default: all",
+        help="maximum number of clips per video; default: all",
     )

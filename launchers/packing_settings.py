@@ -49,7 +49,7 @@ class ChosenClips:
         hours = pixels / AN_HOUR / processes
         if hours > 1 and not self.is_size_chosen:
             raise ConfigError(
-                f"this takes about {hours:.1f} hours, so say first how large clips shall be: "
+                f"this takes about {hours:.1f} hours, so choose a clip size first: "
                 f"--short-side {SHORT_SIDE} is enough for configs/own, {self.larger} for the "
                 "paper's, which need 512"
             )

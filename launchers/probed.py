@@ -42,7 +42,11 @@ def add_trained(commands: "Commands", name: str, *, help: str, more: str, run: R
     # An estimate of flow is no truth, and of the next frame none is needed.
     probe.set_defaults(flow="dis" if name == "next-frame" else None, probe=name)
     probe.add_argument(
-        "--train", type=folder_here, required=True, metavar="CLIPS", help="what heads are fitted on"
+        "--train",
+        type=folder_here,
+        required=True,
+        metavar="CLIPS",
+        help="training clips for the probe heads",
     )
     probe.add_argument(
         "--train-num",
@@ -64,11 +68,15 @@ def add_trained(commands: "Commands", name: str, *, help: str, more: str, run: R
         nargs="+",
         type=number(Share),
         metavar="T",
-        help="share of noise that a denoiser sees; the best of several; default: 0.2",
+        help="noise level of the denoiser; of several, the best is used; default: 0.2",
     )
     probe.add_argument("--pixels", action="store_true", help="probe raw pixels too")
     probe.add_argument(
-        "--seeds", type=number(Count), default=3, metavar="N", help="heads of each; default: 3"
+        "--seeds",
+        type=number(Count),
+        default=3,
+        metavar="N",
+        help="probe heads per feature source; default: 3",
     )
     probe.add_argument(
         "--steps",

@@ -45,7 +45,7 @@ class Config(RunConfig):
     """Run folder of a VAE stage, or ``box:NAME``."""
     scenes: SceneSettings
     num: Several = 64
-    """Ours: interval and estimate in half a minute on two cores."""
+    """Number of scenes. Ours: interval and estimate in half a minute on two cores."""
     observed: Length = 9
     """Frames that the encoder is shown. Ours: about half of 17, as in Figure 6."""
 

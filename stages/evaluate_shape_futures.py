@@ -43,7 +43,7 @@ class Config(RunConfig):
     side: Pixels = SIDE
     """Height and width of a frame in pixels, as ``--side`` of the clips that the VAE learned."""
     num: Several = 200
-    """Clips. Ours: forty of each way, which take seconds."""
+    """Number of clips. Ours: forty of each way, which take seconds."""
     observed: Length = 9
     """Frames that the encoder is shown. Ours: about half of 17, as in Figure 6."""
 

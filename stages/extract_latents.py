@@ -38,7 +38,8 @@ class Config(EncodedClips):
     """Whether each training clip is encoded mirrored too: what a denoiser that reads cached latents
     has in place of Latte's random flips. Twice the disk."""
     clips_per_shard: Count = 512
-    """Ours: 170 MB a file at paper size; a killed run repeats at most one of them a process."""
+    """Clips per file of latents. Ours: 170 MB a file at paper size; a killed run repeats at most
+    one of them a process."""
     batch: Count = 4
     """Clips encoded at once."""
     workers: Workers | None = None

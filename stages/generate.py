@@ -49,7 +49,7 @@ class Config(RunConfig):
     """Run folder of the VAE that decodes: decoder_finetune of the one that made the latents; or the
     peer that made them."""
     num: Count = 2048
-    """Section 4.1."""
+    """Number of videos to generate (section 4.1)."""
     batch: Count = 16
     """Samples made at once, always the same ones together."""
     sampler: SamplerConfig = SamplerConfig()
@@ -68,9 +68,9 @@ class Config(RunConfig):
     frames: Length | None = None
     """Length of the videos; null is that of the clips that Latte learned."""
     height: Pixels | None = None
-    """null is that of the clips that Latte learned."""
+    """Frame height in pixels; null is the training height."""
     width: Pixels | None = None
-    """null is that of the clips that Latte learned."""
+    """Frame width in pixels; null is the training width."""
     known: Number = 0
     """Groups that each window takes over from the one before. 0 generates a video at once, however
     long; from 1 on it is rolled out in windows as long as clips in training, which Latte must have
@@ -90,7 +90,7 @@ class Config(RunConfig):
             twice = next(name for name in self.classes if self.classes.count(name) > 1)
             raise ConfigError(f"classes: {twice!r} is named twice; name each class once")
         if self.first is not None and not self.known:
-            raise ConfigError("first: known must say how many groups to take from it: 1 or more")
+            raise ConfigError("first: needs known >= 1, the number of groups to condition on")
 
     def check(self, processes: int) -> None:
         check_teams(processes, team=self.sequence_parallel)

@@ -17,12 +17,13 @@ class Config(VAETrainingConfig):
     """Images are clips of one frame: nothing to drop, no change to match."""
 
     steps: Steps = 300_000
-    """Section 3.2."""
+    """Number of training steps (section 3.2)."""
     objective: ObjectiveConfig = ObjectiveConfig(max_drop_ratio=0.0)
     discriminator: DiscriminatorConfig | None = None
-    """No GAN among images. Section 3.2 starts it at step 5,000 "during training" without saying of
-    which stage; ours: of the video stage, since 5,000 steps from scratch are too early for every
-    peer (they wait for 20,000 to 50,000) and right after a long image pretraining."""
+    """The discriminator network; by default, image training has no GAN. Section 3.2 starts it at
+    step 5,000 "during training" without saying of which stage; ours: of the video stage, since
+    5,000 steps from scratch are too early for every peer (they wait for 20,000 to 50,000) and right
+    after a long image pretraining."""
 
     def inherited(self) -> dict[str, Any] | None:
         return inherited_from(self.init, frozen_encoder=False)

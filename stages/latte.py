@@ -15,19 +15,20 @@ class Config(DenoiserTrainingConfig):
     """The paper's numbers, Latte's public code where it has none."""
 
     steps: Steps = 250_000
-    """Section 4.1."""
+    """Number of training steps (section 4.1)."""
     batch: Count = 64
-    """Section 4.1, over all processes."""
+    """Global batch size (section 4.1)."""
     slots: Count = 16
-    """Ours: the paper's 16 processes."""
+    """Micro-batches per step; ours, one for each of the paper's 16 processes."""
     label_dropout: Share = 0.1
-    """Latte's public code."""
+    """Probability of dropping the class label, for guidance; as in Latte's public code."""
     validation_clips: Count = 64
     """Held-out latents that the loss is measured on. Ours."""
     optimizer: OptimizerConfig = OptimizerConfig(lr=1e-4, schedule="constant", warmup=0)
-    """lr from section 4.1. Its warm-up and cosine are read as the VAE's: Latte's code has none."""
+    """AdamW and its schedule; lr is from section 4.1. Its warm-up and cosine are read as the VAE's:
+    Latte's code has none."""
     engine: EngineConfig = EngineConfig(zero_stage=1, ema_decay=0.9999)
-    """ema_decay: Latte's public code."""
+    """DeepSpeed settings; ema_decay is from Latte's public code."""
 
 
 def run(config: Config) -> None:

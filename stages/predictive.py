@@ -16,7 +16,7 @@ class Config(VAETrainingConfig):
     """Future groups are withheld from the encoder, and the decoder rebuilds the whole clip."""
 
     steps: Steps = 50_000
-    """Section 3.2."""
+    """Number of training steps (section 3.2)."""
     objective: ObjectiveConfig = ObjectiveConfig()
 
     def inherited(self) -> dict[str, Any] | None:

@@ -269,6 +269,6 @@ def _pretrained(cls: Any, weights: str) -> Any:
     if found["missing_keys"]:
         raise ValueError(
             f"weights: {weights} is not in the layout of diffusers' {cls.__name__}: it lacks "
-            f"{min(found['missing_keys'])}; authors may publish another (docs/peers.md)"
+            f"{min(found['missing_keys'])}; authors may publish another (docs/evaluation.md)"
         )
     return network

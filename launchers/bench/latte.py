@@ -74,7 +74,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
         type=number(Number),
         default=1,
         metavar="N",
-        help="rounds before the clock starts; default: 1",
+        help="warm-up rounds; default: 1",
     )
     parser.add_argument(
         "--rounds",

@@ -51,7 +51,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
         type=number(Several),
         default=STATISTICS,
         metavar="N",
-        help=f"clips of each kind whose statistics are weighed; default: {STATISTICS}",
+        help=f"clips per set for the memory measurement; default: {STATISTICS}",
     )
 
 

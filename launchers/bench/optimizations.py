@@ -14,7 +14,7 @@ from launchers.bench.models import builder, clip_of
 if TYPE_CHECKING:
     from torch import Tensor
 
-HELP = "what each thing that makes the backbones fast is worth"
+HELP = "speed-up from each backbone optimization"
 EXAMPLE = """\
 examples:
   pvvae bench levers
@@ -48,7 +48,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
         type=number(Number),
         default=1,
         metavar="N",
-        help="rounds before the clock starts; default: 1",
+        help="warm-up rounds; default: 1",
     )
     parser.add_argument(
         "--rounds",

@@ -13,7 +13,7 @@ from launchers.bench.models import clip_of
 if TYPE_CHECKING:
     from pvvae.data.scenes import Scene
 
-HELP = "made scenes: frames a second on one core"
+HELP = "rendering speed of synthetic scenes on one core"
 EXAMPLE = """\
 examples:
   pvvae bench scenes                              (17 frames of 64x64, seconds)

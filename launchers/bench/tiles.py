@@ -47,7 +47,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
         type=number(Pixels),
         default=256,
         metavar="PIXELS",
-        help="edge of a tile; default: 256",
+        help="tile size in pixels; default: 256",
     )
     parser.add_argument(
         "--overlaps",
@@ -55,7 +55,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
         nargs="+",
         default=[0, 32, 64],
         metavar="PIXELS",
-        help="how much neighbouring tiles share, one or more widths; default: 0 32 64",
+        help="tile overlap in pixels, one or more widths; default: 0 32 64",
     )
     parser.add_argument(
         "--frames",

@@ -10,7 +10,7 @@ from arch.ranges import Count, Number
 from launchers.arguments import number
 from launchers.bench.models import builder, clip_of, declare_models
 
-HELP = "VAEs beside each other on one clip"
+HELP = "compare the speed and memory of VAEs"
 EXAMPLE = """\
 examples:
   pvvae bench vae --models cnn vit wan2.2 --bf16                 (on a GPU, by the paper's protocol)
@@ -37,7 +37,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
         type=number(Number),
         default=50,
         metavar="N",
-        help="rounds before the clock starts; default: 50, the paper's",
+        help="warm-up rounds; default: 50, the paper's",
     )
     parser.add_argument(
         "--rounds",

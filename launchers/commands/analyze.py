@@ -58,7 +58,7 @@ and writes it with --json, which `pvvae analyze predictors --paths` reads.
 PREDICTORS = """\
 examples:
   pvvae analyze predictors configs/studies/tiny/table4.yaml configs/studies/tiny/table5.yaml
-  pvvae analyze predictors docs/results/2026-11-22-* --latents latents/analysis.json
+  pvvae analyze predictors docs/results/when --latents docs/results/when/latents.json
 
 Which number of a VAE predicts the quality of samples: of every finished run of any studies (YAML
 files, or folders with outcomes/), what was measured of its VAE against gFVD. Rank and linear
@@ -80,7 +80,7 @@ def add(commands: "Commands") -> None:
     analyze = add_command(
         commands,
         "analyze",
-        help="look into latents and predictions of VAEs, side by side",
+        help="compare the latents and predictions of VAEs",
         more=EXAMPLE,
         run=lambda _: 0,
         interrupted=GOES_ON,
@@ -89,7 +89,7 @@ def add(commands: "Commands") -> None:
     latents = add_command(
         inner,
         "latents",
-        help="pictures and numbers of latents",
+        help="visualize latents and compute their statistics",
         more=LATENTS,
         run=_latents,
         interrupted=GOES_ON,
@@ -106,7 +106,7 @@ def add(commands: "Commands") -> None:
     prediction = add_command(
         inner,
         "prediction",
-        help="futures beside the truth and three rivals",
+        help="compare predicted frames with ground truth and baselines",
         more=PREDICTION,
         run=_prediction,
         interrupted=GOES_ON,
@@ -152,7 +152,7 @@ def add(commands: "Commands") -> None:
     predictors = add_command(
         inner,
         "predictors",
-        help="which number predicts gFVD",
+        help="correlate VAE metrics with gFVD",
         more=PREDICTORS,
         run=_predictors,
         made="{out}/index.html",

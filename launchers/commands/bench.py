@@ -62,7 +62,7 @@ BENCHES: dict[str, Bench] = {
 
 def add(commands: "Commands") -> None:
     """Declare the command and one for each bench."""
-    bench = add_command(commands, "bench", help="measure how fast something is", run=lambda _: 0)
+    bench = add_command(commands, "bench", help="run speed and memory benchmarks", run=lambda _: 0)
     inner = bench.add_subparsers(required=True, metavar="BENCH", parser_class=type(bench))
     for name, module in BENCHES.items():
         parser = add_command(
@@ -74,7 +74,9 @@ def add(commands: "Commands") -> None:
             made="measured; --json FILE keeps the figures",
         )
         module.declare(parser)
-        parser.add_argument("--json", type=Path, metavar="FILE", help="write the figures there too")
+        parser.add_argument(
+            "--json", type=Path, metavar="FILE", help="also write the results to this file"
+        )
         add_overwrite(parser)
         parser.set_defaults(bench=name)
 

@@ -44,9 +44,7 @@ def add(commands: "Commands") -> None:
     compare.add_argument(
         "--format", choices=FORMATS, default="text", help="how the table is written; default: text"
     )
-    compare.add_argument(
-        "--anyway", action="store_true", help="side by side although protocols differ"
-    )
+    compare.add_argument("--anyway", action="store_true", help="compare even if protocols differ")
     compare.add_argument(
         "-o", "--out", type=Path, metavar="FILE", help="write the table to this file"
     )

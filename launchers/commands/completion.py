@@ -25,7 +25,7 @@ def add(commands: "Commands") -> None:
     completion = add_command(
         commands,
         "completion",
-        help="print what lets your shell complete commands and options",
+        help="print a shell completion script",
         more=EXAMPLE,
         run=_completion,
     )

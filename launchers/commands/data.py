@@ -45,7 +45,7 @@ def add(commands: "Commands") -> None:
     data = add_command(
         commands,
         "data",
-        help="prepare videos for training, and look at prepared ones",
+        help="prepare and inspect training data",
         run=lambda _: 0,
     )
     inner = data.add_subparsers(required=True, metavar="COMMAND", parser_class=type(data))
@@ -85,7 +85,7 @@ def add(commands: "Commands") -> None:
     join = add_command(
         inner,
         "join",
-        help="put folders of shards together",
+        help="merge folders of shards",
         more=JOIN,
         run=_join,
         made="{out}",
@@ -100,7 +100,7 @@ def add(commands: "Commands") -> None:
     listing = add_command(
         inner,
         "list",
-        help="tell what shards hold",
+        help="summarize a folder of shards",
         more=LIST,
         run=_list,
         interrupted=GOES_ON,
@@ -116,7 +116,7 @@ def add(commands: "Commands") -> None:
     listing.add_argument(
         "--headers",
         action="store_true",
-        help="index shards of other programs with what their MP4 files say of themselves",
+        help="index shards of other programs from their MP4 headers",
     )
 
 

@@ -36,7 +36,7 @@ def add(commands: "Commands") -> None:
     inspect = add_command(
         commands,
         "inspect",
-        help="make a page of what shards hold",
+        help="write an HTML report of a data set",
         more=MORE,
         run=_run,
         made="{out}/index.html",

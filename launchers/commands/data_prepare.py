@@ -109,13 +109,13 @@ def add(commands: "Commands") -> None:
         dest="drop_cuts",
         action="store_false",
         default=None,
-        help="do not look for cuts: clips may lie across them",
+        help="skip scene-cut detection; clips may span cuts",
     )
     prepare.add_argument(
         "--keep-copies",
         dest="drop_copies",
         action="store_false",
-        help="train on videos that look like held-out ones, too",
+        help="keep near-duplicates of held-out videos in training",
     )
     pack = add_command(
         commands,
@@ -129,7 +129,7 @@ def add(commands: "Commands") -> None:
     pack.set_defaults(files=None, columns=[], split=None, config=None, part=None)
     pack.set_defaults(larger="--short-side 512", usual={}, drop_copies=False)
     pack.add_argument(
-        "--drop-cuts", action="store_true", default=None, help="no clip across a hard cut"
+        "--drop-cuts", action="store_true", default=None, help="split clips at hard scene cuts"
     )
 
 

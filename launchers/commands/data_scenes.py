@@ -30,7 +30,7 @@ def add(commands: "Commands") -> None:
     scenes = add_command(
         commands,
         "scenes",
-        help="make videos of known motion",
+        help="render synthetic videos with ground-truth motion",
         more=MORE,
         run=_run,
         interrupted=GOES_ON,
@@ -79,14 +79,14 @@ def add(commands: "Commands") -> None:
         type=number(Extra),
         default=3,
         metavar="N",
-        help="cut-outs that move in each scene; default: 3",
+        help="number of moving sprites per scene; default: 3",
     )
     scenes.add_argument(
         "--texel",
         type=number(Annotated[float, Range(1.0, 10_000.0)]),
         default=1.5,
         metavar="PIXELS",
-        help="width of a spot of one colour: 8 makes plain pictures; default: 1.5",
+        help="texel size in pixels; 8 gives smooth textures; default: 1.5",
     )
     scenes.add_argument(
         "--kinds",

@@ -54,7 +54,7 @@ def add(commands: "Commands") -> None:
         type=number(PictureSide),
         default=64,
         metavar="PIXELS",
-        help="height and width; what is seen is the same; default: 64",
+        help="frame height and width in pixels; default: 64",
     )
     shapes.add_argument(
         "--shards",

@@ -32,7 +32,7 @@ def add(commands: "Commands") -> None:
     subset = add_command(
         commands,
         "subset",
-        help="take a part of shards",
+        help="take a subset of a data set",
         more=MORE,
         run=_run,
         made="{out}",

@@ -48,7 +48,7 @@ def add(commands: "Commands") -> None:
         "--after",
         type=Path,
         metavar="RUNS",
-        help="beside each network what it became in RUNS/NAME/predictive, decoder_finetune, latte",
+        help="also show the fine-tuned networks in RUNS/NAME/predictive, decoder_finetune, latte",
     )
     demo.add_argument(
         "--out",
@@ -61,7 +61,7 @@ def add(commands: "Commands") -> None:
         "--pictures", type=Path, metavar="FOLDER", help="animated WebP pictures in place of a page"
     )
     add_overwrite(demo)
-    demo.add_argument("--no-open", action="store_true", help="leave the browser alone")
+    demo.add_argument("--no-open", action="store_true", help="do not open a browser")
 
 
 def _demo(arguments: argparse.Namespace) -> int:

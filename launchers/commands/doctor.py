@@ -19,7 +19,7 @@ examples:
   pvvae doctor                                    this machine, in seconds
   pvvae doctor --json                             the same as JSON
   pvvae doctor configs/cnn/predictive.yaml        what this stage needs of it, half a minute
-  pvvae doctor --accelerator --minutes 8          the checks of docs/gpu-checks.md; again goes on
+  pvvae doctor --accelerator --minutes 8          the checks of docs/cluster.md; again goes on
   pvvae doctor --accelerator --only kernels i3d   some of them
   pvvae doctor --install-kernels                  flash-attn or xformers for this GPU, verified
 
@@ -63,7 +63,7 @@ def add(commands: "Commands") -> None:
         type=number(Count),
         default=1,
         metavar="N",
-        help="number of computers like this one; default: 1",
+        help="number of nodes like this one; default: 1",
     )
     doctor.add_argument(
         "--processes",
@@ -81,7 +81,7 @@ def add(commands: "Commands") -> None:
         "--no-plan", action="store_true", help="leave out memory, disk and hours of `pvvae plan`"
     )
     doctor.add_argument(
-        "--accelerator", action="store_true", help="make the checks of docs/gpu-checks.md"
+        "--accelerator", action="store_true", help="run the GPU checks (docs/cluster.md)"
     )
     doctor.add_argument(
         "--minutes",
@@ -95,7 +95,7 @@ def add(commands: "Commands") -> None:
         nargs="+",
         default=[],
         metavar="NAME",
-        help="with --accelerator: make these alone, anew once all have ended",
+        help="with --accelerator: run only these; repeats them if all are done",
     )
     doctor.add_argument(
         "--results",

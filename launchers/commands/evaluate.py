@@ -88,7 +88,7 @@ def add(commands: "Commands") -> None:
             "--processes",
             type=number(Count),
             metavar="N",
-            help="processes of every run but those of speed",
+            help="processes per run, except for speed measurements",
         )
         add_overwrite(table)
         table.add_argument("--slurm", action="store_true", help="submit every run as a job")

@@ -82,10 +82,12 @@ def add(commands: "Commands") -> None:
         "--latents",
         type=Path,
         metavar="RUN",
-        help="a run of extract_latents, whose means and deviations go along",
+        help="a run of extract_latents, whose latent statistics are exported",
     )
     export.add_argument(
-        "--clip", metavar="TxHxW", help="what a graph takes, or takes first; default: 17x256x256"
+        "--clip",
+        metavar="TxHxW",
+        help="input shape of the graph, or of its first chunk; default: 17x256x256",
     )
     export.add_argument(
         "--stream",

@@ -34,7 +34,7 @@ def add(commands: "Commands") -> None:
     metrics = add_command(
         commands,
         "metrics",
-        help="measure two folders of clips",
+        help="compute FVD, PSNR and other metrics between two folders",
         more=EXAMPLE,
         run=_metrics,
         interrupted=GOES_ON,
@@ -85,7 +85,7 @@ def add(commands: "Commands") -> None:
         help="C3D's weights (`pvvae weights`); adds the Inception Score by C3D",
     )
     metrics.add_argument(
-        "--i3d", type=Path, metavar="FILE", help="I3D's weights; default: the installed package's"
+        "--i3d", type=Path, metavar="FILE", help="I3D's weights; default: cached or downloaded"
     )
     metrics.add_argument(
         "--c3d-mean", type=Path, metavar="FILE", help="mean cube that belongs to C3D's weights"

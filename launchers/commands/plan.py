@@ -44,7 +44,7 @@ def add(commands: "Commands") -> None:
     plan = add_command(
         commands,
         "plan",
-        help="print what a stage will need",
+        help="estimate the memory, time and disk space of a stage",
         more=EXAMPLE,
         run=_plan,
         made="planned: {config}",
@@ -61,14 +61,14 @@ def add(commands: "Commands") -> None:
         "--nodes",
         type=number(Count),
         metavar="N",
-        help="number of computers; default: 1, or 2 where the config can use 16 GPUs and "
+        help="number of nodes; default: 1, or 2 where the config can use 16 GPUs and "
         "--gpus is left out",
     )
     plan.add_argument(
         "--gpus",
         type=number(Count),
         metavar="N",
-        help="GPUs in each; default: as many as the config can use, at most 8",
+        help="GPUs per node; default: as many as the config can use, at most 8",
     )
     plan.add_argument(
         "--device",
@@ -80,13 +80,13 @@ def add(commands: "Commands") -> None:
         "--fraction",
         type=number(Annotated[float, Range(0.0, 1.0, above=True)]),
         metavar="F",
-        help=f"part of the device's peak that training reaches; default: {FRACTION}",
+        help=f"assumed fraction of the GPU's peak FLOP/s; default: {FRACTION}",
     )
     plan.add_argument(
         "--fabric",
         default=FABRIC,
         metavar="PORTSxRATE",
-        help=f"network between computers: ports of each, and their Gbit/s; default: {FABRIC}",
+        help=f"interconnect: ports per node x Gbit/s per port; default: {FABRIC}",
     )
     plan.add_argument("--json", action="store_true", help="print JSON, for programs")
 
@@ -160,7 +160,7 @@ def _fabric(words: str) -> float:
     found = re.fullmatch(r"(?:([1-9][0-9]?)x)?([1-9][0-9]{0,3})G", words)
     if found is None:
         raise ConfigError(
-            f"--fabric: must say ports and Gbit/s of each, such as {FABRIC} or 100G, got {words!r}"
+            f"--fabric: expected ports x Gbit/s per port, such as {FABRIC} or 100G, got {words!r}"
         )
     ports, rate = found.groups()
     return int(ports or 1) * int(rate) * 1e9 / 8

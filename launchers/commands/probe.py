@@ -88,24 +88,24 @@ def add(commands: "Commands") -> None:
     probe = add_command(
         commands,
         "probe",
-        help="ask VAEs for motion that they were not taught",
+        help="probe frozen features for flow, tracking and the next frame",
         more=EXAMPLE,
         run=lambda _: 0,
         interrupted=GOES_ON,
     )
     inner = probe.add_subparsers(required=True, metavar="WHAT", parser_class=type(probe))
-    add_trained(inner, "flow", help="optical flow read off frozen features", more=FLOW, run=_flow)
+    add_trained(inner, "flow", help="probe frozen features for optical flow", more=FLOW, run=_flow)
     add_trained(
         inner,
         "next-frame",
-        help="the next frame read off frozen features",
+        help="probe frozen features for the next frame",
         more=NEXT_FRAME,
         run=_next_frame,
     )
     add_trained(
         inner,
         "tracking",
-        help="points followed by frozen features",
+        help="probe frozen features for point tracking",
         more=TRACKING,
         run=_tracking,
     )

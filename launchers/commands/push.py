@@ -42,7 +42,7 @@ def add(commands: "Commands") -> None:
         "--latents",
         type=Path,
         metavar="RUN",
-        help="a run of extract_latents, whose means and deviations go along",
+        help="a run of extract_latents, whose latent statistics are exported",
     )
     push.add_argument(
         "--step",

@@ -62,13 +62,13 @@ def add(commands: "Commands") -> None:
         "--tile",
         type=number(Pixels),
         metavar="PIXELS",
-        help="edge of a tile; default: pictures stay whole",
+        help="tile size in pixels; default: pictures stay whole",
     )
     reconstruct.add_argument(
         "--overlap",
         type=number(Number),
         metavar="PIXELS",
-        help="how much neighbouring tiles share; default: a quarter of a tile",
+        help="tile overlap in pixels; default: a quarter of a tile",
     )
     reconstruct.add_argument(
         "--whole-past",

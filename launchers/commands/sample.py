@@ -78,7 +78,7 @@ def add(commands: "Commands") -> None:
         "--time-shift",
         type=number(Count),
         metavar="N",
-        help="key time_shift of the sampler; default: none",
+        help="base latent size of the time shift, such as 4096; default: none",
     )
     sample.add_argument(
         "--seed",

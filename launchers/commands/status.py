@@ -24,7 +24,7 @@ def add(commands: "Commands") -> None:
     status = add_command(
         commands,
         "status",
-        help="print how far runs are",
+        help="show the progress of runs",
         more=EXAMPLE,
         run=_status,
         made="{runs}",

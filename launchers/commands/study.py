@@ -36,7 +36,7 @@ def add(commands: "Commands") -> None:
     study = add_command(
         commands,
         "study",
-        help="run a study's cells and write its page",
+        help="run an ablation over several seeds and write its report",
         more=EXAMPLE,
         run=_study,
         interrupted=GOES_ON,

@@ -27,7 +27,7 @@ def add(commands: "Commands") -> None:
     watch = add_command(
         commands,
         "watch",
-        help="show the report in a browser while runs go on",
+        help="serve a live report of running jobs",
         more=EXAMPLE,
         run=_watch,
         interrupted="the page is no longer served; runs go on",
@@ -58,7 +58,7 @@ def add(commands: "Commands") -> None:
         type=number(Seconds),
         default=10,
         metavar="SECONDS",
-        help="time between looks at the runs; default: 10",
+        help="refresh interval in seconds; default: 10",
     )
 
 

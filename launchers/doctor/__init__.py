@@ -1,1 +1,1 @@
-"""``pvvae doctor --accelerator``: the checks of docs/gpu-checks.md as programs."""
+"""``pvvae doctor --accelerator``: the checks of docs/cluster.md as programs."""

@@ -1,4 +1,4 @@
-"""The declaration of one check of docs/gpu-checks.md, and its result."""
+"""The declaration of one check of docs/cluster.md, and its result."""
 
 from dataclasses import dataclass
 from typing import Literal
@@ -14,7 +14,7 @@ class GpuCheck:
 
     name: str
     number: int | None = None
-    """Number in docs/gpu-checks.md; None where that page does not list the check."""
+    """Number in docs/cluster.md; None where that page does not list the check."""
     asks: str
     bound: str
     """What must hold."""

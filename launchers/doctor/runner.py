@@ -22,7 +22,7 @@ from pvvae.run.process_lifetime import hold_lifeline
 
 ROOT = Path(__file__).resolve().parents[2]
 CHECKS: tuple[GpuCheck, ...] = (*COMPUTING, *TRAINING, *USING)
-"""Every check, ordered by what it could break. A number is that of docs/gpu-checks.md; without one
+"""Every check, ordered by what it could break. A number is that of docs/cluster.md; without one
 a check is this command's own."""
 ENDED = ("pass", "fail", "not possible here")
 LEAST = 5.0

@@ -53,7 +53,7 @@ class GenerationTable(TableConfig):
     """The defaults are section 4.1's."""
 
     data: dict[str, DataSet]
-    """By the name that the table shows, in its order."""
+    """Data sets by column name, in column order."""
     subjects: tuple[GeneratingSubject, ...]
     """Rows, in their order."""
     size: Pixels = 256

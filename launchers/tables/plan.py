@@ -19,7 +19,7 @@ class TableConfig:
     """What both tables have."""
 
     title: str
-    """Above the table. Where packaged clips stand in for a data set, that is added to it."""
+    """Title of the table. Where packaged clips stand in for a data set, that is added to it."""
     folder: str
     """Where the table is written, and below it the runs that it is made of."""
     num: Several = 2048

@@ -49,7 +49,7 @@ class Clips:
         """
         if not (self.whole or is_remote(where) or shard_files(Path(where))):
             raise ConfigError(
-                f"{key}: {where}: is no folder with *.tar shards, which networks learn from; make "
+                f"{key}: {where}: not a folder of *.tar shards, which training needs; make "
                 "them with `pvvae data prepare SOURCE OUT`, in OUT/train and OUT/held_out"
             )
 

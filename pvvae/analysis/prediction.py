@@ -131,7 +131,7 @@ def split_of(
     groups, *_ = latent_grid(vae.backbone, clip=(q.frames, q.height, q.width), where=label)
     if groups < 3:
         raise ConfigError(
-            f"{label}: --frames: {q.frames} are too few to go on from some and predict others; use "
+            f"{label}: --frames: {q.frames} are too few to observe some and predict others; use "
             f"{1 + 2 * vae.backbone.stride.time} or more"
         )
     with said_of(f"{label}: --observed"):
@@ -143,7 +143,7 @@ def split_of(
         most = q.frames - vae.backbone.stride.time
         raise ConfigError(
             f"{label}: --observed: {asked} of {q.frames} frames; between "
-            f"{1 + vae.backbone.stride.time} and {most} leave something to go on and to predict"
+            f"{1 + vae.backbone.stride.time} and {most} leave frames to observe and to predict"
         )
     return dropped, asked
 

@@ -34,9 +34,9 @@ class FrameSize:
     """Base of configs with one size of frames."""
 
     height: Pixels = 256
-    """Section 4.1."""
+    """Frame height in pixels (section 4.1)."""
     width: Pixels = 256
-    """Section 4.1."""
+    """Frame width in pixels (section 4.1)."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -44,7 +44,7 @@ class ClipShape(FrameSize):
     """Base of configs with one shape of clips."""
 
     frames: Length = 17
-    """Section 4.1."""
+    """Frames per clip (section 4.1)."""
 
     @property
     def size(self) -> str:

@@ -235,7 +235,7 @@ class LatentDataset(LatentScale):
             path = shard_path(self.folder, number)
             opened, labels, shape = open_shard(path)
             if shape != self.shape or not torch.equal(labels, self._labels[rows]):
-                raise ConfigError(f"{path}: has other latents than {INDEX} says")
+                raise ConfigError(f"{path}: its latents do not match {INDEX}")
             self._opened[number] = opened
             if len(self._opened) > KEPT_OPEN:
                 self._opened.popitem(last=False)

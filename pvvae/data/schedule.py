@@ -39,7 +39,7 @@ class Bucket:
     """One shape of batch. Choose ``batch`` so that all buckets cost about the same time."""
 
     frames: Length
-    """T; 1 is an image."""
+    """Frames per clip; 1 is an image."""
     height: Pixels
     """Rows of pixels."""
     width: Pixels

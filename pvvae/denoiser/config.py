@@ -46,8 +46,8 @@ class DenoiserTrainingConfig(RunConfig):
     validation_clips: Count
     """Held-out latents of the validation loss."""
     times: Literal["uniform", "logit_normal"] = "uniform"
-    """Law of the times. uniform is rectified flow's own; logit_normal (SD3) has the middle of the
-    path more often."""
+    """Distribution of training times: uniform as in rectified flow, or logit_normal (SD3), which
+    favours the middle of the path."""
     time_shift: Count | None = None
     """Elements of a latent for which times stay as drawn (RAE: 4,096); those of one with d are
     shifted by s = sqrt(d / ``time_shift``) towards noise. null, the paper's, shifts none. The

@@ -44,7 +44,7 @@ class SamplerConfig:
     """Number of Euler steps (section 4.1: 100)."""
 
     method: Literal["euler", "heun", "midpoint"] = "euler"
-    """Section 4.1. Heun and midpoint evaluate the network twice a step."""
+    """ODE solver; section 4.1 uses Euler. Heun and midpoint evaluate the network twice a step."""
 
     time_shift: Count | None = None
     """Elements of a latent for which steps are equal (RAE: 4,096); one with more has finer steps

@@ -51,10 +51,10 @@ class SampleFVDConfig:
     batch: Count = 4
     """Samples made at once, always the same ones together."""
     sampler: SamplerConfig = SamplerConfig(steps=25)
-    """Ours: a quarter of the steps of section 4.1, for a curve. Guidance is not read."""
+    """Sampler for these samples. Ours: a quarter of the steps of section 4.1, for a curve. Guidance
+    is not read."""
     target: Positive | None = None
-    """An FVD: the run ends with the sentence after how many steps it was reached, with the interval
-    that FVD's own over clips makes of them; null names none."""
+    """Target FVD; the run reports the step at which it was reached, with an interval."""
     shown: Number = 16
     """Samples in the video of each evaluation."""
 
@@ -68,7 +68,7 @@ class SampleFVDConfig:
         if self.num == 1:
             raise ConfigError("early.num: must be 0 (no FVD while training) or at least 2")
         if self.target is not None and not self.num:
-            raise ConfigError("early.target: needs early.num: 2 or more, the samples to look at")
+            raise ConfigError("early.target: needs early.num: 2 or more, the number of samples")
         if self.num and self.real is None:
             raise ConfigError(
                 "early.real: missing; name the shards whose clips the latents were made of"

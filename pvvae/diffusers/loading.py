@@ -197,7 +197,7 @@ def accepted(arguments: Mapping[str, Any]) -> dict[str, Any]:
         elif key not in DECLINED or value not in (None, False, {}):
             raise ConfigError(
                 f"{key}: AutoencoderPV.from_pretrained does not support this "
-                "argument; leave it out (docs/diffusers.md says why)"
+                "argument; leave it out (docs/using.md says why)"
             )
     return known
 

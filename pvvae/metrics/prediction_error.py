@@ -23,6 +23,6 @@ def prediction_error(recon: Tensor, x: Tensor, observed: Tensor | int) -> Tensor
     errors = frame_errors(recon, x)  # (B, T)
     seen = torch.as_tensor(observed, device=errors.device).expand(len(errors))
     if seen.max() >= errors.shape[1]:
-        raise ConfigError(f"observed must leave some of {errors.shape[1]} frames, got {observed}")
+        raise ConfigError(f"observed must be less than {errors.shape[1]} frames, got {observed}")
     predicted = torch.arange(errors.shape[1], device=errors.device) >= seen[:, None]  # (B, T)
     return (errors * predicted).sum(dim=1) / predicted.sum(dim=1)

@@ -53,13 +53,12 @@ class RunConfig:
     run: str
     """The run folder; the same command goes on from what is in it."""
     seed: Seed = 0
-    """All randomness of the run."""
+    """Seed of all random draws in the run."""
     plugins: tuple[str, ...] = ()
     """Python files that register networks, relative to the YAML that names them."""
     tracking: TrackingConfig = TrackingConfig()
     accept_data: str | None = None
-    """Digest of shards that the run may go on with though it began with others: the line that
-    refuses them has it."""
+    """Digest of changed shards to resume with; the error that refuses them prints it."""
 
     @property
     def longest_step(self) -> float | None:

@@ -36,10 +36,11 @@ class TrackingConfig:
     """Whether and where wandb and trackio keep copies."""
 
     wandb: Literal["disabled", "offline", "online"] = "disabled"
-    """``online`` needs an account (``wandb login``); without one it is an error, never a prompt."""
+    """Logging mode for Weights & Biases. ``online`` needs an account (``wandb login``); without one
+    it is an error, never a prompt."""
     trackio: bool = False
-    """On this machine, where ``trackio show --project PROJECT`` draws it, unless trackio's own
-    TRACKIO_SPACE_ID or TRACKIO_SERVER_URL name another place."""
+    """Whether to log to trackio. On this machine, where ``trackio show --project PROJECT`` draws
+    it, unless trackio's own TRACKIO_SPACE_ID or TRACKIO_SERVER_URL name another place."""
     project: str = "pvvae"
     """Project that the run belongs to, in both."""
 

@@ -33,11 +33,12 @@ class LoopConfig:
     """How often things happen, in steps."""
 
     log_every: Steps = 50
-    """Ours: a line a minute at the paper's size."""
+    """Steps between log lines. Ours: a line a minute at the paper's size."""
     evaluate_every: Steps = 1_000
-    """Ours: 50 points on the curve of a 50K-step stage."""
+    """Steps between validations. Ours: 50 points on the curve of a 50K-step stage."""
     checkpoint_every: Steps = 1_000
-    """Ours: what a crash may cost, about a quarter of an hour at the paper's size."""
+    """Steps between checkpoints. Ours: what a crash may cost, about a quarter of an hour at the
+    paper's size."""
     checkpoint_minutes: Positive | None = None
     """Minutes after which the next line of the log brings a checkpoint too; null goes by steps
     alone."""

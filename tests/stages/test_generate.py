@@ -84,7 +84,7 @@ def test_a_latte_that_never_learned_to_go_on_is_refused(runs, shards, tmp_path):
 
 
 def test_beginnings_without_a_number_of_groups_are_refused(runs, shards, tmp_path):
-    with pytest.raises(ValueError, match=r"first: known must say how many groups"):
+    with pytest.raises(ValueError, match=r"first: needs known >= 1"):
         run_stage("generate", shards, runs, f"run={tmp_path / 'run'}", f"first={shards}/held_out")
 
 

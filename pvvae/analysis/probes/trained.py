@@ -122,7 +122,7 @@ def _check_apart(train: AnalysedClips, test: AnalysedClips) -> None:
     if both:
         raise ConfigError(
             f"{test.question.where}: {len(both)} of {len(test)} clips are in --train too ({both[0]}"
-            " is one), so a head would be tested on what it learned; name others"
+            " is one), so a head would be tested on its training data; name others"
         )
 
 

@@ -187,7 +187,9 @@ def _read_manifest(
         chosen = tuple(Chosen(**clip) for clip in known["clips"])
         skipped = tuple(Reject(**reject) for reject in known["skipped"])
     if changed:
-        raise ConfigError(f"{path}: is of another draw ({'; '.join(changed)}); name another file")
+        raise ConfigError(
+            f"{path}: was sampled with other settings ({'; '.join(changed)}); name another file"
+        )
     return chosen, skipped
 
 

@@ -20,9 +20,10 @@ class SceneSettings:
     height: Side = 64
     """Rows of pixels."""
     width: Side = 64
-    """Pixels. Lengths are relative to the shorter side: a scene is the same at any size."""
+    """Frame width in pixels. Lengths are relative to the shorter side: a scene is the same at any
+    size."""
     frames: Length = 33
-    """The first of them are those of a shorter scene."""
+    """Frames per scene; a longer scene begins with the same frames."""
     speed: Annotated[float, Range(0.0, 1_000.0)] = 1.0
     """Factor on all motion. At 1 a thing crosses 1.5 to 4.5 percent of the shorter side in a frame:
     1 to 3 pixels of 64."""

@@ -64,7 +64,7 @@ class RemoteFolder:
             data = read_address(f"{self.url}/{name}")
             if hashlib.sha256(data).hexdigest() != sha256:
                 raise ConfigError(
-                    f"{self.url}/{name}: not the file that {beside.name} is of; copy both again"
+                    f"{self.url}/{name}: does not match {beside.name}; copy both again"
                 )
             write_bytes(path, data)
 

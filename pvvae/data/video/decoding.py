@@ -3,7 +3,7 @@
 Damage is refused where it can be seen: bytes missing at the end, packets or frames that do not
 come, packets and frames that FFmpeg marks as corrupt, checksums that do not hold (HEVC's, FFV1's).
 A flipped bit that decodes to other pixels without breaking the code cannot be seen: most codecs
-have no checksum (docs/videos.md has the share, `tools/bitflips.py` measures it).
+have no checksum (docs/data.md has the share, `tools/bitflips.py` measures it).
 """
 
 import io

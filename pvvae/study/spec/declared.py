@@ -26,17 +26,17 @@ class DeclaredStudy:
     """What a study's file says, true or not: :class:`~pvvae.study.spec.study.Study` is checked."""
 
     title: str
-    """Above the page."""
+    """Title of the page."""
     folder: str
     """Folder of outcomes and page; all runs are below it."""
     stages: dict[str, StageEntry]
     factors: dict[str, dict[str, dict[str, Sets]]]
-    """Factor, value, stage, keys."""
+    """Config overrides, nested by factor, value and stage."""
     measures: dict[str, MeasureEntry]
     seeds: tuple[Seed, ...] = (0, 1, 2)
-    """Each cell is run once with each."""
+    """Random seeds; each cell runs once per seed."""
     baseline: dict[str, str] = field(default_factory=dict)
-    """A value of a factor; the first where none is named."""
+    """Factor value that others are compared with; by default the first."""
     cells: tuple[dict[str, str], ...] = ()
     """Cells that are run; none means every combination. What one leaves out is the baseline's."""
     costs: dict[str, ValueReference] = field(default_factory=dict)
@@ -69,7 +69,7 @@ class DeclaredStudy:
         if isinstance(chosen, str):
             if len(self.factors) != 1:
                 raise ConfigError(
-                    f"{chosen!r}: a cell of several factors names them; write {{FACTOR: {chosen}}}"
+                    f"{chosen!r}: ambiguous with several factors; write {{FACTOR: {chosen}}}"
                 )
             chosen = {next(iter(self.factors)): chosen}
         for factor, label in chosen.items():

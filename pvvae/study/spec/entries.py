@@ -15,7 +15,7 @@ class StageEntry:
     """One stage of the pipeline."""
 
     config: str | None = None
-    """The stage's YAML; or ``command`` says."""
+    """Config file of the stage, unless ``command`` is given."""
     command: str | None = None
     """Words that begin with ``pvvae``, such as pvvae data subset."""
     set: Sets = field(default_factory=dict)
@@ -63,14 +63,14 @@ class MeasureEntry(ValueReference):
     """One column. Words that are left out are those that tables have of the same value."""
 
     label: str | None = None
-    """Needed where ``value`` is no score that tables know."""
+    """Column heading; required unless ``value`` is a known metric."""
     unit: str | None = None
-    """Behind the number."""
+    """Unit printed after the value."""
     optional: bool = False
     """Whether its stage may lack it, as a score whose weights were not named: the column is empty
     then. Otherwise that is a mistake."""
     better: Better | None = None
-    """Lower, where tables do not say either."""
+    """Which direction is better; by default that of the known metric, else lower."""
 
     def __post_init__(self) -> None:
         if self.label is None and self._entry is None:
@@ -143,6 +143,6 @@ class Answer:
     x: str = ""
     """Key of an outcome's ``data`` (scaling) or ``costs`` (pareto), or a measure (correlation)."""
     y: str = ""
-    """A measure."""
+    """Measure on the vertical axis."""
     by: str = ""
     """Factor whose values are curves of their own; none is one curve for all."""

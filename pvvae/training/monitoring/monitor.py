@@ -72,7 +72,8 @@ class MonitorConfig:
     """First step that torch's profiler records, on the main process, to ``profile/`` of the run
     folder; None profiles nothing."""
     profile_steps: Steps = 3
-    """How many it records. Ours: one can be odd, and a trace grows by megabytes a step."""
+    """Number of steps that the profiler records. Ours: one can be odd, and a trace grows by
+    megabytes a step."""
     spike_sigma: Annotated[float, Range(0.0, 1_000.0, above=True)] | None = 6.0
     """Deviations above its mean beyond which a loss or gradient norm counts as a spike, as in
     OLMo-core's StabilityMonitorCallback; None looks for none."""

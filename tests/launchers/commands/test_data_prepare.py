@@ -54,7 +54,7 @@ def test_a_long_pack_without_a_size_ends_before_anything_is_written(
     line = ["data", "prepare", str(tmp_path / "videos"), str(tmp_path / "out")]
     monkeypatch.setattr(packing_settings, "AN_HOUR", 1000)
     assert cli.main(line) != 0
-    assert "say first how large clips shall be: --short-side 256" in capsys.readouterr().err
+    assert "choose a clip size first: --short-side 256" in capsys.readouterr().err
     assert not (tmp_path / "out").exists()
     assert cli.main([*line, "--short-side", "256"]) == 0
     assert cli.main(line) == 0  # what is there has a size

@@ -127,7 +127,7 @@ def test_groups_dropped_clip_by_clip_can_be_planned(capsys: pytest.CaptureFixtur
         (["--nodes", "0"], "--nodes: must be at least 1, got 0"),
         (["--fraction", "30"], "--fraction: must be in (0, 1], got 30"),
         (["--gpus", "64"], "data.slots: a step has at most 8 clips, too few for 64 processes"),
-        (["--fabric", "8x400"], "--fabric: must say ports and Gbit/s of each, such as 8x400G"),
+        (["--fabric", "8x400"], "--fabric: expected ports x Gbit/s per port, such as 8x400G"),
         (["sequence_parallel=5"], "sequence_parallel: 16 processes cannot be parted into teams"),
         (["data.slots=16", "sequence_parallel=4"], "4 processes cannot share 2 attention heads"),
         (["stepz=3"], "did you mean 'steps'?"),

@@ -106,9 +106,7 @@ def test_clips_that_a_later_run_would_miss_are_one_line_before_the_first(gone, w
     )
     with pytest.raises(ConfigError) as error:
         read_table("generation", path, [], processes=None)
-    assert str(error.value).startswith(
-        f"{path}: A: {where}: {gone}: is no folder with *.tar shards"
-    )
+    assert str(error.value).startswith(f"{path}: A: {where}: {gone}: not a folder of *.tar shards")
 
 
 @pytest.mark.parametrize(
@@ -116,8 +114,8 @@ def test_clips_that_a_later_run_would_miss_are_one_line_before_the_first(gone, w
     [
         (
             {"data": {"UCF101": {"real": "gone.txt", "learn": LEARN}}},
-            "A: data.UCF101.real: gone.txt: is no folder with *.tar shards, which networks learn "
-            "from; make them with `pvvae data prepare SOURCE OUT`",
+            "A: data.UCF101.real: gone.txt: not a folder of *.tar shards, which training "
+            "needs; make them with `pvvae data prepare SOURCE OUT`",
         ),
         (
             {"evaluation": {"c3d": "c3d.npz"}},

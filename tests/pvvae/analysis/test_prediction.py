@@ -92,7 +92,7 @@ def test_any_number_of_observed_frames_and_a_cut_lead_to_the_same(
 def test_what_leaves_nothing_to_go_on_or_to_predict_is_one_line(
     tmp_path: Path, scenes: Path, vaes: Path, observed: int
 ) -> None:
-    message = f"one: --observed: {observed} of 9 frames; between 5 and 5 leave something"
+    message = f"one: --observed: {observed} of 9 frames; between 5 and 5 leave frames"
     with pytest.raises(ConfigError, match=message):
         analyse_prediction({"one": str(vaes / "one")}, _clips(scenes), [observed], tmp_path)
     with pytest.raises(ConfigError, match=r"^one: --observed: a clip must have .* got 6"):

@@ -139,7 +139,7 @@ def test_of_a_folder_with_damaged_shards_the_others_are_read(folder):
         with pytest.raises(ConfigError, match=rf"0000{number}\.safetensors: damaged"):
             latents[i]
     shard_path(folder, 0).write_bytes(shard_path(folder, 1).read_bytes())
-    with pytest.raises(ConfigError, match=r"00000\.safetensors: has other latents than index"):
+    with pytest.raises(ConfigError, match=r"00000\.safetensors: its latents do not match index"):
         latents[0]
 
 

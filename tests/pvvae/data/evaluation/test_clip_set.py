@@ -116,7 +116,7 @@ def test_a_manifest_holds_for_another_copy_and_for_no_other_draw(
     copy = arrays.rename(tmp_path / "copy")
     assert evaluation_clips(str(copy), **SHAPE, num=3, seed=0, manifest=path).chosen == clips.chosen
     with pytest.raises(
-        ConfigError, match=r"theirs.json: is of another draw \(num: 3 != 4; seed: 0"
+        ConfigError, match=r"theirs.json: was sampled with other settings \(num: 3 != 4; seed: 0"
     ):
         evaluation_clips(str(copy), **SHAPE, num=4, seed=1, manifest=path)
     (copy / clips.chosen[0].id).rename(tmp_path / "elsewhere.npy")

@@ -53,7 +53,7 @@ def test_samples_of_another_index_are_refused(dataset, server, tmp_path, monkeyp
     pack(dataset, tmp_path / "many", short_side=32)
     server.folder = tmp_path / "many"
     (tmp_path / "many" / "index.samples").write_bytes(b"others")
-    with pytest.raises(ConfigError, match=r"index.samples: not the file that index.json is of"):
+    with pytest.raises(ConfigError, match=r"index.samples: does not match index.json"):
         ShardIndex.open(url(server))
 
 
