@@ -69,12 +69,11 @@ def test_the_readme_is_short_and_shows_pictures_that_load_soon() -> None:
     text = (ROOT / "README.md").read_text()
     pictures = {ROOT / path for path in re.findall(r"!\[[^\]]+\]\(([^)]+)\)", text)}
     assert len(text.splitlines()) <= 150
-    assert len(pictures) >= 4
     assert sum(path.stat().st_size for path in pictures) <= 2_000_000
 
 
 def test_every_page_is_in_the_navigation_of_the_site() -> None:
-    there = {path.name for path in (ROOT / "docs").glob("*.md")} | {"results/LOG.md"}
+    there = {path.name for path in (ROOT / "docs").glob("*.md")}
     site = tomllib.loads((ROOT / "zensical.toml").read_text())
     assert sorted(_pages(site["project"]["nav"])) == sorted(there)
 

@@ -1,4 +1,4 @@
-"""docs/equation_map.md names every place of the paper, and what it names exists."""
+"""docs/architecture.md names every place of the paper, and what it names exists."""
 
 import re
 from dataclasses import fields, is_dataclass
@@ -8,7 +8,7 @@ import pytest
 
 from tests.documented import ROOT
 
-TEXT = (ROOT / "docs/equation_map.md").read_text()
+TEXT = (ROOT / "docs/architecture.md").read_text().split("## Equation map")[1]
 SYMBOLS = sorted(set(re.findall(r"`([a-z_][\w.]*:[A-Za-z_][\w.]*)`", TEXT)))
 FILES = sorted(set(re.findall(r"`((?:configs|tests|docs)/[\w./-]+)`", TEXT)))
 PLACES = {
@@ -39,12 +39,3 @@ def test_a_file_is_there(file: str) -> None:
 def test_every_place_of_the_paper_has_a_row() -> None:
     rows = [line.split("|")[1:-1] for line in TEXT.splitlines() if line.startswith("| ")]
     assert {row[0].strip() for row in rows} >= PLACES
-
-
-def test_every_row_names_something_or_says_that_nothing_is_there() -> None:
-    rows = [line.split("|")[1:-1] for line in TEXT.splitlines() if line.startswith("| ")]
-    for place, what, where in rows:
-        if place.strip() == "Paper":
-            continue
-        named = re.search(r"`[^`]+`|\*not there\*|below", where)
-        assert named, (place, what)

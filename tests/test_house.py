@@ -17,13 +17,13 @@ FOR_USERS = {
     "decode_packed": "the way back from `ViT.encode_packed`",
     "do_GET": "http.server calls it",
     "do_HEAD": "http.server calls it",
-    "endpoint_errors": "docs/analysis.md: probes of one's own",
+    "endpoint_errors": "docs/studies.md: probes of one's own",
     "find_class": "pickle calls it",
-    "first_queries": "docs/analysis.md: probes of one's own",
+    "first_queries": "docs/studies.md: probes of one's own",
     "handle_error": "socketserver calls it",
     "log_message": "http.server calls it",
-    "strided_queries": "docs/analysis.md: probes of one's own",
-    "tracking_means": "docs/analysis.md: probes of one's own",
+    "strided_queries": "docs/studies.md: probes of one's own",
+    "tracking_means": "docs/studies.md: probes of one's own",
 }
 """Names that no source of ours mentions again, and who uses them."""
 OFFERED = ("pvvae/autoencoder", "pvvae/diffusers", "pvvae/runs.py")

@@ -28,11 +28,11 @@ GPUS = {
 }
 """The GPU with least memory that each config promises to fit."""
 NO_GPU = {"cpu", "box", "latents", "latte"}
-README = (CONFIGS.parent / "README.md").read_text()
+MANUAL = (CONFIGS.parent / "docs/training.md").read_text().split("## Runs")[0]
 TIMED = re.findall(
-    r"^\| `([\w.]+)\.yaml` \|.*\| (\S+) hours \((?:RTX )?(\w+)\) \| (\S+) hours \|$", README, re.M
+    r"^\| `([\w.]+)\.yaml` \|.*\| (\S+) hours \((?:RTX )?(\w+)\) \| (\S+) hours \|$", MANUAL, re.M
 )
-"""README's table: config, hours on one GPU, which GPU, and hours on eight."""
+"""The manual's table: config, hours on one GPU, which GPU, and hours on eight."""
 PARTS = {"data", "small"}
 """Files that others extend."""
 
@@ -63,17 +63,17 @@ def test_a_config_fits_its_gpu(name: str) -> None:
     assert needed + max(lasting.values()) <= usable(DEVICES[GPUS[name]])
     said = f"{(needed + lasting[1]) / 2**30:.0f} GiB"
     assert f"`pvvae plan` finds {said}" in (CONFIGS / f"own/{name}.yaml").read_text()
-    rows = [line for line in README.splitlines() if line.startswith(f"| `{name}.yaml` |")]
+    rows = [line for line in MANUAL.splitlines() if line.startswith(f"| `{name}.yaml` |")]
     assert all(f"| {said} |" in row for row in rows)
 
 
-def test_every_row_of_the_readme_has_its_hours() -> None:
-    assert len(TIMED) == len(re.findall(r"^\| `[\w.]+\.yaml` \|", README, re.M)) > 0
+def test_every_row_of_the_manual_has_its_hours() -> None:
+    assert len(TIMED) == len(re.findall(r"^\| `[\w.]+\.yaml` \|", MANUAL, re.M)) > 0
 
 
 @pytest.mark.matrix
 @pytest.mark.parametrize(("name", "one", "gpu", "eight"), TIMED, ids=[row[0] for row in TIMED])
-def test_the_readme_has_the_hours_of_the_plan(name: str, one: str, gpu: str, eight: str) -> None:
+def test_the_manual_has_the_hours_of_the_plan(name: str, one: str, gpu: str, eight: str) -> None:
     """By ``pvvae plan`` for one GPU and for eight of a node; below ten in halves."""
     _, config = program.load(CONFIGS / f"own/{name}.yaml", [])
     said = []

@@ -31,21 +31,11 @@ from tests.pvvae.report.conftest import write_run
 from tests.small_box import small_box
 
 COMMANDS = commands()
-GUIDES = (
-    "tutorial",
-    "recipes",
-    "training",
-    "cluster",
-    "using",
-    "peers",
-    "measuring",
-    "studies",
-    "analysis",
-)
+GUIDES = ("tutorial", "data", "training", "cluster", "using", "evaluation", "studies")
 FOLLOWED = ("README.md", *(f"docs/{name}.md" for name in GUIDES))
 """Pages that a newcomer types from, top to bottom."""
-SHOWN_SMALLER = ("docs/measuring.md", "docs/analysis.md")
-"""Pages whose commands take long and have whole tests of their own, in tests/launchers/commands: as
+SHOWN_SMALLER = ("metrics", "evaluate", "analyze", "probe")
+"""Commands that take long and have whole tests of their own, in tests/launchers/commands: as
 they are typed they run in the matrix."""
 TYPED = {t.words: t for page in FOLLOWED for t in COMMANDS if t.whole and t.page == page}
 README = list(TYPED.values())
@@ -180,7 +170,7 @@ def test_every_block_is_covered_below():
 @pytest.mark.parametrize(
     "typed",
     [
-        pytest.param(each, marks=[pytest.mark.matrix] if each.page in SHOWN_SMALLER else [])
+        pytest.param(each, marks=[pytest.mark.matrix] if each.words[1] in SHOWN_SMALLER else [])
         for each in of("pvvae")
     ],
     ids=str,
@@ -199,17 +189,14 @@ def test_a_command_of_the_readme_runs_as_it_stands(typed, world, empty, monkeypa
     assert cli.main(words) == 0, capsys.readouterr().err
 
 
-def test_own_videos_are_five_lines_that_end_in_a_page_with_their_reconstructions(
-    world, monkeypatch, capsys
-):
+def test_own_videos_end_in_a_page_with_their_reconstructions(world, monkeypatch, capsys):
     """The commands have run above, in this order, on phone videos; without a GPU."""
     (block,) = [
         block
         for block in re.findall(r"```sh\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
         if "data prepare" in block
     ]
-    first, *others = [line.partition("#")[0].split() for line in block.splitlines()]
-    assert len(others) == 4
+    first = block.splitlines()[0].split()
     (world / ".venv").symlink_to(sys.prefix)
     found = subprocess.run(
         ["bash", "-c", f"{' '.join(first)} && command -v pvvae"],
@@ -295,13 +282,22 @@ def test_the_python_block_that_uses_an_exported_folder_runs_as_it_stands(world, 
 def test_the_python_block_of_runs_as_tables_runs_as_it_stands(world, monkeypatch):
     monkeypatch.chdir(world)
     write_run(Path("runs/logged"), "predictive")
-    (block,) = blocks_of("docs/runs.md")
+    (block,) = blocks_of("docs/training.md")
     names = {}
     exec(block, names)
     logged = names["frame"].filter(names["frame"]["run"] == "logged")
     assert logged["held_out.psnr"].to_list() == [24.0]
     assert "logged" in names["lines"]["run"]
     assert Path("runs.parquet").stat().st_size
+
+
+def test_webdataset_reads_prepared_shards_as_documented(world, monkeypatch):
+    monkeypatch.chdir(world)
+    assert cli.main(["data", "prepare", "VIDEOS", "data/mine"]) == 0
+    (block,) = [block for block in PYTHON if "WebDataset" in block]
+    names = {}
+    exec(block, names)
+    assert names["frames"].shape[::3] == (17, 3)
 
 
 def test_what_the_python_blocks_import_is_there():

@@ -18,6 +18,7 @@ import sys
 import textwrap
 import types
 import typing
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, get_args, get_origin, get_type_hints
@@ -36,8 +37,8 @@ HEAD = """\
 # Commands and config keys
 
 Every command of `pvvae` with what it takes, and every key that a YAML file or `key.path=value` may
-set. In a key, `[]` is each entry of a list and `NAME` a name of your own. None of this changes
-without a line in the CHANGELOG.
+set. A nested block, such as `optimizer`, links to its keys: `lr` there is `optimizer.lr`. Keys that
+several configs share are listed once. Section numbers refer to the paper.
 
 This page is made by `python -m tools.reference --write`.
 """
@@ -52,30 +53,55 @@ PLAIN = {str: "text", int: "whole number", float: "number", bool: "true or false
 def reference() -> str:
     """The whole file."""
     lines = [HEAD, "## Commands", "", *_commands(cli.parser(), "pvvae")]
-    for name in program.names():
-        config = program.config_class(name)
-        lines += ["", f"## Stage `{name}`", "", *_keys(config, "")]
-    for title, config in (
-        ("Table of reconstruction", ReconstructionTable),
-        ("Table of generation", GenerationTable),
-        ("Study", Study),
-        ("Pipeline", PipelineFile),
-    ):
-        lines += ["", f"## {title}", "", *_keys(config, "")]
+    titles = _sections()
+    for config, title in titles.items():
+        lines += ["", f"## {title}", "", *_keys(config, titles)]
+    return "\n".join(lines) + "\n"
+
+
+def _sections() -> dict[type[Any], str]:
+    """The heading of each config class: top-level configs, then nested blocks and shared bases."""
+    titles: dict[type[Any], str] = {
+        **{program.config_class(name): f"Stage `{name}`" for name in program.names()},
+        ReconstructionTable: "Table of reconstruction",
+        GenerationTable: "Table of generation",
+        Study: "Study",
+        PipelineFile: "Pipeline",
+    }
     for family in sorted(registry.families(), key=lambda family: family.__name__):
         for name in registry.names(family):
-            if not registry.lookup(family, name).__module__.startswith("arch."):
-                continue  # a plugin that this process has loaded
-            head = f"{family.__name__.removesuffix('Config')} `{name}`"
-            lines += ["", f"## {head}", "", *_keys(registry.lookup(family, name), "")]
-    return "\n".join(lines) + "\n"
+            config = registry.lookup(family, name)
+            if config.__module__.startswith(("arch.", "pvvae.")):  # not a loaded plugin
+                titles[config] = f"{_name(family)} `{name}`"
+    configs = list(titles)
+    for config in configs:  # grows as blocks are found
+        for inner in (c for f in dataclasses.fields(config) for c in _blocks(config, f.name)):
+            if inner not in titles:
+                titles[inner] = f"{_name(inner)} keys"
+                configs.append(inner)
+    for base, uses in Counter(base for config in configs for base in config.__mro__[1:]).items():
+        fields = dataclasses.fields(base) if dataclasses.is_dataclass(base) else ()
+        if uses > 1 and sum(field.name in inspect.get_annotations(base) for field in fields) > 1:
+            titles.setdefault(base, f"Common {_name(base)} keys")
+    return titles
+
+
+def _name(config: type[Any]) -> str:
+    """``VAETrainingConfig`` as ``VAE Training``."""
+    name = config.__name__.removesuffix("Config")
+    return re.sub(r"(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])", " ", name)
+
+
+def _link(title: str) -> str:
+    return f"[{title}](#{re.sub('[`.]', '', title).lower().replace(' ', '-')})"
 
 
 def _commands(parser: argparse.ArgumentParser, name: str) -> Iterator[str]:
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
+            summaries = {choice.dest: choice.help for choice in action._choices_actions}
             for word, inner in action.choices.items():
-                yield f"- `{name} {word}`"
+                yield f"- `{name} {word}`: {summaries[word]}"
                 yield from (f"  {line}" for line in _options(inner))
                 yield from _commands(inner, f"{name} {word}")
 
@@ -111,16 +137,27 @@ def _typed(action: argparse.Action) -> str:
     return kinds.get(getattr(action.type, "__name__", ""), PLAIN[str])
 
 
-def _keys(config: type[Any], prefix: str) -> Iterator[str]:
-    """Keys of a config class; those of nested ones below it."""
+def _keys(config: type[Any], titles: Mapping[type[Any], str]) -> Iterator[str]:
+    """Keys of a config class, with links to its nested blocks and to the keys that it inherits."""
+    bases = [base for base in config.__mro__[1:] if base in titles]
+    if bases:
+        yield from (f"Also takes: {', '.join(_link(titles[base]) for base in bases)}.", "")
+    inherited = {field for base in bases for field in dataclasses.fields(base)}
+    common = titles[config].startswith("Common")
+    users = [other for other in titles if common and config in other.__mro__[1:]]
     hints, told = get_type_hints(config), _documented(config)
     for field in dataclasses.fields(config):
-        hint, path = hints[field.name], f"{prefix}{field.name}"
-        inside = list(_nested(hint))
-        about = told.get(field.name) or next((_about(inner) for inner, _ in inside), "")
-        yield f"- `{path}` ({_shown(hint)}{_default(field)}){about}"
-        for inner, mark in inside:
-            yield from _keys(inner, f"{path}{mark}.")
+        overridden = users and all(field not in dataclasses.fields(user) for user in users)
+        if field in inherited or overridden:
+            continue
+        blocks = _blocks(config, field.name)
+        about = told.get(field.name) or next(map(_about, blocks), "")
+        links = "".join(f". See {_link(titles[block])}" for block in blocks)
+        yield f"- `{field.name}` ({_shown(hints[field.name])}{_default(field)}){about}{links}"
+
+
+def _blocks(config: type[Any], key: str) -> list[type[Any]]:
+    return list(_nested(get_type_hints(config)[key]))
 
 
 @functools.cache
@@ -150,24 +187,14 @@ def _first_sentence(text: str) -> str:
     return f": {sentence.rstrip('.').replace('``', '`')}"
 
 
-def _nested(hint: Any, mark: str = "") -> Iterator[tuple[type[Any], str]]:
-    """Config classes in a type, each with how its place is written: ``[]`` in a list, ``.NAME``.
-
-    Networks are chosen by name and have headings of their own.
-    """
+def _nested(hint: Any) -> Iterator[type[Any]]:
+    """Config classes in a type, except those that are chosen by name."""
     if isinstance(hint, type) and dataclasses.is_dataclass(hint):
         if hint not in registry.families():
-            yield hint, mark
+            yield hint
         return
-    origin, inner = get_origin(hint), get_args(hint)
-    if origin in (tuple, list):
-        mark += "[]"
-    elif origin is not None and isinstance(origin, type) and issubclass(origin, Mapping):
-        mark, inner = f"{mark}.NAME", inner[1:]
-    elif origin is typing.Annotated:
-        inner = inner[:1]
-    for part in inner:
-        yield from _nested(part, mark)
+    for part in get_args(hint):
+        yield from _nested(part)
 
 
 def _default(field: "dataclasses.Field[Any]") -> str:
@@ -177,7 +204,14 @@ def _default(field: "dataclasses.Field[Any]") -> str:
         value = field.default_factory()
     else:
         return ", required"
-    return "" if dataclasses.is_dataclass(value) else f", default {_in_yaml(value)}"
+    if not dataclasses.is_dataclass(value):
+        return f", default {_in_yaml(value)}"
+    changed = [
+        f"{inner.name}: {_in_yaml(getattr(value, inner.name))}"
+        for inner in dataclasses.fields(value)
+        if inner.default not in (dataclasses.MISSING, getattr(value, inner.name))
+    ]
+    return f", default `{{{', '.join(changed)}}}`" if changed else ""
 
 
 def _in_yaml(value: Any) -> str:
@@ -205,7 +239,7 @@ def _shown(hint: Any) -> str:
     if hint in registry.families():
         return f"`name` and keys of a {hint.__name__.removesuffix('Config').lower()}"
     if dataclasses.is_dataclass(hint):
-        return "the keys below"
+        return "block"
     return "null" if hint is types.NoneType else PLAIN[hint]
 
 
@@ -231,7 +265,9 @@ def _listed(parts: Sequence[str], *, any_length: bool) -> str:
 def _several(words: str) -> str:
     """``number`` as ``numbers``; the parts of a list in brackets stay as they are."""
     return (
-        words if words.startswith("[") else re.sub(r"^(whole number|number|mapping)", r"\1s", words)
+        words
+        if words.startswith("[")
+        else re.sub(r"^(whole number|number|mapping|block)", r"\1s", words)
     )
 
 

@@ -55,7 +55,7 @@ def taken(clips: TrainingClips) -> Taken:
 def recipe(folder: Path) -> Path:
     """The config of the recipe, saved where it says."""
     (folder / "configs").symlink_to(CONFIGS)
-    blocks = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/recipes.md").read_text(), re.DOTALL)
+    blocks = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/data.md").read_text(), re.DOTALL)
     (text,) = [block for block in blocks if "upright" in block]
     (folder / "shapes.yaml").write_text(text)
     return folder / "shapes.yaml"

@@ -144,7 +144,7 @@ def test_what_predicts_gfvd_is_a_page_over_committed_outcomes(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     results = ROOT / "docs/results"
-    studies = [str(results / f"2026-11-22-{name}") for name in ("figure5b", "clips-figure5b")]
+    studies = [str(results / name) for name in ("figure5b", "clips-figure5b")]
     out = tmp_path / "predicted"
     assert cli.main(["analyze", "predictors", *studies, "--out", str(out)]) == 0
     printed = capsys.readouterr().out

@@ -12,7 +12,7 @@ from tests.processes import ROOT
 
 
 def test_each_of_the_pages_checks_has_a_name() -> None:
-    page = (ROOT / "docs/gpu-checks.md").read_text()
+    page = (ROOT / "docs/cluster.md").read_text()
     numbers = [int(number) for number in re.findall(r"^(\d+)\. ", page, flags=re.MULTILINE)]
     assert numbers == list(range(1, 34))
     assert sorted(c.number for c in CHECKS if c.number is not None) == numbers

@@ -177,7 +177,7 @@ def test_equal_decoders_are_table_4_s_three_ways_to_train_and_latte_is_not_train
 
 
 def test_keys_that_came_later_leave_published_runs_what_they_are() -> None:
-    published = ROOT.parent / "docs/results/2026-11-22-figure5b/outcomes"
+    published = ROOT.parent / "docs/results/figure5b/outcomes"
     now = {address[:8] for address in ask("tiny/figure5b.yaml").expansion.tasks}
     for path in published.glob("*.json"):
         runs = json.loads(path.read_text())["runs"]
