@@ -1,9 +1,10 @@
-"""The registry of networks: one table per family, filled by a class decorator."""
+"""The registry of networks and objectives: one table per family, filled by a class decorator."""
 
 import functools
 import importlib
 import importlib.util
 import pkgutil
+import re
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -43,16 +44,17 @@ def lookup(family: type[Any], name: str) -> type[Any]:
         kind = _kind(family)
         others = [_kind(other) for other, table in _members.items() if name in table]
         but = f" (it is a {others[0]}; only a {kind} can be here)" if others else ""
+        shipped = f"write arch/{name}.py or " if family.__module__.startswith("arch.") else ""
+        manual = getattr(family, "manual", "docs/api.md")
         raise ValueError(
             f"no {kind} is called {name!r}{but}; known names: {', '.join(sorted(known))}. "
-            f"To add one, write arch/{name}.py or name its file under plugins: "
-            "(see docs/recipes.md)"
+            f"To add one, {shipped}name its file under plugins: (see {manual})"
         )
     return known[name]
 
 
 def _kind(family: type[Any]) -> str:
-    return family.__name__.removesuffix("Config").lower()
+    return re.sub(r"(?<=[a-z])(?=[A-Z])", " ", family.__name__.removesuffix("Config")).lower()
 
 
 def names(family: type[Any]) -> tuple[str, ...]:

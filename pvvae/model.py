@@ -1,7 +1,7 @@
 """PV-VAE: a backbone whose encoder sees the past and whose decoder rebuilds past and future."""
 
 from collections.abc import Sequence
-from typing import Literal
+from typing import Literal, NamedTuple
 
 import torch
 from torch import Tensor, nn
@@ -14,6 +14,67 @@ Pad = Literal["learnable", "gaussian", "repeat"]
 MARK = 5.0
 """Last channel of a fresh vector that is added to repeated latents, so that a decoder can tell
 them from observed ones. Ours: five deviations of the prior, where hardly a latent lies."""
+
+
+class LatentMask(NamedTuple):
+    """What is withheld from a batch. Its tensors are on the CPU."""
+
+    dropped: int | Tensor = 0
+    """Trailing groups to withhold: one number, which saves encoding them, or (B,)."""
+    visible: Tensor | None = None
+    """Booleans (B, t, h, w). The pixels of the other cells are zeroed before the encoder."""
+    kept: Tensor | None = None
+    """Booleans (B, t, h, w). The pad replaces the other latents. None means ``visible``."""
+
+    @classmethod
+    def of(cls, dropped: "int | Tensor | LatentMask") -> "LatentMask":
+        """A mask as it is, or the mask that drops so many groups."""
+        return dropped if isinstance(dropped, LatentMask) else cls(dropped)
+
+    @property
+    def skipped(self) -> int:
+        """Trailing groups that are not encoded at all."""
+        return self.dropped if isinstance(self.dropped, int) else 0
+
+    @property
+    def by_cell(self) -> bool:
+        """Whether it withholds anything other than trailing groups."""
+        return self.visible is not None or self.kept is not None
+
+    def cells(self, shape: Sequence[int], device: torch.device) -> tuple[Tensor, Tensor]:
+        """Floats (B, 1, t, h, w) for ``shape`` (B, t, h, w): kept, and both kept and visible."""
+        observed = shape[1] - torch.as_tensor(self.dropped).view(-1, 1, 1, 1)
+        kept = (torch.arange(shape[1]).view(-1, 1, 1) < observed).expand(*shape)
+        chosen = self.visible if self.kept is None else self.kept
+        kept = kept if chosen is None else kept & chosen
+        known = kept if self.visible is None else kept & self.visible
+        both = to_device(torch.stack([kept, known])[:, :, None].float(), device)
+        return both[0], both[1]
+
+    def check(self, shape: tuple[int, ...]) -> None:
+        """Raise ValueError unless the mask fits (B, t, h, w) and leaves part of every clip."""
+        for part in (self.visible, self.kept):
+            if part is not None and (part.shape != shape or part.dtype != torch.bool):
+                raise ValueError(
+                    f"the mask is {part.dtype} {tuple(part.shape)}; return booleans {shape}, one "
+                    "for each latent cell of this backbone"
+                )
+        dropped = torch.as_tensor(self.dropped)
+        wanted = () if isinstance(self.dropped, int) else shape[:1]
+        if dropped.shape != wanted or dropped.is_floating_point() or dropped.min() < 0:
+            raise ValueError(f"dropped is {self.dropped!r}; return an int >= 0, or one per clip")
+        if dropped.max() >= shape[1] or (
+            self.by_cell and not self.cells(shape, dropped.device)[1].flatten(1).any(1).all()
+        ):
+            raise ValueError("the mask hides a whole clip; leave at least one latent cell visible")
+
+
+def cells_to_pixels(cells: Tensor, size: Sequence[int]) -> Tensor:
+    """Repeat values (B, 1, t, h, w) over the pixels (T, H, W) that their cells cover."""
+    batch, _, groups, height, width = cells.shape
+    time, space = max(1, (size[0] - 1) // max(1, groups - 1)), size[1] // height
+    blocks = cells[:, 0, :, None, :, None, :, None].expand(-1, -1, time, -1, space, -1, space)
+    return blocks.reshape(batch, 1, groups * time, height * space, width * space)[:, :, time - 1 :]
 
 
 class PredictiveVAE(Network):
@@ -54,7 +115,7 @@ class PredictiveVAE(Network):
     def forward(
         self,
         x: Tensor,
-        dropped: int | Tensor = 0,
+        dropped: int | Tensor | LatentMask = 0,
         noise: Tensor | None = None,
         *,
         pad_noise: Tensor | None = None,
@@ -65,6 +126,7 @@ class PredictiveVAE(Network):
             x: pixels (B, C, T, H, W) in [-1, 1], T = 1 + n * stride.time.
             dropped: number k of trailing groups to withhold, 0 <= k < t: one for the batch, which
                 saves the encoder's work on them, or (B,) one for each clip, which masks latents.
+                Or any :class:`LatentMask`.
             noise: standard normal (B, c, t, h, w), for the posterior and for a Gaussian pad; None
                 decodes the posterior mean.
             pad_noise: the same for a Gaussian pad alone, where the posterior mean is decoded: see
@@ -77,8 +139,20 @@ class PredictiveVAE(Network):
         Raises:
             ValueError: if ``dropped`` would leave nothing to encode, or a Gaussian pad lacks noise.
         """
+        mask = LatentMask.of(dropped)
+        posterior, z, observed = self.encode_masked(x, mask, noise, pad_noise=pad_noise)
+        return self.backbone.decode_padded(z, observed), posterior.mean, posterior.logvar
+
+    def encode_masked(
+        self, x: Tensor, mask: LatentMask, noise: Tensor | None, *, pad_noise: Tensor | None = None
+    ) -> tuple[Posterior, Tensor, int | Tensor]:
+        """The first half of :meth:`forward`: posterior, padded latents and observed groups."""
         groups = self.backbone.latent_frames(x.shape[2])
-        observed = self._observed(groups, dropped)
+        observed = self._observed(groups, mask.dropped)
+        if mask.visible is not None:
+            # Replacing latents is not enough: the encoder spreads a cell's pixels to other cells.
+            visible = to_device(mask.visible, x.device)[:, None]
+            x = torch.where(cells_to_pixels(visible, x.shape[2:]), x, 0.0)
         with torch.set_grad_enabled(torch.is_grad_enabled() and not self.encoder_frozen):
             if isinstance(observed, int):
                 seen = 1 + (observed - 1) * self.backbone.stride.time
@@ -86,10 +160,16 @@ class PredictiveVAE(Network):
             else:
                 observed = to_device(observed, x.device)
                 posterior = self.backbone.encode(x, observed)
-        z = self._complete(
-            posterior, observed, groups, noise, noise if pad_noise is None else pad_noise
-        )
-        return self.backbone.decode_padded(z, observed), posterior.mean, posterior.logvar
+        pad_noise = noise if pad_noise is None else pad_noise
+        z = self._complete(posterior, observed, groups, noise, pad_noise)
+        if mask.by_cell:
+            size = (len(z), groups, z.shape[3], z.shape[4])
+            kept = mask.cells(size, z.device)[0] > 0
+            pad = self._pad_latents(z, size, pad_noise)
+            if self.kind_of_pad == "repeat":
+                pad = pad + _last_kept(posterior.mean, kept)
+            z = torch.where(kept, z, pad)
+        return posterior, z, observed
 
     def latter_half(self, frames: int) -> tuple[int, int]:
         """Groups to drop and frames left to see when the latter half is withheld (Figure 6).
@@ -189,3 +269,10 @@ def _last(latents: Tensor, observed: int | Tensor) -> Tensor:
         return latents[:, :, observed - 1 : observed].detach()
     clips = torch.arange(len(latents), device=latents.device)
     return latents[clips, :, observed - 1].unsqueeze(2).detach()
+
+
+def _last_kept(latents: Tensor, kept: Tensor) -> Tensor:
+    """For each cell, the latest kept latent at its position, or zero; without its gradient."""
+    group = torch.arange(kept.shape[2], device=kept.device)[:, None, None]
+    last = torch.where(kept, group, -1).cummax(2).values.expand(-1, latents.shape[1], -1, -1, -1)
+    return torch.where(last >= 0, latents.detach().gather(2, last.clamp(min=0)), 0.0)

@@ -10,7 +10,6 @@ from typing import Protocol
 import torch
 from torch import Tensor
 
-from arch.interface import Posterior
 from pvvae import distributed
 from pvvae.denoiser.config import build_denoiser
 from pvvae.denoiser.rectified_flow import flow_loss, interpolate
@@ -18,8 +17,8 @@ from pvvae.denoiser.trainer import DenoiserTrainer
 from pvvae.engine.processes import bare_engine
 from pvvae.vae.config import build_discriminator, build_vae
 from pvvae.vae.losses.adversarial import discriminator_loss
-from pvvae.vae.losses.reconstruction import kl_divergence
-from pvvae.vae.objective import Objective
+from pvvae.vae.objective import Objective, reconstruct
+from pvvae.vae.regularized import regularized
 from pvvae.vae.trainer import VAETrainer
 
 
@@ -39,7 +38,7 @@ class BareVAE:
         assert config.discriminator is not None and len(trainer.slots) == 1
         self._draw, self._weights = trainer.forward.draw, config.objective
         self._batches = trainer.data.iterate(0, trainer.slots)
-        vae = build_vae(config)
+        vae = regularized(build_vae(config), config.objective.active_regularizers, seed=config.seed)
         self._objective = Objective(
             config.objective, head=vae.backbone.head, device=distributed.device()
         )
@@ -53,17 +52,13 @@ class BareVAE:
     def step(self, step: int) -> Tensor:
         """Both networks; the mean squared error ()."""
         (batch,) = next(self._batches)
-        work = self._draw(batch)
-        recon, mean, logvar = self._generator(work.x, work.dropped, work.noise)
-        gradients = self._objective.pixel_gradients(
-            recon, work.x, frames=work.lpips_frames, discriminator=self._discriminator.module
-        )
+        slot = reconstruct(self._generator, self._draw(batch), self._weights, dtype=batch.x.dtype)
+        gradients = self._objective.slot_gradients(slot, self._discriminator.module)
         assert gradients.at_head is not None
         gradients = gradients.scaled(self._objective.scale(distributed.sum_(gradients.at_head)))
-        kl = kl_divergence(Posterior(mean, logvar)).mean()
-        self._generator.backward((recon * gradients.total).sum() + self._weights.weight_kl * kl)
+        self._generator.backward(self._objective.backward_loss(slot, gradients)[0])
         self._generator.step()
-        real, fake = self._discriminator(torch.cat([work.x, recon.detach()])).chunk(2)
+        real, fake = self._discriminator(torch.cat([slot.target, slot.recon.detach()])).chunk(2)
         loss = discriminator_loss(real, fake, self._weights.gan_loss).mean()
         self._discriminator.backward(loss)
         self._discriminator.step()

@@ -22,6 +22,8 @@ def with_defaults(stored: Any, config: Any) -> Any:
     """``stored`` plus the defaults of the keys that only ``config`` has, at any depth."""
     if isinstance(stored, list) and isinstance(config, tuple) and len(stored) == len(config):
         return [with_defaults(*pair) for pair in zip(stored, config, strict=True)]
+    if isinstance(stored, Mapping) and isinstance(config, Mapping):
+        return {key: with_defaults(item, config.get(key)) for key, item in stored.items()}
     if not (isinstance(stored, Mapping) and dataclasses.is_dataclass(config)):
         return stored
     filled = {key: with_defaults(item, getattr(config, key, None)) for key, item in stored.items()}

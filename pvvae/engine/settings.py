@@ -16,11 +16,12 @@ class OptimizerConfig:
     lr: Share = 5e-5
     """Base learning rate (section 4.1)."""
     betas: tuple[Decay, Decay] = (0.9, 0.999)
-    """The paper names none: AdamW's own."""
+    """Decay rates of AdamW's moments; the paper gives none, so these are AdamW's defaults."""
     eps: Annotated[float, Range(0.0, 1.0, above=True)] = 1e-8
-    """AdamW's own; with 0, a gradient of zeros makes NaN."""
+    """Term added to AdamW's denominator; with 0, a zero gradient gives NaN."""
     weight_decay: Annotated[float, Range(0.0, 100.0)] = 0.0
-    """The paper names none; 0 in Latte's public code and in SSVAE's spirit of no extra pull."""
+    """Decoupled weight decay of AdamW. The paper names none; 0 in Latte's public code and in
+    SSVAE's spirit of no extra pull."""
     warmup: Step = 1_000
     """Steps of linear warm-up: SSVAE's 1,000; the paper says only that there is one."""
     schedule: Literal["cosine", "constant"] = "cosine"
@@ -50,7 +51,7 @@ class EngineConfig:
     zero_stage: Literal[0, 1, 2, 3] = 2
     """What is sharded: 1 optimizer state, 2 also gradients, 3 also parameters."""
     precision: Literal["fp32", "bf16"] = "bf16"
-    """bf16 keeps fp32 master weights in the optimizer."""
+    """Compute precision; bf16 keeps fp32 master weights in the optimizer."""
     gradient_clipping: Weight = 1.0
     """Largest gradient norm, 0 for none. Open-Sora and LeanVAE clip their VAEs at 1."""
     bucket_elements: Annotated[int, Range(1, 10**15)] = 200_000_000

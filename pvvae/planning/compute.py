@@ -5,7 +5,6 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from pvvae import seeding
 from pvvae.data.schedule import Bucket, Schedule
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.distributed.slots import turns
@@ -53,9 +52,10 @@ class StepFlops:
 def slot_flops(stage: Stage, bucket: Bucket) -> SlotFlops:
     """Measured on every number of dropped groups."""
     rehearsal = stage.rehearsal
+    drops = rehearsal.drops(bucket)
     first, *others = (
         flops_of(lambda k=k: rehearsal.phases(bucket, dropped=k, gan=k == 0))  # type: ignore[misc]
-        for k in rehearsal.drops(bucket)
+        for k in range(max(drops) + 1)
     )
     gan = 0
     if "discriminator" in first:
@@ -68,7 +68,7 @@ def slot_flops(stage: Stage, bucket: Bucket) -> SlotFlops:
     # A reconstruction is whole whatever was dropped, and is judged at the same cost.
     judged = {name: first[name] for name in ("losses", "discriminator") if name in first}
     found = [first, *(each | judged for each in others)]
-    phases = {name: sum(each[name] for each in found) / len(found) for name in first}
+    phases = {name: sum(found[k][name] for k in drops) / len(drops) for name in first}
     total = sum(phases.values())
     return SlotFlops(
         phases,
@@ -113,8 +113,8 @@ def step_flops(stage: Stage, slots: list[SlotFlops], *, processes: int) -> StepF
         for number in range(batches):
             draw = schedule.draw(step, number, teams=teams)
             of, clips = slots[schedule.buckets.index(draw.bucket)], len(draw.positions)
-            position = draw.step_position if stage.drop == "batch" else draw.slot_position
-            k = _dropped(stage.seed, position, len(of.by_dropped))
+            most = len(of.by_dropped) - 1
+            k = min(stage.skipped(draw), most) if most and stage.skipped else 0
             flops = of.by_dropped[k] - (1.0 - part) * (of.total - of.without_gan)
             flops += part * of.forward[k] if twice else 0.0
             work[step, number] = flops * clips / draw.bucket.batch
@@ -125,11 +125,6 @@ def step_flops(stage: Stage, slots: list[SlotFlops], *, processes: int) -> StepF
         float(np.max(shares, axis=0).mean()),
         float(pixels.sum(axis=1).mean()),
     )
-
-
-def _dropped(seed: int, position: int, choices: int) -> int:
-    """Draw k as ``objective.sample_dropped`` does."""
-    return int(seeding.numpy_generator(seed, "dropped", position).integers(0, choices))
 
 
 def total_flops(

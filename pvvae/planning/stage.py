@@ -2,14 +2,14 @@
 
 import dataclasses
 import functools
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
 from torch import nn
 
 from arch.interface import Backbone, Network
-from pvvae.data.schedule import Bucket, BucketPer
+from pvvae.data.schedule import Bucket, BucketPer, SlotDraw
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.online_latents import OnlineConfig
 from pvvae.engine import LEVELS, EngineConfig, Recomputed
@@ -28,7 +28,7 @@ class Rehearsal(Protocol):
     def networks(self) -> list[nn.Module]:
         """All whose parameters are no activations."""
 
-    def drops(self, bucket: Bucket) -> range:
+    def drops(self, bucket: Bucket) -> Sequence[int]:
         """Numbers of dropped groups, all equally likely."""
 
     def phases(self, bucket: Bucket, *, dropped: int = 0, gan: bool = True) -> Iterator[str]:
@@ -60,8 +60,8 @@ class Stage:
     """Whether the GAN's weight comes from gradients of the whole step: a process with several slots
     then passes through the VAE twice."""
     loop: LoopConfig
-    drop: str = "slot"
-    """Which clips drop equally many groups, as in ``ObjectiveConfig``; latents drop none."""
+    skipped: Callable[[SlotDraw], int] | None = None
+    """Groups that the encoder skips in a batch; latents drop none."""
     bucket_per: BucketPer = "slot"
     """Whether slots or steps draw a bucket, as in ``DataConfig``; latents have one shape."""
     mixed: bool = True
@@ -147,6 +147,7 @@ def _vae_stage(config: VAETrainingConfig, *, freeze_encoder: bool) -> Stage:
         sizes = Sizes.of(rehearsal.discriminator, config.discriminator_engine)
         engines["discriminator"] = (sizes, config.discriminator_engine)
         gan_steps = max(config.steps - max(config.objective.gan_start, 0), 0)
+    plugins = config.objective.active_regularizers or config.objective.active_pixel_losses
     lpips = rehearsal.perceptual
     return Stage(
         rehearsal=rehearsal,
@@ -162,7 +163,8 @@ def _vae_stage(config: VAETrainingConfig, *, freeze_encoder: bool) -> Stage:
         gan_steps=gan_steps,
         adaptive=config.objective.gan_weighting == "adaptive",
         loop=config.loop,
-        drop=config.objective.drop,
+        skipped=rehearsal.skipped,
+        helper_name="losses" if plugins else "lpips",
         bucket_per=config.data.bucket_per or "slot",
         mixed=not config.objective.by_slot,
         readers=max(config.data.workers, 1),

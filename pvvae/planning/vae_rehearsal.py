@@ -1,21 +1,21 @@
 """One slot of VAE training on the meta device: every operator, no memory."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import torch
 from torch import Tensor, nn
 
-from arch.interface import Posterior
-from pvvae.data.schedule import Bucket
+from pvvae.data.schedule import Bucket, SlotDraw
 from pvvae.engine import EngineConfig, recompute, share_clips
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.planning.meta_attention import FusedAttention
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.vae.losses.adversarial import discriminator_loss
-from pvvae.vae.losses.reconstruction import kl_divergence
-from pvvae.vae.objective import Objective, most_dropped
+from pvvae.vae.objective import Objective, draw_mask, draw_slot, reconstruct
+from pvvae.vae.plugins import Draws, Grid
+from pvvae.vae.regularized import regularized
 
 META = torch.device("meta")
 
@@ -47,6 +47,8 @@ class VAERehearsal:
                 rehearse_recomputing(discriminator, config.discriminator_engine)
         if freeze_encoder:
             vae.freeze_encoder()
+        with META:
+            vae = regularized(vae, config.objective.active_regularizers, seed=config.seed)
         share_clips(vae.backbone, team=config.sequence_parallel, absent=True)
         rehearse_recomputing(vae, config.engine)
         objective = Objective(config.objective, head=vae.backbone.head, device=META)
@@ -54,8 +56,8 @@ class VAERehearsal:
 
     @property
     def perceptual(self) -> nn.Module | None:
-        """The frozen network of LPIPS, if it has a weight."""
-        return self.objective.perceptual
+        """The frozen networks of LPIPS and of plugins, if there are any."""
+        return self.objective.frozen_networks(self.vae) or None
 
     @property
     def networks(self) -> list[nn.Module]:
@@ -63,12 +65,15 @@ class VAERehearsal:
         found = [self.vae, self.discriminator, self.perceptual]
         return [network for network in found if network is not None]
 
-    def drops(self, bucket: Bucket) -> range:
-        """Numbers of dropped groups that change the work; all are equally likely."""
-        if self.config.objective.drop == "sample":
-            return range(1)  # whatever is dropped is encoded, and masked
-        groups = self.vae.backbone.latent_frames(bucket.frames)
-        return range(most_dropped(groups, self.config.objective.max_drop_ratio) + 1)
+    def drops(self, bucket: Bucket) -> list[int]:
+        """Numbers of dropped groups that change the work; all entries are equally likely."""
+        return self.config.objective.active_masking.skipped_groups(self._grid(bucket))
+
+    def skipped(self, draw: SlotDraw) -> int:
+        """Groups that the encoder skips in this batch of the real run."""
+        positions = tuple(draw.positions.tolist())
+        draws = Draws(self.config.seed, positions, draw.slot_position, draw.step_position)
+        return draw_mask(self.config.objective, self._grid(draw.bucket), draws).skipped
 
     def phases(self, bucket: Bucket, *, dropped: int = 0, gan: bool = True) -> Iterator[str]:
         """Work of one slot: forward, losses, backward; with ``gan`` that of the discriminator."""
@@ -82,24 +87,19 @@ class VAERehearsal:
     def _phases(
         self, bucket: Bucket, dropped: int, discriminator: nn.Module | None
     ) -> Iterator[str]:
-        x, noise = self._inputs(bucket)
-        groups = noise.shape[2]
-        drop: int | Tensor = dropped
-        if self.config.objective.drop == "sample":
-            drop = torch.zeros(bucket.batch, dtype=torch.int64)
-        recon, mean, logvar = self.vae(x.to(dtype_of(self.config.engine)), drop, noise)
+        config = self.config.objective
+        x = torch.empty(bucket.batch, 3, bucket.frames, bucket.height, bucket.width, device=META)
+        inputs = draw_slot(x, self.vae.backbone, config, Draws.of(self.config.seed, bucket.batch))
+        if dropped or isinstance(inputs.dropped, int):
+            inputs = replace(inputs, dropped=dropped)
+        slot = reconstruct(self.vae, inputs, config, dtype=dtype_of(self.config.engine))
         yield "forward"
-        gradients = self.objective.pixel_gradients(
-            recon, x, frames=self._frames(bucket), discriminator=discriminator
-        )
+        gradients = self.objective.slot_gradients(slot, discriminator)
         yield "losses"
-        observed = None if isinstance(drop, int) else (groups - drop).to(x.device)
-        kl = kl_divergence(Posterior(mean, logvar), observed).mean()
-        total = (recon * gradients.total.to(recon.dtype)).sum() + kl
-        total.backward()  # type: ignore[no-untyped-call]
+        self.objective.backward_loss(slot, gradients)[0].backward()  # type: ignore[no-untyped-call]
         yield "backward"
         if discriminator is not None:
-            self._train(discriminator, x, recon.detach())
+            self._train(discriminator, slot.target, slot.recon.detach())
             yield "discriminator"
 
     def _train(self, discriminator: nn.Module, x: Tensor, recon: Tensor) -> None:
@@ -108,22 +108,8 @@ class VAERehearsal:
         loss = discriminator_loss(real, fake, self.config.objective.gan_loss).mean()
         loss.backward()  # type: ignore[no-untyped-call]
 
-    def _inputs(self, bucket: Bucket) -> tuple[Tensor, Tensor]:
-        """Pixels (B, 3, T, H, W) and posterior noise (B, c, t, h, w)."""
-        size = (bucket.batch, 3, bucket.frames, bucket.height, bucket.width)
-        space = self.vae.backbone.stride.space
-        latent = (
-            bucket.batch,
-            self.config.backbone.latent_channels,
-            self.vae.backbone.latent_frames(bucket.frames),
-            bucket.height // space,
-            bucket.width // space,
-        )
-        return torch.empty(size, device=META), torch.empty(latent, device=META)
-
-    def _frames(self, bucket: Bucket) -> Tensor | None:
-        wanted = self.config.objective.lpips_frames
-        return None if wanted is None or wanted >= bucket.frames else torch.arange(wanted)
+    def _grid(self, bucket: Bucket) -> Grid:
+        return Grid.of(self.vae.backbone, (bucket.frames, bucket.height, bucket.width))
 
 
 def rehearse_recomputing(network: nn.Module, config: EngineConfig) -> None:

@@ -45,6 +45,8 @@ def read_network(checkpoint: Path, network: str) -> dict[str, Tensor]:
         return read_tensors(whole)
     with expected_form(parts, SafetensorError):
         weights = FragmentReader(parts).network(averaged=network != NEVER_AVERAGED)
+    if network == "vae":  # only a resumed run needs the regularizers' parameters
+        weights = {k: v for k, v in weights.items() if not k.startswith("regularizers.")}
     check_finite(weights, where=str(parts))
     return weights
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import torch
 
-from arch.interface import BackboneConfig, DiscriminatorConfig
+from arch.interface import Backbone, BackboneConfig, DiscriminatorConfig
 from arch.ranges import Count, Steps
 from pvvae import seeding
 from pvvae.config import check_ranges
@@ -24,7 +24,9 @@ from pvvae.run.folder import is_run
 from pvvae.run.run import RunConfig
 from pvvae.training.loop import LoopConfig
 from pvvae.training.monitoring.monitor import MonitorConfig
-from pvvae.vae.objective import ObjectiveConfig
+from pvvae.vae.objective import ObjectiveConfig, build_pixel_losses
+from pvvae.vae.plugins import Grid
+from pvvae.vae.regularized import regularized
 from pvvae.vae.validation import HeldOutConfig
 
 WEIGHTS = ".safetensors"
@@ -52,11 +54,12 @@ class VAETrainingConfig(RunConfig):
     held_out: HeldOutConfig
     objective: ObjectiveConfig
     discriminator: DiscriminatorConfig | None
-    """None trains without GAN."""
+    """The discriminator network; null trains without a GAN."""
     optimizer: OptimizerConfig = OptimizerConfig()
     discriminator_optimizer: OptimizerConfig = OptimizerConfig()
-    """The paper names none of its own; the generator's. Its warm-up and decay are over the steps in
-    which the discriminator learns: see :meth:`discriminator_rate`."""
+    """Optimizer of the discriminator. The paper names none of its own; the generator's. Its warm-up
+    and decay are over the steps in which the discriminator learns: see
+    :meth:`discriminator_rate`."""
     sequence_parallel: Count = 1
     """How many consecutive processes share a slot; the backbone divides each clip's tokens among
     them."""
@@ -138,13 +141,34 @@ class VAETrainingConfig(RunConfig):
             clip = shape.frames, shape.height, shape.width
             latent_grid(backbone, clip=clip, where=where)
             self.objective.check_size(shape.height, shape.width, where=where)
+        decoded = self._check_objective(backbone)
         if self.discriminator is None or self.objective.discriminator_start >= self.steps:
             return
         with torch.device("meta"), said_of("discriminator"):
             discriminator = self.discriminator.build()
+        for where, size in decoded.items():
+            with said_of(where):
+                discriminator.check_size(*size)
+
+    def _check_objective(self, backbone: Backbone) -> dict[str, tuple[int, int]]:
+        """Refuse plugins that cannot work; return the smallest decoded frame of each bucket."""
+        objective, decoded = self.objective, {}
         for i, bucket in enumerate(self.data.buckets):
-            with said_of(f"data.buckets[{i}]"):
-                discriminator.check_size(bucket.height, bucket.width)
+            where = f"data.buckets[{i}]"
+            grid = smallest = Grid.of(backbone, (bucket.frames, bucket.height, bucket.width))
+            with said_of(f"objective.masking on {where}"):
+                objective.active_masking.check(grid)
+            for label, regularizer in objective.active_regularizers.items():
+                with said_of(f"objective.regularizers.{label} on data.buckets[{i}]"):
+                    regularizer.check(grid)
+                if (shrunk := regularizer.smallest(smallest)) != smallest:
+                    smallest, where = shrunk, f"{where} shrunk by objective.regularizers.{label}"
+            decoded[where] = smallest.height * grid.stride.space, smallest.width * grid.stride.space
+            objective.check_size(*decoded[where], where=where)
+        with torch.device("meta") as meta:
+            regularized(PredictiveVAE(backbone), objective.active_regularizers, seed=self.seed)
+        build_pixel_losses(objective, meta)
+        return decoded
 
 
 @dataclass(frozen=True, kw_only=True)

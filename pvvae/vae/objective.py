@@ -1,23 +1,42 @@
-"""The objective (Eq. 1), and the random dropping of future groups (sections 3.1 and 3.2)."""
+"""The objective (Eq. 1 and its plugins), for training, validation, plans and benchmarks.
 
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass
-from fractions import Fraction
-from typing import Literal
+A slot passes through ``draw_slot``, ``reconstruct``, ``Objective.slot_gradients`` and
+``Objective.backward_loss``, in that order.
+"""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, nullcontext
+from dataclasses import dataclass, field
+from typing import Any, Literal
 
 import torch
 from torch import Tensor, nn
 
+from arch.interface import Backbone, Posterior, Stride
+from arch.layers.transfer import to_device
 from arch.ranges import Decay, Length, Share, Step, Weight
 from pvvae import seeding
 from pvvae.config import check_ranges
 from pvvae.data.schedule import MeanOver, SlotDraw
-from pvvae.errors import ConfigError
+from pvvae.errors import ConfigError, quoted, said_of
 from pvvae.metrics.lpips import check_side
+from pvvae.model import LatentMask, cells_to_pixels
+from pvvae.vae import TERM_PREFIX
 from pvvae.vae.losses.adversarial import AdaptiveWeight, GanLoss, generator_loss
 from pvvae.vae.losses.perceptual import Perceptual
-from pvvae.vae.losses.reconstruction import squared_error, temporal_difference
+from pvvae.vae.losses.reconstruction import kl_divergence, squared_error, temporal_difference
+from pvvae.vae.plugins import (
+    Draws,
+    FrozenFeatures,
+    Grid,
+    LatentLossConfig,
+    MaskingConfig,
+    PixelLossConfig,
+    RegularizerConfig,
+)
+from pvvae.vae.plugins.interface import mean_over_clips
+from pvvae.vae.plugins.masking import FutureConfig
+from pvvae.vae.plugins.masking import most_dropped as most_dropped
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -25,31 +44,36 @@ class ObjectiveConfig:
     """Every weight of Eq. 1. The paper prints none of them; each default says where it is from."""
 
     max_drop_ratio: Share = 1.0
-    """r: at most floor((G - 1) * r) groups are dropped. 1.0 is the paper's (section 4.1)."""
+    """Largest fraction of the groups after the first that is withheld; 0 trains a plain VAE. With
+    ratio r, at most floor((G - 1) * r) groups are dropped. 1.0 is the paper's (section 4.1)."""
     drop: Literal["batch", "slot", "sample"] = "batch"
-    """One k for all clips of a step or of a slot, which saves encoding them, or one for each clip.
-    Ours: batch, since with r = 1 it saves 2 of 5 groups of encoder work on average, and processes
-    with slots of their own would wait for the one that drops least."""
+    """Whether the number k of withheld groups is drawn per step (batch), slot or clip (sample). One
+    k for all clips of a step or of a slot, which saves encoding them, or one for each clip. Ours:
+    batch, since with r = 1 it saves 2 of 5 groups of encoder work on average, and processes with
+    slots of their own would wait for the one that drops least."""
     weight_rec: Weight = 10.0
-    """lambda_rec. Ours: MSE is about 15 times smaller than the L1 that peers pair with LPIPS at
-    weight 1 (0.0024 against 0.035 at 32 dB), so 10 restores their balance."""
+    """Weight of the reconstruction loss (lambda_rec). Ours: MSE is about 15 times smaller than the
+    L1 that peers pair with LPIPS at weight 1 (0.0024 against 0.035 at 32 dB), so 10 restores their
+    balance."""
     weight_diff: Weight = 1.0
-    """Weight of L_Diff within the bracket of Eq. 1, where it is 1; 0 is Table 4 without it."""
+    """Weight of the temporal-difference loss relative to the MSE; 1 in Eq. 1."""
     weight_predicted: Weight | None = None
     """Factor on the gradient of all pixel losses at withheld frames; null is 1, as in Eq. 1. Their
     errors are many times larger, and in a short run they drown the observed frames. Less than 1
     also weakens how much prediction shapes the latents. Logged losses are not weighted."""
     weight_lpips: Weight = 1.0
-    """lambda_lpips: SSVAE, VidTok, WF-VAE."""
+    """Weight of the LPIPS loss (lambda_lpips), as in SSVAE, VidTok and WF-VAE."""
     lpips_net: Literal["vgg", "alex"] = "vgg"
-    """VGG16 is what video VAEs train with (SSVAE, VidTok, CogVideoX)."""
+    """Feature network of the LPIPS loss. VGG16 is what video VAEs train with (SSVAE, VidTok,
+    CogVideoX)."""
     lpips_frames: Length | None = None
     """Frames of each clip that LPIPS looks at, drawn anew each time; None is all of them."""
     lpips_precision: Literal["fp32", "bf16"] | None = None
     """Precision of the LPIPS trunk in training steps; null is fp32. Validation and evaluation
     always use fp32."""
     weight_gan: Weight = 0.1
-    """lambda_gan, before adaptive scaling. Ours, between Open-Sora's 0.05 and VidTok's 0.2."""
+    """Weight of the GAN loss (lambda_gan), before adaptive scaling. Ours, between Open-Sora's 0.05
+    and VidTok's 0.2."""
     gan_weighting: Literal["adaptive", "fixed"] = "adaptive"
     """Scale the GAN gradient to the reconstruction's at the head (SSVAE, WF-VAE), or not.
 
@@ -64,23 +88,67 @@ class ObjectiveConfig:
     lecam_decay: Decay = 0.999
     """Decay of the average logits that LeCAM holds to; Open-Sora's for MAGVIT-v2."""
     gan_start: Step = 5_000
-    """Step of this stage from which the reconstruction feels the GAN (section 3.2)."""
+    """Step of this stage from which the GAN loss applies (section 3.2)."""
     discriminator_warmup: Step = 0
     """Steps before gan_start in which the discriminator already learns. Ours: 0."""
     weight_kl: Weight = 1e-5
-    """lambda_kl on the mean KL of a latent element: SSVAE's 5e-4 on the sum over a clip."""
+    """Weight of the mean KL per latent element (lambda_kl); matches SSVAE's 5e-4 on the sum over a
+    clip."""
     mean_over: MeanOver | None = None
-    """What counts alike in a step whose clips have several shapes; null is clips. Ours, so that one
-    video is learned as well as another; with pixels, clips of 512 x 512 count four times as much as
-    those of 256 x 256."""
+    """Whether clips or pixels have equal weight in a step with several shapes; null is clips. Ours,
+    so that one video is learned as well as another; with pixels, clips of 512 x 512 count four
+    times as much as those of 256 x 256."""
+    masking: MaskingConfig | None = None
+    """What is withheld. Null is the future, by max_drop_ratio and drop, which apply only then."""
+    regularizers: dict[str, RegularizerConfig | None] | None = None
+    """Latent losses and transforms, under labels of your choice, applied in the labels' sorted
+    order. A null entry removes an inherited one."""
+    pixel_losses: dict[str, PixelLossConfig | None] | None = None
+    """Further losses on the reconstruction, under labels of your choice."""
 
     def __post_init__(self) -> None:
         check_ranges(self)
-        if not (self.weight_rec or self.weight_lpips or self.weight_gan or self.weight_kl):
+        labels = [*self.active_regularizers, *self.active_pixel_losses]
+        for label in labels:
+            if not label.isidentifier() or labels.count(label) > 1:
+                raise ConfigError(
+                    f"objective: the label {quoted(label)} cannot name a term; use letters, digits "
+                    "and underscores, and each label once"
+                )
+        if not (self.weight_gan or any(self.weights.values())):
             raise ConfigError(
                 "weight_rec, weight_lpips, weight_gan and weight_kl are all 0, so nothing would be "
                 "learned; set one of them"
             )
+
+    @property
+    def active_masking(self) -> MaskingConfig:
+        """``masking``, or the paper's mask."""
+        return self.masking or FutureConfig(max_drop_ratio=self.max_drop_ratio, drop=self.drop)
+
+    @property
+    def active_regularizers(self) -> dict[str, RegularizerConfig]:
+        """Sorted by label, since configs that differ only in the order of keys are one run."""
+        return {label: one for label, one in sorted((self.regularizers or {}).items()) if one}
+
+    @property
+    def active_pixel_losses(self) -> dict[str, PixelLossConfig]:
+        """Sorted by label."""
+        return {label: one for label, one in sorted((self.pixel_losses or {}).items()) if one}
+
+    @property
+    def weights(self) -> dict[str, float]:
+        """The weight of every term but the GAN's, by its name in the log."""
+        weights = {
+            "mse": self.weight_rec,
+            "diff": self.weight_rec * self.weight_diff,
+            "lpips": self.weight_lpips,
+            "kl": self.weight_kl,
+        }
+        for label, one in (self.active_pixel_losses | self.active_regularizers).items():
+            if isinstance(one, PixelLossConfig | LatentLossConfig):
+                weights[TERM_PREFIX + label] = one.weight
+        return weights
 
     def check_size(self, height: int, width: int, *, where: str) -> None:
         """Refuse frames that LPIPS cannot see, if it has a weight.
@@ -94,20 +162,13 @@ class ObjectiveConfig:
     @property
     def by_slot(self) -> bool:
         """Whether clips of one slot have draws in common that those of others have not."""
-        return self.drop == "slot" or (self.lpips_frames is not None and self.weight_lpips > 0)
+        some_frames = self.lpips_frames is not None and self.weight_lpips > 0
+        return self.active_masking.by_slot or some_frames
 
     @property
     def discriminator_start(self) -> int:
         """First step of the stage at which the discriminator learns."""
         return max(0, self.gan_start - self.discriminator_warmup)
-
-
-def most_dropped(groups: int, ratio: float) -> int:
-    """floor((G - 1) * r): the most groups of G that are dropped (section 3.1).
-
-    The ratio is taken as it is written: 0.29 of 100 groups are 29, where float64 has 28.999....
-    """
-    return int((groups - 1) * Fraction(str(ratio)))
 
 
 def sample_dropped(
@@ -130,14 +191,134 @@ def sample_dropped(
     Returns:
         One k, or (B,) one for each clip.
     """
-    most = most_dropped(groups, config.max_drop_ratio)
+    future = FutureConfig(max_drop_ratio=config.max_drop_ratio, drop=config.drop)
+    draws = Draws(seed, tuple(positions), draw.slot_position, draw.step_position)
+    return future.draw(Grid(groups, 1, 1, Stride(1, 1)), draws).dropped
 
-    def number(position: int) -> int:
-        return int(seeding.numpy_generator(seed, "dropped", position).integers(0, most + 1))
 
-    if config.drop == "sample":
-        return torch.tensor([number(position) for position in positions])
-    return number(draw.step_position if config.drop == "batch" else draw.slot_position)
+@dataclass(frozen=True)
+class SlotInputs:
+    """A slot's clips and all that is drawn for them."""
+
+    x: Tensor
+    """(B, 3, T, H, W)."""
+    groups: int
+    """Number of groups of each clip."""
+    dropped: int | Tensor
+    """k of all clips, or (B,) of each."""
+    noise: Tensor | None
+    """(B, c, t, h, w) of the posterior's sample; None decodes the mean."""
+    lpips_frames: Tensor | None
+    """Indices of the frames that LPIPS looks at; None is all."""
+    visible: Tensor | None = None
+    kept: Tensor | None = None
+    """With ``dropped`` and ``visible``, the fields of a :class:`LatentMask`."""
+    draws: Draws | None = None
+    """For regularizers and pixel losses."""
+
+
+@dataclass(frozen=True)
+class SlotOutput:
+    """A slot after its pass through the VAE."""
+
+    x: Tensor
+    """(B, 3, T, H, W)."""
+    recon: Tensor
+    """Reconstruction of :attr:`target`, in its shape."""
+    posterior: Posterior
+    dropped: int | Tensor
+    """k of all clips, or (B,) one of each."""
+    observed: Tensor | None
+    """(B,) groups seen of each clip; None if of all clips the same."""
+    lpips_frames: Tensor | None
+    """Indices of the frames that LPIPS looks at; None is all."""
+    kept: Tensor | None = None
+    """(B, 1, t, h, w), 1 at the posterior's cells that were decoded; None if only groups drop."""
+    known: Tensor | None = None
+    """(B, 1, t, h, w), 0 at the cells of ``recon`` that are predicted; for ``weight_predicted``."""
+    transformed: Tensor | None = None
+    """``x`` after the regularizers' transforms."""
+    latent_losses: dict[str, Tensor] = field(default_factory=dict)
+    """The regularizers' losses (), by label."""
+    draws: Draws | None = None
+
+    @property
+    def target(self) -> Tensor:
+        """What ``recon`` is compared with."""
+        return self.x if self.transformed is None else self.transformed
+
+
+def draw_mask(config: ObjectiveConfig, grid: Grid, draws: Draws) -> LatentMask:
+    """The mask of a batch.
+
+    Raises:
+        ConfigError: if it does not fit the grid, or hides a whole clip.
+    """
+    with said_of("objective.masking"):
+        mask = config.active_masking.draw(grid, draws.named("masking"))
+        if config.masking is not None:
+            mask.check((len(draws.positions), *grid[:3]))
+    return mask
+
+
+def draw_slot(x: Tensor, backbone: Backbone, config: ObjectiveConfig, draws: Draws) -> SlotInputs:
+    """Draw the mask, the posterior's noise and the frames for LPIPS."""
+    grid = Grid.of(backbone, x.shape[2:])
+    dropped, visible, kept = draw_mask(config, grid, draws)
+    noise = draws.named("posterior").normal(backbone.latent_channels, *grid[:3], device=x.device)
+    frames = None
+    if config.lpips_frames is not None and config.lpips_frames < x.shape[2]:
+        generator = seeding.torch_generator(draws.seed, "lpips", draws.slot_position)
+        order = torch.randperm(x.shape[2], generator=generator)
+        frames = order[: config.lpips_frames].sort().values
+    return SlotInputs(x, grid.groups, dropped, noise, frames, visible, kept, draws)
+
+
+def reconstruct(
+    network: Callable[..., Any],
+    inputs: SlotInputs,
+    config: ObjectiveConfig,
+    *,
+    dtype: torch.dtype,
+    transform: bool = True,
+) -> SlotOutput:
+    """Pass a slot through the VAE or its engine; ``transform`` lets regularizers change it."""
+    x, dropped = inputs.x, inputs.dropped
+    mask = LatentMask(dropped, inputs.visible, inputs.kept)
+    losses, decoded, kept, known = {}, None, None, None
+    if config.active_regularizers:
+        recon, mean, logvar, losses, decoded = network(
+            x.to(dtype), mask, inputs.noise, inputs.draws, x if transform else None
+        )
+    else:
+        recon, mean, logvar = network(x.to(dtype), mask, inputs.noise)
+    if mask.by_cell or config.weight_predicted is not None:
+        kept, known = mask.cells((len(x), inputs.groups, *mean.shape[3:]), x.device)
+        kept = kept[:, :, : mean.shape[2]] if mask.by_cell else None
+    return SlotOutput(
+        x,
+        recon,
+        Posterior(mean, logvar),
+        dropped,
+        observed=None if isinstance(dropped, int) else to_device(inputs.groups - dropped, x.device),
+        lpips_frames=inputs.lpips_frames,
+        kept=kept,
+        known=known if decoded is None else decoded.known,
+        transformed=None if decoded is None else decoded.target,
+        latent_losses=losses,
+        draws=inputs.draws,
+    )
+
+
+def build_pixel_losses(config: ObjectiveConfig, device: torch.device) -> dict[str, nn.Module]:
+    """The plugins' modules by label, frozen and equal on all processes."""
+    modules = {}
+    for label, one in config.active_pixel_losses.items():
+        with torch.random.fork_rng(devices=[]), said_of(f"objective.pixel_losses.{label}"):
+            torch.default_generator.manual_seed(seeding.key("pixel loss", label))
+            with device if device.type == "meta" else nullcontext():
+                modules[label] = one.build().to(device).eval().requires_grad_(False)
+    return modules
 
 
 @dataclass(frozen=True)
@@ -170,7 +351,7 @@ class PixelGradients:
 
 
 class Objective:
-    """The pixel losses of Eq. 1, differentiated down to the reconstruction and no further.
+    """The loss. Its pixel terms are differentiated down to the reconstruction and no further.
 
     Cutting the graph there keeps the discriminator's and the perceptual network's graphs out of
     the engine's backward pass (which ZeRO instruments), frees their memory before the decoder's
@@ -187,6 +368,55 @@ class Objective:
         self._adaptive = (
             None if config.gan_weighting == "fixed" else AdaptiveWeight(head.to(device))
         )
+        self._plugins = build_pixel_losses(config, device)
+
+    def frozen_networks(self, vae: nn.Module) -> nn.ModuleList:
+        """The networks that the losses and the regularizers of ``vae`` use outside any engine."""
+        own = nn.ModuleList(m for m in (self.perceptual, *self._plugins.values()) if m is not None)
+        held = [value for m in (*own.modules(), *vae.modules()) for value in vars(m).values()]
+        return own.extend(value.network for value in held if isinstance(value, FrozenFeatures))
+
+    def slot_gradients(
+        self, slot: SlotOutput, discriminator: nn.Module | None = None
+    ) -> PixelGradients:
+        """:meth:`pixel_gradients` of a slot."""
+        return self.pixel_gradients(
+            slot.recon,
+            slot.target,
+            frames=slot.lpips_frames,
+            discriminator=discriminator,
+            draws=slot.draws,
+        )
+
+    def backward_loss(
+        self, slot: SlotOutput, gradients: PixelGradients
+    ) -> tuple[Tensor, dict[str, Tensor]]:
+        """A scalar with the gradient, but not the value, of the whole loss; and all its terms."""
+        latent, weights = self._latent_terms(slot), self.config.weights
+        total = gradients.total
+        if self.config.weight_predicted is not None and slot.known is not None:
+            cells = slot.known + self.config.weight_predicted * (1 - slot.known)
+            total = total * cells_to_pixels(cells, total.shape[2:])
+        loss = (slot.recon * total.to(slot.recon.dtype)).sum()
+        for name, term in latent.items():
+            loss = loss + weights[name] * term
+        return loss, gradients.losses | {name: term.detach() for name, term in latent.items()}
+
+    def terms(self, slot: SlotOutput) -> dict[str, Tensor]:
+        """Every unweighted term () but the GAN's, where no gradient is needed."""
+        pixels = self.pixel_losses(
+            slot.recon.float(), slot.target.float(), frames=slot.lpips_frames, draws=slot.draws
+        )
+        return pixels | self._latent_terms(slot)
+
+    def total(self, terms: Mapping[str, Tensor]) -> Tensor:
+        """The weighted sum () of :meth:`terms`."""
+        weights = self.config.weights
+        return torch.stack([weights[name] * term for name, term in terms.items()]).sum()
+
+    def _latent_terms(self, slot: SlotOutput) -> dict[str, Tensor]:
+        kl = kl_divergence(slot.posterior, slot.observed, kept=slot.kept).mean()
+        return {"kl": kl} | {TERM_PREFIX + k: loss for k, loss in slot.latent_losses.items()}
 
     def pixel_gradients(
         self,
@@ -195,6 +425,7 @@ class Objective:
         *,
         frames: Tensor | None = None,
         discriminator: nn.Module | None = None,
+        draws: Draws | None = None,
     ) -> PixelGradients:
         """Losses at a reconstruction and their gradients, the GAN's not scaled yet.
 
@@ -203,16 +434,17 @@ class Objective:
             x: the clip, same shape.
             frames: indices into T for LPIPS; None is all.
             discriminator: the network itself, not its engine; None while the GAN is off.
+            draws: for plugins.
         """
         leaf = recon.detach().float().requires_grad_(True)
         bf16 = self.config.lpips_precision == "bf16"
-        losses = self.pixel_losses(leaf, x.float(), frames=frames, lpips_bf16=bf16)
+        losses = self.pixel_losses(leaf, x.float(), frames=frames, lpips_bf16=bf16, draws=draws)
         weights = self.config
         rec = weights.weight_rec * (losses["mse"] + weights.weight_diff * losses["diff"])
         gradients = {"rec": torch.autograd.grad(rec, leaf)[0]}
-        if "lpips" in losses:
-            lpips = weights.weight_lpips * losses["lpips"]
-            gradients["lpips"] = torch.autograd.grad(lpips, leaf)[0]
+        for name, loss in losses.items():
+            if name not in ("mse", "diff"):
+                gradients[name] = torch.autograd.grad(self.config.weights[name] * loss, leaf)[0]
         at_head = None
         if discriminator is not None:
             losses["gan"], gan = self._adversarial_gradient(leaf, discriminator)
@@ -233,7 +465,13 @@ class Objective:
         return self._adaptive.ratio(at_head)
 
     def pixel_losses(
-        self, recon: Tensor, x: Tensor, *, frames: Tensor | None = None, lpips_bf16: bool = False
+        self,
+        recon: Tensor,
+        x: Tensor,
+        *,
+        frames: Tensor | None = None,
+        lpips_bf16: bool = False,
+        draws: Draws | None = None,
     ) -> dict[str, Tensor]:
         """The unweighted terms of Eq. 1 that compare pixels, as means over the clips."""
         losses = {
@@ -242,6 +480,10 @@ class Objective:
         }
         if self.perceptual is not None:
             losses["lpips"] = self.perceptual(recon, x, frames=frames, bf16=lpips_bf16).mean()
+        for label, module in self._plugins.items():
+            where = f"objective.pixel_losses.{label}"
+            loss = module(recon, x, (draws or Draws.of(0, len(x))).named(where))
+            losses[TERM_PREFIX + label] = mean_over_clips(loss, len(x), where=where)
         return losses
 
     def _adversarial_gradient(

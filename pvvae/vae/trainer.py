@@ -1,6 +1,7 @@
 """The training step of the three VAE stages: images, predictive video, decoder fine-tuning."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -8,6 +9,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
+from arch.interface import Backbone
 from pvvae import distributed
 from pvvae.data.clips import ClipBatch
 from pvvae.data.data_facts import record_data
@@ -22,14 +24,27 @@ from pvvae.run.progress_bar import say
 from pvvae.run.run import Run
 from pvvae.training.loop import run_loop, write_snapshot
 from pvvae.training.monitoring.flops import CountFlops, SlotWork, Work, peak_flops, say_attention
-from pvvae.training.monitoring.latent_health import latent_health, load_moments, moments_state
+from pvvae.training.monitoring.latent_health import (
+    latent_health,
+    latent_moments,
+    load_moments,
+    moments_state,
+)
 from pvvae.training.monitoring.throughput import Wait
 from pvvae.vae.config import VAETrainingConfig, build_discriminator, build_vae
 from pvvae.vae.data_fit import DataFit
 from pvvae.vae.discriminator_trainer import DiscriminatorTrainer
-from pvvae.vae.forward import Forward, Look, SlotOutput, StepSums
-from pvvae.vae.losses.reconstruction import kl_divergence
-from pvvae.vae.objective import Objective, PixelGradients
+from pvvae.vae.objective import (
+    Objective,
+    ObjectiveConfig,
+    PixelGradients,
+    SlotInputs,
+    SlotOutput,
+    draw_slot,
+    reconstruct,
+)
+from pvvae.vae.plugins import Draws
+from pvvae.vae.regularized import regularized
 from pvvae.vae.validation import HeldOut
 
 
@@ -57,6 +72,69 @@ def train(
             say(f"{run.folder}: {outcome}")
 
 
+class Forward:
+    """Passes slots through the VAE under training."""
+
+    def __init__(
+        self, engine: Engine, backbone: Backbone, *, objective: ObjectiveConfig, seed: int
+    ) -> None:
+        self._engine, self._backbone = engine, backbone
+        self._objective, self._seed = objective, seed
+
+    def __call__(self, batch: ClipBatch, *, graph: bool = True) -> SlotOutput:
+        """Reconstruct one slot, for a backward pass or (without ``graph``) to look at only."""
+        inputs = self.draw(batch)
+        with torch.set_grad_enabled(graph):
+            return reconstruct(self._engine, inputs, self._objective, dtype=self._engine.dtype)
+
+    def draw(self, batch: ClipBatch) -> SlotInputs:
+        """Whatever is random about a slot."""
+        positions = tuple(batch.positions.tolist())
+        draws = Draws(self._seed, positions, batch.draw.slot_position, batch.draw.step_position)
+        return draw_slot(batch.x.to(distributed.device()), self._backbone, self._objective, draws)
+
+
+@dataclass(frozen=True)
+class Look:
+    """A slot of which the adaptive weight has already seen the gradients."""
+
+    slot: SlotOutput | None
+    """The slot's forward pass, if the graph was kept."""
+    gradients: PixelGradients
+
+
+class StepSums:
+    """What is added up over the slots of a step; this process's part of it."""
+
+    def __init__(self) -> None:
+        self.losses: dict[str, Tensor] = {}
+        """Means over the step's clips, and numbers of clips and pixels."""
+        self.squares: dict[str, Tensor] = {}
+        """Squared norm of each weighted loss's gradient at the reconstructions."""
+        self.moments: list[Tensor] = []
+        """Moments of the latents, slot by slot."""
+
+    def add(
+        self,
+        slot: SlotOutput,
+        losses: Mapping[str, Tensor],
+        gradients: PixelGradients,
+        *,
+        share: float,
+    ) -> None:
+        """Add a slot that holds ``share`` of the step's clips."""
+        counted = share > 0
+        counts = {"clips": counted * len(slot.x), "pixels": counted * slot.x[:, 0].numel()}
+        like = list(losses.values())[-1]
+        parts = {name: share * loss for name, loss in losses.items()}
+        parts |= {name: like.new_full((), count) for name, count in counts.items()}
+        for name, part in parts.items():
+            self.losses[name] = self.losses.get(name, 0.0) + part
+        for name, square in gradients.squares().items():
+            self.squares[name] = self.squares.get(name, 0.0) + share**2 * square
+        self.moments.append(counted * latent_moments(slot.posterior, slot.observed, kept=slot.kept))
+
+
 class VAETrainer:
     """Two engines, one pass through the VAE for both, the graph cut at the reconstruction."""
 
@@ -78,6 +156,7 @@ class VAETrainer:
             fit.initialise()
         if freeze_encoder:
             vae.freeze_encoder()
+        vae = regularized(vae, config.objective.active_regularizers, seed=config.seed)
         share_clips(vae.backbone, team=team)
         self.objective = Objective(
             config.objective, head=vae.backbone.head, device=distributed.device()
@@ -152,9 +231,10 @@ class VAETrainer:
             slot = look.slot if look and look.slot else self._forward(batch)
             gradients = look.gradients if look else self._pixel_gradients(slot, step)
             weight = share * len(self.slots) * self.teams
-            losses = gradients.losses | self._generator_backward(slot, gradients, weight=weight)
+            loss, losses = self.objective.backward_loss(slot, gradients)
+            self.generator.backward(weight * loss)
             if self.discriminator is not None and self._discriminator_learns(step):
-                losses |= self.discriminator.backward(slot.x, slot.recon, weight=weight)
+                losses |= self.discriminator.backward(slot.target, slot.recon, weight=weight)
             sums.add(slot, losses, gradients, share=share)
             self.work.add(self._work(slot, step))
             # DeepSpeed counts slots; at the last one the step is taken, by all or by none.
@@ -191,21 +271,7 @@ class VAETrainer:
         network = None
         if self.discriminator is not None and self._gan_is_on(step):
             network = self.discriminator.network
-        return self.objective.pixel_gradients(
-            slot.recon, slot.x, frames=slot.lpips_frames, discriminator=network
-        )
-
-    def _generator_backward(
-        self, slot: SlotOutput, gradients: PixelGradients, *, weight: float
-    ) -> dict[str, Tensor]:
-        """Send the pixel gradients and the KL's through the VAE in one backward pass."""
-        kl = kl_divergence(slot.posterior, slot.observed).mean()
-        total = gradients.total
-        if self.config.objective.weight_predicted is not None:
-            total = total * self.forward.frame_weights(slot, self.config.objective.weight_predicted)
-        pixels = (slot.recon * total.to(slot.recon.dtype)).sum()
-        self.generator.backward(weight * (pixels + self.config.objective.weight_kl * kl))
-        return {"kl": kl.detach()}
+        return self.objective.slot_gradients(slot, network)
 
     def _conclude(self, sums: StepSums) -> dict[str, Tensor]:
         """What a step that was taken leaves for the log; the losses."""

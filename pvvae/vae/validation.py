@@ -24,8 +24,8 @@ from pvvae.metrics.psnr import frame_psnr
 from pvvae.metrics.results import LOOKED_AT
 from pvvae.model import PredictiveVAE
 from pvvae.vae.held_out_latents import HeldOutLatents
-from pvvae.vae.losses.reconstruction import kl_divergence
-from pvvae.vae.objective import Objective
+from pvvae.vae.objective import Objective, SlotInputs, reconstruct
+from pvvae.vae.plugins import Draws
 
 SHOWN = 4
 """Clips whose pictures are kept for the report. Ours: enough to judge by, 40 MB at 256 x 256."""
@@ -36,7 +36,7 @@ class HeldOutConfig(ClipShape):
     """Which clips, and how much of them is shown for prediction."""
 
     clips: Count = 32
-    """Ours: seconds on a GPU, and a stable curve."""
+    """Number of validation clips. Ours: seconds on a GPU, and a stable curve."""
 
     def __post_init__(self) -> None:
         check_ranges(self)
@@ -141,7 +141,7 @@ class HeldOut:
     @property
     def _predicts(self) -> bool:
         """Whether this VAE is taught to predict; what another one predicts is not shown."""
-        return self.objective.config.max_drop_ratio > 0.0
+        return self.objective.config.active_masking.predicts_future
 
     def _keep(self, pictures: dict[str, Tensor], folder: Path, index: int) -> None:
         for name, clip in pictures.items():
@@ -153,14 +153,17 @@ class HeldOut:
         self, vae: PredictiveVAE, x: Tensor, number: int
     ) -> tuple[dict[str, float], dict[str, Tensor], Posterior]:
         """Values of one clip (1, C, T, H, W), the pictures to show, and its latents' moments."""
-        recon, mean, logvar = vae(x)
-        recon, target = recon.float(), x.float()
-        losses = self.objective.pixel_losses(recon, target)
-        row = {name: float(loss) for name, loss in losses.items()}
+        groups = vae.backbone.latent_frames(x.shape[2])
+        whole = SlotInputs(x, groups, 0, None, None, draws=Draws.of(self.seed, 1, first=number))
+        slot = reconstruct(vae, whole, self.objective.config, dtype=x.dtype, transform=False)
+        recon, target = slot.recon.float(), x.float()
+        terms = {name: float(term) for name, term in self.objective.terms(slot).items()}
+        # The console shows only the first few values, and PSNR must be among them.
+        row: dict[str, float] = {k: v for k, v in terms.items() if k in ("mse", "diff", "lpips")}
         row["psnr"] = float(frame_psnr(_unit(recon), _unit(target)).mean())
-        row["kl"] = float(kl_divergence(Posterior(mean, logvar)).mean())
+        row |= terms
         pictures = {"original": target, "reconstruction": recon}
-        if vae.backbone.latent_frames(x.shape[2]) > 1:
+        if groups > 1:
             dropped, seen = vae.latter_half(x.shape[2])
             noise = vae.draw_pad(x, seed=self.seed, clips=[number])
             predicted = vae(x, dropped, pad_noise=noise)[0].float()
@@ -170,7 +173,7 @@ class HeldOut:
             repeated = torch.cat([target[:, :, :seen], last], dim=2)
             row["repeated_mse"] = float(prediction_error(_unit(repeated), _unit(target), seen))
             pictures["prediction"] = predicted
-        return row, pictures, Posterior(mean, logvar)
+        return row, pictures, slot.posterior
 
 
 def _unit(recon: Tensor) -> Tensor:

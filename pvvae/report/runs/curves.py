@@ -19,6 +19,7 @@ from pvvae.report.runs.run_records import RunGroup, find_groups
 from pvvae.report.svg import AMBER, INK, STYLE, scale, stand_alone, stand_in, svg_of
 from pvvae.report.tables.scores import RECONSTRUCTION, at
 from pvvae.run.stage_order import stage_order
+from pvvae.vae import TERM_PREFIX
 
 SIZE = (3.1, 2.0)
 """Ours: inches; four plots in a row of the page."""
@@ -97,12 +98,23 @@ PANELS = (
 def stage_plots(groups: Sequence[RunGroup], stage: str) -> list[tuple[str, str]]:
     """(title, SVG) of every value that a training stage logged."""
     plots = []
-    for panel in PANELS:
+    for panel in (*PANELS, *_plugin_panels(groups, stage)):
         series = [s for group in groups for s in _logged(group, stage, panel)]
         if any(value for s in series for value in s.y):
             svg = draw(series, name=f"{stage}-{panel.name}", xlabel="step", log=panel.log)
             plots.append((panel.title, svg))
     return plots
+
+
+def _plugin_panels(groups: Sequence[RunGroup], stage: str) -> list[Panel]:
+    """A panel for each loss that a plugin of the objective logged."""
+    records = [record for group in groups if (record := group.of(stage))]
+    names = {name for record in records for line in record.metrics for name in line}
+    return [
+        Panel(title=f"Loss: {name.removeprefix(TERM_PREFIX)}", name=name)
+        for name in sorted(names)
+        if name.startswith(TERM_PREFIX) and name.isidentifier()
+    ]
 
 
 def cost_plots(groups: Sequence[RunGroup], stage: str) -> list[tuple[str, str]]:

@@ -18,7 +18,9 @@ Burda et al. (2016) put on the variance of a unit's mean; a channel below it car
 next to nothing."""
 
 
-def latent_moments(posterior: Posterior, observed: Tensor | None = None) -> Tensor:
+def latent_moments(
+    posterior: Posterior, observed: Tensor | None = None, *, kept: Tensor | None = None
+) -> Tensor:
     """Sums (c + 7,) over a batch's observed elements; they add up over batches and processes.
 
     For each channel the KL, then the elements of a channel; then of the first groups and of the
@@ -27,9 +29,12 @@ def latent_moments(posterior: Posterior, observed: Tensor | None = None) -> Tens
     Args:
         posterior: moments (B, c, t, h, w).
         observed: (B,) number of leading groups that were observed; None means all.
+        kept: (B, 1, t, h, w), 1 at the cells that count; it replaces ``observed``.
     """
     mean, logvar = posterior.mean.detach().double(), posterior.logvar.detach().double()
-    if observed is not None:
+    if kept is not None:
+        seen = kept > 0
+    elif observed is not None:
         groups = torch.arange(mean.shape[2], device=mean.device)
         seen = (groups < observed[:, None])[:, None, :, None, None]  # (B, 1, t, 1, 1)
     else:

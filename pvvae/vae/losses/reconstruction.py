@@ -6,7 +6,9 @@ from torch import Tensor
 from arch.interface import Posterior
 
 
-def kl_divergence(posterior: Posterior, observed: Tensor | None = None) -> Tensor:
+def kl_divergence(
+    posterior: Posterior, observed: Tensor | None = None, *, kept: Tensor | None = None
+) -> Tensor:
     """KL to the standard normal, as the mean over one clip's observed latent elements: -> (B,).
 
     A mean, because the sum over a clip weighs long clips more than images, and peers' weights
@@ -16,9 +18,12 @@ def kl_divergence(posterior: Posterior, observed: Tensor | None = None) -> Tenso
     Args:
         posterior: moments (B, c, t, h, w).
         observed: (B,) number of leading groups that were observed; None means all.
+        kept: (B, 1, t, h, w), 1 at the cells that count; it replaces ``observed``.
     """
     mean, logvar = posterior.mean.float(), posterior.logvar.float()
     element = 0.5 * (mean.square() + logvar.exp() - 1.0 - logvar)
+    if kept is not None:
+        return (element * kept).flatten(1).mean(1) / kept.flatten(1).mean(1)
     group = element.mean(dim=(1, 3, 4))  # (B, t)
     if observed is None:
         return group.mean(1)

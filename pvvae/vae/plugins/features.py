@@ -1,0 +1,82 @@
+"""Features of a frozen, pretrained vision Transformer, loaded through ``transformers``."""
+
+import importlib
+import inspect
+from typing import Any
+
+import torch
+import torch.nn.functional as F
+from safetensors import SafetensorError
+from torch import Tensor
+
+from arch.interface import import_torchvision
+from pvvae.errors import shown
+from pvvae.metrics.weight_catalog import is_offline
+
+DEFAULT_MODEL = "facebook/dinov2-small"
+
+
+class FrozenFeatures:
+    """Not a module on purpose: its owner's engine must not shard, cast, train or save it."""
+
+    def __init__(self, model: str) -> None:
+        """Load a hub name or a folder. On the meta device only the configuration is read.
+
+        Raises:
+            ValueError: if the model is not available, or is no vision Transformer.
+        """
+        try:
+            import_torchvision()
+            library = importlib.import_module("transformers")
+        except ImportError:
+            raise ValueError(f"model {model} needs transformers; install pvvae[features]") from None
+        try:
+            self.network, pixels = _load(library, model)
+        except (OSError, ValueError, RuntimeError, SafetensorError) as error:
+            offline = ", or unset PVVAE_OFFLINE" if is_offline() else ""
+            raise ValueError(
+                f"model {model} cannot be loaded ({shown(' '.join(str(error).split()), 200)}); "
+                f"give the hub name or folder of a model like {DEFAULT_MODEL}{offline}"
+            ) from None
+        self.network.eval().requires_grad_(False)
+        self.patch: int = self.network.config.patch_size
+        self.width: int = self.network.config.hidden_size
+        moments = [pixels.get("image_mean", [0.0] * 3), pixels.get("image_std", [1.0] * 3)]
+        self._moments = torch.tensor(moments).view(2, -1, 1, 1)
+        accepted = inspect.signature(self.network.forward).parameters
+        self._options = dict.fromkeys({"interpolate_pos_encoding"} & accepted.keys(), True)
+
+    def patches(self, images: Tensor, rows: int, columns: int) -> Tensor:
+        """Final patch tokens (N, rows * columns, width) of images (N, 3, H, W) in [-1, 1]."""
+        tokens: Tensor = self._run(images, rows, columns).last_hidden_state
+        return tokens[:, -rows * columns :]
+
+    def layers(self, images: Tensor, rows: int, columns: int) -> list[Tensor]:
+        """All tokens (N, tokens, width) after each block, with ``rows`` x ``columns`` patches."""
+        return list(self._run(images, rows, columns, output_hidden_states=True).hidden_states[1:])
+
+    def _run(self, images: Tensor, rows: int, columns: int, **options: bool) -> Any:
+        if self._moments.device != images.device:
+            self.network.to(images.device)
+            self._moments = self._moments.to(images.device)
+        size = rows * self.patch, columns * self.patch
+        unit = (F.interpolate(images.float(), size, mode="bilinear") + 1) / 2
+        mean, std = self._moments
+        return self.network(pixel_values=(unit - mean) / std, **self._options, **options)
+
+
+def _load(library: Any, model: str) -> tuple[Any, dict[str, Any]]:
+    """The network and its preprocessing settings. Neither pickles nor remote code are run."""
+    source = {"local_files_only": is_offline(), "trust_remote_code": False}
+    config = library.AutoConfig.from_pretrained(model, **source)
+    if not all(isinstance(getattr(config, k, None), int) for k in ("patch_size", "hidden_size")):
+        raise ValueError(f"{config.model_type} is not a plain vision Transformer")
+    pixels, _ = library.ImageProcessingMixin.get_image_processor_dict(model, **source)
+    if torch.get_default_device().type == "meta":
+        return library.AutoModel.from_config(config, dtype=torch.float32), pixels
+    network, report = library.AutoModel.from_pretrained(
+        model, dtype=torch.float32, use_safetensors=True, output_loading_info=True, **source
+    )
+    if missing := [key for key in report["missing_keys"] if not key.startswith("pooler.")]:
+        raise ValueError(f"its weights lack {min(missing)}")
+    return network, pixels

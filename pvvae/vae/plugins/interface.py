@@ -1,0 +1,184 @@
+"""What regularizers and pixel losses implement, and what all plugins of the objective receive.
+
+Arguments are named tuples because ZeRO 3 finds tensors in tuples, but not in dataclasses.
+"""
+
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import ClassVar, NamedTuple
+
+import torch
+from torch import Tensor, nn
+
+from arch import ranges
+from arch.interface import Backbone, LatentFacts, Stride
+from arch.layers.transfer import to_device
+from pvvae import seeding
+from pvvae.errors import ConfigError
+
+
+class Grid(NamedTuple):
+    """The size of a clip in latent cells."""
+
+    groups: int
+    height: int
+    width: int
+    stride: Stride
+
+    @classmethod
+    def of(cls, backbone: Backbone, size: Sequence[int]) -> "Grid":
+        """The grid of clips of ``size`` (T, H, W)."""
+        frames, height, width = size
+        space = backbone.stride.space
+        return cls(backbone.latent_frames(frames), height // space, width // space, backbone.stride)
+
+
+class Draws(NamedTuple):
+    """Random numbers that depend only on the seed, a name and the clips' positions in the run.
+
+    There is no state, so asking twice gives the same numbers. Use :meth:`named` for others.
+    """
+
+    seed: int
+    positions: tuple[int, ...]
+    slot_position: int
+    step_position: int
+    name: str = ""
+
+    @classmethod
+    def of(cls, seed: int, clips: int, *, first: int = 0) -> "Draws":
+        """For a step that consists of one batch."""
+        return cls(seed, tuple(range(first, first + clips)), first, first)
+
+    def named(self, name: str) -> "Draws":
+        """An independent stream."""
+        return self._replace(name=f"{self.name}/{name}" if self.name else name)
+
+    def per_clip(self) -> list[torch.Generator]:
+        """One CPU generator for each clip."""
+        return [seeding.torch_generator(self.seed, self.name, p) for p in self.positions]
+
+    def per_step(self) -> torch.Generator:
+        """A CPU generator that is the same for all clips of the step, on all processes."""
+        return seeding.torch_generator(self.seed, self.name, "step", self.step_position)
+
+    def uniform(self, *shape: int, device: torch.device | None = None) -> Tensor:
+        """(B, *shape) in [0, 1), on the CPU by default."""
+        values = torch.stack([torch.rand(shape, generator=g) for g in self.per_clip()])
+        return to_device(values, device or values.device)
+
+    def normal(self, *shape: int, device: torch.device | None = None) -> Tensor:
+        """(B, *shape) standard normal, on the CPU by default."""
+        if device is not None and device.type == "meta":
+            return torch.empty(len(self.positions), *shape, device=device)
+        values = torch.stack([torch.randn(shape, generator=g) for g in self.per_clip()])
+        return to_device(values, device or values.device)
+
+
+class Encoded(NamedTuple):
+    """The input of a latent loss. Latents are (B, c, t, h, w), and zero where not kept.
+
+    Trailing groups that the whole batch drops are not encoded, so t varies between steps.
+    """
+
+    x: Tensor
+    """The whole, unmasked clips (B, 3, T, H, W)."""
+    mean: Tensor
+    logvar: Tensor
+    z: Tensor
+    """The posterior's sample, before any transform."""
+    kept: Tensor
+    """(B, 1, t, h, w) in float32: 1 where the decoder gets the latent, 0 where it gets the pad."""
+
+
+class DecoderInput(NamedTuple):
+    """What is decoded, and what the result is compared with. The sizes must stay consistent."""
+
+    z: Tensor
+    """Padded latents (B, c, t, h, w)."""
+    target: Tensor
+    """Pixels (B, 3, T, H, W) for the pixel losses and the discriminator."""
+    kept: Tensor
+    """(B, 1, t, h, w) in float32: 0 at the pad, otherwise 1."""
+    known: Tensor
+    """Like ``kept``, but also 0 where pixels were hidden. ``weight_predicted`` applies at 0."""
+
+
+class Regularizer(nn.Module):
+    """Override :meth:`transform`, :meth:`loss` or both. Parameters are trained with the VAE."""
+
+    def transform(self, inputs: DecoderInput, draws: Draws) -> DecoderInput:
+        """Change what is decoded in training steps."""
+        return inputs
+
+    def loss(self, encoded: Encoded, draws: Draws) -> Tensor | None:
+        """The unweighted loss (B,) of each clip, which must not depend on the other clips."""
+        return None
+
+    def forward(
+        self, encoded: Encoded, inputs: DecoderInput | None, draws: Draws
+    ) -> tuple[Tensor | None, DecoderInput | None]:
+        """Run both hooks: ZeRO 3 gathers a module's parameters only around ``forward``."""
+        loss = self.loss(encoded, draws.named("loss"))
+        return loss, None if inputs is None else self.transform(inputs, draws)
+
+
+@dataclass(frozen=True, kw_only=True)
+class PluginConfig:
+    """Base of the three families."""
+
+    name: ClassVar[str]
+    manual: ClassVar[str] = "docs/objective.md"
+
+    def __post_init__(self) -> None:
+        ranges.check(self)
+
+
+@dataclass(frozen=True, kw_only=True)
+class RegularizerConfig(PluginConfig, ABC):
+    """The family of ``objective.regularizers``."""
+
+    @abstractmethod
+    def build(self, latents: LatentFacts) -> Regularizer:
+        """The module, with fresh weights from torch's current generator."""
+
+    def check(self, grid: Grid) -> None:
+        """Raise ValueError if clips of this size cannot be used."""
+        return
+
+    def smallest(self, grid: Grid) -> Grid:
+        """The smallest grid that the transform can make of ``grid``."""
+        return grid
+
+
+@dataclass(frozen=True, kw_only=True)
+class LatentLossConfig(RegularizerConfig):
+    """Base of the regularizers that have a loss, and so need a trainable encoder."""
+
+    weight: ranges.Weight
+    """Factor on this loss."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class PixelLossConfig(PluginConfig, ABC):
+    """The family of ``objective.pixel_losses``."""
+
+    weight: ranges.Weight
+    """Factor on this loss."""
+
+    @abstractmethod
+    def build(self) -> nn.Module:
+        """A module that maps ``(recon, target, draws)`` to a loss (B,). It is not trained."""
+
+
+def mean_over_clips(loss: Tensor | None, clips: int, *, where: str) -> Tensor:
+    """The mean () of a plugin's loss.
+
+    Raises:
+        ConfigError: unless it has one value for each clip.
+    """
+    if loss is None or loss.shape != (clips,):
+        got = None if loss is None else tuple(loss.shape)
+        raise ConfigError(f"{where}: the loss has shape {got}; return one per clip, ({clips},)")
+    return loss.float().mean()
