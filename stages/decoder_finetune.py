@@ -13,6 +13,7 @@ from pvvae.planning.flops import slot_counter
 from pvvae.pretrained.inherited import inherited_from
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig
+from pvvae.vae.regularized import refuse_latent_losses
 from pvvae.vae.trainer import train
 
 
@@ -21,11 +22,12 @@ class Config(VAETrainingConfig):
     """The encoder is frozen, the GAN is on throughout, and nothing is dropped unless asked for."""
 
     steps: Steps = 50_000
-    """Section 3.2."""
+    """Number of training steps (section 3.2)."""
     objective: ObjectiveConfig = ObjectiveConfig(max_drop_ratio=0.0, gan_start=0)
 
     def __post_init__(self) -> None:
         super().__post_init__()
+        refuse_latent_losses(self.objective.active_regularizers)
         if self.init is None:
             raise ConfigError(
                 "init: this stage trains the decoder of a trained VAE; name its run folder or "
