@@ -29,7 +29,7 @@ def check_observed(vae: PredictiveVAE, *, frames: int, observed: int) -> None:
     """
     valid_length(vae, observed, "observed")
     if observed >= frames:
-        raise ConfigError(f"observed: must leave some of {frames} frames, got {observed}")
+        raise ConfigError(f"observed: must be less than frames ({frames}), got {observed}")
 
 
 def predicted(vae: PredictiveVAE, clip: Frames, *, observed: int, seed: int = 0) -> Frames:

@@ -22,7 +22,7 @@ class DrawingConfig(FrameSize, RunConfig):
     """Base of configs of stages that draw clips by their seed."""
 
     num: Several = 2048
-    """Clips: section 4.1; drawn by ``seed``."""
+    """Number of clips, drawn by ``seed`` (section 4.1)."""
     manifest: str | None = None
     """File that lists the drawn clips with their checksums, for all runs that share them; None is
     ``RUN/eval_manifest.json``."""

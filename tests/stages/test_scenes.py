@@ -76,7 +76,7 @@ def test_where_nothing_moves_there_is_no_error_of_what_moves(box: Path, tmp_path
     ("word", "line"),
     [
         ("observed=8", "observed: a clip must have 1 + n * 4 frames, got 8"),
-        ("observed=17", "observed: must leave some of 17 frames, got 17"),
+        ("observed=17", "observed: must be less than frames (17), got 17"),
         ("scenes.frames=16", "scenes.frames: a clip must have 1 + n * 4 frames, got 16"),
     ],
 )

@@ -33,7 +33,8 @@ class SpeedConfig(ClipShape, RunConfig):
     rounds: Count = 100
     """Rounds that are timed."""
     precision: Literal["fp32", "bf16"] = "bf16"
-    """The paper names none; bf16, ours, as everybody trains and samples on GPUs."""
+    """Compute precision. The paper names none; bf16, ours, as everybody trains and samples on
+    GPUs."""
 
     def __post_init__(self) -> None:
         check_ranges(self)

@@ -122,5 +122,5 @@ def _write(path: Path, rows: Mapping[str, Sequence[Frames]]) -> Path:
             write_bytes(path, file.getvalue())
             return path
     raise ConfigError(
-        f"{path}: {file.tell():,} bytes at its smallest, and it may have {MOST_BYTES:,}"
+        f"{path}: {file.tell():,} bytes at the lowest quality exceeds the limit of {MOST_BYTES:,}"
     )

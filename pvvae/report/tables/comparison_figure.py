@@ -55,9 +55,9 @@ class SampleFigure:
     """Which samples are shown of Table 1, by their numbers."""
 
     samples: tuple[Number, ...]
-    """Their numbers, from 0."""
+    """Indices of the samples to show, from 0."""
     frames: tuple[Number, ...] = (0, 8, 16)
-    """Ours: the ends and the middle of 17."""
+    """Indices of the frames to show. Ours: the ends and the middle of 17."""
     crops: tuple[BarPlace, ...] = ()
     """[sample, frame, top, left, side] of each square that is enlarged."""
 
