@@ -21,6 +21,7 @@ from arch.lapped.transform import (
     Overlap,
     Projection,
     constant,
+    deblock,
     fit_transform,
     whitening,
 )
@@ -286,4 +287,4 @@ class Head(Projection):
     """Tokens of the finest level -> pixels."""
 
     def forward(self, x: Tensor, *, first: bool = True) -> Tensor:
-        return from_patches(super().forward(x), PATCH, first=first)
+        return deblock(from_patches(super().forward(x), PATCH, first=first))

@@ -22,6 +22,8 @@ PATCH_SIZE = 3 * PATCH.time * PATCH.space**2
 STRIDE = Stride(time=4, space=16)
 AXES = (2, 3)
 """Height and width in tokens (B, t, h, w, D)."""
+DEBLOCKING = 1 / 8
+"""Strength of :func:`deblock`: it leaves a quarter of the third difference; 1/6 would leave none."""
 LINEAR_RATE = 1 / 16
 """Learning rate of the linear path relative to that of the blocks: it starts near an optimum."""
 
@@ -78,6 +80,24 @@ def mix_pairs(x: Tensor, matrix: Tensor, *, axis: int) -> Tensor:
     pairs = inner.reshape(*x.shape[:3], inner.shape[3] // 2, len(matrix))
     mixed = F.linear(pairs, matrix).reshape(inner.shape)
     return torch.cat([first, mixed, last], dim=3).transpose(axis, 3)
+
+
+def deblock(x: Tensor) -> Tensor:
+    """Smooth pixels (..., H, W) across the borders of the finest tokens.
+
+    The two pixels at a border move so that the third difference across it shrinks. Ramps and
+    parabolas pass unchanged, and the filter is invertible, so it sets no limit on sharpness.
+    """
+    # Dense products: at training sizes they are faster than strided slices.
+    return _deblocking(x.shape[-2], like=x) @ F.linear(x, _deblocking(x.shape[-1], like=x))
+
+
+def _deblocking(size: int, *, like: Tensor) -> Tensor:
+    """The filter along one axis, as a matrix (size, size)."""
+    index = torch.arange(size, device=like.device)
+    identity = (index[:, None] == index).to(like.dtype)
+    a, b, c, d = identity[2:-2].view(-1, PATCH.space, size).unbind(1)  # a b | c d
+    return identity + DEBLOCKING * (b - c).T @ (a - 3 * b + 3 * c - d)
 
 
 @dataclass(frozen=True)
