@@ -58,9 +58,9 @@ class ObjectiveConfig:
     weight_diff: Weight = 1.0
     """Weight of the temporal-difference loss relative to the MSE; 1 in Eq. 1."""
     weight_predicted: Weight | None = None
-    """Factor on the gradient of all pixel losses at withheld frames; null is 1, as in Eq. 1. Their
-    errors are many times larger, and in a short run they drown the observed frames. Less than 1
-    also weakens how much prediction shapes the latents. Logged losses are not weighted."""
+    """Weight of withheld pixels in all pixel losses; null is 1, as in Eq. 1. Their errors are many
+    times larger, and in a short run they drown the observed frames. Less than 1 also weakens how
+    much prediction shapes the latents. Logged losses are not weighted."""
     weight_lpips: Weight = 1.0
     """Weight of the LPIPS loss (lambda_lpips), as in SSVAE, VidTok and WF-VAE."""
     lpips_net: Literal["vgg", "alex"] = "vgg"
@@ -380,12 +380,17 @@ class Objective:
         self, slot: SlotOutput, discriminator: nn.Module | None = None
     ) -> PixelGradients:
         """:meth:`pixel_gradients` of a slot."""
+        pixel_weights = None
+        if self.config.weight_predicted is not None and slot.known is not None:
+            cells = slot.known + self.config.weight_predicted * (1 - slot.known)
+            pixel_weights = cells_to_pixels(cells, slot.recon.shape[2:])
         return self.pixel_gradients(
             slot.recon,
             slot.target,
             frames=slot.lpips_frames,
             discriminator=discriminator,
             draws=slot.draws,
+            pixel_weights=pixel_weights,
         )
 
     def backward_loss(
@@ -393,11 +398,7 @@ class Objective:
     ) -> tuple[Tensor, dict[str, Tensor]]:
         """A scalar with the gradient, but not the value, of the whole loss; and all its terms."""
         latent, weights = self._latent_terms(slot), self.config.weights
-        total = gradients.total
-        if self.config.weight_predicted is not None and slot.known is not None:
-            cells = slot.known + self.config.weight_predicted * (1 - slot.known)
-            total = total * cells_to_pixels(cells, total.shape[2:])
-        loss = (slot.recon * total.to(slot.recon.dtype)).sum()
+        loss = (slot.recon * gradients.total.to(slot.recon.dtype)).sum()
         for name, term in latent.items():
             loss = loss + weights[name] * term
         return loss, gradients.losses | {name: term.detach() for name, term in latent.items()}
@@ -426,6 +427,7 @@ class Objective:
         frames: Tensor | None = None,
         discriminator: nn.Module | None = None,
         draws: Draws | None = None,
+        pixel_weights: Tensor | None = None,
     ) -> PixelGradients:
         """Losses at a reconstruction and their gradients, the GAN's not scaled yet.
 
@@ -435,19 +437,31 @@ class Objective:
             frames: indices into T for LPIPS; None is all.
             discriminator: the network itself, not its engine; None while the GAN is off.
             draws: for plugins.
+            pixel_weights: (B, 1, T, H, W). They weight the squared errors of L_MSE and L_Diff, and
+                the gradients of the other losses, which are not sums over pixels.
         """
         leaf = recon.detach().float().requires_grad_(True)
         bf16 = self.config.lpips_precision == "bf16"
         losses = self.pixel_losses(leaf, x.float(), frames=frames, lpips_bf16=bf16, draws=draws)
         weights = self.config
-        rec = weights.weight_rec * (losses["mse"] + weights.weight_diff * losses["diff"])
+        mse, diff = losses["mse"], losses["diff"]
+        if pixel_weights is not None:
+            mse = squared_error(leaf, x.float(), pixel_weights).mean()
+            diff = temporal_difference(leaf, x.float(), pixel_weights).mean()
+
+        def weighted(gradient: Tensor) -> Tensor:
+            return gradient if pixel_weights is None else gradient * pixel_weights
+
+        rec = weights.weight_rec * (mse + weights.weight_diff * diff)
         gradients = {"rec": torch.autograd.grad(rec, leaf)[0]}
         for name, loss in losses.items():
             if name not in ("mse", "diff"):
-                gradients[name] = torch.autograd.grad(self.config.weights[name] * loss, leaf)[0]
+                (gradient,) = torch.autograd.grad(self.config.weights[name] * loss, leaf)
+                gradients[name] = weighted(gradient)
         at_head = None
         if discriminator is not None:
             losses["gan"], gan = self._adversarial_gradient(leaf, discriminator)
+            gan = weighted(gan)
             if self._adaptive is not None:
                 at_head = self._adaptive.gradients(PixelGradients(gradients, {}).total, gan)
             gradients["gan"] = weights.weight_gan * gan

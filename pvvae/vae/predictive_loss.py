@@ -45,7 +45,8 @@ class PredictiveLoss(nn.Module):
     def forward(self, x: Tensor) -> tuple[Tensor, dict[str, Tensor]]:
         """The loss () of clips (B, 3, T, H, W) in [-1, 1], and its unweighted terms for logging.
 
-        Masks and noise follow torch's global generator.
+        Masks and noise follow torch's global generator. ``weight_predicted`` changes the gradient
+        but not the returned values.
         """
         backbone, objective = self.model.backbone, self.objective
         with said_of("clips"):

@@ -31,18 +31,23 @@ def kl_divergence(
     return (group * mask).sum(1) / observed
 
 
-def squared_error(recon: Tensor, x: Tensor) -> Tensor:
+def squared_error(recon: Tensor, x: Tensor, weights: Tensor | None = None) -> Tensor:
     """Mean squared error of each clip: (B, C, T, H, W) twice -> (B,). L_MSE, section 3.2."""
-    return (recon - x).square().flatten(1).mean(1)
+    errors = (recon - x).square()
+    return (errors if weights is None else errors * weights).flatten(1).mean(1)
 
 
-def temporal_difference(recon: Tensor, x: Tensor) -> Tensor:
+def temporal_difference(recon: Tensor, x: Tensor, weights: Tensor | None = None) -> Tensor:
     """Mean squared error between frame-to-frame changes of each clip: -> (B,). L_Diff, section 3.2.
 
     Still regions cancel out of it, so that copying them earns nothing: the motion-aware objective.
     The paper gives no norm; the square is ours, as in L_MSE.
     An image has no changes: for T = 1 the loss is zero, not NaN.
+    A change takes the smaller of its two pixels' ``weights`` (B, 1, T, H, W), so that a badly
+    predicted frame does not pull the observed frame next to it at full weight.
     """
     if x.shape[2] == 1:
         return recon.new_zeros(recon.shape[0])
-    return squared_error(recon.diff(dim=2), x.diff(dim=2))  # over (B, C, T - 1, H, W)
+    if weights is not None:
+        weights = torch.minimum(weights[:, :, 1:], weights[:, :, :-1])
+    return squared_error(recon.diff(dim=2), x.diff(dim=2), weights)  # over (B, C, T - 1, H, W)
