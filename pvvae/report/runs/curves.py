@@ -102,7 +102,8 @@ def stage_plots(groups: Sequence[RunGroup], stage: str) -> list[tuple[str, str]]
         series = [s for group in groups for s in _logged(group, stage, panel)]
         if any(value for s in series for value in s.y):
             svg = draw(series, name=f"{stage}-{panel.name}", xlabel="step", log=panel.log)
-            plots.append((panel.title, svg))
+            dashed = any(one.drawn == "floor" for one in series)
+            plots.append((panel.title if dashed else panel.title.partition("; dashed")[0], svg))
     return plots
 
 
