@@ -25,11 +25,14 @@ def without_added_defaults(plain: Any, config: Any) -> Any:
     """``plain``, the encoded ``config``, without added keys that are at their defaults."""
     if isinstance(config, tuple):
         return [without_added_defaults(*pair) for pair in zip(plain, config, strict=True)]
+    if isinstance(config, dict):
+        return {key: without_added_defaults(item, config.get(key)) for key, item in plain.items()}
     if not dataclasses.is_dataclass(config):
         return plain
     added: set[str] = set()
     for base in inspect.getmro(type(config)):  # a plugin's config may extend one of ours
-        if original := _original_keys().get(f"{base.__module__}.{base.__name__}"):
+        original = _original_keys().get(f"{base.__module__}.{base.__name__}")
+        if original is not None:
             added |= defaults_of(base).keys() - original
     defaults = defaults_of(config)
     return {
