@@ -22,6 +22,7 @@ FOR_USERS = {
     "first_queries": "docs/studies.md: probes of one's own",
     "handle_error": "socketserver calls it",
     "log_message": "http.server calls it",
+    "sample_dropped": "docs/api.md: public since the first release",
     "strided_queries": "docs/studies.md: probes of one's own",
     "tracking_means": "docs/studies.md: probes of one's own",
 }

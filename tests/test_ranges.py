@@ -40,11 +40,14 @@ ZERO = {
     "weight_predicted",
     *("encoder_blocks", "decoder_blocks", "encoder_attentions", "decoder_attentions", "min_side"),
     *("speed", "predictability", "sprites", "max_unusable", "quality", "camera_motion"),
+    *("max_ratio", "cosine_margin", "structure_margin", "probability"),
 }
 """Keys of which 0 means something in every class that has them, but for those in ``NEEDED``."""
 NEEDED = {"ViTConfig.encoder_blocks", "ViTConfig.decoder_blocks", "HeldOutConfig.clips"}
 NEEDED |= {"SceneSet.clips"}
 FIRST = {"SampleFVDConfig.num", "SpeedConfig.warmup", "SampleFigure.frames"}
+FIRST |= {"MixtureConfig.weights", "LocalCorrelationConfig.threshold"}
+FIRST |= {f"{loss}Config.weight" for loss in ("Alignment", "Dino", "LocalCorrelation")}
 """The other way round: keys that must be above 0 in other classes, and may be 0 in these."""
 
 

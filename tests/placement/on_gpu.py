@@ -23,8 +23,10 @@ from pvvae.training.monitoring.monitor import Monitor
 from pvvae.vae.objective import Objective
 from stages import program
 from tests.arch.published_wan import WAN22
+from tests.objective_plugins import all_terms, write_small_dino
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.simulated_gpu import GPU, WAITS, PlacementError
+from tests.stages.curves import in_words
 from tests.stages.short import STAGES, THIN, overrides, run_stage
 from tests.tiny import CONFIGS
 
@@ -100,6 +102,19 @@ def test_a_step_waits_for_finiteness_norms_and_stop_requests_only(
     monkeypatch.setenv(VARIABLE, str(tmp_path / "stop"))
     monkeypatch.setattr(Monitor, "before", lambda *_: marks.append(len(WAITS)))
     run_stage(stage, shards, runs, *words, *FAST, "steps=3", f"run={tmp_path}/run", arch=arch)
+    waits = WAITS[marks[1] : marks[2]]
+    assert len(waits) == 3, "\n".join(waits)
+
+
+def test_plugins_of_the_objective_add_no_wait(shards, tmp_path, monkeypatch):
+    marks = []
+    monkeypatch.setenv(VARIABLE, str(tmp_path / "stop"))
+    monkeypatch.setattr(Monitor, "before", lambda *_: marks.append(len(WAITS)))
+    objective = all_terms(write_small_dino(tmp_path / "dino"))
+    objective |= {"masking": {"name": "tubes"}, "weight_predicted": 0.5}
+    bucket = {"frames": 5, "height": 48, "width": 48, "batch": 1}
+    words = in_words({"objective": objective, "data.buckets": [bucket], "pad": "repeat"})
+    run_stage("predictive", shards, tmp_path, *GAN, *FAST, *words, "init=null", "steps=3")
     waits = WAITS[marks[1] : marks[2]]
     assert len(waits) == 3, "\n".join(waits)
 
