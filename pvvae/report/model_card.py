@@ -67,7 +67,8 @@ def model_card(run: Path, config: AutoencoderConfig, *, repo: str, step: int) ->
         step: of the checkpoint.
     """
     records = _trained(run)
-    dropped = any((r.config.get("objective") or {}).get("max_drop_ratio") for r in records)
+    objectives = [record.config.get("objective") or {} for record in records]
+    dropped = any(one.get("masking") or one.get("max_drop_ratio") for one in objectives)
     parts = {
         "title": repo.partition("/")[2],
         "repo": repo,
