@@ -1,4 +1,4 @@
-# make quickstart   every stage on real video, then the page (10 minutes on two cores)
+# make quickstart   every stage on real video, then the page (minutes on two cores)
 # make demo         what the networks of the box do, on a page (a minute; where there is a box)
 # make test         the tests, two at a time (WORKERS=N)   make check   format, lint, types, import law
 # make matrix       ZeRO stages and numbers of processes             make setup   .venv alone
@@ -19,10 +19,8 @@ WORKERS ?= 2
 demo: $(READY)
 	@$(BIN)/pvvae demo
 
-# From the box where there is one, else from nothing.
-BOX := $(wildcard pvvae/pretrained/models/box.json)
 quickstart: $(READY)
-	@$(BIN)/pvvae pipeline configs/quickstart$(if $(BOX),,_scratch).yaml --with-parent
+	@$(BIN)/pvvae pipeline configs/lapped/quickstart/pipeline.yaml --with-parent
 
 # One thread each, on as many cores: a file's tests stay together, so that they share what is trained.
 # What Python compiles it keeps, whatever the environment says: the next run begins sooner.

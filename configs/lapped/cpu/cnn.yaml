@@ -1,31 +1,34 @@
-# Your videos, no GPU: a small CNN VAE that ends above the PCA baseline, in minutes on two cores.
-# Run: pvvae train configs/lapped/cpu/cnn.yaml
+# Your videos, no GPU: a CNN VAE of 0.7M parameters that ends above the PCA baseline, in minutes on two cores.
+# Run: pvvae train configs/lapped/cpu/cnn.yaml --processes 2
+# The numbers won at equal CPU time on validation clips (docs/results.md). More steps give a better VAE.
 stage: predictive
-run: runs/lapped/cpu/cnn
+run: runs/lapped/cpu/cnn/predictive
 backbone:
   name: lapped_cnn
   latent_channels: 64
   channels: [32, 96, 128]
-  encoder_blocks: [2, 1, 0]
+  encoder_blocks: [2, 1, 0]      # blocks at the finest level gain the most in a short run
   decoder_blocks: [2, 1, 1]
   predictor_blocks: 3
   expansion: 1
-steps: 700
+steps: 2500
 data:
   train: data/mine/train
   held_out: data/mine/held_out
-  slots: 1
-  buckets:
-    - {frames: 17, height: 64, width: 64, batch: 4}
+  slots: 2
+  buckets:                       # several shapes of about equal cost
+    - {frames: 17, height: 64, width: 64, batch: 2, weight: 4}
+    - {frames: 17, height: 80, width: 112, batch: 1}
+    - {frames: 17, height: 96, width: 80, batch: 1}
   min_scale: 0.7
   camera_motion: 0.2
-held_out: {clips: 64, frames: 17, height: 64, width: 64}
+held_out: {clips: 32, frames: 17, height: 64, width: 64}
 objective:
-  max_drop_ratio: 1.0
+  max_drop_ratio: 1.0            # the paper's
   drop: sample
-  weight_predicted: 0.1
-  weight_lpips: 0.0
+  weight_predicted: 0.1          # 0.3 costs reconstruction and predicts no better
+  weight_lpips: 0.0              # it would cost more than the VAE
 discriminator: null
-optimizer: {lr: 1.2e-2, betas: [0.9, 0.99], schedule: cosine, final_ratio: 0.01, warmup: 50}
+optimizer: {lr: 8e-3, betas: [0.9, 0.99], schedule: cosine, final_ratio: 0.01, warmup: 50}
 engine: {zero_stage: 0, precision: fp32}
 loop: {log_every: 100, evaluate_every: 500, checkpoint_every: 500}

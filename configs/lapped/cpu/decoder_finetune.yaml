@@ -1,0 +1,10 @@
+# After cnn.yaml: trains the decoder alone, with a perceptual loss. The latents stay the same.
+# Run: pvvae train configs/lapped/cpu/decoder_finetune.yaml --processes 2
+# For another run, add: init=RUN 'backbone={like: RUN}' run=NEW
+extends: cnn.yaml
+stage: decoder_finetune
+run: runs/lapped/cpu/cnn/decoder_finetune
+init: runs/lapped/cpu/cnn/predictive
+steps: 1000
+objective: {max_drop_ratio: 0.0, drop: batch, weight_predicted: null, weight_lpips: 0.1, lpips_net: alex, lpips_frames: 2}
+optimizer: {lr: 1.5e-3}

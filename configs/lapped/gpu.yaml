@@ -1,0 +1,14 @@
+# Your videos on one GPU: a lapped CNN at 256 pixels. Never trained: sizes and rate lie between the CPU's and the paper's.
+# Run: pvvae data prepare VIDEOS data/mine; pvvae train configs/lapped/gpu.yaml
+extends: [cnn/predictive.yaml, ../own/data.yaml]
+run: runs/lapped/gpu
+backbone: {channels: [96, 256, 512], encoder_blocks: [3, 3, 3], decoder_blocks: [5, 5, 4], predictor_blocks: 6}
+data:
+  buckets:
+    - {frames: 17, height: 256, width: 256, batch: 1, weight: 2}
+    - {frames: 17, height: 144, width: 256, batch: 2}
+    - {frames: 17, height: 256, width: 144, batch: 2}
+  min_scale: 0.5
+  camera_motion: 0.2
+objective: {drop: sample, lpips_frames: 4, gan_start: 15000}
+optimizer: {lr: 1.5e-3, warmup: 500}

@@ -1,0 +1,10 @@
+# Quickstart: fits the start and takes a few steps on single frames.
+extends: predictive.yaml
+stage: image_pretrain
+run: runs/lapped_quickstart/cnn/image_pretrain
+init: null
+steps: 40
+data: {buckets: [{frames: 1, height: 96, width: 96, batch: 2}]}
+held_out: {frames: 1}
+objective: {max_drop_ratio: 0.0, drop: batch, weight_predicted: null}
+optimizer: {lr: 2e-3, warmup: 10}
