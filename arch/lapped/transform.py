@@ -22,8 +22,10 @@ PATCH_SIZE = 3 * PATCH.time * PATCH.space**2
 STRIDE = Stride(time=4, space=16)
 AXES = (2, 3)
 """Height and width in tokens (B, t, h, w, D)."""
+PANS = ((0, 1), (1, 0), (0, -1), (-1, 0), (0, 0), (0, 3), (3, 0), (0, -3), (-3, 0), (0, 0))
+"""Velocities, in pixels per frame, with which a fit animates images."""
 DEBLOCKING = 1 / 8
-"""Strength of :func:`deblock`: it leaves a quarter of the third difference; 1/6 would leave none."""
+"""Strength of :func:`deblock`: it leaves a quarter of the third difference."""
 LINEAR_RATE = 1 / 16
 """Learning rate of the linear path relative to that of the blocks: it starts near an optimum."""
 
@@ -111,7 +113,7 @@ class Transform:
 
 def fit_transform(clips: Sequence[Tensor], *, channels: tuple[int, int, int]) -> Transform:
     """Fit level after level to ``clips``, each (B, 3, T, H, W) of any valid size."""
-    videos = [_animated(x) if x.shape[2] == 1 else x for x in clips]
+    videos = [_animated(x, number=i) if x.shape[2] == 1 else x for i, x in enumerate(clips)]
     videos.append(smooth_noise(STRIDE, patches=4 * channels[2]))
     tokens = [to_patches(x, PATCH) for x in videos]
     fine = principal_components(tokens, channels[0])
@@ -132,10 +134,13 @@ def fit_transform(clips: Sequence[Tensor], *, channels: tuple[int, int, int]) ->
     return Transform((fine, middle, coarse), overlaps)
 
 
-def _animated(images: Tensor) -> Tensor:
-    """Images as clips that drift by one pixel, so that some components are left for motion."""
-    shifted = F.pad(images, (1, 0, 1, 0, 0, 0), mode="replicate")[..., :-1, :-1]
-    return torch.cat([images.lerp(shifted, i / PATCH.time) for i in range(1 + PATCH.time)], dim=2)
+def _animated(images: Tensor, *, number: int) -> Tensor:
+    """Images as clips that pan, each batch in its own way, so that motion gets components too."""
+    down, right = PANS[number % len(PANS)]
+    frames = [images]
+    for _ in range(PATCH.time):
+        frames.append(F.pad(frames[-1], (right, -right, down, -down, 0, 0), mode="replicate"))
+    return torch.cat(frames, dim=2)
 
 
 def _overlap(basis: Tensor, *, axis: int) -> Tensor:
