@@ -50,7 +50,7 @@ def test_a_shape_that_fades_in_its_place_gains_nothing(tmp_path, monkeypatch):
     ("word", "message"),
     [
         ("side=30", "side: this VAE takes multiples of 8 pixels, got 30"),
-        ("observed=17", "observed: must be less than frames (17), got 17"),
+        ("observed=17", r"observed: must be less than frames \(17\), got 17"),
     ],
 )
 def test_clips_that_cannot_be_predicted_are_refused_by_their_key(word, message, tmp_path):

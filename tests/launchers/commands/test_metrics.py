@@ -82,4 +82,5 @@ def test_a_named_file_of_i3d_is_the_one_that_is_read(folders: Path, told: Told) 
             clip = np.random.default_rng(0).integers(0, 255, (9, 16, 16, 3), np.uint8)
             np.save(folders / side / f"{name}.npy", clip)
     line = told("metrics", folders / "A", folders / "B", "--metrics", "fvd", "--i3d", other)
-    assert f"{other}: sha256 is " in line
+    assert f"{other}: cannot be read as weights" in line
+    assert "its sha256 should be " in line

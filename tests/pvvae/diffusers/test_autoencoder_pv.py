@@ -226,7 +226,8 @@ def test_every_weight_but_the_pad_is_trained(vae):
     vae.train()
     vae(clip()).sample.square().mean().backward()
     silent = [name for name, weight in vae.named_parameters() if weight.grad is None]
-    assert silent == ["pad"]
+    # Like the pad, a predictor takes part only where frames are withheld.
+    assert [name for name in silent if ".predictor." not in name] == ["pad"]
 
 
 def test_an_average_of_weights_is_kept_saved_and_loaded(small, tmp_path):

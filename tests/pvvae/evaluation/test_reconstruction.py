@@ -141,5 +141,5 @@ def test_without_a_predictor_nothing_is_predicted(examiner):
     examiner.predictor = None
     rows = [examiner.examine(x[None], number=i, latent=False)[0] for i, x in enumerate(clips(2))]
     found = summarise(rows, frames=17, group=4, fvd_frames="all", seed=0)
-    assert sorted(found.metrics) == ["lpips", "psnr", "rfvd", "ssim"]
+    assert sorted(found.metrics) == ["lpips", "psnr", "rfvd", "seam_ratio", "ssim"]
     assert "prediction" not in found.facts

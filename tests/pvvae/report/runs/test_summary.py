@@ -58,7 +58,8 @@ def test_a_vae_of_one_stage_is_a_whole_sentence_and_no_more(
 ) -> None:
     shutil.copytree(runs / "cnn" / stage, tmp_path / "own" / stage)
     told = f"own is a video VAE, trained on data/toy/train for 40 steps of {learned}."
-    assert words(tmp_path) == told
+    verdict = f"own, stage {stage}: held-out PSNR is 24.00 dB, 4.00 dB above its own start."
+    assert words(tmp_path).splitlines() == [told, verdict]
 
 
 def test_clips_are_counted_by_latents_of_the_same_folder_alone(runs: Path, tmp_path: Path) -> None:
