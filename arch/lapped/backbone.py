@@ -36,6 +36,9 @@ from arch.registry import register
 Blocks = Annotated[int, Range(0, 1000)]
 INITIAL_NOISE = 0.02
 """Deviation of a fresh posterior before whitening: far below the error of the fit."""
+FINE_RATE = 4.0
+"""Relative learning rate of the narrow blocks at the finest level. At the rate that suits them,
+most gates of the wider blocks would close for good."""
 PIXEL_GAIN = 1 / 32
 """Stands in for whitening where the inputs are pixels, which are strongly correlated."""
 
@@ -77,9 +80,12 @@ class LappedCNNConfig(BackboneConfig):
 
     def level_blocks(self, level: int, count: int) -> nn.Sequential:
         """Fresh blocks for one level."""
-        gain = self.gains()[level]
+        gain, rate = self.gains()[level], FINE_RATE if level == 0 else 1.0
         return nn.Sequential(
-            *(ConvBlock(gain, expansion=self.expansion, temporal=level > 0) for _ in range(count))
+            *(
+                ConvBlock(gain, expansion=self.expansion, temporal=level > 0, rate=rate)
+                for _ in range(count)
+            )
         )
 
     def build(self) -> "Lapped":

@@ -28,20 +28,24 @@ def zero_linear(inputs: int, outputs: int) -> nn.Linear:
 
 
 class ConvBlock(Stream, nn.Module):
-    """A gated MLP around a depthwise 3 x 3 convolution; ``temporal`` adds the previous group."""
+    """A gated MLP around a depthwise 3 x 3 convolution; ``temporal`` adds the previous group.
+
+    Its linear layers learn ``rate`` times as fast as the optimizer's rate says.
+    """
 
     gain: Tensor
 
-    def __init__(self, gain: Tensor, *, expansion: int, temporal: bool) -> None:
+    def __init__(self, gain: Tensor, *, expansion: int, temporal: bool, rate: float = 1.0) -> None:
         super().__init__()
         channels, hidden = len(gain), expansion * len(gain)
-        self.temporal = temporal
+        self.temporal, self.rate = temporal, rate
         self.register_buffer("gain", constant(gain), persistent=False)
         self.norm = nn.RMSNorm(channels, eps=NORM_EPS, elementwise_affine=False)
         self.expand = nn.Linear((1 + temporal) * channels, 2 * hidden)
         self.conv = nn.Conv2d(2 * hidden, 2 * hidden, 3, padding=1, groups=2 * hidden)
         if not self.conv.weight.is_meta:
             self.conv.weight.data[:, :, 1, 1] += 0.7  # the centre dominates at first
+            self.expand.weight.data /= rate
         self.out = zero_linear(hidden, channels)
 
     def forward(self, x: Tensor) -> Tensor:
@@ -54,9 +58,11 @@ class ConvBlock(Stream, nn.Module):
             kept = (y[:, -1:].clone(),)
             before = torch.cat([y[:, :1] if past is None else past[0], y], dim=1)[:, :-1]
             y = torch.cat([y, CHANGE_GAIN * (y - before)], dim=-1)
-        y = self.conv(self.expand(y).flatten(0, 1).permute(0, 3, 1, 2))  # stays channels-last
+        y = self.conv(
+            self.expand(y * self.rate).flatten(0, 1).permute(0, 3, 1, 2)
+        )  # stays channels-last
         gate, value = rearrange(y, "(b t) d h w -> b t h w d", b=x.shape[0]).chunk(2, dim=-1)
-        return torch.add(x, self.out(F.silu(gate) * value), alpha=BRANCH_GAIN), kept
+        return torch.add(x, self.out(F.silu(gate) * value), alpha=BRANCH_GAIN * self.rate), kept
 
 
 class TransformerBranch(Stream, nn.Module):

@@ -26,7 +26,7 @@ PANS = ((0, 1), (1, 0), (0, -1), (-1, 0), (0, 0), (0, 3), (3, 0), (0, -3), (-3, 
 """Velocities, in pixels per frame, with which a fit animates images."""
 DEBLOCKING = 1 / 8
 """Strength of :func:`deblock`: it leaves a quarter of the third difference."""
-LINEAR_RATE = 1 / 16
+LINEAR_RATE = 1 / 4
 """Learning rate of the linear path relative to that of the blocks: it starts near an optimum."""
 
 

@@ -11,4 +11,4 @@ data:
   min_scale: 0.5
   camera_motion: 0.2
 objective: {drop: sample, lpips_frames: 4, gan_start: 15000}
-optimizer: {lr: 1.5e-3, warmup: 500}
+optimizer: {lr: 6e-4, warmup: 500}

@@ -10,5 +10,5 @@ data:
     - {frames: 17, height: 256, width: 144, batch: 7}
     - {frames: 17, height: 512, width: 512, batch: 1}
 objective: {weight_predicted: 0.1, gan_start: 25000}
-optimizer: {lr: 3e-4, betas: [0.9, 0.99], final_ratio: 0.01}
+optimizer: {lr: 2e-4, betas: [0.9, 0.99], final_ratio: 0.01}
 engine: {ema_decay: 0.999}

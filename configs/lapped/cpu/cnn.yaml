@@ -1,6 +1,6 @@
 # Your videos, no GPU: a CNN VAE of 0.7M parameters that ends above the PCA baseline, in minutes on two cores.
 # Run: pvvae train configs/lapped/cpu/cnn.yaml --processes 2
-# The numbers won at equal CPU time on validation clips (docs/results.md). More steps give a better VAE.
+# The numbers were chosen on validation clips (docs/results.md). More steps give a better VAE.
 stage: predictive
 run: runs/lapped/cpu/cnn/predictive
 backbone:
@@ -11,7 +11,7 @@ backbone:
   decoder_blocks: [2, 1, 1]
   predictor_blocks: 3
   expansion: 1
-steps: 2500
+steps: 2000
 data:
   train: data/mine/train
   held_out: data/mine/held_out
@@ -29,6 +29,6 @@ objective:
   weight_predicted: 0.1          # 0.3 costs reconstruction and predicts no better
   weight_lpips: 0.0              # it would cost more than the VAE
 discriminator: null
-optimizer: {lr: 8e-3, betas: [0.9, 0.99], schedule: cosine, final_ratio: 0.01, warmup: 50}
+optimizer: {lr: 3e-3, betas: [0.9, 0.99], schedule: cosine, final_ratio: 0.01, warmup: 50}
 engine: {zero_stage: 0, precision: fp32}
 loop: {log_every: 100, evaluate_every: 500, checkpoint_every: 500}

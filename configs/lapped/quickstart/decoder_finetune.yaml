@@ -5,4 +5,4 @@ run: runs/lapped_quickstart/cnn/decoder_finetune
 init: runs/lapped_quickstart/cnn/predictive
 steps: 60
 objective: {max_drop_ratio: 0.0, drop: batch, weight_predicted: null}
-optimizer: {lr: 1e-3, warmup: 10}
+optimizer: {lr: 4e-4, warmup: 10}

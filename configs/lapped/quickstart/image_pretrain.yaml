@@ -7,4 +7,4 @@ steps: 40
 data: {buckets: [{frames: 1, height: 96, width: 96, batch: 2}]}
 held_out: {frames: 1}
 objective: {max_drop_ratio: 0.0, drop: batch, weight_predicted: null}
-optimizer: {lr: 2e-3, warmup: 10}
+optimizer: {lr: 6e-4, warmup: 10}
