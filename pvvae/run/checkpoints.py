@@ -203,6 +203,9 @@ def _disk_trouble(partial: Path) -> Iterator[None]:
     except Exception as error:
         # Another process that met a full disk has removed the folder from under this one.
         removed = not partial.exists() and partial.parent.is_dir()
+        # Or it is still removing it: the files go before the folder does.
+        if isinstance(error, FileNotFoundError) and partial.parent.is_dir():
+            removed |= partial in Path(error.filename or "").parents
         shutil.rmtree(partial, ignore_errors=True)
         # Making a folder that is removed meanwhile fails with "it exists", which is no refusal.
         if not (removed and isinstance(error, FileExistsError)):

@@ -339,3 +339,10 @@ def test_without_minutes_none_is_ever_due() -> None:
     clock = checkpoints.CheckpointClock(None, clock=lambda: now[0])
     now[0] = 1e9
     assert not clock.due()
+
+
+def test_a_file_that_another_process_is_clearing_away_is_one_line(tmp_path):
+    writer = checkpoints.Writer(tmp_path, keep_last=1)
+    writer.save(1, write=lambda folder: [folder / "removed_meanwhile"], facts={})
+    with pytest.raises(ConfigError, match="the disk is full; another process gave up"):
+        writer.wait()
