@@ -51,7 +51,7 @@ START = """\
 start with:
   pvvae demo                                see what small trained networks can do
   pvvae data prepare VIDEOS data/mine       prepare your own videos ...
-  pvvae train configs/own/cpu.yaml          ... and train on them, without a GPU
+  pvvae train configs/lapped/cpu/cnn.yaml   ... and train on them, without a GPU
   pvvae configs                             list everything that can be trained
   pvvae COMMAND --help                      options and examples of a command
 """

@@ -42,14 +42,15 @@ README = list(TYPED.values())
 ELSEWHERE = [t for t in COMMANDS if not (t.whole and t.page in FOLLOWED)]
 
 SMALLER = {
-    ("train", "configs/own/cpu.yaml"): [  # minutes; the whole path from videos to the page is here
+    ("train", "configs/lapped/cpu/cnn.yaml"): [  # minutes; from videos to the page
         "steps=1",
         "data.buckets=[{frames: 17, height: 64, width: 64, batch: 1}]",
         "held_out={clips: 1, frames: 17, height: 64, width: 64}",
         "loop={log_every: 1, evaluate_every: 1, checkpoint_every: 1}",
+        *("--processes", "1"),
     ],
     # Seconds as it stands, but a stage's process sees the project's own box and this one another.
-    ("train", "configs/own/latents.yaml"): ["vae=runs/own/cpu"],
+    ("train", "configs/own/latents.yaml"): ["vae=runs/lapped/cpu/cnn/predictive"],
     ("train", "configs/own/latte.yaml"): [  # minutes
         "steps=1",
         "batch=2",
@@ -100,6 +101,14 @@ FOREIGN = "FOLDER"
 
 def named(table: dict[tuple[str, ...], object], words: Sequence[str]) -> tuple[str, ...] | None:
     return next((key for key in table if tuple(words[: len(key)]) == key), None)
+
+
+def in_matrix(typed: Typed) -> bool:
+    """The long commands, and those that make their data."""
+    return typed.words[1] in SHOWN_SMALLER or (typed.page, typed.words[1]) == (
+        "docs/studies.md",
+        "data",
+    )
 
 
 def of(program_name: str, typed: Sequence[Typed] = README) -> list[Typed]:
@@ -170,7 +179,7 @@ def test_every_block_is_covered_below():
 @pytest.mark.parametrize(
     "typed",
     [
-        pytest.param(each, marks=[pytest.mark.matrix] if each.words[1] in SHOWN_SMALLER else [])
+        pytest.param(each, marks=[pytest.mark.matrix] if in_matrix(each) else [])
         for each in of("pvvae")
     ],
     ids=str,
@@ -206,7 +215,7 @@ def test_own_videos_end_in_a_page_with_their_reconstructions(world, monkeypatch,
         text=True,
     )
     assert found.stdout.strip().endswith("/bin/pvvae")
-    assert sorted(path.name for path in (world / "runs/own/cpu/clips").glob("*_reconstruction.npy"))
+    assert list(world.glob("runs/lapped/cpu/cnn/predictive/clips/*_reconstruction.npy"))
     assert "Reconstructions" in (world / "report/index.html").read_text()
 
 

@@ -203,7 +203,7 @@ def _close(out: Path) -> None:
     if not (out / "held_out").is_dir():
         return closing(f"{out}: packed", then=[f"pvvae data inspect {out}"])
     own = f"data.train={out}/train data.held_out={out}/held_out"
-    then = [f"pvvae data inspect {out}/train", f"pvvae train configs/own/cpu.yaml {own}"]
+    then = [f"pvvae data inspect {out}/train", f"pvvae train configs/lapped/cpu/cnn.yaml {own}"]
     return closing(f"{out}: prepared", then=then)
 
 

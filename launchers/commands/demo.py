@@ -39,7 +39,7 @@ def add(commands: "Commands") -> None:
         more=EXAMPLE,
         run=_demo,
         made="{page}",
-        then=("pvvae data prepare VIDEOS data/mine", "pvvae train configs/own/cpu.yaml"),
+        then=("pvvae data prepare VIDEOS data/mine", "pvvae train configs/lapped/cpu/cnn.yaml"),
     )
     demo.add_argument(
         "--box", type=Path, metavar="BOX", help="folder of a box; default: the project's own"

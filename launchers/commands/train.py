@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 examples:
-  pvvae train configs/own/cpu.yaml
+  pvvae train configs/lapped/cpu/cnn.yaml
   pvvae train configs/tiny/cnn/predictive.yaml --processes 2
   pvvae train configs/cnn/predictive.yaml --hostfile hosts run=runs/mine optimizer.lr=1e-4
   pvvae train configs/cnn/predictive.yaml --dry
