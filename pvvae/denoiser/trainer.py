@@ -127,7 +127,11 @@ class DenoiserTrainer:
             clips += counted
             self.work.add(SlotWork((len(drawn.x), *self.latents.scale.shape[1:])))
             total += loss.detach() / passes
-            if self.engine.at_boundary and step + 1 < self.config.steps:
+            if (
+                drawn.x.device.type != "cpu"
+                and self.engine.at_boundary
+                and step + 1 < self.config.steps
+            ):
                 self._draw_ahead(step + 1, drawn.x.shape[1:])
             applied = step_all_or_none({self.engine: rate}, losses=[total])
         if not applied:
