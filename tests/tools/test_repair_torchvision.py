@@ -20,4 +20,5 @@ def test_the_tutorials_import_works_with_a_repaired_torchvision(tmp_path):
     environment = os.environ | {"PYTHONPATH": str(tmp_path)}
     tutorial = ["-c", "from diffusers import AutoencoderKLWan, WanPipeline"]
     for words in ([ROOT / "tools/repair_torchvision.py"], tutorial):
-        subprocess.run([sys.executable, *words], env=environment, check=True)
+        done = subprocess.run([sys.executable, *words], env=environment, capture_output=True)
+        assert done.returncode == 0, done.stderr.decode()
