@@ -91,7 +91,7 @@ def test_what_the_demonstration_suggests_runs_where_there_is_no_project(elsewher
     for line in cli.parse(["demo"]).then:
         _, *words = line.split()
         give(elsewhere, "fresh/bin/pvvae", *words, *(fewer if words[0] == "train" else ()))
-    assert (elsewhere / "runs/own/cpu/finished.json").is_file()
+    assert (elsewhere / "runs/lapped/cpu/cnn/predictive/finished.json").is_file()
 
 
 def namesakes(folder: Path) -> Path:
