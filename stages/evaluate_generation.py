@@ -20,6 +20,7 @@ from pvvae.metrics.c3d import C3D
 from pvvae.metrics.cached_features import KnownFeatures
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.inception_score import I3D_K400, Classifier, InceptionScore
+from pvvae.metrics.released_weights import weights_digest
 from pvvae.metrics.results import Results, Value
 from pvvae.metrics.weight_catalog import I3D_KINETICS
 from pvvae.run.folder import is_run, read_config
@@ -132,7 +133,7 @@ def _conclude(
         "fvd": found.protocol,
         **_sampling(Path(config.samples)),
     }
-    digests = {"i3d": I3D_KINETICS.sha256}
+    digests = {"i3d": weights_digest(I3D_KINETICS)}
     for classifier in classifiers:
         scores = InceptionScore(classifier)
         for row in rows:

@@ -23,6 +23,7 @@ from pvvae.files import write_array
 from pvvae.metrics.lpips import check_side
 from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.psnr import frame_psnr
+from pvvae.metrics.released_weights import weights_digest
 from pvvae.metrics.results import Results, Value
 from pvvae.metrics.weight_catalog import I3D_KINETICS, LPIPS_ALEX
 from pvvae.model import PredictiveVAE
@@ -164,7 +165,7 @@ def _conclude(
         },
         counts={"clips": len(clips), "skipped": len(clips.skipped)},
         seeds={"clips": config.seed, "intervals": config.seed, "pad": config.seed},
-        weights={"i3d": I3D_KINETICS.sha256, "lpips_alex": LPIPS_ALEX.sha256},
+        weights={"i3d": weights_digest(I3D_KINETICS), "lpips_alex": weights_digest(LPIPS_ALEX)},
         facts={"latent": vae.backbone.latent_config, **found.facts},
         times=times,
     )

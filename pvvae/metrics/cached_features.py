@@ -16,7 +16,6 @@ from torch import Tensor
 
 from pvvae.files import write_atomic
 from pvvae.metrics.fvd import FVD
-from pvvae.metrics.weight_catalog import I3D_KINETICS
 
 KEY = "features"
 VERSION = 2
@@ -33,7 +32,7 @@ class KnownFeatures:
         device: that I3D runs on.
         """
         self._videos, self._folder = videos, folder
-        how = (VERSION, I3D_KINETICS.sha256, videos.rule, torch.__version__, *_kernels(device))
+        how = (VERSION, videos.weights_digest(), videos.rule, torch.__version__, *_kernels(device))
         self._how = " ".join(map(str, how))
 
     def of(self, clip: Tensor) -> Tensor:

@@ -16,6 +16,7 @@ from pvvae.errors import ConfigError
 from pvvae.metrics.frechet import frechet_distance, noise_floor
 from pvvae.metrics.i3d import I3D, NUM_FEATURES, SIDE, check_clips
 from pvvae.metrics.intervals import ConfidenceInterval, jackknife_interval, order_of
+from pvvae.metrics.released_weights import weights_digest
 from pvvae.metrics.results import Value
 from pvvae.metrics.weight_catalog import I3D_KINETICS
 
@@ -101,6 +102,10 @@ class FVD:
             ConfigError: if the weights are not the released ones.
         """
         return I3D(file=self._file).to(self._device)
+
+    def weights_digest(self) -> str:
+        """Identifies the weights of I3D that the features come from."""
+        return weights_digest(I3D_KINETICS, file=self._file)
 
     def update(self, clips: Tensor, *, real: bool) -> Tensor:
         """Add clips (N, T, H, W, 3), uint8, and return their features (N, 400).

@@ -19,6 +19,10 @@ from pvvae.metrics.weight_catalog import Release, is_offline
 from pvvae.run.progress_bar import Bar
 
 CHUNK_BYTES = 2**18
+REMEDY = (
+    "; try again, or run `pvvae weights --fetch FOLDER` on a machine with internet and set "
+    "PVVAE_WEIGHTS=FOLDER"
+)
 
 
 @contextmanager
@@ -76,8 +80,7 @@ def download(
             finally:
                 partial.unlink(missing_ok=True)
     raise ConfigError(
-        f"{name}: cannot download the weights to {cache} ({'; '.join(problems)}); try again, or "
-        "run `pvvae weights --fetch FOLDER` on a machine with internet and set PVVAE_WEIGHTS=FOLDER"
+        f"{name}: cannot download the weights to {cache} ({'; '.join(problems)}){REMEDY}"
     )
 
 

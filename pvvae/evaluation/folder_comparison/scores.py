@@ -22,9 +22,10 @@ from pvvae.metrics.c3d import C3D
 from pvvae.metrics.frame_protocol import FRAME_PROTOCOL
 from pvvae.metrics.inception_score import I3D_K400, InceptionScore
 from pvvae.metrics.per_frame import PerFrame
+from pvvae.metrics.released_weights import weights_digest
 from pvvae.metrics.results import Results, Value
 from pvvae.metrics.score_catalog import SCORES
-from pvvae.metrics.weight_catalog import I3D_KINETICS, LPIPS_ALEX
+from pvvae.metrics.weight_catalog import LPIPS_ALEX
 from pvvae.run.item_results import ItemRow
 
 LOSSY = "B is not lossless, and its codec counts as error (x264 at crf 18: FVD 14)"
@@ -96,7 +97,7 @@ def _distances(
     if "kvd" in values and sets.same_names:
         values["kvd"] = _with_notes(values["kvd"], [PAIRS])
     found.metrics |= {name: value for name, value in values.items() if question.asks(name)}
-    found.weights["i3d"] = I3D_KINETICS.sha256
+    found.weights["i3d"] = videos_of(question).weights_digest()
 
 
 def _scores(found: Conclusion, question: Question, rows: Sequence[ItemRow]) -> None:
@@ -113,7 +114,7 @@ def _scores(found: Conclusion, question: Question, rows: Sequence[ItemRow]) -> N
             score.add(row)
         found.metrics |= score.compute(seed=question.seed)
         found.protocol[score.classifier.metric] = score.protocol()
-    found.weights["i3d"] = I3D_KINETICS.sha256
+    found.weights["i3d"] = videos_of(question).weights_digest()
 
 
 def _frames(found: Conclusion, question: Question, sets: ClipSets, rows: Sequence[ItemRow]) -> None:
@@ -134,7 +135,7 @@ def _frames(found: Conclusion, question: Question, sets: ClipSets, rows: Sequenc
     if curves:
         found.facts |= {"curves": curves, "flicker": flicker}
     if "lpips" in curves:
-        found.weights["lpips_alex"] = LPIPS_ALEX.sha256
+        found.weights["lpips_alex"] = weights_digest(LPIPS_ALEX)
 
 
 def _size(sets: ClipSets) -> str:

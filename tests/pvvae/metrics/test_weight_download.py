@@ -15,13 +15,15 @@ from pvvae.config.reading import file_digest
 from pvvae.errors import ConfigError
 from pvvae.metrics import weight_catalog
 from pvvae.metrics.lpips import lpips_network
-from pvvae.metrics.released_weights import content_digest, fetch, load
+from pvvae.metrics.released_weights import content_digest, fetch, load, weights_digest
 from pvvae.metrics.weight_catalog import I3D_KINETICS, LPIPS_ALEX, LPIPS_VGG, RAFT, Release
 from tests.web_server import Server, url
 
 
 def torchvision_state(net):
-    state = lpips_network(net).net.state_dict()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PVVAE_OFFLINE", "1")  # the server counts requests
+        state = lpips_network(net).net.state_dict()
     features = {re.sub(r"slice\d", "features", name): value for name, value in state.items()}
     return features | {"classifier.1.weight": torch.zeros(2, 2)}
 
@@ -149,3 +151,26 @@ def test_a_fetched_folder_serves_a_machine_without_network(alex, host, tmp_path,
     monkeypatch.setenv("PVVAE_WEIGHTS", str(tmp_path / "all"))
     assert content_digest(load(alex, cache=tmp_path / "empty")) == alex.content_sha256
     assert (fetch(raft), host.asked) == (tmp_path / "all/raft.pth", 2)
+
+
+def test_the_publisher_precedes_the_package_and_other_tensors_get_another_digest(
+    host, tmp_path, monkeypatch
+):
+    state = {name: value + 1 for name, value in torchvision_state("alex").items()}
+    torch.save(state, tmp_path / "alex.pth")
+    source = replace(published(LPIPS_ALEX, tmp_path / "alex.pth", host), package=LPIPS_ALEX.package)
+    assert weights_digest(LPIPS_ALEX, file=LPIPS_ALEX.find()) == LPIPS_ALEX.sha256
+    monkeypatch.setenv("PVVAE_CACHE", str(tmp_path / "cache"))
+    assert weights_digest(source) == content_digest(load(source)) != source.content_sha256
+    assert host.asked == 1
+
+
+def test_a_failed_download_falls_back_to_the_package_once(alex, host, tmp_path, capsys):
+    host.trouble.append("cuts")
+    source = replace(alex, package=LPIPS_ALEX.package)
+    with ThreadPoolExecutor(3) as pool:
+        found = pool.map(lambda _: load(source, cache=tmp_path / "cache"), range(3))
+    assert set(map(content_digest, found)) == {source.content_sha256}
+    (line,) = [line for line in "".join(capsys.readouterr()).splitlines() if "third-party" in line]
+    assert source.requirement in line and "cut off" in line
+    assert host.asked == 1
