@@ -11,7 +11,7 @@ import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from launchers.machines.command import ConsoleCommand, StageCommand, typed
 from launchers.machines.nodes import SWITCH, check_nodes, cores_option
@@ -104,10 +104,7 @@ def submit(jobs: Sequence[Job], pipeline: Pipeline) -> None:
 
 def script(jobs: Sequence[Job], pipeline: Pipeline) -> Iterator[str]:
     """Lines of a shell script that would submit the same."""
-    yield "#!/usr/bin/env bash"
-    yield from (f"# {line}".rstrip() for line in [f"{SCRIPT}:", *SCRIPT.read_text().splitlines()])
-    yield "set -e"
-    yield shlex.join(["mkdir", "-p", str((pipeline.folder / JOBS).parent)])
+    yield from script_header(pipeline.folder)
     for number, job in enumerate(jobs):
         if job.done:
             yield f"# {one_line(job.name)}: finished already"
@@ -137,21 +134,46 @@ def sbatch(job: Job, number: int, pipeline: Pipeline, *, after: Sequence[str]) -
     """The command that submits a job."""
     log = pipeline.folder / Path(JOBS).parent / f"{number + 1:02d}_{_plain(job.name)}-%j.log"
     processes = job.facts.get("processes")
-    export = [f"PVVAE_PYTHON={sys.executable}"]
-    export += [f"PVVAE_PROCESSES={processes}"] if processes else []
-    export += exports(pipeline.slurm)
-    return [
-        "sbatch",
-        "--parsable",
-        *ALWAYS,
-        f"--export={','.join(['ALL', *export])}",
-        f"--job-name={job.name}",
-        f"--output={log}",
-        *options(pipeline.slurm),
-        *job.options,
-        *([f"--dependency=afterok:{':'.join(after)}"] if after else []),
-        *job.words,
-    ]
+    variables = [f"PVVAE_PROCESSES={processes}"] if processes else []
+    return sbatch_command(
+        job.words,
+        name=job.name,
+        log=log,
+        restart=restart_options(pipeline.slurm, variables=variables),
+        resources=[*options(pipeline.slurm), *job.options],
+        after=after,
+        when="afterok",
+    )
+
+
+def sbatch_command(
+    words: Sequence[str],
+    *,
+    name: str,
+    log: Path,
+    resources: Sequence[str],
+    after: Sequence[str],
+    when: Literal["afterok", "afterany"],
+    restart: Sequence[str] = (),
+) -> list[str]:
+    """The sbatch command of any job of a pipeline or a study. Later options override earlier."""
+    dependency = [f"--dependency={when}:{':'.join(after)}"] if after else []
+    named = [f"--job-name={name}", f"--output={log}"]
+    return ["sbatch", "--parsable", *restart, *named, *resources, *dependency, *words]
+
+
+def restart_options(slurm: Mapping[str, Any], *, variables: Sequence[str] = ()) -> list[str]:
+    """The options and environment of a job that can be requeued."""
+    export = ["ALL", f"PVVAE_PYTHON={sys.executable}", *variables, *exports(slurm)]
+    return [*ALWAYS, f"--export={','.join(export)}"]
+
+
+def script_header(folder: Path) -> Iterator[str]:
+    """The first lines of a shell script that submits the jobs of ``folder``."""
+    yield "#!/usr/bin/env bash"
+    yield from (f"# {line}".rstrip() for line in [f"{SCRIPT}:", *SCRIPT.read_text().splitlines()])
+    yield "set -e"
+    yield shlex.join(["mkdir", "-p", str((folder / JOBS).parent)])
 
 
 def options(slurm: Mapping[str, Any]) -> list[str]:

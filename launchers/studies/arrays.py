@@ -8,14 +8,20 @@ page.
 
 import hashlib
 import shlex
-import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from launchers.machines.nodes import check_nodes, cores_option
 from launchers.machines.queue import JOBS, need_sbatch, queued_jobs, read_jobs, submitted
-from launchers.machines.slurm import ALWAYS, SCRIPT, exports, options, shell_words
+from launchers.machines.slurm import (
+    SCRIPT,
+    options,
+    restart_options,
+    sbatch_command,
+    script_header,
+    shell_words,
+)
 from launchers.studies.array_task import array_task, log_path
 from launchers.studies.request import StudyRequest
 from launchers.studies.show import counted
@@ -95,10 +101,7 @@ def submit(asked: StudyRequest) -> None:
 
 def script(asked: StudyRequest) -> Iterator[str]:
     """Lines of a shell script that would submit the same."""
-    yield "#!/usr/bin/env bash"
-    yield from (f"# {line}".rstrip() for line in [f"{SCRIPT}:", *SCRIPT.read_text().splitlines()])
-    yield "set -e"
-    yield shlex.join(["mkdir", "-p", str((asked.folder / JOBS).parent)])
+    yield from script_header(asked.folder)
     variables: dict[str, str] = {}
     for array in arrays(asked):
         if not array.tasks:
@@ -159,33 +162,30 @@ def _sbatch(asked: StudyRequest, array: Array, after: Sequence[str]) -> list[str
         raise ConfigError(f"slurm.at_once: must be 1 or more, got {at_once}")
     name = f"{asked.folder.name}/{array.stage}"
     log = log_path(asked.folder, array.stage, array="%A", task="%a")
-    return [
-        "sbatch",
-        "--parsable",
-        *ALWAYS,
-        f"--export={','.join(['ALL', f'PVVAE_PYTHON={sys.executable}', *exports(slurm)])}",
-        f"--job-name={name}",
-        f"--output={log}",
-        f"--array=0-{len(array.tasks) - 1}%{at_once}",
-        *options(slurm),
-        *cores_option((task.plain for task in array.tasks), slurm, None),
-        *([f"--dependency=afterany:{':'.join(after)}"] if after else []),
-        *(["--nodes=1"] if array.command else []),
-        *[str(SCRIPT), "--tasks", str(array.path)],
-    ]
+    return sbatch_command(
+        [*(["--nodes=1"] if array.command else []), str(SCRIPT), "--tasks", str(array.path)],
+        name=name,
+        log=log,
+        restart=restart_options(slurm),
+        resources=[
+            f"--array=0-{len(array.tasks) - 1}%{at_once}",
+            *options(slurm),
+            *cores_option((task.plain for task in array.tasks), slurm, None),
+        ],
+        after=after,
+        when="afterany",
+    )
 
 
 def _report(asked: StudyRequest, after: Sequence[str]) -> list[str]:
     command = shlex.join(asked.asking(asked.seeds, "--report").line)
     slurm = {key: value for key, value in asked.study.slurm.items() if key != "at_once"}
     log = (asked.folder / JOBS).parent / f"{REPORT}-%j.log"
-    return [
-        "sbatch",
-        "--parsable",
-        f"--job-name={asked.folder.name}/{REPORT}",
-        f"--output={log}",
-        *options(slurm),
-        *([f"--dependency=afterany:{':'.join(after)}"] if after else []),
-        "--nodes=1",
-        f"--wrap={command}",
-    ]
+    return sbatch_command(
+        ["--nodes=1", f"--wrap={command}"],
+        name=f"{asked.folder.name}/{REPORT}",
+        log=log,
+        resources=options(slurm),
+        after=after,
+        when="afterany",
+    )
