@@ -17,6 +17,7 @@ from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import said_of
 from pvvae.evaluation.stage import finish_with_results
+from pvvae.evaluation.timing.interleaving import interleaved, timed
 from pvvae.evaluation.timing.latte_steps import (
     LatteSteps,
     PeakMemory,
@@ -114,14 +115,8 @@ def _peak(memory: PeakMemory, work: Callable[[], None]) -> int:
 
 def _in_turn(ways: Mapping[str, Callable[[], None]], rounds: Rounds) -> dict[str, list[float]]:
     """Seconds of each step of each way, one after the other in every round."""
-    found: dict[str, list[float]] = {name: [] for name in ways}
-    total = rounds.warmup + rounds.timed
-    with progress("steps", total) as bar:
-        for turn in range(total):
-            for name, step in ways.items():
-                began = now()
-                step()
-                if turn >= rounds.warmup:
-                    found[name].append(now() - began)
-            bar.update(1)
-    return found
+    timers = {name: timed(step, clock=now) for name, step in ways.items()}
+    with progress("steps", rounds.warmup + rounds.timed) as bar:
+        return interleaved(
+            timers, warmup=rounds.warmup, rounds=rounds.timed, after_round=bar.update
+        )

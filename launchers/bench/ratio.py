@@ -4,6 +4,8 @@ import statistics
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 
+from pvvae.evaluation.timing.interleaving import interleaved
+
 
 @dataclass(frozen=True)
 class Ratio:
@@ -50,12 +52,7 @@ def in_turn(
     ways: Mapping[str, Callable[[], tuple[float, float]]], blocks: int
 ) -> dict[str, list[tuple[float, float]]]:
     """Seconds by the clock and on cores of each way, in turn; the first of each is no sample."""
-    laps: dict[str, list[tuple[float, float]]] = {name: [] for name in ways}
-    for block in range(blocks + 1):
-        for name, way in ways.items():
-            lap = way()
-            laps[name] += [lap] if block else []
-    return laps
+    return interleaved(ways, warmup=1, rounds=blocks)
 
 
 def _means(seconds: Sequence[float], block: int) -> list[float]:

@@ -3,6 +3,7 @@
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import partial
 
 import torch
 from torch import Tensor
@@ -10,6 +11,7 @@ from torch.nn import functional as F
 
 from arch.interface import Backbone
 from pvvae import distributed
+from pvvae.evaluation.timing.interleaving import interleaved
 from pvvae.planning.measure import flops_of
 from pvvae.planning.storages import LiveStorages
 
@@ -36,13 +38,16 @@ def time_in_turn(
         rounds: how many, those before the first that counts included.
         train: whether to time a forward and backward pass of the squared error too.
     """
+
+    def parts(model: Backbone) -> dict[str, float]:
+        return reconstruct(model, x) | ({"train": _train(model, x)} if train else {})
+
+    timers = {name: partial(parts, model) for name, model in models.items()}
     found: SecondsOfModels = {}
-    for turn in range(rounds.warmup + rounds.timed):
-        for name, model in models.items():
-            laps = reconstruct(model, x) | ({"train": _train(model, x)} if train else {})
-            if turn >= rounds.warmup:
-                for part, seconds in laps.items():
-                    found.setdefault(part, {}).setdefault(name, []).append(seconds)
+    for name, laps in interleaved(timers, warmup=rounds.warmup, rounds=rounds.timed).items():
+        for lap in laps:
+            for part, seconds in lap.items():
+                found.setdefault(part, {}).setdefault(name, []).append(seconds)
     return found
 
 
