@@ -8,7 +8,6 @@ import torch.distributed as dist
 
 from launchers.doctor.figure import Figure
 from launchers.doctor.machine.bytes_in_words import in_bytes
-from launchers.doctor.measurement import measurement
 from launchers.doctor.process_group import join_group, told_by_group
 
 SIZES = {"cpu": (2**16, 2**20, 2**24), "cuda": (2**20, 2**25, 2**30)}
@@ -16,7 +15,6 @@ SIZES = {"cpu": (2**16, 2**20, 2**24), "cuda": (2**20, 2**25, 2**30)}
 ROUNDS = 5
 
 
-@measurement
 def all_reduce() -> Iterator[Figure]:
     """Bandwidth of the bus at each size, as NCCL's tests count it."""
     for line in told_by_group("launchers.doctor.all_reduce"):

@@ -15,7 +15,6 @@ from arch.layers.attention.short import short_attention
 from arch.layers.attention.splitting import in_batches
 from launchers.doctor.figure import Figure
 from launchers.doctor.machine.attention import COMPILED, TOLERANCES, Attend, error
-from launchers.doctor.measurement import measurement
 
 HEADS = (64, 72, 128)
 """Widths of a head: Latte-S, B and L; Latte-XL (16 heads in 1152); vit (section 5) and cnn."""
@@ -30,7 +29,6 @@ CHUNK = "chunk of a stream"
 """The mask of which queries are fewer than keys."""
 
 
-@measurement
 def kernels() -> Iterator[Figure]:
     """Each kernel that can take a call, for every head and mask, values and gradients."""
     device, dtype = _here()
@@ -61,7 +59,6 @@ def _low_logits(width: int, device: str, dtype: torch.dtype) -> tuple[Tensor, Te
     return q, k, v
 
 
-@measurement
 def many_sequences() -> Iterator[Figure]:
     """Latte's attention in time: a sequence for each place, a token for each group."""
     device, dtype = _here()
@@ -76,7 +73,6 @@ def many_sequences() -> Iterator[Figure]:
         yield Figure(name=f"{name}, forward:", value=_milliseconds(attend, inputs, None), unit="ms")
 
 
-@measurement
 def block_causal() -> Iterator[Figure]:
     """Milliseconds of a forward pass, by kernel and number of groups; tiny without a GPU."""
     device, dtype = _here()

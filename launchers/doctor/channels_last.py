@@ -17,7 +17,6 @@ from torch import Tensor, nn
 from arch.interface import Backbone
 from launchers.doctor.figure import Figure
 from launchers.doctor.in_turn import median_seconds
-from launchers.doctor.measurement import measurement
 from launchers.doctor.rounding import DTYPES, within_rounding
 from launchers.doctor.shipped_networks import fresh, shipped_backbone
 from pvvae import distributed
@@ -31,7 +30,6 @@ MOST = {"cuda": 1.0, "cpu": None}
 CPU's convolutions give plain order whatever they get (torch 2.13), and are as fast with either."""
 
 
-@measurement
 def channels_last() -> Iterator[Figure]:
     """Forward and backward pass of encoder and decoder: the same numbers, and which is faster."""
     kind = distributed.device().type

@@ -12,7 +12,6 @@ from torch import Tensor
 
 from launchers.doctor.figure import Figure
 from launchers.doctor.in_turn import median_seconds
-from launchers.doctor.measurement import measurement
 from launchers.doctor.shipped_networks import fresh, shipped_backbone
 from pvvae import distributed
 from pvvae.engine import Engine, EngineConfig, start, stop
@@ -29,7 +28,6 @@ MOST = 0.5
 and their checksums, and they alone keep a step waiting."""
 
 
-@measurement
 def background_checkpoints() -> Iterator[Figure]:
     """Time that a training step waits for a checkpoint, with the engine that stages use."""
     start()

@@ -17,7 +17,6 @@ from arch.layers.attention import Call
 from arch.vit import ViT, ViTConfig
 from launchers.doctor.attention_kernels import usable_kernels
 from launchers.doctor.figure import Figure
-from launchers.doctor.measurement import measurement
 from launchers.doctor.rounding import DTYPES, within_rounding
 from launchers.doctor.shipped_networks import fresh, shipped_backbone, shipped_denoiser
 from pvvae import distributed
@@ -30,7 +29,6 @@ Case = tuple[ViTConfig | LatteConfig, Callable[[Any, torch.dtype], Pass]]
 """A network, and its pass in a precision."""
 
 
-@measurement
 def compiled_kernels() -> Iterator[Figure]:
     """Each network with each kernel that can take it, forward and backward."""
     from torch._dynamo.utils import counters  # seconds, which every measurement would take

@@ -7,7 +7,6 @@ import numpy as np
 import torch
 
 from launchers.doctor.figure import Figure
-from launchers.doctor.measurement import measurement
 from pvvae import distributed
 from pvvae.data.loading.sending import SentClips, one_ahead
 from pvvae.data.video.pixels import to_pixels
@@ -22,7 +21,6 @@ MOST = {"cuda": 0.5, "cpu": None}
 nothing is copied meanwhile."""
 
 
-@measurement
 def copied_ahead() -> Iterator[Figure]:
     """Batches that are sent when their step begins, then batches that are sent one ahead."""
     most = MOST[distributed.device().type]

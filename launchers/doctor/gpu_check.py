@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 Words = tuple[str, ...]
-"""A program and its words: ``bench``, ``pytest`` or ``measure`` first."""
+"""A program and its words: ``bench ...``, ``pytest ...`` or ``measure FUNCTION MODULE``."""
 State = Literal["pass", "fail", "unfinished", "not possible here"]
 
 

@@ -6,7 +6,6 @@ import torch
 from torch import Tensor
 
 from launchers.doctor.figure import Figure
-from launchers.doctor.measurement import measurement
 from launchers.doctor.shipped_networks import shipped_backbone, shipped_denoiser
 from pvvae import distributed
 from pvvae.data.clips import to_uint8
@@ -23,7 +22,6 @@ GROUPS = 5
 BLOCKS = 3
 
 
-@measurement
 def hidden_decoding() -> Iterator[Figure]:
     """Denoising and decoding by themselves, then as the stage ``generate`` does both."""
     generation, batch = _generation()

@@ -22,15 +22,15 @@ USING: tuple[GpuCheck, ...] = (
         asks="frames of diffusers' WanPipeline with our VAE inside, in bf16",
         bound="error at most 4 times that of a decoder called by hand on the CPU",
         source="ours: launchers/doctor/rounding.py",
-        on_gpu=(("measure", "wan_pipeline"),),
-        on_cpu=(("measure", "wan_pipeline"),),
+        on_gpu=(("measure", "wan_pipeline", "wan_pipeline"),),
+        on_cpu=(("measure", "wan_pipeline", "wan_pipeline"),),
     ),
     GpuCheck(
         name="sampling_graph",
         asks="Latte-XL/1 as a CUDA graph: the same velocities, and how much faster",
         bound="1e-3 relative, in fp32",
         source="ours: fused kernels add in another order",
-        on_gpu=(("measure", "sampling_graph"),),
+        on_gpu=(("measure", "sampling_graph", "sampling_graph"),),
         wants="a GPU: on a CPU there are no graphs",
     ),
     GpuCheck(
@@ -38,8 +38,8 @@ USING: tuple[GpuCheck, ...] = (
         asks="chunks, tiles and an exported program of the paper's cnn, on a clip of 33x512x512",
         bound="a stream within a level of 255, a program within 1e-5",
         source="roundings; what tiles cost is a figure",
-        on_gpu=(("measure", "large_clips"),),
-        on_cpu=(("measure", "large_clips"),),
+        on_gpu=(("measure", "large_clips", "large_clips"),),
+        on_cpu=(("measure", "large_clips", "large_clips"),),
     ),
     GpuCheck(
         name="onnx",
@@ -47,8 +47,8 @@ USING: tuple[GpuCheck, ...] = (
         asks="encoders and decoders exported to ONNX, run by onnxruntime on this device",
         bound="1e-4 relative, in fp32",
         source="tests/pvvae/autoencoder/export",
-        on_gpu=(("measure", "onnx"),),
-        on_cpu=(("measure", "onnx"),),
+        on_gpu=(("measure", "onnx", "onnx_graphs"),),
+        on_cpu=(("measure", "onnx", "onnx_graphs"),),
     ),
     GpuCheck(
         name="peers_of_authors",
@@ -82,12 +82,15 @@ USING: tuple[GpuCheck, ...] = (
         asks="samples are made, and how much of decoding is hidden behind denoising",
         bound=EQUAL,
         source=TESTED,
-        on_gpu=(tests("stages/test_generate.py"), ("measure", "hidden_decoding")),
+        on_gpu=(
+            tests("stages/test_generate.py"),
+            ("measure", "hidden_decoding", "hidden_decoding"),
+        ),
         on_cpu=(
             tests(
                 f"{GENERATE}::test_a_video_can_be_longer_and_larger_than_those_that_were_learned"
             ),
-            ("measure", "hidden_decoding"),
+            ("measure", "hidden_decoding", "hidden_decoding"),
         ),
     ),
     GpuCheck(

@@ -8,7 +8,6 @@ import torch
 from numpy.typing import NDArray
 
 from launchers.doctor.figure import Figure
-from launchers.doctor.measurement import measurement
 from launchers.doctor.shipped_networks import shipped_backbone
 from pvvae import distributed
 from pvvae.autoencoder.export.graphs import Decode
@@ -25,7 +24,6 @@ PROGRAM = 1e-5
 """Relative error of an exported program in fp32. Ours: the same kernels, in another order."""
 
 
-@measurement
 def large_clips() -> Iterator[Figure]:
     """A stream gives what the whole clip gives, and a program what the network does.
 

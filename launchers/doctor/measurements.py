@@ -2,39 +2,28 @@
 
 import importlib
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from launchers.doctor.figure import NOT_POSSIBLE, Figure, NotPossibleError
-from launchers.doctor.measurement import measurement_named
+from launchers.doctor.runner import CHECKS
 from pvvae.run.process_lifetime import follow_lifeline
 
 MODULES = {
-    "kernels": "attention_kernels",
-    "many_sequences": "attention_kernels",
-    "block_causal": "attention_kernels",
-    "channels_last": "channels_last",
-    "packed": "packed_clips",
-    "compiled_kernels": "compiled_kernels",
-    "i3d": "precision",
-    "precision": "precision",
-    "matrix_product": "precision",
-    "paper_steps": "paper_steps",
-    "planned_memory": "paper_steps",
-    "masks_drop": "option_steps",
-    "offload": "option_steps",
-    "background_checkpoints": "checkpoint_pause",
-    "copied_ahead": "copied_ahead",
-    "hidden_decoding": "hidden_decoding",
-    "sampling_graph": "sampling_graph",
-    "large_clips": "large_clips",
-    "wan_pipeline": "wan_pipeline",
-    "onnx": "onnx_graphs",
-    "ranks": "ranks",
-    "all_reduce": "all_reduce",
+    words[1]: words[2]
+    for check in CHECKS
+    for words in (*check.on_gpu, *check.on_cpu)
+    if words[0] == "measure"
 }
 """Where each measurement is. Only its module is imported: some take seconds."""
 FEW = 9
 """Figures that stand in one line. Ours: what a reader takes in."""
+
+
+def measurement_named(name: str) -> Callable[[], Iterator[Figure]]:
+    """The function that a check declares as ``("measure", FUNCTION, MODULE)``."""
+    module = importlib.import_module(f"launchers.doctor.{MODULES[name]}")
+    function: Callable[[], Iterator[Figure]] = vars(module)[name]
+    return function
 
 
 def main(name: str) -> int:
@@ -42,7 +31,6 @@ def main(name: str) -> int:
 
     Where this machine lacks something, say what, and return ``NOT_POSSIBLE``.
     """
-    importlib.import_module(f"launchers.doctor.{MODULES[name]}")
     figures = []
     try:
         for figure in measurement_named(name)():

@@ -11,7 +11,6 @@ import torch
 from torch import Tensor
 
 from launchers.doctor.figure import Figure, NotPossibleError
-from launchers.doctor.measurement import measurement
 from launchers.doctor.rounding import error
 from launchers.doctor.shipped_networks import fresh, shipped_backbone
 from pvvae import distributed
@@ -35,7 +34,6 @@ MOST = 1e-4
 """Relative error in fp32: the tolerance of ``tests/pvvae/autoencoder/export``."""
 
 
-@measurement
 @torch.no_grad()
 def onnx() -> Iterator[Figure]:
     """Each graph's results beside torch's, on the same device."""

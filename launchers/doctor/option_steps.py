@@ -5,21 +5,18 @@ from collections.abc import Iterator
 import torch
 
 from launchers.doctor.figure import Figure
-from launchers.doctor.measurement import measurement
 from launchers.doctor.paper_steps import steps_of
 from launchers.doctor.stage_steps import STEPS
 
 STAGES = {"cuda": "vit/predictive", "cpu": "tiny/vit/predictive"}
 
 
-@measurement
 def masks_drop() -> Iterator[Figure]:
     """Each clip drops a number of groups of its own; gradients are summed up meanwhile."""
     drop = ("objective.drop=sample", "objective.max_drop_ratio=1")
     yield from _with_options(*drop, "engine.overlap=true")
 
 
-@measurement
 def offload() -> Iterator[Figure]:
     """The optimizer's state and its step are the CPU's."""
     yield from _with_options("engine.offload=optimizer")

@@ -13,7 +13,6 @@ from launchers.doctor.attention_kernels import usable_kernels
 from launchers.doctor.figure import Figure
 from launchers.doctor.in_turn import median_seconds
 from launchers.doctor.machine.attention import REFERENCE
-from launchers.doctor.measurement import measurement
 from launchers.doctor.rounding import DTYPES, within_rounding
 from launchers.doctor.shipped_networks import fresh, shipped_backbone
 from pvvae import distributed
@@ -27,7 +26,6 @@ MOST = 1.0
 """Times the seconds of the other way. Ours: packing is there to be faster."""
 
 
-@measurement
 @torch.inference_mode()
 def packed() -> Iterator[Figure]:
     """Latents as of each clip by itself, and the time beside that and beside padding."""

@@ -9,7 +9,6 @@ from functools import partial
 import torch
 
 from launchers.doctor.figure import Figure
-from launchers.doctor.measurement import measurement
 from launchers.doctor.stage_steps import NO_MEMORY, StageSteps
 from pvvae.errors import ConfigError
 from pvvae.launch import python_module
@@ -26,14 +25,12 @@ TrySize = Callable[[int], StageSteps | None]
 """Steps with a batch divided by a number; None where it does not fit."""
 
 
-@measurement
 def paper_steps() -> Iterator[Figure]:
     """Each network as it is configured."""
     for name in _stages():
         yield from steps_of(name)
 
 
-@measurement
 def planned_memory() -> Iterator[Figure]:
     """Each network with everything recomputed in the backward pass: memory alone."""
     for name in _stages():

@@ -9,7 +9,6 @@ from torch import Tensor
 
 from arch.interface import Posterior
 from launchers.doctor.figure import Figure
-from launchers.doctor.measurement import measurement
 from launchers.doctor.shipped_networks import shipped_backbone
 from pvvae.metrics.i3d import I3D
 from pvvae.model import PredictiveVAE
@@ -24,7 +23,6 @@ SIDES = {"cpu": 1024, "cuda": 8192}
 """Rows of a square matrix. Ours: large enough that a GPU is full, a second of a core."""
 
 
-@measurement
 def i3d() -> Iterator[Figure]:
     """I3D's logits of one clip, on this machine's device, against the CPU's in double precision."""
     generator = torch.Generator().manual_seed(0)
@@ -36,7 +34,6 @@ def i3d() -> Iterator[Figure]:
     yield Figure(name="I3D's logits:", value=_distance(found, exact), most=LOGITS)
 
 
-@measurement
 def precision() -> Iterator[Figure]:
     """Losses of tiny networks with a group withheld, in every precision that training has."""
     for name in BACKBONES:
@@ -53,7 +50,6 @@ def precision() -> Iterator[Figure]:
                     yield Figure(name=f"{name}, {what}, {loss}:", value=far, most=most)
 
 
-@measurement
 def matrix_product() -> Iterator[Figure]:
     """The fastest of some products of square matrices in the precision of training."""
     device = _device()

@@ -9,7 +9,6 @@ import torch
 import torch.distributed as dist
 
 from launchers.doctor.figure import Figure
-from launchers.doctor.measurement import measurement
 from launchers.doctor.process_group import join_group, told_by_group
 
 MOST = 2.0
@@ -19,7 +18,6 @@ SIDE = 512
 """Rows of the matrices that are multiplied. Ours: some hundredths of a second of a core."""
 
 
-@measurement
 def ranks() -> Iterator[Figure]:
     """One process for each GPU, or two, each timed at the same product."""
     (line,) = told_by_group("launchers.doctor.ranks")

@@ -6,7 +6,6 @@ import torch
 
 from arch.interface import Denoiser
 from launchers.doctor.figure import Figure
-from launchers.doctor.measurement import measurement
 from launchers.doctor.shipped_networks import shipped_denoiser
 from pvvae import distributed
 from pvvae.engine import compile_whole
@@ -21,7 +20,6 @@ MOST = 1e-3
 """Relative error in float32. Ours: fused kernels add in another order, layer by layer."""
 
 
-@measurement
 def sampling_graph() -> Iterator[Figure]:
     """Latte-XL/1's velocity at both batches: the error, and how much faster it is."""
     torch.manual_seed(0)

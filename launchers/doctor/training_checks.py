@@ -25,8 +25,8 @@ TRAINING: tuple[GpuCheck, ...] = (
         asks="steps of cnn, vit and Latte-XL/1: batch, time, share of a matrix product, memory",
         bound="memory within 10% of `pvvae plan`",
         source=OURS,
-        on_gpu=(("measure", "paper_steps"),),
-        on_cpu=(("measure", "paper_steps"),),
+        on_gpu=(("measure", "paper_steps", "paper_steps"),),
+        on_cpu=(("measure", "paper_steps", "paper_steps"),),
     ),
     GpuCheck(
         name="fused_adamw",
@@ -62,7 +62,7 @@ TRAINING: tuple[GpuCheck, ...] = (
         asks="peak memory of steps with everything recomputed, against `pvvae plan`",
         bound="within 10% of the plan",
         source=OURS,
-        on_gpu=(("measure", "planned_memory"),),
+        on_gpu=(("measure", "planned_memory", "paper_steps"),),
         wants="a GPU, whose allocator counts its peak",
     ),
     GpuCheck(
@@ -71,8 +71,8 @@ TRAINING: tuple[GpuCheck, ...] = (
         asks="steps with a mask for each clip (`objective.drop: sample`) and `engine.overlap`",
         bound="finite losses; on a GPU, memory within 10% of `pvvae plan`",
         source="ours: launchers/doctor/paper_steps.py",
-        on_gpu=(("measure", "masks_drop"),),
-        on_cpu=(("measure", "masks_drop"),),
+        on_gpu=(("measure", "masks_drop", "option_steps"),),
+        on_cpu=(("measure", "masks_drop", "option_steps"),),
     ),
     GpuCheck(
         name="background_checkpoints",
@@ -80,8 +80,8 @@ TRAINING: tuple[GpuCheck, ...] = (
         asks="how long a step waits for a checkpoint, which is written in the background",
         bound="half of the time until it is on disk",
         source="ours: copies in memory are faster than files",
-        on_gpu=(("measure", "background_checkpoints"),),
-        on_cpu=(("measure", "background_checkpoints"),),
+        on_gpu=(("measure", "background_checkpoints", "checkpoint_pause"),),
+        on_cpu=(("measure", "background_checkpoints", "checkpoint_pause"),),
     ),
     GpuCheck(
         name="slurm_gpus",
@@ -116,8 +116,8 @@ TRAINING: tuple[GpuCheck, ...] = (
         asks="steps with the optimizer in the CPU's memory",
         bound="finite losses; on a GPU, memory within 10% of `pvvae plan`",
         source="ours: launchers/doctor/paper_steps.py",
-        on_gpu=(("measure", "offload"),),
-        on_cpu=(("measure", "offload"),),
+        on_gpu=(("measure", "offload", "option_steps"),),
+        on_cpu=(("measure", "offload", "option_steps"),),
     ),
     GpuCheck(
         name="teams",
@@ -145,8 +145,8 @@ TRAINING: tuple[GpuCheck, ...] = (
         asks="how long a step waits for its clips, which are copied while the one before computes",
         bound="on a GPU, half of the copy's time; bytes arrive as they were",
         source="ours: launchers/doctor/copied_ahead.py",
-        on_gpu=(("measure", "copied_ahead"),),
-        on_cpu=(("measure", "copied_ahead"),),
+        on_gpu=(("measure", "copied_ahead", "copied_ahead"),),
+        on_cpu=(("measure", "copied_ahead", "copied_ahead"),),
     ),
     GpuCheck(
         name="wan_finetune",

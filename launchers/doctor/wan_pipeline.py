@@ -9,7 +9,6 @@ import torch
 from torch import Tensor
 
 from launchers.doctor.figure import Figure, NotPossibleError
-from launchers.doctor.measurement import measurement
 from launchers.doctor.rounding import within_rounding
 from launchers.doctor.shipped_networks import fresh, shipped_backbone
 from pvvae import distributed
@@ -24,7 +23,6 @@ TEXT = 16
 """Width of the prompt's embedding."""
 
 
-@measurement
 @torch.no_grad()
 def wan_pipeline() -> Iterator[Figure]:
     """Frames in bf16 on this machine's device, and with weights that wait on the CPU.

@@ -11,8 +11,7 @@ from arch.layers.attention import attention, kernels, splitting
 from launchers import cli
 from launchers.doctor import attention_kernels, checkpoint_pause, large_clips, stage_steps
 from launchers.doctor.check_commands import TINY_LATTE, TINY_SPEEDS
-from launchers.doctor.measurement import measurement_named
-from launchers.doctor.measurements import MODULES
+from launchers.doctor.measurements import MODULES, measurement_named
 from pvvae import distributed
 from pvvae.config import encode
 from pvvae.denoiser.trainer import DenoiserTrainer

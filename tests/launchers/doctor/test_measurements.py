@@ -4,8 +4,7 @@ import importlib
 from collections.abc import Iterator
 
 from launchers.doctor.figure import NOT_POSSIBLE, Figure, NotPossibleError
-from launchers.doctor.measurement import measurement, measurement_named
-from launchers.doctor.measurements import MODULES, main, summary
+from launchers.doctor.measurements import MODULES, main, measurement_named, summary
 
 
 def test_the_last_line_names_what_is_wrong_or_all_or_the_nearest_to_its_bound() -> None:
@@ -21,7 +20,7 @@ def test_what_this_machine_lacks_is_the_last_line_and_no_failure(monkeypatch, ca
         yield Figure(name="one:", value=1.0)
         raise NotPossibleError("wants two")
 
-    measurement(measure)
+    monkeypatch.setattr("launchers.doctor.figure.measure", measure, raising=False)
     monkeypatch.setitem(MODULES, "measure", "figure")
     assert main("measure") == NOT_POSSIBLE
     assert capsys.readouterr().out == "one: 1\nwants two\n"
