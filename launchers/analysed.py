@@ -59,13 +59,13 @@ def add_clips(parser: "Parser", *, out: str, num: int = 1000, shown: bool = True
         help="height and width of the clips in pixels; default: 256x256",
     )
     parser.add_argument(
-        "--seed", type=number(Seed), default=0, metavar="N", help="seed of the draw; default: 0"
+        "--seed", type=number(Seed), default=0, metavar="N", help="sampling seed; default: 0"
     )
     parser.add_argument(
         "--pictures",
         type=Path,
         metavar="FOLDER",
-        help="what scenes were made of; default: the packaged ones",
+        help="the scenes' textures; default: the packaged ones",
     )
     if shown:
         parser.add_argument(

@@ -61,7 +61,7 @@ def add_trained(commands: "Commands", name: str, *, help: str, more: str, run: R
         type=number(Count),
         default=[],
         metavar="N",
-        help="block of a denoiser, from 1; of several the best; default: the middle (14 of 28)",
+        help="denoiser block, from 1; the best one is used; default: the middle (14 of 28)",
     )
     probe.add_argument(
         "--time",
@@ -83,7 +83,7 @@ def add_trained(commands: "Commands", name: str, *, help: str, more: str, run: R
         type=number(Steps),
         default=2000,
         metavar="N",
-        help="steps that train a head; default: 2000",
+        help="training steps per head; default: 2000",
     )
     probe.add_argument(
         "--batch", type=number(Count), default=8, metavar="N", help="clips a step; default: 8"

@@ -124,14 +124,14 @@ def add(commands: "Commands") -> None:
     paths = add_command(
         inner,
         "paths",
-        help="how straight sampling paths are",
+        help="measure sampling path curvature",
         more=PATHS,
         run=_paths,
         made="paths of {num} samples",
         then=("pvvae sample --run RUN",),
     )
     paths.add_argument(
-        "runs", nargs="+", type=Path, metavar="RUN", help="folder of stage latte, or of the box"
+        "runs", nargs="+", type=Path, metavar="RUN", help="a Latte run, or a bundled model"
     )
     paths.add_argument(
         "--num", type=number(Count), default=64, metavar="N", help="number of samples; default: 64"

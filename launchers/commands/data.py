@@ -95,7 +95,7 @@ def add(commands: "Commands") -> None:
         "shards", type=folder_here, nargs="+", metavar="SHARDS", help="folders of prepared clips"
     )
     join.add_argument(
-        "--out", type=Path, required=True, metavar="DIR", help="folder for all of them together"
+        "--out", type=Path, required=True, metavar="DIR", help="output folder for merged shards"
     )
     listing = add_command(
         inner,

@@ -72,7 +72,7 @@ def add(commands: "Commands") -> None:
         type=number(Share),
         default=1.0,
         metavar="P",
-        help="how likely a thing keeps its course over the next 4 frames; default: 1",
+        help="probability that a sprite keeps its motion for 4 frames; default: 1",
     )
     scenes.add_argument(
         "--sprites",

@@ -52,7 +52,7 @@ def add(commands: "Commands") -> None:
         help="each seed takes other clips; default: 0",
     )
     subset.add_argument(
-        "--out", type=Path, required=True, metavar="DIR", help="folder for the part that is taken"
+        "--out", type=Path, required=True, metavar="DIR", help="output folder for the subset"
     )
 
 

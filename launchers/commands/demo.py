@@ -42,7 +42,7 @@ def add(commands: "Commands") -> None:
         then=("pvvae data prepare VIDEOS data/mine", "pvvae train configs/lapped/cpu/cnn.yaml"),
     )
     demo.add_argument(
-        "--box", type=Path, metavar="BOX", help="folder of a box; default: the project's own"
+        "--box", type=Path, metavar="BOX", help="folder of models; default: the bundled ones"
     )
     demo.add_argument(
         "--after",

@@ -69,7 +69,7 @@ def add(commands: "Commands") -> None:
         type=number(Seed),
         default=0,
         metavar="N",
-        help="seed of the draw of --num; default: 0",
+        help="sampling seed of --num; default: 0",
     )
     metrics.add_argument(
         "--observed",

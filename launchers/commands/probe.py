@@ -112,7 +112,7 @@ def add(commands: "Commands") -> None:
     tracers = add_command(
         inner,
         "tracers",
-        help="points followed by the predictive decoder alone",
+        help="track points with the predictive decoder alone",
         more=TRACERS,
         run=_tracers,
         interrupted=GOES_ON,
@@ -131,7 +131,7 @@ def add(commands: "Commands") -> None:
         type=number(Count),
         default=32,
         metavar="N",
-        help="most points of a scene; default: 32",
+        help="point limit per scene; default: 32",
     )
     add_shown(tracers)
 

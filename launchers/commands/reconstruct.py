@@ -62,7 +62,7 @@ def add(commands: "Commands") -> None:
         "--tile",
         type=number(Pixels),
         metavar="PIXELS",
-        help="tile size in pixels; default: pictures stay whole",
+        help="tile size in pixels; default: no tiling",
     )
     reconstruct.add_argument(
         "--overlap",
