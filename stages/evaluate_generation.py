@@ -140,7 +140,7 @@ def _conclude(
             scores.add(row.get(classifier.metric, row["sample"]))
         metrics |= scores.compute(seed=config.seed)
         protocol[classifier.metric] = scores.protocol()
-        digests |= classifier.weights
+        digests = {**classifier.weights, **digests}
     results = Results(
         metrics=metrics,
         protocol=protocol,
