@@ -3,6 +3,7 @@
 import importlib
 from collections.abc import Iterator
 
+from launchers.doctor import figure
 from launchers.doctor.figure import NOT_POSSIBLE, Figure, NotPossibleError
 from launchers.doctor.measurements import MODULES, main, measurement_named, summary
 
@@ -20,7 +21,7 @@ def test_what_this_machine_lacks_is_the_last_line_and_no_failure(monkeypatch, ca
         yield Figure(name="one:", value=1.0)
         raise NotPossibleError("wants two")
 
-    monkeypatch.setattr("launchers.doctor.figure.measure", measure, raising=False)
+    monkeypatch.setattr(figure, "measure", measure, raising=False)
     monkeypatch.setitem(MODULES, "measure", "figure")
     assert main("measure") == NOT_POSSIBLE
     assert capsys.readouterr().out == "one: 1\nwants two\n"
