@@ -68,6 +68,10 @@ class CNNConfig(BackboneConfig):
     """Which temporal taps of a kernel learn from a single frame. Runs that the first release began
     continue with ``all``."""
 
+    shortcut_channels: Channels | None = None
+    """How many of the latent channels have shortcuts to the coarsest features; null is all. It
+    must stay the same when ``init`` is widened."""
+
     def __post_init__(self) -> None:
         """Refuse widths whose shortcuts or heads do not come out even.
 
@@ -75,12 +79,24 @@ class CNNConfig(BackboneConfig):
             ValueError: naming the key and the two widths.
         """
         ranges.check(self)
-        latents = self.latent_channels
+        latents = self.shortcut_channels or self.latent_channels
+        if latents > self.latent_channels:
+            raise ValueError(f"shortcut_channels: at most {self.latent_channels}, got {latents}")
         _check_widths("encoder_channels", self.encoder_channels, 2 * latents, self.head_dim)
         _check_widths("decoder_channels", self.decoder_channels, latents, self.head_dim)
 
     def portable(self) -> "CNNConfig":
         return replace(self, single_frame_taps="last")  # it changes gradients only
+
+    def narrowed(self, source: BackboneConfig) -> "CNNConfig":
+        assert isinstance(source, CNNConfig)
+        channels, shortcuts = source.latent_channels, source.shortcut_channels
+        if self.shortcut_channels != (shortcuts or channels):
+            raise ValueError(
+                f"has {channels} latent channels; to widen it, set "
+                f"backbone.shortcut_channels={shortcuts or channels}"
+            )
+        return replace(self, latent_channels=channels, shortcut_channels=shortcuts)
 
     def build(self) -> "CNN":
         return CNN(self)
@@ -154,6 +170,7 @@ class Encoder(Stream, nn.Module):
             layers += [ResBlock(widths[level]) for _ in range(blocks)]
         layers += _middle(widths[-1], config.encoder_attentions, config.head_dim)
         moments = 2 * config.latent_channels
+        self.shortcuts = config.shortcut_channels or config.latent_channels
         self.layers = nn.Sequential(*layers)
         self.fine = 1 + max(i for i, layer in enumerate(layers) if _changes_time(layer))
         self.out = nn.Sequential(
@@ -185,7 +202,10 @@ class Encoder(Stream, nn.Module):
         return moments, (layers, out)
 
     def _average(self, x: Tensor) -> Tensor:
-        return reduce(x, "b (c g) t h w -> b c t h w", "mean", c=self.moments.in_channels)
+        x = reduce(x, "b (c g) t h w -> b c t h w", "mean", c=2 * self.shortcuts)
+        if rest := self.moments.in_channels // 2 - self.shortcuts:
+            x = torch.cat([F.pad(half, (0,) * 7 + (rest,)) for half in x.chunk(2, dim=1)], dim=1)
+        return x
 
 
 class Decoder(Stream, nn.Module):
@@ -196,7 +216,8 @@ class Decoder(Stream, nn.Module):
         widths, c = config.decoder_channels, config.latent_channels
         self.mix = CausalConv3d(c, c, kernel=1)
         self.enter = CausalConv3d(c, widths[-1])
-        self.copies = widths[-1] // c
+        self.shortcuts = config.shortcut_channels
+        self.copies = widths[-1] // (self.shortcuts or c)
         layers = _middle(widths[-1], config.decoder_attentions, config.head_dim)
         for level in reversed(range(len(widths))):
             layers += [ResBlock(widths[level]) for _ in range(config.decoder_blocks[level])]
@@ -218,7 +239,7 @@ class Decoder(Stream, nn.Module):
     def forward(self, z: Tensor) -> Tensor:
         z = z.contiguous(memory_format=torch.channels_last_3d)
         z = self.mix(z)
-        x = self.enter(z) + repeat(z, "b c t h w -> b (c n) t h w", n=self.copies)
+        x = self.enter(z) + self._copied(z)
         if self.training or torch.is_grad_enabled():
             out: Tensor = self.head(self.layers(x))
             return out
@@ -231,10 +252,14 @@ class Decoder(Stream, nn.Module):
         z = z.contiguous(memory_format=torch.channels_last_3d)
         z = self.mix(z)
         x, enter = self.enter.stream(z, part(past, 0))
-        x = x + repeat(z, "b c t h w -> b (c n) t h w", n=self.copies)
+        x = x + self._copied(z)
         x, layers = through(self.layers, x, part(past, 1))
         x, head = self.head.stream(x, part(past, 2))
         return x, (enter, layers, head)
+
+    def _copied(self, z: Tensor) -> Tensor:
+        z = z if self.shortcuts is None else z[:, : self.shortcuts]
+        return repeat(z, "b c t h w -> b (c n) t h w", n=self.copies)
 
 
 def _middle(channels: int, attentions: int, head_dim: int) -> list[nn.Module]:

@@ -10,13 +10,14 @@ What the method needs of ``arch`` it imports from here and from the registry, no
 import warnings
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Any, ClassVar
 
 import torch
 from torch import Tensor, nn
 
+from arch.interop import wan_file as wan_file
 from arch.interop.torchvision import import_torchvision as import_torchvision
 from arch.interop.weights import check_finite as check_finite
 from arch.interop.weights import check_fits as check_fits
@@ -118,6 +119,18 @@ class BackboneConfig(_AnywhereAlias, ABC):
     def build(self) -> "Backbone":
         """The network, with fresh weights from torch's current generator."""
 
+    def narrowed(self, source: "BackboneConfig") -> "BackboneConfig":
+        """What ``source`` must be to be widened to this config; ValueError if it cannot be."""
+        return replace(self, latent_channels=source.latent_channels)
+
+    def from_single_file(self, tensors: Mapping[str, Tensor], *, where: Path) -> dict[str, Tensor]:
+        """Weights for :meth:`build`'s network out of Wan's single file; else ValueError."""
+        raise ValueError(f"{where}: holds Wan's VAE, not a {self.name}; name it as teacher instead")
+
+    def to_single_file(self, weights: Mapping[str, Tensor]) -> dict[str, Tensor]:
+        """The inverse of :meth:`from_single_file`."""
+        raise ValueError(f"Wan's file cannot hold backbone {self.name}; use --format pretrained")
+
     def check_pretrained(self, folder: Path) -> None:
         """Refuse a folder whose weights could not be :meth:`pretrained`, before reading those.
 
@@ -166,6 +179,24 @@ class Backbone(Shareable, ABC):
     def fitted_weights(self, clips: list[Tensor]) -> dict[str, Tensor]:
         """Start values of some parameters, by name, from batches (B, 3, T, H, W) on the CPU."""
         return {}
+
+    def start_from(self, teacher: "Backbone") -> None:
+        """Take the layers of a teacher of the same kind, if the two differ in depth alone."""
+        own = self.state_dict()
+        shared = {name: value for name, value in teacher.state_dict().items() if name in own}
+        if type(teacher) is type(self) and all(v.shape == own[k].shape for k, v in shared.items()):
+            self.load_state_dict(shared, strict=False)
+
+    def keep_encoder(self, teacher: "Backbone") -> None:
+        """Take the weights of the teacher's encoder, which is the same network as this one's."""
+        self.encoder.load_state_dict(teacher.encoder.state_dict())
+
+    def discard(self, half: nn.Module) -> None:
+        """Free the encoder or the decoder, where only the other is used."""
+        for module in list(self.modules()):
+            for name, child in list(module.named_children()):
+                if child is half:
+                    module.add_module(name, nn.Identity())
 
     def decode_padded(self, z: Tensor, observed: int | Tensor) -> Tensor:
         """:meth:`decode`, knowing that groups from ``observed`` on are pads; a number, or (B,).
@@ -250,6 +281,10 @@ class PeerConfig(ABC):
 
     weights: str | None = None
     """Where its trained weights are; null is random, for speed alone."""
+
+    def untrained(self) -> "PeerConfig":
+        """The same network with random weights."""
+        return replace(self, weights=None)
 
     def latents(self) -> LatentFacts | None:
         """Channels and stride of its latents before it is built; None where they are not known."""

@@ -22,6 +22,8 @@ from arch import ranges
 from arch.interface import Backbone, BackboneConfig, Posterior, Stride
 from arch.interop.diffusers import class_of_diffusers, wan_parts
 from arch.interop.diffusers_folder import read_arguments, read_network, write_folder
+from arch.interop.wan_file import authors_name
+from arch.interop.weights import check_fits
 from arch.ranges import Cells, Channels, Depth
 from arch.registry import register
 
@@ -105,6 +107,37 @@ class WanConfig(BackboneConfig):
         names = {_ours(name): name for name in self._on_meta().state_dict()}
         theirs = {names[name]: value for name, value in weights.items()}
         write_folder(folder, class_of_diffusers(CLASS), self.arguments(), theirs)
+
+    def narrowed(self, source: BackboneConfig) -> BackboneConfig:
+        if isinstance(source, WanConfig):
+            self._check_version(shortcuts=source.shortcuts)
+        return super().narrowed(source)
+
+    def from_single_file(self, tensors: Mapping[str, Tensor], *, where: Path) -> dict[str, Tensor]:
+        nested = any(name.count("upsamples") > 1 for name in tensors)
+        self._check_version(shortcuts=nested, where=f"{where}: ")
+        names = self._authors_names()
+        if odd := sorted(set(names.values()) ^ set(tensors)):
+            fault = "has an unexpected" if odd[0] in tensors else "lacks"
+            raise ValueError(f"{where}: it {fault} {odd[0]}; name a whole VAE of backbone's size")
+        theirs = {name: tensors[authors] for name, authors in names.items()}
+        check_fits(theirs, self._on_meta(), where=where)
+        return {_ours(name): value.float() for name, value in theirs.items()}
+
+    def to_single_file(self, weights: Mapping[str, Tensor]) -> dict[str, Tensor]:
+        return {new: weights[_ours(old)].contiguous() for old, new in self._authors_names().items()}
+
+    def _check_version(self, *, shortcuts: bool, where: str = "") -> None:
+        if shortcuts != self.shortcuts:
+            found, wanted = ("2.2", "2.1") if shortcuts else ("2.1", "2.2")
+            raise ValueError(
+                f"{where}is a VAE of Wan{found}, but backbone is Wan{wanted}'s; name weights of "
+                f"Wan{wanted}, or use configs/finetune/wan{found}"
+            )
+
+    def _authors_names(self) -> dict[str, str]:
+        names = self._on_meta().state_dict()
+        return {n: authors_name(n, blocks=self.blocks, nested=self.shortcuts) for n in names}
 
     def arguments(self) -> dict[str, Any]:
         """Arguments of diffusers' class for this network."""

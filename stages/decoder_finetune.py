@@ -14,6 +14,7 @@ from pvvae.pretrained.inherited import inherited_from
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig
 from pvvae.vae.regularized import refuse_latent_losses
+from pvvae.vae.teacher import paired, teacher_facts
 from pvvae.vae.trainer import train
 
 
@@ -28,13 +29,18 @@ class Config(VAETrainingConfig):
     def __post_init__(self) -> None:
         super().__post_init__()
         refuse_latent_losses(self.objective.active_regularizers)
-        if self.init is None:
+        if self.teacher is not None and self.backbone.name != "paired":
+            # The run's config then describes the whole VAE, which loads without the teacher.
+            object.__setattr__(self, "backbone", paired(self.teacher, self.backbone))
+        if self.init is None and self.teacher is None:
             raise ConfigError(
                 "init: this stage trains the decoder of a trained VAE; name its run folder or "
                 "file of weights (init=RUN)"
             )
 
     def inherited(self) -> dict[str, Any] | None:
+        if self.teacher is not None:
+            return teacher_facts(self.teacher)
         return inherited_from(self.init, frozen_encoder=True)
 
 

@@ -8,6 +8,7 @@ from pvvae.planning.flops import slot_counter
 from pvvae.pretrained.inherited import inherited_from
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig
+from pvvae.vae.teacher import teacher_facts
 from pvvae.vae.trainer import train
 
 
@@ -20,6 +21,8 @@ class Config(VAETrainingConfig):
     objective: ObjectiveConfig = ObjectiveConfig()
 
     def inherited(self) -> dict[str, Any] | None:
+        if self.teacher is not None:
+            return teacher_facts(self.teacher)
         return inherited_from(self.init, frozen_encoder=False)
 
 

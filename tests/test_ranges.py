@@ -37,7 +37,7 @@ ZERO = {
     *("persistent_elements", "ema_decay", "max_rollbacks", "profile_start", "max_drop_ratio"),
     *("weight_rec", "weight_diff", "weight_lpips", "weight_gan", "weight_lecam", "lecam_decay"),
     *("gan_start", "discriminator_warmup", "weight_kl", "retries", "samples", "clips"),
-    "weight_predicted",
+    *("weight_predicted", "weight_teacher"),
     *("encoder_blocks", "decoder_blocks", "encoder_attentions", "decoder_attentions", "min_side"),
     *("speed", "predictability", "sprites", "max_unusable", "quality", "camera_motion"),
     *("max_ratio", "cosine_margin", "structure_margin", "probability"),

@@ -5,8 +5,9 @@ compared with, and not held to the contract of our backbones. Each is the publis
 paper's Table 1 has it, with the same parameter count. Wan's can be trained too: arch/wan.py.
 """
 
+import inspect
 import json
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, ClassVar
 
@@ -15,6 +16,7 @@ from torch import Tensor, nn
 
 from arch.interface import Backbone, PeerConfig
 from arch.interop.diffusers import class_of_diffusers
+from arch.interop.diffusers_folder import read_arguments
 from arch.latents import LatentFacts, Posterior, Stride
 from arch.layers.causal_conv import repeat_first
 from arch.registry import register
@@ -70,6 +72,15 @@ class DiffusersConfig(PeerConfig):
                 raise ValueError(f"weights: {path} is no JSON object") from None
         channels = described.get(self.channels_key, self.channels)
         return LatentFacts(channels=int(channels), stride=self.stride)
+
+    def untrained(self) -> "DiffusersConfig":
+        """With the sizes of its weights, where those are in a folder here."""
+        if self.weights is None or not Path(self.weights).is_dir():
+            return replace(self, weights=None)
+        cls = class_of_diffusers(self.autoencoder)
+        found, known = read_arguments(Path(self.weights), cls), inspect.signature(cls).parameters
+        sizes = json.loads(json.dumps({key: found[key] for key in known if key in found}))
+        return replace(self, weights=None, sizes=sizes)
 
     def build(self) -> "Peer":
         """The network.

@@ -31,10 +31,11 @@ pretrained    a folder for pvvae.autoencoder.Autoencoder.from_pretrained, for di
 diffusers     a folder for diffusers' own class, for Wan's VAEs. If only the decoder was trained,
               it replaces the VAE in a pipeline. Otherwise the latents have changed: latents_mean
               and latents_std are then 0 and 1, unless --latents gives measured ones
+wan           one .safetensors (ComfyUI) or .pth (Wan's repository) file, for Wan's VAEs
 torch-export  a folder with encoder and decoder as graphs of fixed shapes, which run without this
 and onnx      project; its README.md says how. With --stream they process long videos in chunks
 """
-FORMATS = ("safetensors", "pretrained", "diffusers", "torch-export", "onnx")
+FORMATS = ("safetensors", "pretrained", "diffusers", "wan", "torch-export", "onnx")
 GRAPHS = ("torch-export", "onnx")
 OPTIONS = {
     "--network": ("safetensors",),
@@ -59,7 +60,7 @@ def add(commands: "Commands") -> None:
         "run", type=Path, metavar="RUN", help="folder of a trained stage, or a pretrained one"
     )
     export.add_argument(
-        "out", type=Path, metavar="OUT", help="a file for safetensors, a folder for other formats"
+        "out", type=Path, metavar="OUT", help="a file for safetensors and wan, otherwise a folder"
     )
     export.add_argument(
         "--format",
@@ -112,10 +113,12 @@ def _export(arguments: argparse.Namespace) -> int:
         arguments.out,
         sources=[arguments.run, arguments.latents],
         overwrite=arguments.overwrite,
-        whole=arguments.format != "safetensors",
+        whole=arguments.format not in ("safetensors", "wan"),
     )
     if arguments.format == "safetensors":
         return _weights(arguments)
+    if arguments.format == "wan":
+        return _wan(arguments)
     if arguments.format == "pretrained":
         return _pretrained(arguments)
     if arguments.format == "diffusers":
@@ -130,7 +133,8 @@ def _weights(arguments: argparse.Namespace) -> int:
     from pvvae.files import write_atomic
     from pvvae.pretrained.checkpoint_weights import networks_in, read_network
     from pvvae.pretrained.inherited import WeightFacts, file_metadata, weight_facts
-    from pvvae.pretrained.runs import checkpoint_of
+    from pvvae.pretrained.runs import checkpoint_of, vae_config
+    from pvvae.pretrained.single_file import network_metadata
 
     run, out = arguments.run, arguments.out
     found = checkpoint_of(run, arguments.step)
@@ -140,10 +144,47 @@ def _weights(arguments: argparse.Namespace) -> int:
     check_ending(out, ".safetensors", what="a file of weights")  # by which stages know it
     weights = read_network(found.folder, name)
     metadata = file_metadata(weight_facts(run) if name == "vae" else WeightFacts())
+    if name == "vae":
+        metadata |= network_metadata(*vae_config(run))
     write_atomic(out, lambda partial: save_file(weights, partial, metadata))
     print(f"{out}: {name} of {run} after {found.step} steps")
     if name == "vae":
         arguments.then = ("pvvae train CONFIG init={out}",)
+    return 0
+
+
+def _wan(arguments: argparse.Namespace) -> int:
+    """One file with the names of Wan's authors."""
+    import torch
+    from safetensors.torch import save_file
+
+    from pvvae.errors import said_of
+    from pvvae.files import write_atomic
+    from pvvae.pretrained.inherited import file_metadata, weight_facts
+    from pvvae.pretrained.single_file import ENDINGS
+
+    run, out = arguments.run, arguments.out
+    if out.suffix not in ENDINGS or out.is_dir():
+        raise ConfigError(f"{out}: name a file that ends in {' or '.join(ENDINGS)}")
+    vae, facts = _autoencoder(arguments), weight_facts(run)
+    with said_of(str(run)):
+        weights = vae.config.backbone.to_single_file(vae.vae.backbone.state_dict())
+
+    def save(partial: Path) -> None:
+        if out.suffix == ".pth":
+            with partial.open("wb") as file:
+                torch.save(weights, file)
+        else:
+            save_file(weights, partial, file_metadata(facts))
+
+    write_atomic(out, save)
+    print(f"{out}: VAE of {run}, in the layout of Wan's authors")
+    if facts.latents is None:
+        print(
+            f"pvvae: {out}: its latents are not known to be Wan's, so Wan's diffusion models may "
+            "not fit it; stage decoder_finetune alone keeps them",
+            file=sys.stderr,
+        )
     return 0
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import torch
 
+from arch.interface import PeerConfig
 from pvvae.data.schedule import Bucket, Schedule
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.trainer import DenoiserTrainer
@@ -156,7 +157,7 @@ def _share(stage: Stage, schedule: Schedule, step: int) -> StepShare:
 
 def _without_past(config: VAETrainingConfig, folder: Path, processes: int) -> VAETrainingConfig:
     """This training on made-up clips, from fresh weights, with the GAN from the first step."""
-    data = config.data
+    data, teacher = config.data, config.teacher
     clips = made_up_clips(folder, data.buckets, stride=data.frame_stride, processes=processes)
     fields = {
         field.name: vars(config)[field.name] for field in dataclasses.fields(VAETrainingConfig)
@@ -164,6 +165,7 @@ def _without_past(config: VAETrainingConfig, folder: Path, processes: int) -> VA
     changed = {
         "run": str(folder / "run"),
         "init": None,
+        "teacher": teacher.untrained() if isinstance(teacher, PeerConfig) else teacher,
         "tracking": TrackingConfig(),
         "data": dataclasses.replace(data, train=str(clips), held_out=None, workers=0),
         "objective": dataclasses.replace(config.objective, gan_start=0, discriminator_warmup=0),

@@ -37,6 +37,7 @@ class VAERehearsal:
             ConfigError: for shapes that do not fit the backbone, or a network without segments.
         """
         config.check_shapes()
+        config = config.with_teacher_loss(freeze_encoder=freeze_encoder)
         discriminator: nn.Module | None = None
         with META:
             vae = PredictiveVAE(config.backbone.build(), pad=config.pad)

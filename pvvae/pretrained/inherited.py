@@ -4,48 +4,21 @@ A run copies them from ``init`` into ``inherited.json`` when it begins, so an ex
 but the run. For runs of pvvae 0.1.0 they are looked up along the chain of ``init``.
 """
 
-import inspect
 import json
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from safetensors import SafetensorError, safe_open
-
-from arch.interface import import_torchvision
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
-from pvvae.errors import ConfigError
 from pvvae.pretrained.box import located
-from pvvae.pretrained.vae_folder import CLASS, TRAINED_FRAMES, is_published
-from pvvae.pretrained.weight_files import CONFIG
+from pvvae.pretrained.stored_facts import METADATA, file_facts, folder_facts
+from pvvae.pretrained.stored_facts import ChannelFacts as ChannelFacts
+from pvvae.pretrained.stored_facts import WeightFacts as WeightFacts
+from pvvae.pretrained.vae_folder import TRAINED_FRAMES, is_published
 from pvvae.run.data_seen import value_at
 from pvvae.run.folder import INHERITED, is_run, read_config
-
-METADATA = "pvvae"
-"""Key in the metadata of an exported safetensors file."""
-
-
-@dataclass(frozen=True)
-class ChannelFacts:
-    """Mean and deviation of each latent channel, and whose latents were measured."""
-
-    mean: tuple[float, ...]
-    std: tuple[float, ...]
-    measured_on: str
-
-
-@dataclass(frozen=True, kw_only=True)
-class WeightFacts:
-    """What is known about a VAE besides its weights."""
-
-    latents: ChannelFacts | None = None
-    """None if they were never measured for this encoder."""
-    trained_frames: int = 0
-    """0 if unknown."""
-    lost_source: str | None = None
-    """Where the encoder came from, if that is gone and may have had statistics."""
 
 
 def inherited_from(init: str | None, *, frozen_encoder: bool) -> dict[str, Any] | None:
@@ -65,10 +38,10 @@ def weight_facts(source: Path, *, seen: tuple[Path, ...] = ()) -> WeightFacts:
         return WeightFacts()
     if is_run(source):
         return _of_run(source, (*seen, source.resolve()))
-    if is_published(source):
-        return _of_folder(source)
+    if source.is_dir() and is_published(source):
+        return folder_facts(source)
     if source.is_file():
-        return _of_file(source)
+        return file_facts(source)
     return WeightFacts(lost_source=None if source.exists() else str(source))
 
 
@@ -112,40 +85,3 @@ def _of_run(run: Path, seen: tuple[Path, ...]) -> WeightFacts:
         buckets = value_at(plain, "data.buckets") or ()
         own = max((int(bucket["frames"]) for bucket in buckets), default=TRAINED_FRAMES)
     return replace(facts, trained_frames=max(own, facts.trained_frames))
-
-
-def _of_folder(folder: Path) -> WeightFacts:
-    config = read_object(folder / CONFIG)
-    if config.get("_class_name") == "AutoencoderKLWan":
-        config = _wan_defaults(config.get("z_dim")) | config
-    with expected_form(folder / CONFIG):
-        ours = config.get("_class_name") == CLASS
-        frames = int(config.get("trained_frames", TRAINED_FRAMES)) if ours else 0
-        mean, std = (tuple(map(float, config.get(f"latents_{k}") or ())) for k in ("mean", "std"))
-    if not (mean and std) or (set(mean), set(std)) == ({0.0}, {1.0}):
-        return WeightFacts(trained_frames=frames)
-    measured_on = config.get("latents_measured_on") or f"the source VAE, {folder.name}"
-    return WeightFacts(latents=ChannelFacts(mean, std, str(measured_on)), trained_frames=frames)
-
-
-def _wan_defaults(channels: int | None) -> dict[str, Any]:
-    """The statistics that diffusers assumes for a config without any: those of Wan2.1."""
-    import_torchvision()
-    try:
-        from diffusers import AutoencoderKLWan
-    except ImportError:
-        raise ConfigError("init: Wan's VAE needs diffusers; install the extra 'peers'") from None
-    parameters = inspect.signature(AutoencoderKLWan.__init__).parameters
-    if channels not in (None, parameters["z_dim"].default):
-        return {}
-    return {key: parameters[key].default for key in ("latents_mean", "latents_std")}
-
-
-def _of_file(path: Path) -> WeightFacts:
-    try:
-        with safe_open(path, framework="pt") as file:
-            text = (file.metadata() or {}).get(METADATA, "{}")
-    except SafetensorError:  # reading its weights says what is wrong with it
-        return WeightFacts()
-    with expected_form(path):
-        return codec.decode(WeightFacts, formats.check(json.loads(text), path), str(path))

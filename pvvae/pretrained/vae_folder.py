@@ -11,28 +11,29 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated, Any
 
+import torch
 from safetensors.torch import save_file
 
-from arch.interface import BackboneConfig
+from arch.interface import BackboneConfig, wan_file
 from arch.ranges import Channels, Count, Length, Positive, Range
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.config import check_ranges
 from pvvae.config.reading import read_object
-from pvvae.errors import ConfigError, quoted
+from pvvae.errors import ConfigError, quoted, said_of
 from pvvae.files import write_atomic, write_json
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.pretrained import weight_files
+from pvvae.pretrained.single_file import ENDINGS, file_network, is_single_file, vae_tensors
+from pvvae.pretrained.stored_facts import CLASS as CLASS
+from pvvae.pretrained.stored_facts import TRAINED_FRAMES as TRAINED_FRAMES
+from pvvae.pretrained.stored_facts import file_facts, folder_facts
 from pvvae.pretrained.tensor_files import check_finite, fill
 from pvvae.pretrained.weight_files import CONFIG
 
 WEIGHTS = weight_files.name_of(None)
 """The file of weights where there is one, and no variant of it."""
-CLASS = "AutoencoderPV"
-"""What ``config.json`` says it is; the class is in ``pvvae.diffusers``."""
 STAMP = formats.stamp(prefix="_")
-TRAINED_FRAMES = 17
-"""Frames of clips in training where nothing says how many: those of section 4.1 and of the box."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -146,7 +147,9 @@ def write_folder(folder: Path, vae: PredictiveVAE, config: AutoencoderConfig) ->
 
 
 def is_published(folder: Path) -> bool:
-    """Whether ``folder`` is such a folder, and not a run's."""
+    """Whether ``folder`` is such a folder or a file of weights, and not a run's."""
+    if is_single_file(folder):
+        return True
     return (folder / CONFIG).is_file() and not (folder / "config.yaml").exists()
 
 
@@ -156,7 +159,35 @@ def is_ours(folder: Path) -> bool:
     Raises:
         ConfigError: if its config cannot be read.
     """
-    return is_published(folder) and read_object(folder / CONFIG).get("_class_name") == CLASS
+    return _class_of(folder) == CLASS
+
+
+def _class_of(folder: Path) -> object:
+    published = folder.is_dir() and is_published(folder)
+    return read_object(folder / CONFIG).get("_class_name") if published else None
+
+
+def _is_other_format(path: Path) -> bool:
+    if _class_of(path) == wan_file.CLASS:
+        return "backbone" not in read_object(path / CONFIG)
+    return is_single_file(path)
+
+
+def _describe_other(path: Path) -> AutoencoderConfig:
+    """The config of a single file, or of Wan's folder of diffusers."""
+    pad: Pad = "gaussian"
+    if path.is_dir():
+        with said_of("weights"):
+            backbone = codec.decode(BackboneConfig, wan_file.sizes_of_folder(path), str(path))
+    elif (found := file_network(path)) is not None:
+        backbone, pad = found
+    else:
+        raise ConfigError(f"{path}: does not say which VAE it holds; export it again from its run")
+    with torch.device("meta"):
+        vae = PredictiveVAE(backbone.build(), pad=pad)
+    facts = folder_facts(path) if path.is_dir() else file_facts(path)
+    latents = {} if facts.latents is None else vars(facts.latents)
+    return describe(vae, backbone, trained_frames=facts.trained_frames or TRAINED_FRAMES, **latents)
 
 
 def read_folder(
@@ -175,7 +206,10 @@ def read_folder(
     config = read_published_config(folder, plugins=plugins)
     vae = PredictiveVAE(config.backbone.build(), pad=config.pad)
     check_strides(config, vae, where=f"{folder / CONFIG}: ")
-    fill(vae, weight_files.read(folder, variant), where=str(folder / WEIGHTS))
+    if _is_other_format(folder):
+        fill(vae, vae_tensors(folder, config.backbone), where=str(folder))
+    else:
+        fill(vae, weight_files.read(folder, variant), where=str(folder / WEIGHTS))
     return vae.eval(), config
 
 
@@ -193,6 +227,8 @@ def read_published_config(
         ConfigError: if it is missing, damaged, another model's or does not fit.
     """
     codec.load_plugins({"plugins": [str(plugin) for plugin in plugins]})
+    if _is_other_format(folder):
+        return _describe_other(folder)
     path = folder / CONFIG
     data = _parse(path)
     known = AutoencoderConfig.__dataclass_fields__
@@ -234,8 +270,12 @@ def find_folder(
         ConfigError: if there is neither.
     """
     local, below = Path(name), subfolder or ""
-    if local.is_dir():
+    if local.is_dir() or is_single_file(local):
         return local / below
+    if inside := re.fullmatch(
+        r"(\w[\w.-]*/[\w.-]+)/(vae|\w[\w./-]*\.(?:safetensors|pth))", str(name)
+    ):
+        name, below = inside.groups()
     if not re.fullmatch(r"[\w.-]+/[\w.-]+", str(name)):
         raise ConfigError(f"{name}: no such folder, and not a hub id, which is written OWNER/NAME")
     try:
@@ -245,6 +285,7 @@ def find_folder(
             f"{name}: no such folder; a hub id needs huggingface_hub (the extra 'peers' has it)"
         ) from None
     wanted = [f"{below}/{file}".lstrip("/") for file in weight_files.patterns(variant)]
+    wanted = [below] if below.endswith(ENDINGS) else wanted
     with hub_errors(f"{name}: no such folder, and the hub does not give it"):
         copy = snapshot_download(str(name), revision=revision, allow_patterns=wanted, **hub)
     return Path(copy) / below

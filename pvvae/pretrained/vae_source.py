@@ -5,7 +5,7 @@ from pathlib import Path
 
 import torch
 
-from arch.interface import Backbone, BackboneConfig, PeerConfig
+from arch.interface import Backbone, BackboneConfig, PeerConfig, wan_file
 from pvvae import config as codec
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, said_of
@@ -23,6 +23,8 @@ from pvvae.pretrained.runs import (
     load_vae_file,
     vae_config,
 )
+from pvvae.pretrained.single_file import header, vae_tensors
+from pvvae.pretrained.tensor_files import fill
 from pvvae.pretrained.vae_folder import is_ours, is_published
 from pvvae.run.folder import is_run, read_config
 
@@ -115,7 +117,12 @@ def check_foreign(backbone: BackboneConfig, path: Path) -> None:
         ConfigError: in one line.
     """
     if path.is_file():
-        return  # what is in it is told when it is read
+        shapes = header(path)[0]
+        if wan_file.is_layout(shapes):
+            empty = {name: torch.empty(shape, device="meta") for name, shape in shapes.items()}
+            with said_of("init"):
+                backbone.from_single_file(empty, where=path)
+        return  # what is in another file is told when it is read
     if not path.is_dir():
         raise ConfigError(f"init: {path}: no such file")
     if is_ours(path):
@@ -132,6 +139,9 @@ def load_foreign(vae: PredictiveVAE, backbone: BackboneConfig, path: Path) -> No
     Raises:
         ConfigError: if they do not fit.
     """
+    if path.is_file() and wan_file.is_layout(header(path)[0]):
+        fill(vae, vae.state_dict() | vae_tensors(path, backbone), where=str(path))
+        return
     if not path.is_dir():
         load_vae_file(vae, path)
         return

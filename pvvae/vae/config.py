@@ -1,12 +1,12 @@
 """Config of the VAE stages, and loading the networks they start from."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import torch
 
-from arch.interface import Backbone, BackboneConfig, DiscriminatorConfig
-from arch.ranges import Count, Steps
+from arch.interface import Backbone, BackboneConfig, DiscriminatorConfig, PeerConfig
+from arch.ranges import Count, Steps, Weight
 from pvvae import seeding
 from pvvae.config import check_ranges
 from pvvae.data.clip_shape import latent_grid
@@ -18,8 +18,15 @@ from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.pretrained.box import located
-from pvvae.pretrained.runs import check_vae_run, load_discriminator_weights, load_vae_weights
+from pvvae.pretrained.runs import (
+    check_vae_run,
+    load_discriminator_weights,
+    load_vae,
+    load_vae_weights,
+)
+from pvvae.pretrained.single_file import ENDINGS
 from pvvae.pretrained.vae_source import check_foreign, is_foreign, load_foreign
+from pvvae.pretrained.widening import is_narrower, widen
 from pvvae.run.folder import is_run
 from pvvae.run.run import RunConfig
 from pvvae.training.loop import LoopConfig
@@ -27,10 +34,8 @@ from pvvae.training.monitoring.monitor import MonitorConfig
 from pvvae.vae.objective import ObjectiveConfig, build_pixel_losses
 from pvvae.vae.plugins import Grid
 from pvvae.vae.regularized import regularized
+from pvvae.vae.teacher import TeacherLatentsConfig, check_student
 from pvvae.vae.validation import HeldOutConfig
-
-WEIGHTS = ".safetensors"
-"""How ``init`` ends where it is a file of weights."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -49,7 +54,13 @@ class VAETrainingConfig(RunConfig):
     Or a .safetensors file, of a VAE like this one or of an image VAE with its layout and 2D
     kernels; or a folder that `pvvae export --format pretrained` wrote; or ``box:NAME``, of the
     project's own box; or ``hub:OWNER/NAME``, which `pvvae push` sent; or a folder of others'
-    weights, where the backbone reads such."""
+    weights, where the backbone reads such, or Wan's single file. Fewer latent channels are
+    widened."""
+    teacher: str | PeerConfig | None = None
+    """A frozen VAE to distil into the backbone, named as ``vae`` is. Stage decoder_finetune keeps
+    its encoder; the other stages train the backbone's encoder to match its latents."""
+    weight_teacher: Weight | None = None
+    """Weight of the squared error to the teacher's latents; null is 1. Ours, not tuned."""
     data: DataConfig
     held_out: HeldOutConfig
     objective: ObjectiveConfig
@@ -72,6 +83,22 @@ class VAETrainingConfig(RunConfig):
     def __post_init__(self) -> None:
         check_ranges(self)
 
+    def with_teacher_loss(self, *, freeze_encoder: bool) -> "VAETrainingConfig":
+        """This config with the loss on the teacher's latents, if there is an encoder to teach."""
+        if self.teacher is None or freeze_encoder:
+            return self
+        weight = 1.0 if self.weight_teacher is None else self.weight_teacher
+        # The capital sorts it before transforms that change the size of the latents.
+        loss = {"Teacher": TeacherLatentsConfig(teacher=self.teacher, weight=weight)}
+        regularizers = {**(self.objective.regularizers or {}), **loss}
+        return replace(self, objective=replace(self.objective, regularizers=dict(regularizers)))
+
+    @property
+    def narrower_init(self) -> Path | None:
+        """``init``, if it has fewer latent channels than the backbone."""
+        path = None if self.init is None else located(self.init)
+        return path if path is not None and is_narrower(path, self.backbone) else None
+
     def discriminator_rate(self, step: int) -> float:
         """Learning rate of the discriminator at ``step`` of the stage, once it learns.
 
@@ -84,7 +111,11 @@ class VAETrainingConfig(RunConfig):
     @property
     def init_run(self) -> Path | None:
         """The stage before, if weights come from one."""
-        if self.init is None or self.init.endswith(WEIGHTS):
+        if (
+            self.init is None
+            or self.init.partition("@")[0].endswith(ENDINGS)
+            or self.init.endswith(ENDINGS)
+        ):
             return None
         path = located(self.init)
         return None if is_foreign(path) else path
@@ -94,6 +125,8 @@ class VAETrainingConfig(RunConfig):
         return self.watch.hang_seconds
 
     def check(self, processes: int) -> None:
+        if isinstance(self.teacher, PeerConfig) and self.teacher.weights is None:
+            raise ConfigError("teacher.weights: null means random weights; name trained ones")
         self.open(processes)
 
     def open(self, processes: int) -> "OpenedData":
@@ -104,10 +137,11 @@ class VAETrainingConfig(RunConfig):
         """
         self.check_processes(processes)
         self.check_shapes()
-        if self.init_run is not None:
-            _check_before(self.init_run, self.backbone)
-        elif self.init is not None:
-            check_foreign(self.backbone, located(self.init))
+        if self.init is not None and self.narrower_init is None:
+            if self.init_run is not None:
+                _check_before(self.init_run, self.backbone)
+            else:
+                check_foreign(self.backbone, located(self.init))
         return OpenedData(
             train=TrainingClips(
                 self.data, steps=self.steps, seed=self.seed, mixed=not self.objective.by_slot
@@ -134,6 +168,8 @@ class VAETrainingConfig(RunConfig):
         """
         with torch.device("meta"), said_of("backbone"):
             backbone = self.backbone.build()
+        if self.teacher is not None:
+            check_student(self.teacher, self.backbone)
         check_sharing(backbone, team=self.sequence_parallel)
         shapes: dict[str, Bucket | HeldOutConfig] = {"held_out": self.held_out}
         shapes |= {f"data.buckets[{i}]": bucket for i, bucket in enumerate(self.data.buckets)}
@@ -198,7 +234,9 @@ def build_vae(config: VAETrainingConfig) -> PredictiveVAE:
     with torch.random.fork_rng(devices=[]):
         torch.manual_seed(seeding.key(config.seed, "weights", "vae"))
         vae = PredictiveVAE(config.backbone.build(), pad=config.pad)
-    if config.init_run is not None:
+    if (narrower := config.narrower_init) is not None:
+        widen(vae, load_vae(narrower))
+    elif config.init_run is not None:
         load_vae_weights(vae, config.backbone, run=config.init_run)
     elif config.init is not None:
         load_foreign(vae, config.backbone, located(config.init))

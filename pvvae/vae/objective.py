@@ -32,6 +32,7 @@ from pvvae.vae.plugins import (
     LatentLossConfig,
     MaskingConfig,
     PixelLossConfig,
+    Regularizer,
     RegularizerConfig,
 )
 from pvvae.vae.plugins.interface import mean_over_clips
@@ -374,6 +375,7 @@ class Objective:
         """The networks that the losses and the regularizers of ``vae`` use outside any engine."""
         own = nn.ModuleList(m for m in (self.perceptual, *self._plugins.values()) if m is not None)
         held = [value for m in (*own.modules(), *vae.modules()) for value in vars(m).values()]
+        own.extend(n for m in vae.modules() if isinstance(m, Regularizer) for n in m.outside)
         return own.extend(value.network for value in held if isinstance(value, FrozenFeatures))
 
     def slot_gradients(

@@ -45,6 +45,8 @@ from pvvae.vae.objective import (
 )
 from pvvae.vae.plugins import Draws
 from pvvae.vae.regularized import regularized
+from pvvae.vae.teacher import load_teacher
+from pvvae.vae.teacher_comparison import compare_with_teacher
 from pvvae.vae.validation import HeldOut
 
 
@@ -70,6 +72,8 @@ def train(
         run_loop(trainer, run, steps=config.steps, config=config.loop, watch=config.watch)
         if distributed.is_main() and (outcome := verdict(read_metrics(run.folder))):
             say(f"{run.folder}: {outcome}")
+        if config.teacher is not None and distributed.is_main():
+            compare_with_teacher(config)
 
 
 class Forward:
@@ -142,6 +146,7 @@ class VAETrainer:
         self, config: VAETrainingConfig, run: Run, *, count: CountFlops, freeze_encoder: bool
     ) -> None:
         """Build networks (equal on all processes), engines and data."""
+        config = config.with_teacher_loss(freeze_encoder=freeze_encoder)
         self.config, self.run = config, run
         opened = config.open(distributed.world_size())
         team = config.sequence_parallel
@@ -154,6 +159,13 @@ class VAETrainer:
         fit = DataFit(vae.backbone, self.data)
         if config.init is None:
             fit.initialise()
+        if config.teacher is not None:
+            teacher = load_teacher(config.teacher)
+            if config.init is None:
+                vae.backbone.start_from(teacher)
+            if freeze_encoder:
+                vae.backbone.keep_encoder(teacher)
+            del teacher
         if freeze_encoder:
             vae.freeze_encoder()
         vae = regularized(vae, config.objective.active_regularizers, seed=config.seed)

@@ -9,6 +9,7 @@ from pvvae.metrics import score_catalog
 from pvvae.report.html_shell import Section, shell
 from pvvae.report.runs import measurements, provenance
 from pvvae.report.runs import sections as clips
+from pvvae.report.runs.distillation import teacher_and_student
 from pvvae.report.runs.player import controls
 from pvvae.report.runs.progress import before_and_after
 from pvvae.report.runs.run_records import RunGroup, find_groups
@@ -49,6 +50,12 @@ def report_page(runs: Path) -> str:
     """
     groups, title = find_groups(runs), runs.resolve().name
     sections = [
+        Section(
+            key="distillation",
+            head="Teacher and student",
+            lead="Both decode the teacher's latents of held-out clips.",
+            body=teacher_and_student(groups),
+        ),
         Section(
             key="progress",
             head="Before and after",

@@ -108,6 +108,9 @@ class DecoderInput(NamedTuple):
 class Regularizer(nn.Module):
     """Override :meth:`transform`, :meth:`loss` or both. Parameters are trained with the VAE."""
 
+    outside: tuple[nn.Module, ...] = ()
+    """Frozen networks that it uses, which plans count, and engines and checkpoints leave out."""
+
     def transform(self, inputs: DecoderInput, draws: Draws) -> DecoderInput:
         """Change what is decoded in training steps."""
         return inputs

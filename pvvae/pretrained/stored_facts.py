@@ -1,0 +1,94 @@
+"""What an exported folder or file says about its latent statistics and training clips."""
+
+import inspect
+import json
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from arch.interface import import_torchvision, wan_file
+from pvvae import config as codec
+from pvvae import formats
+from pvvae.config.reading import expected_form, read_object
+from pvvae.errors import ConfigError
+from pvvae.pretrained.single_file import header
+from pvvae.pretrained.weight_files import CONFIG
+
+CLASS = "AutoencoderPV"
+"""What ``config.json`` says it is; the class is in ``pvvae.diffusers``."""
+TRAINED_FRAMES = 17
+"""Frames of clips in training where nothing says how many: those of section 4.1 and of the box."""
+METADATA = "pvvae"
+"""Key in the metadata of an exported safetensors file."""
+
+
+@dataclass(frozen=True)
+class ChannelFacts:
+    """Mean and deviation of each latent channel, and whose latents were measured."""
+
+    mean: tuple[float, ...]
+    std: tuple[float, ...]
+    measured_on: str
+
+
+@dataclass(frozen=True, kw_only=True)
+class WeightFacts:
+    """What is known about a VAE besides its weights."""
+
+    latents: ChannelFacts | None = None
+    """None if they were never measured for this encoder."""
+    trained_frames: int = 0
+    """0 if unknown."""
+    lost_source: str | None = None
+    """Where the encoder came from, if that is gone and may have had statistics."""
+
+
+def folder_facts(folder: Path) -> WeightFacts:
+    """The facts in a ``config.json``, ours or of diffusers."""
+    config = read_object(folder / CONFIG)
+    if config.get("_class_name") == "AutoencoderKLWan":
+        config = _wan_defaults(config.get("z_dim")) | config
+    with expected_form(folder / CONFIG):
+        ours = config.get("_class_name") == CLASS
+        frames = int(config.get("trained_frames", TRAINED_FRAMES)) if ours else 0
+        mean, std = (tuple(map(float, config.get(f"latents_{k}") or ())) for k in ("mean", "std"))
+    if not (mean and std) or (set(mean), set(std)) == ({0.0}, {1.0}):
+        return WeightFacts(trained_frames=frames)
+    measured_on = config.get("latents_measured_on") or f"the source VAE, {folder.name}"
+    return WeightFacts(latents=ChannelFacts(mean, std, str(measured_on)), trained_frames=frames)
+
+
+def _wan_defaults(channels: int | None) -> dict[str, Any]:
+    """The statistics that diffusers assumes for a config without any: those of Wan2.1."""
+    import_torchvision()
+    try:
+        from diffusers import AutoencoderKLWan
+    except ImportError:
+        raise ConfigError("init: Wan's VAE needs diffusers; install the extra 'peers'") from None
+    parameters = inspect.signature(AutoencoderKLWan.__init__).parameters
+    if channels not in (None, parameters["z_dim"].default):
+        return {}
+    return {key: parameters[key].default for key in ("latents_mean", "latents_std")}
+
+
+def _of_wan(channels: int = 0) -> WeightFacts:
+    """Wan's files hold no statistics: the authors' code has them, for 2.1 and for 2.2."""
+    if channels == len(wan_file.MEAN_22):
+        return WeightFacts(latents=ChannelFacts(wan_file.MEAN_22, wan_file.STD_22, "Wan2.2"))
+    if known := _wan_defaults(channels):
+        mean, std = (tuple(known[f"latents_{key}"]) for key in ("mean", "std"))
+        return WeightFacts(latents=ChannelFacts(mean, std, "Wan2.1"))
+    return WeightFacts()
+
+
+def file_facts(path: Path) -> WeightFacts:
+    """The facts of a single file."""
+    try:
+        shapes, metadata = header(path)
+    except ConfigError:  # reading its weights says what is wrong with it
+        return WeightFacts()
+    if METADATA not in metadata and wan_file.is_layout(shapes):
+        return _of_wan(*shapes.get("conv2.bias", [0])[:1])
+    text = metadata.get(METADATA, "{}")
+    with expected_form(path):
+        return codec.decode(WeightFacts, formats.check(json.loads(text), path), str(path))
