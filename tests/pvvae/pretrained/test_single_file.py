@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import huggingface_hub
 import pytest
 import torch
 from safetensors.torch import load_file, save_file
@@ -78,7 +79,7 @@ def test_a_file_on_the_hub_gets_the_statistics_of_wan22(tmp_path, monkeypatch):
         assert (name, allow_patterns) == ("some/wan", ["vae.safetensors"])
         return tmp_path
 
-    monkeypatch.setattr("huggingface_hub.snapshot_download", download)
+    monkeypatch.setattr(huggingface_hub, "snapshot_download", download)
     vae = Autoencoder.from_pretrained("hub:some/wan/vae.safetensors")
     assert vae.config.latents_std == wan_file.STD_22
 
