@@ -12,7 +12,9 @@ from torch import Tensor, nn
 
 from arch import ranges
 from arch.interface import Backbone, BackboneConfig, Posterior
-from arch.lapped.blocks import ConvBlock, Predictor, TransformerBranch, zero_linear
+from arch.lapped.blocks import ConvBlock, TransformerBranch, zero_linear
+from arch.lapped.motion import HISTORY
+from arch.lapped.predictor import Predictor
 from arch.lapped.transform import (
     AXES,
     PATCH,
@@ -259,22 +261,36 @@ class Decoder(Stream, nn.Module):
         self.head = Head(fine, PATCH_SIZE)
 
     def forward(self, z: Tensor, observed: int | Tensor | None = None) -> Tensor:
-        """Groups from ``observed`` on start as the last observed one and are then corrected."""
-        z = z.permute(0, 2, 3, 4, 1)
+        """Groups from ``observed`` on are predicted."""
+        z = z.permute(0, 2, 3, 4, 1).contiguous()
+        if observed is None or (isinstance(observed, int) and observed == z.shape[1]):
+            return self._reconstructed(z, training=observed is not None)
         batch, groups = z.shape[:2]
-        if observed is None:
-            x = self._features(z)
-        elif isinstance(observed, int) and observed == groups:
-            # ZeRO needs every parameter in every process's graph; one cell is enough for that.
-            x = self._features(z)
-            x = x + self.predictor(x[:1, :1, :2, :2], z[:1, :1, :1, :1], z.new_zeros(1, 1)).sum()
+        group = torch.arange(groups, device=z.device)
+        count = observed if isinstance(observed, int) else observed[:, None]
+        ahead = (group + 1 - count).clamp(min=0).expand(batch, groups)
+        x = self._features(z[torch.arange(batch, device=z.device)[:, None], group - ahead])
+        padded = ahead[:, :, None, None, None] > 0
+        tokens = unmerge(self.to_fine(torch.where(padded, self.predictor(x, z, ahead), x)))
+        if isinstance(observed, int):
+            seen, rest = tokens.split([observed, groups - observed], dim=1)
+            tokens, known = torch.cat([self.fine(seen), rest], dim=1), observed
         else:
-            group = torch.arange(groups, device=z.device)
-            count = observed if isinstance(observed, int) else observed[:, None]
-            ahead = (group + 1 - count).clamp(min=0).expand(batch, groups)
-            x = self._features(z[torch.arange(batch, device=z.device)[:, None], group - ahead])
-            x = x + self.predictor(x, z, ahead)
+            tokens, known = torch.where(padded, tokens, self.fine(tokens)), 1
+        frames = 1 + (known - 1) * PATCH.time
+        return self.predictor.complete(self.head(tokens), x, ahead, known=frames)
+
+    def _reconstructed(self, z: Tensor, *, training: bool) -> Tensor:
+        """Without padded groups. ZeRO needs all parameters in every process's graph, and in one
+        order, so in ``training`` the predictor adds the zeros that it makes of one cell."""
+        x = self._features(z)
+        cell, zero = x[:1, :1, :2, :2], z.new_zeros(1, 1)
+        if training:
+            x = x + self.predictor(cell, z[:1, :1, :1, :1], zero).sum()
         out: Tensor = self.head(self.fine(unmerge(self.to_fine(x))))
+        if training:
+            still = z.new_zeros(1, HISTORY, 3, STRIDE.space, STRIDE.space)
+            out = out + self.predictor.motion(still, cell, zero.float()).sum().to(out.dtype)
         return out
 
     def stream(self, z: Tensor, past: Past | None = None) -> tuple[Tensor, Past]:

@@ -2,7 +2,7 @@
 
 import torch
 import torch.nn.functional as F
-from einops import rearrange, repeat
+from einops import rearrange
 from torch import Tensor, nn
 
 from arch.lapped.transform import constant
@@ -15,8 +15,6 @@ CHANGE_GAIN = 3.0
 """Differences between groups are smaller than the tokens; this brings them to a similar scale."""
 BRANCH_GAIN = 0.25
 """Scale of a branch's output: roughly the error of the fit in one component."""
-PREDICTION_GAIN = 3.0
-"""The error of repeating the last group is that much larger."""
 
 
 def zero_linear(inputs: int, outputs: int) -> nn.Linear:
@@ -84,34 +82,3 @@ class TransformerBranch(Stream, nn.Module):
     def stream(self, x: Tensor, past: Past | None) -> tuple[Tensor, Past]:
         y, past = self.trunk.stream(self.embed(x * self.gain), past)
         return torch.add(x, self.out(y), alpha=BRANCH_GAIN), past
-
-
-class Predictor(nn.Module):
-    """Decoder blocks that change padded groups only.
-
-    Prediction errors are many times larger than reconstruction errors. Blocks that must serve both
-    learn reconstruction far more slowly.
-    """
-
-    def __init__(self, gain: Tensor, *, latent_channels: int, blocks: int, expansion: int) -> None:
-        super().__init__()
-        self.embed = zero_linear(latent_channels + 2, len(gain))
-        self.blocks = nn.Sequential(
-            *(ConvBlock(gain, expansion=expansion, temporal=True) for _ in range(blocks))
-        )
-
-    def forward(self, x: Tensor, z: Tensor, ahead: Tensor) -> Tensor:
-        """The correction to ``x``.
-
-        Args:
-            x: tokens (B, t, 2h, 2w, D).
-            z: padded latents (B, t, h, w, c).
-            ahead: (B, t) groups since the last observed one; 0 where observed.
-        """
-        ahead = ahead.to(x.dtype)[:, :, None, None, None]
-        padded = ahead.clamp(max=1)
-        horizon = torch.cat([0.5**ahead, torch.tanh(ahead / 4)], dim=-1)
-        pad = self.embed(torch.cat([z, horizon.expand(*z.shape[:4], 2)], dim=-1))
-        x = x + repeat(pad * (BRANCH_GAIN * padded), "b t h w d -> b t (h 2) (w 2) d")
-        correction: Tensor = (self.blocks(x) - x) * (PREDICTION_GAIN * padded)
-        return correction

@@ -26,6 +26,9 @@ PANS = ((0, 1), (1, 0), (0, -1), (-1, 0), (0, 0), (0, 3), (3, 0), (0, -3), (-3, 
 """Velocities, in pixels per frame, with which a fit animates images."""
 DEBLOCKING = 1 / 8
 """Strength of :func:`deblock`: it leaves a quarter of the third difference."""
+DENSE_UP_TO = 96
+"""Largest side at which inference deblocks by dense products, whose cost per pixel grows with the
+side. Training always does: strided slices have a slow backward pass."""
 LINEAR_RATE = 1 / 4
 """Learning rate of the linear path relative to that of the blocks: it starts near an optimum."""
 
@@ -90,8 +93,15 @@ def deblock(x: Tensor) -> Tensor:
     The two pixels at a border move so that the third difference across it shrinks. Ramps and
     parabolas pass unchanged, and the filter is invertible, so it sets no limit on sharpness.
     """
-    # Dense products: at training sizes they are faster than strided slices.
-    return _deblocking(x.shape[-2], like=x) @ F.linear(x, _deblocking(x.shape[-1], like=x))
+    if torch.compiler.is_compiling() or x.requires_grad or max(x.shape[-2:]) <= DENSE_UP_TO:
+        return _deblocking(x.shape[-2], like=x) @ F.linear(x, _deblocking(x.shape[-1], like=x))
+    x = x.clone()
+    for view in (x, x.mT):
+        a, b, c, d = view[..., 2:-2].unflatten(-1, (-1, PATCH.space)).unbind(-1)  # a b | c d
+        difference = (a - d).add_(c - b, alpha=3)
+        b.add_(difference, alpha=DEBLOCKING)
+        c.sub_(difference, alpha=DEBLOCKING)
+    return x
 
 
 def _deblocking(size: int, *, like: Tensor) -> Tensor:

@@ -7,6 +7,8 @@ import pytest
 import torch
 
 from arch.lapped.backbone import LappedCNNConfig
+from arch.lapped.motion import measured_flows, warp
+from arch.lapped.transform import deblock
 from arch.pca import PCAConfig
 from pvvae.data.video.pixels import to_pixels
 from pvvae.metrics.seams import column_steps
@@ -60,9 +62,40 @@ def test_the_fit_survives_bfloat16(real):
     assert psnr(vae.bfloat16()(real[:1].bfloat16())[0].float(), exact) > 45
 
 
-def test_a_fresh_network_predicts_the_last_observed_group(real):
-    recon = fitted(CONFIG, real)(real[:1], 2)[0]
-    torch.testing.assert_close(recon[:, :, 13:], recon[:, :, 5:9])
+def test_a_fresh_network_continues_a_pan_and_keeps_a_still_scene(real):
+    vae, image = fitted(CONFIG, real), real[:1, :, :1]
+    still = vae(image.expand(-1, -1, 17, -1, -1), 2)[0]
+    assert psnr(still[:, :, 9:], still[:, :, 8:9]) > 40
+    pan = torch.cat([image.roll(frame, dims=4) for frame in range(17)], dim=2)
+    recon = vae(pan, 2)[0]
+    assert psnr(recon[:, :, 9:13], pan[:, :, 9:13]) > psnr(recon[:, :, 8:9], pan[:, :, 9:13]) + 1
+
+
+def test_large_frames_are_deblocked_alike_in_training_and_inference():
+    x = torch.randn(2, 3, 112, 160, generator=torch.Generator().manual_seed(0))
+    torch.testing.assert_close(deblock(x), deblock(x.clone().requires_grad_()))
+
+
+def test_measured_flows_are_those_of_a_drifting_pattern():
+    y, x = torch.meshgrid(torch.arange(64.0), torch.arange(64.0), indexing="ij")
+    age = torch.arange(8.0)[:, None, None]
+    grey = torch.sin((x + 0.5 * age) / 4) + torch.cos((y - 0.25 * age) / 4)
+    flows = measured_flows(grey[None])[0][0, :, :, 2:-2, 2:-2].mean((2, 3))
+    torch.testing.assert_close(flows, torch.tensor([[0.5, -0.25]] * 6), rtol=0.25, atol=0)
+
+
+def test_a_warp_moves_pixels_and_has_a_deterministic_twin(monkeypatch):
+    torch.manual_seed(0)
+    images = torch.randn(2, 3, 16, 32, requires_grad=True)
+    shifted = warp(images, torch.tensor([2.0, -1.0]).view(1, 2, 1, 1).expand(2, 2, 16, 32))
+    torch.testing.assert_close(shifted[..., :-1, 2:], images[..., 1:, :-2], atol=1e-4, rtol=0)
+    moved, found = (3 * torch.randn(2, 2, 16, 32)).requires_grad_(), []
+    for deterministic in (True, False):
+        monkeypatch.setattr(torch, "are_deterministic_algorithms_enabled", deterministic.__bool__)
+        out = warp(images, moved)
+        found.append((out, *torch.autograd.grad(out.square().sum(), (images, moved))))
+    assert found[0][0].grad_fn.name() != found[1][0].grad_fn.name()
+    torch.testing.assert_close(*found, atol=1e-3, rtol=1e-3)
 
 
 @torch.no_grad()

@@ -8,8 +8,8 @@ backbone:
   latent_channels: 64
   channels: [32, 96, 128]
   encoder_blocks: [2, 1, 0]      # blocks at the finest level gain the most in a short run
-  decoder_blocks: [2, 1, 1]
-  predictor_blocks: 3
+  decoder_blocks: [2, 2, 1]
+  predictor_blocks: 2
   expansion: 1
 steps: 2000
 data:
@@ -25,8 +25,11 @@ data:
 held_out: {clips: 32, frames: 17, height: 64, width: 64}
 objective:
   max_drop_ratio: 1.0            # the paper's
-  drop: sample
-  weight_predicted: 0.1          # 0.3 costs reconstruction and predicts no better
+  drop: slot
+  weight_predicted: 0.5          # more predicts better and reconstructs worse
+  weight_rec: 1.0
+  weight_diff: 3.0
+  pixel_losses: {log: {name: log_error}}
   weight_lpips: 0.0              # it would cost more than the VAE
 discriminator: null
 optimizer: {lr: 3e-3, betas: [0.9, 0.99], schedule: cosine, final_ratio: 0.01, warmup: 50}

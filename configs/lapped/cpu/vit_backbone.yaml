@@ -4,8 +4,8 @@ backbone:
   latent_channels: 64
   channels: [32, 96, 128]
   encoder_blocks: [2, 1, 1]
-  decoder_blocks: [2, 1, 1]
-  predictor_blocks: 3
+  decoder_blocks: [2, 2, 1]
+  predictor_blocks: 2
   expansion: 1
   width: 128
   heads: 4

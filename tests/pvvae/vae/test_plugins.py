@@ -261,6 +261,16 @@ def test_alignment(dino):
         assert float(found[b]) == pytest.approx(np.mean(single) + np.mean(paired), rel=1e-4)
 
 
+def test_log_error_is_the_mean_psnr_of_frames_up_to_scale():
+    x = example(2, 2, 3)[0].x
+    recon = x.roll(1, 4) * torch.linspace(0, 1, x.shape[2])[:, None, None]
+    config = decode(PixelLossConfig, {"name": "log_error", "floor": 1e-6})
+    errors = (recon - x).transpose(1, 2).flatten(2).square().mean(2).numpy()
+    found = config.build()(recon, x, DRAWS).numpy()
+    assert found == pytest.approx(np.log(errors / 1e-6).mean(1), rel=1e-4)
+    assert config.build()(x, x, DRAWS).tolist() == [0, 0]
+
+
 @torch.no_grad()
 def test_dino_loss(dino):
     x = example(2, 2, 3)[0].x[:, :, :2]
