@@ -15,6 +15,7 @@ from pvvae.data.evaluation.clip_set import EvaluationClips
 from pvvae.data.loading.ahead import read_all
 from pvvae.denoiser.samples import find_samples, read_labels, read_sample
 from pvvae.errors import ConfigError
+from pvvae.evaluation.judges import Judges
 from pvvae.evaluation.stage import EvaluationConfig, finish_with_results
 from pvvae.metrics.c3d import C3D
 from pvvae.metrics.cached_features import KnownFeatures
@@ -62,7 +63,7 @@ def run(config: Config) -> None:
             f"config asks for {config.width} x {config.height}; set height={height} width={width}"
         )
     config.check_length(frames, where="samples")
-    c3d = _c3d(config)
+    c3d, judges = _c3d(config), Judges(config.judges or (), device=distributed.device())
     real = config.draw(
         config.real,
         frames=frames,
@@ -70,12 +71,12 @@ def run(config: Config) -> None:
         random_start=config.random_start,
     )
     kept = ItemResults(record.folder / "measured")
-    _measure(paths, real, c3d, config, record, kept)
+    _measure(paths, real, c3d, judges, config, record, kept)
     rows = kept.rows(range(config.num))
     classifiers = [I3D_K400] if c3d is None else [I3D_K400, c3d.classifier]
     classes = _classes(Path(config.samples))  # unconditional samples are of none
     counted = classifiers if classes else []
-    _conclude(record, config, rows, real, classifiers=counted, frames=frames)
+    _conclude(record, config, rows, real, judges, classifiers=counted, frames=frames)
     kept.discard()
 
 
@@ -83,6 +84,7 @@ def _measure(
     paths: Sequence[Path],
     real: EvaluationClips,
     c3d: C3D | None,
+    judges: Judges,
     config: Config,
     record: Run,
     kept: ItemResults,
@@ -95,11 +97,12 @@ def _measure(
     with closing(read_all(real, beside, workers=config.workers or 0)) as ahead:
         for index in items:
             sample = torch.from_numpy(np.array(read_sample(paths[index])))[None]
-            row = {"sample": videos.features_of(sample)}
+            row = {"sample": videos.features_of(sample), **judges.row(sample, real=False)}
             if c3d is not None:
                 row[c3d.classifier.metric] = c3d(sample)
             if index < len(real):
-                row["real"] = known.of(torch.from_numpy(np.array(next(ahead).frames))[None])
+                clip = torch.from_numpy(np.array(next(ahead).frames))[None]
+                row |= {"real": known.of(clip), **judges.row(clip, real=True)}
             kept.keep(index, row)
 
 
@@ -116,6 +119,7 @@ def _conclude(
     config: Config,
     rows: Sequence[ItemRow],
     real: EvaluationClips,
+    judges: Judges,
     *,
     classifiers: Sequence[Classifier],
     frames: int,
@@ -127,10 +131,12 @@ def _conclude(
                 videos.add(row[kind], frames=frames, real=kind == "real")
     found = videos.compute(seed=config.seed)
     metrics: dict[str, Value] = found.values()
+    metrics |= judges.distances(rows, paired=False, seed=config.seed)
     protocol: dict[str, Any] = {
         "size": f"{frames}x{config.height}x{config.width}",
         "clips": real.protocol(),
         "fvd": found.protocol,
+        **judges.protocol,
         **_sampling(Path(config.samples)),
     }
     digests = {"i3d": weights_digest(I3D_KINETICS)}

@@ -15,8 +15,10 @@ from pvvae.data.clips import to_pixels, to_uint8
 from pvvae.data.evaluation.clip_set import EvaluationClips
 from pvvae.data.loading.ahead import read_all
 from pvvae.errors import ConfigError
+from pvvae.evaluation.judges import Judges
 from pvvae.evaluation.reconstruction import JUDGE, Examiner, Summary, summarise
 from pvvae.evaluation.stage import EvaluationConfig, finish_with_results
+from pvvae.evaluation.temporal_fvd import check_inner_frames
 from pvvae.evaluation.timing.load import Load, spread
 from pvvae.evaluation.timing.speed import Rounds, time_in_turn
 from pvvae.files import write_array
@@ -56,6 +58,8 @@ class Config(EncodedClips, EvaluationConfig):
     """Clips whose latents are compared for Figure 5c and d (section 4.3), the first ones drawn."""
     shown: Number = 6
     """Clips kept for the report."""
+    tfvd: bool | None = None
+    """Whether to measure tFVD, of clips decoded from interpolated latents; null is false."""
 
     def check(self, processes: int) -> None:
         self.check_length(self.frames, where="frames")
@@ -71,16 +75,22 @@ def run(config: Config) -> None:
     config.check(distributed.world_size())
     vae = config.opened_vae()
     predictor = _predictor(config, vae)
+    if config.tfvd:
+        check_inner_frames(config.frames, vae.backbone)
+    judges = Judges(config.judges or (), device=distributed.device())
     clips = config.draw(config.clips, frames=config.frames)
     kept = ItemResults(record.folder / "measured")
-    _measure(vae, predictor, clips, config, record, kept)
+    _measure(vae, predictor, judges, clips, config, record, kept)
+    rows = kept.rows(range(len(clips)))
     found = summarise(
-        kept.rows(range(len(clips))),
+        rows,
         frames=config.frames,
         group=vae.backbone.stride.time,
         fvd_frames=config.fvd_frames,
         seed=config.seed,
     )
+    found.metrics.update(judges.distances(rows, paired=True, seed=config.seed))
+    found.protocol.update(judges.protocol)
     _conclude(record, config, vae, clips, found)
     kept.discard()
 
@@ -119,6 +129,7 @@ def _baseline(config: Config, vae: PredictiveVAE, folder: Path) -> PredictiveVAE
 def _measure(
     vae: PredictiveVAE,
     predictor: PredictiveVAE | None,
+    judges: Judges,
     clips: EvaluationClips,
     config: Config,
     record: Run,
@@ -134,6 +145,8 @@ def _measure(
         seed=config.seed,
         real_features=config.features_folder,
         baseline=distributed.from_main(lambda: _baseline(config, vae, record.folder)),
+        judges=judges,
+        tfvd=bool(config.tfvd),
     )
     items = ResumableItems(record, range(len(clips)), kept=kept.has)
     with closing(read_all(clips, items.mine(), workers=config.workers or 0)) as ahead:

@@ -9,6 +9,10 @@ import torch
 from torch import Tensor
 
 from pvvae.data.video.pixels import in_8_bits, to_uint8
+from pvvae.evaluation.judges import Judges
+from pvvae.evaluation.judges import distance as judged_distance
+from pvvae.evaluation.temporal_fvd import PROTOCOL as TFVD_PROTOCOL
+from pvvae.evaluation.temporal_fvd import inner_frames, interpolated
 from pvvae.metrics.cached_features import KnownFeatures
 from pvvae.metrics.curve import Curve
 from pvvae.metrics.frame_protocol import FRAME_PROTOCOL, PREDICTION_PROTOCOL
@@ -32,6 +36,8 @@ JUDGE = "alex"
 """LPIPS looks through AlexNet, as video autoencoders report it."""
 PREDICTION, FEATURES, ERROR = "prediction_", "features_of_", "error_of_"
 """How the measurements of a clip are called: see :meth:`Examiner.examine`."""
+INNER, INTERPOLATED = f"{FEATURES}inner_frames", f"{FEATURES}interpolated"
+"""The two sides of tFVD."""
 
 
 class Examiner:
@@ -47,6 +53,8 @@ class Examiner:
         seed: int = 0,
         real_features: Path | None = None,
         baseline: PredictiveVAE | None = None,
+        judges: Judges | None = None,
+        tfvd: bool = False,
     ) -> None:
         """Load what judges.
 
@@ -58,6 +66,8 @@ class Examiner:
             seed: of a Gaussian pad's noise.
             real_features: folder of :class:`KnownFeatures`, for the originals.
             baseline: the PCA of the same latent shape, to be scored beside ``vae``.
+            judges: further ones, for original and reconstruction.
+            tfvd: whether to decode interpolated latents too.
 
         Raises:
             ConfigError: if weights are missing or not the released ones.
@@ -66,6 +76,10 @@ class Examiner:
         self._baseline = None if baseline is None else baseline.to(device)
         self._perceptual = LPIPS(JUDGE).to(device)
         self._videos = FVD(device=str(device), frames=fvd_frames)
+        self._judges = judges
+        self._inner = FVD(device=str(device)) if tfvd else None
+        if self._inner is not None:
+            self._known_inner = KnownFeatures(self._inner, folder=real_features, device=device)
         self._known = KnownFeatures(self._videos, folder=real_features, device=device)
 
     @torch.inference_mode()
@@ -94,7 +108,14 @@ class Examiner:
             ("original", self._known.of),
             ("reconstruction", self._videos.features_of),
         ):
-            row[f"{FEATURES}{name}"] = features_of(torch.from_numpy(to_uint8(pictures[name])))
+            clip = _bytes(pictures[name])
+            row[f"{FEATURES}{name}"] = features_of(clip)
+            if self._judges is not None:
+                row |= self._judges.row(clip, real=name == "original")
+        if self._inner is not None:
+            backbone = self.vae.backbone
+            row[INNER] = self._known_inner.of(_bytes(inner_frames(x, backbone)))
+            row[INTERPOLATED] = self._inner.features_of(_bytes(interpolated(backbone, mean)))
         if self.predictor is not None and self.vae.backbone.latent_frames(x.shape[2]) > 1:
             dropped, seen = self.vae.latter_half(x.shape[2])  # Figure 6
             noise = self.predictor.draw_pad(x, seed=self._seed, clips=[number])
@@ -117,6 +138,10 @@ class Examiner:
             row[f"{ERROR}{name}"] = prediction_error(to_unit(clip), to_unit(x), seen)
         row["moving_errors"] = moving_errors(to_unit(prediction), to_unit(x), observed=seen)
         return {**row, "observed": torch.tensor(seen)}
+
+
+def _bytes(x: Tensor) -> Tensor:
+    return torch.from_numpy(to_uint8(x))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -166,6 +191,10 @@ def summarise(
             },
         }
     protocol: dict[str, Any] = {**FRAME_PROTOCOL, "fvd": distance.protocol}
+    if INNER in rows[0]:
+        sides = (torch.cat([row[key] for row in rows]) for key in (INNER, INTERPOLATED))
+        metrics["tfvd"] = judged_distance(*sides, paired=True, seed=seed)
+        protocol["tfvd"] = TFVD_PROTOCOL
     if "prediction" in facts:
         protocol["prediction"] = PREDICTION_PROTOCOL
     latents = [row["latent"] for row in rows if "latent" in row]

@@ -60,6 +60,9 @@ class EvaluationConfig(DrawingConfig):
     measures them again."""
     fvd_frames: Literal["all", "first16"] = "all"
     """Frames that I3D sees."""
+    judges: tuple[str, ...] | None = None
+    """Further Fréchet distances: ``motion`` for optical flow, or the hub name or folder of a vision
+    Transformer."""
 
     @property
     def features_folder(self) -> Path | None:

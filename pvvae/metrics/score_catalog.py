@@ -107,6 +107,8 @@ SCORES: Mapping[str, ScoreEntry] = {
     "ssim": ScoreEntry(label="SSIM", better="higher", form=".4f", printed=".2f", parts=("ssim",)),
     "lpips": ScoreEntry(label="LPIPS", better="lower", form=".4f", printed=".3f", parts=("lpips",)),
     "rfvd": replace(_FVD, label="rFVD", parts=("fvd", "rfvd")),
+    "tfvd": replace(_FVD, label="tFVD", parts=("fvd", "tfvd")),
+    "motion_distance": replace(_FVD, label="Motion distance", parts=("motion_distance",)),
     "predicted_mse": _ERROR,
     "repeated_mse": replace(_ERROR, label="MSE of the last frame seen, repeated", better=None),
     "moving_predicted_mse": _MOVING,

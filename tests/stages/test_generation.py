@@ -10,6 +10,7 @@ import pytest
 from pvvae.errors import ConfigError
 from pvvae.metrics import fvd as fvd_module
 from stages import program
+from tests.objective_plugins import write_small_dino
 from tests.pvvae.metrics.small_c3d import write_small_c3d
 from tests.pvvae.metrics.small_i3d import Features
 from tests.tiny import CONFIGS
@@ -44,6 +45,17 @@ def evaluate(samples: Path, *words: str) -> dict:
 def test_hidden_files_beside_the_samples_are_none(samples):
     (samples / "clips/._000000.npy").write_bytes(b"Mac OS X")
     assert evaluate(samples)["counts"] == {"real": 3, "samples": 3, "skipped": 0}
+
+
+def test_each_judge_has_a_metric_of_its_own_that_is_zero_for_equal_sets(samples, tmp_path):
+    judges = f"judges=[motion, {write_small_dino(tmp_path / 'Tiny-Dino.v2')}]"
+    apart = evaluate(samples, judges)
+    shutil.rmtree(tmp_path / "run")
+    shutil.copytree(tmp_path / "real", samples / "clips", dirs_exist_ok=True)
+    same = evaluate(samples, judges)
+    for name in ("motion_distance", "fd_tiny_dino_v2"):
+        assert abs(same["metrics"][name]["value"]) < 1e-6 * apart["metrics"][name]["value"]
+        assert name in same["protocol"]
 
 
 def test_samples_of_no_class_have_no_inception_score(samples):

@@ -12,9 +12,11 @@ from launchers.machines.command import StageCommand
 from launchers.machines.pipeline import read_pipeline
 from pvvae import config as codec
 from pvvae.data.clips import TrainingClips
+from pvvae.metrics import fvd
 from pvvae.report.runs.page import report_page
 from stages import program
 from tests.processes import ROOT, run_group
+from tests.pvvae.metrics.small_i3d import Features
 from tests.stages.curves import EPSILON, SHARDED, curve, in_words
 from tests.stages.cuts import metrics, results
 from tests.stages.short import STAGES, run_stage
@@ -59,6 +61,16 @@ def test_the_baseline_is_a_vae_that_a_stage_can_name(runs, shards, tmp_path):
     run_stage("extract_latents", shards, tmp_path, words)
     statistics = json.loads((tmp_path / "extract_latents/train/stats.json").read_text())
     assert len(statistics["std"]) == 32
+
+
+def test_an_evaluation_adds_tfvd_and_the_motion_distance(runs, shards, tmp_path, monkeypatch):
+    monkeypatch.setattr(fvd, "I3D", Features)
+    words = f"vae={runs}/predictive", "predictor=null", "tfvd=true", "judges=[motion]"
+    run_stage("evaluate_reconstruction", shards, tmp_path, *words)
+    found = json.loads((tmp_path / "evaluate_reconstruction/results.json").read_text())
+    for name in ("tfvd", "motion_distance"):
+        assert found["metrics"][name]["value"] > 0
+        assert name in found["protocol"]
 
 
 def test_the_report_opens_with_baseline_before_and_after(runs):

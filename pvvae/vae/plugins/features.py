@@ -2,6 +2,7 @@
 
 import importlib
 import inspect
+from pathlib import Path
 from typing import Any
 
 import torch
@@ -10,6 +11,7 @@ from safetensors import SafetensorError
 from torch import Tensor
 
 from arch.interface import import_torchvision
+from pvvae.config.reading import read_object
 from pvvae.errors import shown
 from pvvae.metrics.weight_catalog import is_offline
 
@@ -19,8 +21,10 @@ DEFAULT_MODEL = "facebook/dinov2-small"
 class FrozenFeatures:
     """Not a module on purpose: its owner's engine must not shard, cast, train or save it."""
 
-    def __init__(self, model: str) -> None:
+    def __init__(self, model: str, *, video: bool = False) -> None:
         """Load a hub name or a folder. On the meta device only the configuration is read.
+
+        With ``video``, a model of whole clips such as V-JEPA 2 is accepted too.
 
         Raises:
             ValueError: if the model is not available, or is no vision Transformer.
@@ -41,10 +45,20 @@ class FrozenFeatures:
         self.network.eval().requires_grad_(False)
         self.patch: int = self.network.config.patch_size
         self.width: int = self.network.config.hidden_size
+        self.side: int = pixels.get("side", 224)
+        """Pixels a side that it is used at."""
+        self.tubelet: int = getattr(self.network.config, "tubelet_size", 0)
+        """Frames of a token; 0 for a model of images."""
+        if self.tubelet and not video:
+            raise ValueError(
+                f"model {model} takes videos; name one of images, like {DEFAULT_MODEL}"
+            )
         moments = [pixels.get("image_mean", [0.0] * 3), pixels.get("image_std", [1.0] * 3)]
         self._moments = torch.tensor(moments).view(2, -1, 1, 1)
         accepted = inspect.signature(self.network.forward).parameters
-        self._options = dict.fromkeys({"interpolate_pos_encoding"} & accepted.keys(), True)
+        self._options = dict.fromkeys(
+            {"interpolate_pos_encoding", "skip_predictor"} & accepted.keys(), True
+        )
 
     def patches(self, images: Tensor, rows: int, columns: int) -> Tensor:
         """Final patch tokens (N, rows * columns, width) of images (N, 3, H, W) in [-1, 1]."""
@@ -55,14 +69,25 @@ class FrozenFeatures:
         """All tokens (N, tokens, width) after each block, with ``rows`` x ``columns`` patches."""
         return list(self._run(images, rows, columns, output_hidden_states=True).hidden_states[1:])
 
+    def clip_tokens(self, frames: Tensor, cells: int) -> Tensor:
+        """A video model's final tokens (1, tokens, width) of frames (T, 3, H, W) in [-1, 1]."""
+        whole = len(frames) - len(frames) % self.tubelet
+        clip = self._prepared(frames[:whole], cells, cells)[None]
+        tokens: Tensor = self.network(clip, **self._options).last_hidden_state
+        return tokens
+
     def _run(self, images: Tensor, rows: int, columns: int, **options: bool) -> Any:
+        pixels = self._prepared(images, rows, columns)
+        return self.network(pixel_values=pixels, **self._options, **options)
+
+    def _prepared(self, images: Tensor, rows: int, columns: int) -> Tensor:
         if self._moments.device != images.device:
             self.network.to(images.device)
             self._moments = self._moments.to(images.device)
         size = rows * self.patch, columns * self.patch
         unit = (F.interpolate(images.float(), size, mode="bilinear") + 1) / 2
         mean, std = self._moments
-        return self.network(pixel_values=(unit - mean) / std, **self._options, **options)
+        return (unit - mean) / std
 
 
 def _load(library: Any, model: str) -> tuple[Any, dict[str, Any]]:
@@ -71,7 +96,11 @@ def _load(library: Any, model: str) -> tuple[Any, dict[str, Any]]:
     config = library.AutoConfig.from_pretrained(model, **source)
     if not all(isinstance(getattr(config, k, None), int) for k in ("patch_size", "hidden_size")):
         raise ValueError(f"{config.model_type} is not a plain vision Transformer")
-    pixels, _ = library.ImageProcessingMixin.get_image_processor_dict(model, **source)
+    if hasattr(config, "tubelet_size"):
+        side = getattr(config, "crop_size", None) or config.image_size
+        pixels = _video_settings(library, model) | {"side": side}
+    else:
+        pixels, _ = library.ImageProcessingMixin.get_image_processor_dict(model, **source)
     if torch.get_default_device().type == "meta":
         return library.AutoModel.from_config(config, dtype=torch.float32), pixels
     network, report = library.AutoModel.from_pretrained(
@@ -80,3 +109,9 @@ def _load(library: Any, model: str) -> tuple[Any, dict[str, Any]]:
     if missing := [key for key in report["missing_keys"] if not key.startswith("pooler.")]:
         raise ValueError(f"its weights lack {min(missing)}")
     return network, pixels
+
+
+def _video_settings(library: Any, model: str) -> dict[str, Any]:
+    """Read as a file, since the library's video processors need a working torchvision."""
+    name = "video_preprocessor_config.json"
+    return read_object(Path(library.utils.cached_file(model, name, local_files_only=is_offline())))

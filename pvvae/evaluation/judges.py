@@ -1,0 +1,108 @@
+"""Judges beside I3D: Fréchet distances on optical flow, and on the features of a hub model."""
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from pathlib import PurePosixPath
+
+import torch
+from torch import Tensor
+
+from pvvae.data.video.pixels import to_pixels
+from pvvae.errors import ConfigError, quoted, said_of
+from pvvae.metrics.frechet import frechet_distance
+from pvvae.metrics.intervals import jackknife_interval
+from pvvae.metrics.motion_features import PROTOCOL, motion_features
+from pvvae.metrics.results import Value
+from pvvae.vae.plugins import FrozenFeatures
+
+MOTION = "motion"
+EVERY = 4
+"""An image model sees every fourth frame."""
+
+
+@dataclass(frozen=True)
+class Judge:
+    """Features (1, d) of a clip (1, T, H, W, 3), uint8, and how they are made."""
+
+    features: Callable[[Tensor], Tensor]
+    protocol: str
+
+
+def metric_name(judge: str) -> str:
+    """``motion_distance``, or ``fd_`` and the last part of a model's name."""
+    if judge == MOTION:
+        return "motion_distance"
+    return "fd_" + re.sub(r"\W+", "_", PurePosixPath(judge).name).lower()
+
+
+def _check_names(names: Sequence[str]) -> None:
+    """Raise ConfigError if two judges would write the same metric."""
+    metrics = [metric_name(name) for name in names]
+    for name, metric in zip(names, metrics, strict=True):
+        if metrics.count(metric) > 1:
+            raise ConfigError(f"judges: {quoted(name)} and another are both {metric}; keep one")
+
+
+class Judges:
+    """The judges that an evaluation names, by metric."""
+
+    def __init__(self, names: Sequence[str], *, device: torch.device) -> None:
+        """Load them; a ConfigError says which model is not available."""
+        _check_names(names)
+        self._judges = {metric_name(name): _open(name, device) for name in names}
+        self.protocol = {metric: judge.protocol for metric, judge in self._judges.items()}
+
+    def row(self, clip: Tensor, *, real: bool) -> dict[str, Tensor]:
+        """Every judge's features of one clip (1, T, H, W, 3), uint8."""
+        return {_key(metric, real): one.features(clip) for metric, one in self._judges.items()}
+
+    def distances(
+        self, rows: Sequence[Mapping[str, Tensor]], *, paired: bool, seed: int
+    ) -> dict[str, Value]:
+        """Every judge's distance between the real clips of ``rows`` and the others."""
+        found = {}
+        for metric in self._judges:
+            keys = _key(metric, True), _key(metric, False)
+            real, made = (torch.cat([row[key] for row in rows if key in row]) for key in keys)
+            found[metric] = distance(real, made, paired=paired, seed=seed)
+        return found
+
+
+def distance(real: Tensor, made: Tensor, *, paired: bool, seed: int) -> Value:
+    """Fréchet distance of features (N, d) and (M, d), with its interval over clips."""
+    value = frechet_distance(real, made)
+    ends = jackknife_interval(value, frechet_distance, real, made, paired=paired, seed=seed)
+    fewest, width = min(len(real), len(made)), real.shape[1]
+    note = f"{fewest} clips, fewer than the {width} features: compare at equal numbers only"
+    return Value(
+        value=value,
+        interval=None if ends is None else (max(ends[0], 0.0), ends[1]),
+        note=note if fewest < width else None,
+    )
+
+
+def _key(metric: str, real: bool) -> str:
+    return f"{metric}_of_{'real' if real else 'made'}"
+
+
+def _open(name: str, device: torch.device) -> Judge:
+    if name == MOTION:
+        return Judge(motion_features, PROTOCOL)
+    with said_of("judges"):
+        model = FrozenFeatures(name, video=True)
+    seen = "all frames" if model.tubelet else f"every {EVERY}th frame"
+    protocol = f"{name}: mean patch token of {seen}, bilinear to {model.side}x{model.side}"
+    return Judge(partial(_pooled, model, device), protocol)
+
+
+@torch.no_grad()
+def _pooled(model: FrozenFeatures, device: torch.device, clip: Tensor) -> Tensor:
+    frames = to_pixels(clip[0].numpy())[0].transpose(0, 1).to(device)
+    cells = model.side // model.patch
+    if model.tubelet:
+        tokens = model.clip_tokens(frames, cells)
+    else:
+        tokens = model.patches(frames[::EVERY], cells, cells)
+    return tokens.mean((0, 1))[None].cpu()

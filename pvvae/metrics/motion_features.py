@@ -1,0 +1,46 @@
+"""Histograms of a clip's optical flow: features that see motion and ignore appearance.
+
+They follow FVMD's histograms of velocity and acceleration, with dense flow in place of its point
+tracker, so they need no weights. Values are not comparable with FVMD's.
+"""
+
+from itertools import pairwise
+
+import cv2
+import numpy as np
+import torch
+import torch.nn.functional as F
+from einops import reduce
+from torch import Tensor
+
+SIDE = 128
+"""Frames are resized to this square, so that speeds are relative to the picture."""
+DIRECTIONS, CELLS = 8, 2
+"""Bins of a histogram, and histograms along each side of the frame."""
+PROTOCOL = (
+    f"DIS flow (fast preset) at {SIDE}x{SIDE}; velocity and acceleration in {DIRECTIONS} "
+    f"directions and {CELLS}x{CELLS} cells, weighted by 100 log2(1 + length)"
+)
+
+
+def motion_features(clip: Tensor) -> Tensor:
+    """Features (1, 64) of a clip (1, T, H, W, 3), uint8, of at least three frames."""
+    shrinks = min(clip.shape[2:4]) > SIDE
+    method = cv2.INTER_AREA if shrinks else cv2.INTER_CUBIC
+    grey = [
+        cv2.resize(cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY), (SIDE, SIDE), interpolation=method)
+        for frame in clip[0].contiguous().numpy()
+    ]
+    search = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_FAST)
+    search.setFinestScale(1)
+    flows = [search.calc(a, b, np.zeros((SIDE, SIDE, 2), np.float32)) for a, b in pairwise(grey)]
+    velocity = torch.from_numpy(np.stack(flows))
+    return torch.cat([_histograms(velocity), _histograms(velocity.diff(dim=0))])[None]
+
+
+def _histograms(field: Tensor) -> Tensor:
+    """Mean weight in each cell and direction of vectors (T, H, W, 2)."""
+    x, y = field.unbind(-1)
+    direction = (torch.atan2(y, x) * DIRECTIONS / (2 * torch.pi)).round().long() % DIRECTIONS
+    weights = F.one_hot(direction, DIRECTIONS) * torch.log2(1 + torch.hypot(x, y))[..., None]
+    return 100 * reduce(weights, "t (i h) (j w) d -> (i j d)", "mean", i=CELLS, j=CELLS)

@@ -1,0 +1,68 @@
+"""How each judge ranks degraded clips: python -m tools.rank_judges CLIPS [JUDGE ...]
+
+One half of the clips is the reference. The other half is scored as it is, blurred, frozen at its
+first frame, and with its frames shuffled. A useful judge gives the real half the lowest distance.
+"""
+
+import argparse
+from collections.abc import Callable, Mapping, Sequence
+
+import cv2
+import numpy as np
+import torch
+
+from pvvae.data.evaluation.clip_set import evaluation_clips
+from pvvae.data.video.video import Frames
+from pvvae.evaluation.judges import MOTION, Judges, distance
+from pvvae.metrics.fvd import FVD
+from pvvae.metrics.results import Value
+
+BLUR = 1 / 64
+"""Standard deviation of the blur, as a share of the frame's height."""
+DEGRADATIONS: Mapping[str, Callable[[Frames, np.random.Generator], Frames]] = {
+    "real": lambda clip, _: clip,
+    "blurred": lambda clip, _: np.stack([cv2.GaussianBlur(f, (0, 0), BLUR * len(f)) for f in clip]),
+    "frozen": lambda clip, _: clip[:1].repeat(len(clip), axis=0),
+    "shuffled": lambda clip, generator: generator.permutation(clip),
+}
+
+
+def ranking(
+    clips: Sequence[Frames], names: Sequence[str], *, fvd: bool = True
+) -> dict[str, dict[str, Value]]:
+    """Distances by degradation and by metric."""
+    judges, videos = Judges(names, device=torch.device("cpu")), FVD()
+    generator, half = np.random.default_rng(0), len(clips) // 2
+    reference = [torch.tensor(clip)[None] for clip in clips[:half]]
+    rows = [judges.row(clip, real=True) for clip in reference]
+    real = videos.features_of(torch.cat(reference)) if fvd else None
+    found = {}
+    for name, degrade in DEGRADATIONS.items():
+        made = [torch.tensor(degrade(clip, generator))[None] for clip in clips[half:]]
+        others = [judges.row(clip, real=False) for clip in made]
+        found[name] = judges.distances([*rows, *others], paired=False, seed=0)
+        if real is not None:
+            features = videos.features_of(torch.cat(made))
+            found[name]["fvd"] = distance(real, features, paired=False, seed=0)
+    return found
+
+
+def main() -> None:
+    """Print a line for each degradation and metric."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("clips", help="shards or videos")
+    parser.add_argument("judges", nargs="*", default=[MOTION], help="as the config key; beside FVD")
+    parser.add_argument("--num", type=int, default=128, help="clips in both halves together")
+    parser.add_argument("--side", type=int, default=64, help="height and width in pixels")
+    words = parser.parse_args()
+    size = {"frames": 17, "height": words.side, "width": words.side}
+    drawn = evaluation_clips(words.clips, **size, num=words.num, seed=0)
+    order = np.random.default_rng(0).permutation(len(drawn))
+    for name, values in ranking([drawn.frames(int(i)) for i in order], words.judges).items():
+        for metric, found in values.items():
+            low, high = found.interval or (np.nan, np.nan)
+            print(f"{metric} {name}: {found.value:.4g} [{low:.4g}, {high:.4g}]")
+
+
+if __name__ == "__main__":
+    main()
