@@ -23,7 +23,7 @@ from stages import program
 from tests.pvvae.metrics.small_i3d import small_i3d
 
 pytestmark = [pytest.mark.matrix, pytest.mark.usefixtures("group")]
-PIPELINES = sorted(ROOT.glob("*/pipeline.yaml"))
+PIPELINES = [ROOT / name / "pipeline.yaml" for name in ("cnn", "realestate10k", "vit")]
 """In an order in which none waits for another: RealEstate10K's takes the VAE of ``cnn``."""
 DATA = ("images", "kinetics400", "ucf101", "realestate10k")
 WIDTHS, BLOCKS = [8, 8, 8, 8, 16], [0, 0, 1, 1, 1]
