@@ -23,7 +23,7 @@ setup(
         "arch": ["aliases.toml"],
         "pvvae.study.spec": ["*.json"],
         "launchers.configs": ["**/*.yaml"],
-        "pvvae.pretrained": ["models/*", "models/*/*"],
+        "pvvae.pretrained": ["models/*", "models/*/*", "models/*/*/*"],
         "pvvae.report": ["*.css", "*.html", "*.js"],
         "launchers": ["slurm.sbatch"],
     },

@@ -92,7 +92,7 @@ class Paired(Backbone):
         self.encoding.load_state_dict({name: weights[name] for name in self.encoding.state_dict()})
 
     def start_from(self, teacher: Backbone) -> None:
-        self.decoding.start_from(teacher)
+        self.decoding.start_from(teacher.decoding if isinstance(teacher, Paired) else teacher)
 
     def latent_frames(self, frames: int) -> int:
         return self.encoding.latent_frames(frames)

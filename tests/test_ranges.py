@@ -47,7 +47,7 @@ NEEDED = {"ViTConfig.encoder_blocks", "ViTConfig.decoder_blocks", "HeldOutConfig
 NEEDED |= {"SceneSet.clips"}
 FIRST = {"SampleFVDConfig.num", "SpeedConfig.warmup", "SampleFigure.frames"}
 FIRST |= {"MixtureConfig.weights", "LocalCorrelationConfig.threshold"}
-FIRST |= {f"{loss}Config.weight" for loss in ("Alignment", "Dino", "LocalCorrelation")}
+FIRST |= {f"{loss}Config.weight" for loss in ("Alignment", "Dino", "LocalCorrelation", "LogError")}
 """The other way round: keys that must be above 0 in other classes, and may be 0 in these."""
 
 

@@ -2,6 +2,8 @@
 
 --vae NAME=RUN[=LABEL]      a VAE, of a run of stage predictive, say
 --twin OF=RUN[=LABEL]       the one that was not taught to predict, as OF_twin
+--start NAME=RUN[=LABEL]    the first VAE before training, for the demo
+--baseline NAME=RUN[=LABEL] its PCA, RUN/baseline
 --latte VAE=RUN             a Latte on the latents of that VAE, as VAE_latte
 --study FOLDER              outcomes of `pvvae study configs/studies/box.yaml`, for the card
 --card FILE                 a card of your own, in the place of the one that is made
@@ -16,6 +18,7 @@ from pathlib import Path
 from arch.interface import DenoiserConfig
 from pvvae import config as codec
 from pvvae.denoiser.latte_latents import latte_scale
+from pvvae.pretrained.baseline import FOLDER as BASELINE
 from pvvae.pretrained.box import BoxedLatte, BoxedVAE
 from pvvae.pretrained.box_writing import PackedLatte, PackedVAE, write_box
 from pvvae.pretrained.denoisers import load_denoiser
@@ -31,7 +34,7 @@ def main() -> None:
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("out", type=Path)
-    for option in ("--vae", "--twin", "--latte"):
+    for option in ("--vae", "--twin", "--start", "--baseline", "--latte"):
         parser.add_argument(option, action="append", default=[], metavar="NAME=RUN")
     parser.add_argument("--study", type=Path)
     parser.add_argument("--card", type=Path)
@@ -44,6 +47,10 @@ def main() -> None:
         about = BoxedVAE(label=label or f"{name}, twin", twin_of=name)
         vaes[f"{name}_twin"] = _vae(run, about)
         trained.append(Trained(label=about.label, run=run, network="vae"))
+    for name, run, label in map(_parts, words.start):
+        vaes[name] = _vae(run, BoxedVAE(label=label or "before training", role="start"))
+    for name, run, label in map(_parts, words.baseline):
+        vaes[name] = _vae(run / BASELINE, BoxedVAE(label=label or "PCA", role="baseline"))
     for name, run, _ in map(_parts, words.latte):
         shift = read_config(run).get("time_shift")
         lattes[f"{name}_latte"] = _latte(run, BoxedLatte(vae=name, time_shift=shift))

@@ -273,7 +273,7 @@ class Decoder(Stream, nn.Module):
         padded = ahead[:, :, None, None, None] > 0
         tokens = unmerge(self.to_fine(torch.where(padded, self.predictor(x, z, ahead), x)))
         if isinstance(observed, int):
-            seen, rest = tokens.split([observed, groups - observed], dim=1)
+            seen, rest = torch.split(tokens, [observed, groups - observed], dim=1)
             tokens, known = torch.cat([self.fine(seen), rest], dim=1), observed
         else:
             tokens, known = torch.where(padded, tokens, self.fine(tokens)), 1

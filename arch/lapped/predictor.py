@@ -59,7 +59,7 @@ class Predictor(nn.Module):
         history = frames[clips, (last - torch.arange(HISTORY, device=x.device)).clamp(min=0)]
         since = (torch.arange(known, length, device=x.device) - last).clamp(min=0)
         moved = self.motion(history, x[clips, group], since.float())
-        kept, rest = frames.split([known, length - known], dim=1)
+        kept, rest = torch.split(frames, [known, length - known], dim=1)
         future = warp((rest + frames[clips, last]).flatten(0, 1), moved.flatten(0, 1))
         future = torch.where(since[:, :, None, None, None] > 0, future.view_as(rest), rest)
         return rearrange(torch.cat([kept, future], dim=1), "b t c h w -> b c t h w").contiguous()

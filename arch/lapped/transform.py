@@ -97,7 +97,7 @@ def deblock(x: Tensor) -> Tensor:
         return _deblocking(x.shape[-2], like=x) @ F.linear(x, _deblocking(x.shape[-1], like=x))
     x = x.clone()
     for view in (x, x.mT):
-        a, b, c, d = view[..., 2:-2].unflatten(-1, (-1, PATCH.space)).unbind(-1)  # a b | c d
+        a, b, c, d = (view[..., 2 + i : -2 : PATCH.space] for i in range(4))  # a b | c d
         difference = (a - d).add_(c - b, alpha=3)
         b.add_(difference, alpha=DEBLOCKING)
         c.sub_(difference, alpha=DEBLOCKING)

@@ -70,9 +70,12 @@ def _demo(arguments: argparse.Namespace) -> int:
         if folder is not None and folder.is_file():
             raise ConfigError(f"--{name}: {folder} is a file; name a folder")
 
-    from pvvae.pretrained.box import open_box
+    from pvvae.pretrained.box import open_box, shipped_folders
 
-    box = open_box(arguments.box)
+    box = open_box(arguments.box or shipped_folders()[0])
+    after = arguments.after
+    if after and not arguments.box and not any((after / name).is_dir() for name in box.vaes):
+        box = open_box()
     return (_page if arguments.pictures is None else _pictures)(box, arguments)
 
 
@@ -82,7 +85,7 @@ def _page(box: "Box", arguments: argparse.Namespace) -> int:
 
     began, out, after = time.monotonic(), arguments.out, arguments.after
     path = out / "index.html"
-    about = box.folder.resolve() if after is None else after.resolve()
+    about = _named(arguments) if after is None else after.resolve()
     made_by = f"pvvae demo of {about}"
     claim_folder(out, made_by, names=["index.html"], overwrite=arguments.overwrite)
     cast = cast_of(box) if after is None else cast_after(box, after)
@@ -104,12 +107,20 @@ def _pictures(box: "Box", arguments: argparse.Namespace) -> int:
     from pvvae.report.demo.pictures import NAMES, write_pictures
 
     folder = arguments.pictures
-    made_by = f"pvvae demo --pictures of {box.folder.resolve()}"
+    made_by = f"pvvae demo --pictures of {_named(arguments)}"
     claim_folder(folder, made_by, names=NAMES, overwrite=arguments.overwrite)
     for path in write_pictures(cast_of(box), folder):
         print(f"{path}: {path.stat().st_size / 1000:.0f} kB", flush=True)
     arguments.page = folder
     return 0
+
+
+def _named(arguments: argparse.Namespace) -> Path:
+    """The box as an output folder records it. The project's own count as one, so that a page that
+    an earlier release wrote is replaced without --overwrite."""
+    from pvvae.pretrained.box import SHIPPED
+
+    return Path(arguments.box or SHIPPED).resolve()
 
 
 def _has_screen() -> bool:

@@ -5,12 +5,14 @@ README.md            model card
 NAME/                a VAE, as ``Autoencoder.save_pretrained`` writes it
 NAME_latte/          ``latte.json`` (network, scale of latents) and its weights
 
-Where a run's folder is asked for, ``box:NAME`` is network NAME of the project's own box, and
+The project has two: ``models``, and the lapped networks in ``models/lapped``.
+Where a run's folder is asked for, ``box:NAME`` is network NAME of either, and
 ``hub:OWNER/NAME`` a VAE of the Hugging Face hub, ``hub:OWNER/NAME@REVISION`` one of its versions.
 """
 
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Literal
 
 import torch
 
@@ -31,6 +33,8 @@ MANIFEST = "box.json"
 LATTE, WEIGHTS = "latte.json", "denoiser.safetensors"
 SHIPPED = Path(__file__).parent / "models"
 """Where the project's own box lies."""
+LAPPED = "lapped"
+"""Folder, within that one, of the box of lapped networks."""
 PREFIX, HUB = "box:", "hub:"
 
 
@@ -42,6 +46,8 @@ class BoxedVAE:
     """What a page calls it."""
     twin_of: str | None = None
     """Name of the VAE that differs from it in one thing alone: that one was taught to predict."""
+    role: Literal["baseline", "start"] | None = None
+    """Set for what the first VAE is only compared with: its PCA, and its weights at step 0."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -152,6 +158,11 @@ def open_box(folder: Path | None = None) -> Box:
     return Box(folder=folder, vaes=manifest.vaes, lattes=manifest.lattes)
 
 
+def shipped_folders() -> list[Path]:
+    """The project's own boxes, the lapped one first."""
+    return [SHIPPED / LAPPED, SHIPPED] if (SHIPPED / LAPPED).is_dir() else [SHIPPED]
+
+
 def located(source: str | Path) -> Path:
     """The folder that is named.
 
@@ -167,12 +178,13 @@ def located(source: str | Path) -> Path:
         return find_folder(name, subfolder=None, revision=revision or None)
     if not str(source).startswith(PREFIX):
         return Path(source)
-    box, name = open_box(), str(source).removeprefix(PREFIX)
-    if name not in (*box.vaes, *box.lattes):
-        raise ConfigError(
-            f"{source}: the box has no {shown(name)}; it has {', '.join((*box.vaes, *box.lattes))}"
-        )
-    return box.folder / name
+    name = str(source).removeprefix(PREFIX)
+    known: list[str] = []
+    for box in map(open_box, shipped_folders()):
+        known += (*box.vaes, *box.lattes)
+        if name in known:
+            return box.folder / name
+    raise ConfigError(f"{source}: the box has no {shown(name)}; it has {', '.join(known)}")
 
 
 def pretrained_name(name: str | Path, revision: str | None) -> tuple[str | Path, str | None]:

@@ -1,7 +1,7 @@
 """The networks that a demonstration shows: the box's, and fine-tuned ones beside them."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from arch.interface import Denoiser
@@ -51,6 +51,13 @@ class Cast:
     twins: Group
     """Shown only where latents and errors are compared."""
     samplers: Sequence[Sampler]
+    references: Mapping[str, PredictiveVAE] = field(default_factory=dict)
+    """What the first actor is compared with on real video, by label: a PCA, and its own start."""
+
+    @property
+    def first(self) -> tuple[str, Actor]:
+        """The leading actor, with its label."""
+        return next(iter(next(iter(self.groups.values())).items()))
 
     @property
     def everyone(self) -> dict[str, Actor]:
@@ -83,6 +90,12 @@ def cast_of(box: Box) -> Cast:
             for name, latte in box.lattes.items()
             if latte.vae == vae
         ],
+        references={
+            about.label: _boxed(box, name).rebuilds
+            for role in ("baseline", "start")
+            for name, about in box.vaes.items()
+            if about.role == role
+        },
     )
 
 
@@ -100,7 +113,7 @@ def cast_after(box: Box, runs: Path) -> Cast:
     """
     names = [name for name in _in_order(box) if is_run(runs / name / "predictive")]
     if not names:
-        those = ", ".join(f"{runs}/{name}/predictive" for name in box.vaes)
+        those = ", ".join(f"{runs}/{name}/predictive" for name in _in_order(box))
         raise ConfigError(f"--after: {runs}: nothing of the box was trained on there: no {those}")
     groups: dict[str, Group] = {}
     samplers: list[Sampler] = []
@@ -132,7 +145,8 @@ def cast_after(box: Box, runs: Path) -> Cast:
 def _in_order(box: Box) -> list[str]:
     """Names of VAEs: first what has a twin to be compared with, since the page is about that."""
     compared = {about.twin_of for about in box.vaes.values()}
-    return sorted(box.vaes, key=lambda name: (name not in compared, name))
+    trained = [name for name, about in box.vaes.items() if about.role is None]
+    return sorted(trained, key=lambda name: (name not in compared, name))
 
 
 def _boxed(box: Box, name: str) -> Actor:

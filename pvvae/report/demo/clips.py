@@ -12,6 +12,8 @@ from pvvae.evaluation.known_motion import Clip, scene_clip
 
 FRAMES, SIDE, OBSERVED = 17, 64, 9
 """The box's: clips of five groups, of which a prediction sees three (Figure 6: about half)."""
+LARGE = 128
+"""Side of the real clips that lead, in pixels."""
 SCENES = SceneSettings(height=SIDE, width=SIDE, frames=FRAMES, texel=4.0, speed=1.2)
 """Settings of the box's held-out set (``tools/box_data.py``)."""
 SEED = 3000
@@ -40,11 +42,12 @@ def real_clip() -> Clip:
     return _square(np.stack(list(islice(iterate_video(BIKES.path()), FRAMES))))
 
 
-def real_clips(count: int) -> list[Clip]:
+def real_clips(count: int, *, side: int = SIDE) -> list[Clip]:
     """Clips of that video, one after another, none across a cut.
 
     Args:
         count: the first ones; fewer if there are fewer.
+        side: of their square frames, in pixels.
 
     Raises:
         ConfigError: if its package is missing.
@@ -56,13 +59,18 @@ def real_clips(count: int) -> list[Clip]:
         for begin, end in pairwise([0, *cuts, total])
         for start in range(begin, end - FRAMES + 1, FRAMES)
     )
-    return [_square(video[start : start + FRAMES]) for start in islice(starts, count)]
+    return [_square(video[start : start + FRAMES], side) for start in islice(starts, count)]
 
 
-def _square(clip: Frames) -> Clip:
-    """The middle of a clip's frames, as large as the box's."""
+def leading_clips() -> list[Clip]:
+    """Four clips from all over that video, at the size with which pages and pictures begin."""
+    return real_clips(10, side=LARGE)[::3]
+
+
+def _square(clip: Frames, side: int = SIDE) -> Clip:
+    """The middle of a clip's frames, ``side`` pixels high and wide."""
     height, width = clip.shape[1:3]
     edge = min(height, width)
     left, top = (width - edge) / 2, (height - edge) / 2
     box = (left, top, left + edge, top + edge)
-    return Clip("real video", crop_resize(clip, box=box, height=SIDE, width=SIDE), OBSERVED)
+    return Clip("real video", crop_resize(clip, box=box, height=side, width=side), OBSERVED)

@@ -18,7 +18,15 @@ from pvvae.files import write_text
 from pvvae.model import PredictiveVAE
 from pvvae.report.demo import sections, verdicts
 from pvvae.report.demo.cast import Actor, Cast, Group
-from pvvae.report.demo.clips import FRAMES, OBSERVED, held_out_scenes, real_clip, real_clips
+from pvvae.report.demo.clips import (
+    FRAMES,
+    LARGE,
+    OBSERVED,
+    held_out_scenes,
+    leading_clips,
+    real_clip,
+    real_clips,
+)
 from pvvae.report.demo.samples import generated
 from pvvae.report.html_shell import Section, shell
 
@@ -78,6 +86,8 @@ class _Page:
 
 def _parts(page: _Page, measured: int, real: int) -> Iterator[Section]:
     cast = page.cast
+    if cast.references:
+        yield _against_references(cast)
     shown = [*held_out_scenes(SHOWN), real_clip()]
     for name, group in cast.groups.items():
         yield _reconstructions(name, shown, group)
@@ -101,6 +111,19 @@ def _parts(page: _Page, measured: int, real: int) -> Iterator[Section]:
             "again.",
             body=sections.samples(generated(sampler)),
         )
+
+
+def _against_references(cast: Cast) -> Section:
+    clips, (label, actor) = leading_clips(), cast.first
+    vaes = {**cast.references, label: actor.rebuilds}
+    made = {name: [through(vae, clip.frames) for clip in clips] for name, vae in vaes.items()}
+    return Section(
+        key="real",
+        head="Real video, before and after training",
+        lead=f"Clips of {LARGE} pixels, of a kind that none of these has seen. All have latents of "
+        "one shape, and a PCA of patches is the baseline that training has to beat.",
+        body=sections.side_by_side(clips, made, dB=True, observed=None),
+    )
 
 
 def _titled(head: str, name: str) -> tuple[str, str]:

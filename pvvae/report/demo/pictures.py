@@ -2,6 +2,7 @@
 
 import io
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import islice
 from pathlib import Path
 
 import numpy as np
@@ -13,7 +14,7 @@ from pvvae.errors import ConfigError
 from pvvae.evaluation.futures import predicted
 from pvvae.files import write_bytes
 from pvvae.report.demo.cast import Cast, Sampler
-from pvvae.report.demo.clips import OBSERVED, held_out_scenes, real_clip
+from pvvae.report.demo.clips import OBSERVED, held_out_scenes, leading_clips, real_clip
 from pvvae.report.demo.page import SHOWN, latents_of, stride_of
 from pvvae.report.demo.samples import generated
 from pvvae.report.demo.sections import painted
@@ -43,12 +44,15 @@ def write_pictures(cast: Cast, folder: Path) -> Iterator[Path]:
     Raises:
         ConfigError: if a picture would be too large, or a package that it needs is missing.
     """
-    clips = [*held_out_scenes(SHOWN - 1), real_clip()]
-    label, actor = next(iter(next(iter(cast.groups.values())).items()))
+    clips = leading_clips() if cast.references else [*held_out_scenes(SHOWN - 1), real_clip()]
+    label, actor = cast.first
     frames = [clip.frames for clip in clips]
     rebuilt = [through(actor.rebuilds, each) for each in frames]
     future = [predicted(actor.predicts, each, observed=OBSERVED) for each in frames]
-    rows = {"clip": frames, "rebuilt from latents": rebuilt, PREDICTED: future}
+    rows = {"clip": frames}
+    for name, vae in islice(cast.references.items(), 1):
+        rows[name] = [through(vae, each) for each in frames]
+    rows |= {"rebuilt from latents": rebuilt, PREDICTED: future}
     yield _write(folder / NAMES[0], rows)
     latents = {"clip": frames} | {
         f"latents, {name}": painted(

@@ -87,7 +87,8 @@ class FrozenFeatures:
         size = rows * self.patch, columns * self.patch
         unit = (F.interpolate(images.float(), size, mode="bilinear") + 1) / 2
         mean, std = self._moments
-        return (unit - mean) / std
+        normalised: Tensor = (unit - mean) / std
+        return normalised
 
 
 def _load(library: Any, model: str) -> tuple[Any, dict[str, Any]]:

@@ -1,9 +1,71 @@
 """The box that comes with the project is whole, small, and said of on its card."""
 
-from pvvae.pretrained.box import SHIPPED, open_box
+import numpy as np
+import pytest
+
+from pvvae.autoencoder import Autoencoder
+from pvvae.autoencoder.long_video import through
+from pvvae.data.video.pixels import to_pixels
+from pvvae.errors import ConfigError
+from pvvae.evaluation.futures import predicted
+from pvvae.metrics.moving_error import moving_errors
+from pvvae.metrics.per_frame import to_unit
+from pvvae.pretrained.box import LAPPED, SHIPPED, located, open_box
+from pvvae.report.demo.cast import cast_of
+from pvvae.report.demo.clips import OBSERVED, real_clips
+from pvvae.report.demo.page import demonstrate
+from pvvae.report.runs.film import clip_psnr
 
 MOST_BYTES = 24 * 2**20
-"""What a clone may carry of weights."""
+"""What a clone may carry of weights, for each of the two boxes."""
+
+
+@pytest.fixture(scope="module")
+def lapped():
+    return open_box(SHIPPED / LAPPED)
+
+
+@pytest.fixture(scope="module")
+def clips():
+    return [clip.frames for clip in real_clips(11)]
+
+
+@pytest.mark.parametrize("name", ["lapped_cnn", "lapped_vit", "lapped_cnn_twin"])
+def test_a_lapped_vae_beats_the_pca_and_the_start_on_unseen_real_video(name, lapped, clips):
+    def psnr(vae):
+        return np.mean([clip_psnr(through(vae, clip), clip) for clip in clips])
+
+    trained, pca, start = (psnr(lapped.vae(one)) for one in (name, "pca", "lapped_cnn_start"))
+    assert lapped.vae(name).backbone.latent_config == lapped.vae("pca").backbone.latent_config
+    assert trained > max(pca + 0.5, start)
+
+
+@pytest.mark.parametrize("name", ["lapped_cnn", "lapped_vit"])
+def test_a_lapped_vae_predicts_real_video_better_than_any_blur(name, lapped, clips):
+    vae = lapped.vae(name)
+    pairs = ((predicted(vae, clip, observed=OBSERVED), clip) for clip in clips)
+    errors = sum(
+        moving_errors(*(to_unit(to_pixels(one)) for one in pair), observed=OBSERVED)
+        for pair in pairs
+    )
+    assert errors[0] < errors[1:].min()
+
+
+def test_names_are_found_in_both_boxes(lapped):
+    assert sum(path.stat().st_size for path in lapped.folder.rglob("*.*")) <= MOST_BYTES
+    assert located("box:vit") == SHIPPED / "vit"
+    assert located("box:pca") == lapped.folder / "pca"
+    assert Autoencoder.from_pretrained("box:lapped_vit").config.latent_channels == 64
+    with pytest.raises(ConfigError, match=r"it has .*lapped_cnn.*vit_twin"):
+        located("box:lapped")
+
+
+def test_the_demo_leads_with_real_video_beside_baseline_and_start(lapped, tmp_path):
+    page = tmp_path / "index.html"
+    assert next(demonstrate(cast_of(lapped), page)) == "Real video, before and after training"
+    html = page.read_text()
+    places = [html.index(f"<span>{label} ") for label in ("PCA", "before training", "CNN")]
+    assert places == sorted(places)
 
 
 def test_the_projects_box_is_whole_and_has_both_backbones_a_twin_and_their_lattes():
@@ -16,7 +78,7 @@ def test_the_projects_box_is_whole_and_has_both_backbones_a_twin_and_their_latte
 
 
 def test_it_fits_and_its_card_has_a_row_of_each_network_with_figures():
-    files = [path for path in SHIPPED.rglob("*") if path.is_file()]
+    files = [path for path in SHIPPED.rglob("*.*") if SHIPPED / LAPPED not in path.parents]
     assert sum(path.stat().st_size for path in files) <= MOST_BYTES
     card = (SHIPPED / "README.md").read_text()
     box = open_box()
