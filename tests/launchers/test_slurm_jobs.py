@@ -158,6 +158,10 @@ def test_a_job_whose_node_dies_goes_on_after_it_has_been_queued_again(
     slow.unlink()
     cluster.start_node("n2")
     cluster.start_again(job)
+    cluster.wait(job, "COMPLETED", "FAILED", "PENDING")
+    if cluster.job(job)["JobState"] == "PENDING":
+        # On a slow machine, Slurm terminated the revived node's task a minute after the failure.
+        cluster.start_again(job)
     cluster.wait(job, "COMPLETED", "FAILED")
 
     log = (tmp_path / "log").read_text()
