@@ -13,7 +13,7 @@ BIN := .venv/bin
 READY := .venv/.ready
 WORKERS ?= 2
 
-.PHONY: demo quickstart test matrix remote slurm browser soak fuzz check docs format setup clean
+.PHONY: demo quickstart test matrix matrix-core remote slurm browser soak fuzz check docs format setup clean
 .DELETE_ON_ERROR:
 
 demo: $(READY)
@@ -30,6 +30,12 @@ test: $(READY)
 # Its files start processes of their own, and have all the minutes they need beside one another.
 matrix: $(READY)
 	@OMP_NUM_THREADS=1 $(BIN)/pytest -m matrix -n $(WORKERS) --dist loadfile --timeout 1500
+
+# For slow machines: the wheel, the paper's pipelines, and equal results under every ZeRO stage.
+matrix-core: $(READY)
+	@OMP_NUM_THREADS=1 $(BIN)/pytest -m matrix -n $(WORKERS) --dist loadfile --timeout 1500 \
+		tests/stages/test_curves.py tests/stages/test_distillation.py tests/stages/test_lapped_recipe.py \
+		tests/stages/test_paper.py tests/stages/test_resume.py tests/pvvae/engine/test_engine.py tests/test_packages.py
 
 # What reads buckets wants an older python-dateutil than training has: it lies apart, and comes first here.
 remote: .remote/.ready
