@@ -1,7 +1,8 @@
 """Motion compensation of predicted frames: optical flow, measured and then learned, and a warp.
 
 Trained by squared error alone, a small decoder learns to fade a moving object long before it
-learns to redraw it elsewhere. A warp moves it from the first step.
+learns to redraw it elsewhere. A warp moves it from the first step. The constants are ours and
+untuned; trained weights depend on them.
 """
 
 import torch

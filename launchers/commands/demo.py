@@ -25,8 +25,9 @@ examples:
   pvvae demo --after runs/quickstart --out after     what training on from the box changed
   pvvae demo --pictures pictures                     animated pictures in place of the page
 
-Writes a page with reconstructions, predictions, generated videos and latents, from clips that the
-networks have not seen. Nothing is trained. `python -m tools.make_box` makes a box of your own runs.
+Writes a page with reconstructions, predictions and latents, from clips that the networks have not
+seen, and generated videos if the box has a Latte. Nothing is trained.
+`python -m tools.make_box` makes a box of your own runs.
 """
 
 
