@@ -29,6 +29,7 @@ OF_TABLES = {
     "measure_training",
     "show_clips",
     "evaluate_scenes",
+    "evaluate_continuation",
     "evaluate_shape_futures",
     "evaluate_shapes",
 }

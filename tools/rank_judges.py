@@ -15,6 +15,7 @@ from pvvae.data.evaluation.clip_set import evaluation_clips
 from pvvae.data.video.video import Frames
 from pvvae.evaluation.judges import MOTION, Judges, distance
 from pvvae.metrics.fvd import FVD
+from pvvae.metrics.i3d import SIDE
 from pvvae.metrics.results import Value
 
 BLUR = 1 / 64
@@ -28,22 +29,26 @@ DEGRADATIONS: Mapping[str, Callable[[Frames, np.random.Generator], Frames]] = {
 
 
 def ranking(
-    clips: Sequence[Frames], names: Sequence[str], *, fvd: bool = True
+    clips: Sequence[Frames], names: Sequence[str], *, fvd_sides: Sequence[int] = (SIDE,)
 ) -> dict[str, dict[str, Value]]:
     """Distances by degradation and by metric."""
-    judges, videos = Judges(names, device=torch.device("cpu")), FVD()
+    judges = Judges(names, device=torch.device("cpu"))
+    videos = {"fvd" if side == SIDE else f"fvd_{side}": FVD(side=side) for side in fvd_sides}
     generator, half = np.random.default_rng(0), len(clips) // 2
     reference = [torch.tensor(clip)[None] for clip in clips[:half]]
     rows = [judges.row(clip, real=True) for clip in reference]
-    real = videos.features_of(torch.cat(reference)) if fvd else None
+    real = {
+        metric: i3d.features_of(torch.cat(reference), together=True)
+        for metric, i3d in videos.items()
+    }
     found = {}
     for name, degrade in DEGRADATIONS.items():
         made = [torch.tensor(degrade(clip, generator))[None] for clip in clips[half:]]
         others = [judges.row(clip, real=False) for clip in made]
         found[name] = judges.distances([*rows, *others], paired=False, seed=0)
-        if real is not None:
-            features = videos.features_of(torch.cat(made))
-            found[name]["fvd"] = distance(real, features, paired=False, seed=0)
+        for metric, i3d in videos.items():
+            features = i3d.features_of(torch.cat(made), together=True)
+            found[name][metric] = distance(real[metric], features, paired=False, seed=0)
     return found
 
 
@@ -54,11 +59,13 @@ def main() -> None:
     parser.add_argument("judges", nargs="*", default=[MOTION], help="as the config key; beside FVD")
     parser.add_argument("--num", type=int, default=128, help="clips in both halves together")
     parser.add_argument("--side", type=int, default=64, help="height and width in pixels")
+    parser.add_argument("--fvd-sides", type=int, nargs="*", default=[SIDE], help="sizes for I3D")
     words = parser.parse_args()
     size = {"frames": 17, "height": words.side, "width": words.side}
     drawn = evaluation_clips(words.clips, **size, num=words.num, seed=0)
     order = np.random.default_rng(0).permutation(len(drawn))
-    for name, values in ranking([drawn.frames(int(i)) for i in order], words.judges).items():
+    clips = [drawn.frames(int(i)) for i in order]
+    for name, values in ranking(clips, words.judges, fvd_sides=words.fvd_sides).items():
         for metric, found in values.items():
             low, high = found.interval or (np.nan, np.nan)
             print(f"{metric} {name}: {found.value:.4g} [{low:.4g}, {high:.4g}]")

@@ -67,6 +67,8 @@ class DenoiserTrainingConfig(RunConfig):
 
     def __post_init__(self) -> None:
         check_ranges(self)
+        if self.early.known is not None and not self.history:
+            raise ConfigError("early.known: needs a Latte that learns to continue; set history=0.2")
 
     @property
     def longest_step(self) -> float | None:

@@ -13,6 +13,7 @@ from torch import Tensor
 from arch.interface import Backbone
 from pvvae.data.latent_scale import LatentScale
 from pvvae.errors import ConfigError
+from pvvae.metrics.i3d import MIN_FRAMES
 
 Denoise = Callable[[Tensor | None, int], Tensor]
 """(known (B, c, k, h, w) or None, number of the window) -> (B, c, t, h, w), both normalised."""
@@ -28,6 +29,15 @@ def check_window(known: int, *, groups: int) -> None:
         raise ConfigError(
             f"known: videos of {groups} groups of frames can continue 1 to {groups - 1} of them, "
             f"got {known}"
+        )
+
+
+def check_continued(known: int, backbone: Backbone, *, groups: int, key: str = "known") -> None:
+    """Raise ConfigError unless the frames after ``known`` groups are enough for FVD."""
+    if (left := max(groups - known, 0) * backbone.stride.time) < MIN_FRAMES:
+        raise ConfigError(
+            f"{key}: {known} of {groups} groups leave {left} frames, and FVD needs {MIN_FRAMES}; "
+            "give fewer groups, or train on longer clips"
         )
 
 

@@ -21,13 +21,15 @@ from pvvae.data.video.video import SAMPLE_FPS, write_video
 from pvvae.data.video.writers import contact_sheet
 from pvvae.denoiser.latent_source import LatentSource
 from pvvae.denoiser.latte_latents import check_decoder
-from pvvae.denoiser.rectified_flow import LabelledVelocity, SamplerConfig, sample
+from pvvae.denoiser.rectified_flow import LabelledVelocity, SamplerConfig, continuing, sample
+from pvvae.denoiser.rollout import check_continued, frames_of
 from pvvae.denoiser.steps_to_fvd import HIGH, LOW
 from pvvae.distributed.slots import map_over_teams
 from pvvae.errors import ConfigError
 from pvvae.metrics.cached_features import KnownFeatures
 from pvvae.metrics.frechet import frechet_distance
 from pvvae.metrics.fvd import FVD
+from pvvae.metrics.i3d import NUM_FEATURES, SIDE, Side
 from pvvae.metrics.intervals import jackknife_interval
 from pvvae.pretrained.vae_source import open_vae
 
@@ -57,6 +59,11 @@ class SampleFVDConfig:
     """Target FVD; the run reports the step at which it was reached, with an interval."""
     shown: Number = 16
     """Samples in the video of each evaluation."""
+    known: Count | None = None
+    """Groups of each real clip that its sample continues; FVD then sees only the frames after them.
+    It needs ``history``, and ``real`` should be held out. null samples from noise alone."""
+    fvd_side: Side | None = None
+    """Pixels a side at which I3D sees frames; null is 224, as in published FVDs."""
 
     def __post_init__(self) -> None:
         """Refuse what has no distance.
@@ -85,6 +92,8 @@ class _RealBlock:
     """Features (N, 400) of the others, if there are any."""
     recon: Tensor | None = None
     """Features of their reconstructions."""
+    given: Tensor | None = None
+    """Their first groups (N, c, k, h, w), normalised, where samples continue them."""
 
 
 class SampleFVD:
@@ -104,12 +113,18 @@ class SampleFVD:
         vae = open_vae(config.vae or latents.vae)
         check_decoder(vae, latents.scale, key="early.vae", name=str(config.vae))
         self._backbone = vae.to(distributed.device()).backbone
-        self._videos = FVD(device=str(distributed.device()))
+        self._seen = 0
+        if config.known is not None:
+            groups = latents.scale.shape[1]
+            check_continued(config.known, self._backbone, groups=groups, key="early.known")
+            self._seen = frames_of(config.known, self._backbone)
+        self._videos = FVD(device=str(distributed.device()), side=config.fvd_side or SIDE)
         folder = None if config.real_features is None else Path(config.real_features)
         self._kept = KnownFeatures(self._videos, folder=folder, device=distributed.device())
         clips = self._real_clips()
         blocks = map_over_teams(self._blocks, lambda block: self._known(clips, block), team=team)
         say_left_out([why for block in blocks for why in block.problems], of=config.num)
+        self._given = [block.given for block in blocks]
         self._real = torch.cat([block.real for block in blocks if block.real is not None])
         recon = torch.cat([block.recon for block in blocks if block.recon is not None])
         self.floor = frechet_distance(self._real, recon)
@@ -179,8 +194,12 @@ class SampleFVD:
             return _RealBlock(problems)
         x = torch.cat(read).to(distributed.device())
         recon = self._backbone.decode(self._backbone.encode(x).mean)
-        real = [self._kept.of(clip) for clip in torch.split(torch.from_numpy(to_uint8(x)), 1)]
-        return _RealBlock(problems, torch.cat(real), self._features(to_uint8(recon)))
+        judged = torch.from_numpy(to_uint8(x[:, :, self._seen :]))
+        real = [self._kept.of(clip) for clip in torch.split(judged, 1)]
+        given = None
+        if self._seen:
+            given = self._latents.normalize(self._backbone.encode(x[:, :, : self._seen]).mean).cpu()
+        return _RealBlock(problems, torch.cat(real), self._features(to_uint8(recon)), given)
 
     @torch.no_grad()
     def _sample(
@@ -190,13 +209,19 @@ class SampleFVD:
 
         Every process is told of them: all of 2,048 clips of 17 x 256 x 256 would be 7 GB in each.
         """
+        indices, given = self._indices(block), self._given[block]
+        if self._seen:
+            if given is None:  # none of its clips can be read
+                return torch.empty(0), torch.empty(0, NUM_FEATURES)
+            indices, given = indices[: len(given)], given.to(distributed.device())
+            denoiser = continuing(denoiser, given)
         noise = torch.stack(
             [
                 torch.randn(
                     self._latents.shape,
                     generator=seeding.torch_generator(self._seed, "early", i),
                 )
-                for i in self._indices(block)
+                for i in indices
             ]
         ).to(distributed.device())
         learned = self._latents.learned if classes else ()
@@ -204,18 +229,20 @@ class SampleFVD:
             learned[
                 int(seeding.numpy_generator(self._seed, "early label", i).integers(len(learned)))
             ]
-            for i in self._indices(block)
+            for i in indices
             if learned
         ]
         label = torch.tensor(labels, device=noise.device) if classes else None
         z = sample(lambda x, time: denoiser(x, time, label), noise, self._config.sampler)
+        if given is not None:
+            z[:, :, : given.shape[2]] = given
         clips = to_uint8(self._backbone.decode(self._latents.denormalize(z)))
         left = max(0, self._config.shown - block * self._config.batch)
         shown = torch.from_numpy(clips[:left].copy())  # a view would be sent with all that it is of
         return shown, self._features(clips)
 
     def _features(self, clips: object) -> Tensor:
-        return self._videos.features_of(torch.as_tensor(clips))
+        return self._videos.features_of(torch.as_tensor(clips)[:, self._seen :], together=True)
 
     def _indices(self, block: int) -> range:
         first = block * self._config.batch

@@ -4,13 +4,15 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 
+import cv2
 import torch
 from torch import Tensor
 
 from pvvae.data.video.pixels import to_pixels
 from pvvae.errors import ConfigError, quoted, said_of
+from pvvae.metrics.cached_features import FeatureCache
 from pvvae.metrics.frechet import frechet_distance
 from pvvae.metrics.intervals import jackknife_interval
 from pvvae.metrics.motion_features import PROTOCOL, motion_features
@@ -54,9 +56,18 @@ class Judges:
         self._judges = {metric_name(name): _open(name, device) for name in names}
         self.protocol = {metric: judge.protocol for metric, judge in self._judges.items()}
 
-    def row(self, clip: Tensor, *, real: bool) -> dict[str, Tensor]:
-        """Every judge's features of one clip (1, T, H, W, 3), uint8."""
-        return {_key(metric, real): one.features(clip) for metric, one in self._judges.items()}
+    def row(self, clip: Tensor, *, real: bool, cache: Path | None = None) -> dict[str, Tensor]:
+        """Every judge's features of one clip (1, T, H, W, 3), uint8.
+
+        Those of the motion distance are kept in ``cache``; a model's weights may change.
+        """
+        found = {}
+        for metric, judge in self._judges.items():
+            folder = cache if metric == metric_name(MOTION) else None
+            how = f"{judge.protocol} {cv2.__version__}"
+            features = FeatureCache(judge.features, how=how, folder=folder)
+            found[_key(metric, real)] = features.of(clip)
+        return found
 
     def distances(
         self, rows: Sequence[Mapping[str, Tensor]], *, paired: bool, seed: int

@@ -6,6 +6,7 @@ the kernels of this machine.
 """
 
 import hashlib
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
@@ -16,38 +17,39 @@ from torch import Tensor
 
 from pvvae.files import write_atomic
 from pvvae.metrics.fvd import FVD
+from pvvae.metrics.i3d import SIDE
 
 KEY = "features"
 VERSION = 2
 """Version of what I3D and its preprocessing compute here; raised when any bit of it changes."""
 
 
-class KnownFeatures:
+class FeatureCache:
     """A folder with a file for each clip, whole or absent; any number of runs may share it."""
 
-    def __init__(self, videos: FVD, *, folder: Path | None, device: torch.device) -> None:
+    def __init__(
+        self, features: Callable[[Tensor], Tensor], *, how: str, folder: Path | None
+    ) -> None:
         """Args:
-        videos: measures what is not there.
+        features: measures what is not there.
+        how: names all that its results depend on.
         folder: made with its first file; None keeps nothing.
-        device: that I3D runs on.
         """
-        self._videos, self._folder = videos, folder
-        how = (VERSION, videos.weights_digest(), videos.rule, torch.__version__, *_kernels(device))
-        self._how = " ".join(map(str, how))
+        self._features, self._how, self._folder = features, how, folder
 
     def of(self, clip: Tensor) -> Tensor:
-        """Features (1, 400) of a clip (1, T, H, W, 3), uint8, on the CPU.
+        """Features (1, d) of a clip (1, T, H, W, 3), uint8, on the CPU.
 
         Raises:
-            ConfigError: for clips that I3D cannot see, or if the disk is full.
+            ConfigError: for clips that cannot be measured, or if the disk is full.
         """
         if self._folder is None:
-            return self._videos.features_of(clip)
+            return self._features(clip)
         path = self._folder / f"{self._digest(clip)}.safetensors"
         try:
             return load_file(path)[KEY]
         except (OSError, SafetensorError):  # absent or damaged: made anew
-            features = self._videos.features_of(clip)
+            features = self._features(clip)
             save = partial(save_file, {KEY: features.contiguous()})
             write_atomic(path, save, shared=True)
             return features
@@ -55,6 +57,16 @@ class KnownFeatures:
     def _digest(self, clip: Tensor) -> str:
         what = f"{self._how} {tuple(clip.shape)}".encode()
         return hashlib.sha256(what + clip.numpy().tobytes()).hexdigest()
+
+
+class KnownFeatures(FeatureCache):
+    """The cache of I3D's features."""
+
+    def __init__(self, videos: FVD, *, folder: Path | None, device: torch.device) -> None:
+        """``videos`` measures what is not in ``folder``, on ``device``."""
+        how = (VERSION, videos.weights_digest(), videos.rule, torch.__version__, *_kernels(device))
+        words = " ".join(map(str, how if videos.side == SIDE else (*how, videos.side)))
+        super().__init__(videos.features_of, how=words, folder=folder)
 
 
 def _kernels(device: torch.device) -> tuple[object, ...]:

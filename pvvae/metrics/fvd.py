@@ -71,7 +71,12 @@ class FVD:
     """
 
     def __init__(
-        self, *, file: Path | None = None, device: str = "cpu", frames: str = "all"
+        self,
+        *,
+        file: Path | None = None,
+        device: str = "cpu",
+        frames: str = "all",
+        side: int = SIDE,
     ) -> None:
         """Nothing is loaded before the first clip.
 
@@ -79,6 +84,7 @@ class FVD:
             file: I3D's weights, if not from the installed package.
             device: where I3D runs; a clip of 17 frames takes about 0.5 GB.
             frames: a rule of ``FRAMES``.
+            side: pixels a side at which I3D sees frames.
 
         Raises:
             ConfigError: for an unknown rule.
@@ -86,7 +92,7 @@ class FVD:
         if frames not in FRAMES:
             raise ConfigError(f"FVD has no frames {frames!r}; known rules: {', '.join(FRAMES)}")
         self._file, self._device = file, device
-        self.rule = frames
+        self.rule, self.side = frames, side
         self.features: dict[bool, list[Tensor]] = {True: [], False: []}
         """Rows of logits, of real clips under True and of generated ones under False."""
         self.frames: int | None = None
@@ -117,8 +123,11 @@ class FVD:
         self.add(features, frames=clips.shape[1], real=real)
         return features
 
-    def features_of(self, clips: Tensor) -> Tensor:
+    def features_of(self, clips: Tensor, *, together: bool = False) -> Tensor:
         """Features (N, 400) of clips that are not added.
+
+        With ``together``, small frames go through I3D in batches: several times as fast, and the
+        last bits depend on the batch.
 
         Raises:
             ConfigError: for clips that I3D cannot see, or of another size than those before.
@@ -132,7 +141,8 @@ class FVD:
             )
         self.size = size
         seen = clips[:, : self._seen(clips.shape[1])]
-        return torch.cat([self.network(clip).cpu() for clip in torch.split(seen, 1)])
+        batches = torch.split(seen, (SIDE // self.side) ** 2 if together else 1)
+        return torch.cat([self.network(batch, side=self.side).cpu() for batch in batches])
 
     def add(self, features: Tensor, *, frames: int, real: bool) -> None:
         """Take features (N, 400) of clips of ``frames`` frames, e.g. from another process.
@@ -211,7 +221,8 @@ class FVD:
             "features": "400 logits of I3D (tf.hub deepmind/i3d-kinetics-400/1), mean over time",
             "weights_sha256": I3D_KINETICS.sha256,
             "input": "uint8 RGB, scaled to [-1, 1]",
-            "resize": f"{SIDE}x{SIDE} bilinear, aspect not kept, half-pixel centres, no antialias",
+            "resize": f"{self.side}x{self.side} bilinear, aspect not kept, half-pixel centres, "
+            "no antialias",
             "precision": "float32 without TF32; statistics in float64",
             "frames": [] if self.frames is None else [self.frames],
             "frames_rule": self.rule,

@@ -10,12 +10,14 @@ the large convolutions are Winograd's, since I3D is most of the time of a small 
 import math
 from collections.abc import Mapping
 from pathlib import Path
+from typing import Annotated
 
 import torch
 from einops import rearrange
 from torch import Tensor, nn
 from torch.nn import functional as F
 
+from arch.ranges import Range
 from pvvae.errors import ConfigError
 from pvvae.metrics import released_weights
 from pvvae.metrics.weight_catalog import I3D_KINETICS
@@ -29,6 +31,9 @@ NUM_FEATURES = 400
 
 SIDE = 224
 """Pixels the released network was trained on, and the side every FVD implementation resizes to."""
+
+Side = Annotated[int, Range(32, SIDE)]
+"""A side at which I3D can see frames: it divides them by 32."""
 
 _VARIANCE_FLOOR = 1e-3
 """Epsilon of the released network's batch normalisation (Sonnet's default)."""
@@ -72,7 +77,7 @@ class I3D(nn.Module):
         self.eval()
 
     @torch.inference_mode()
-    def forward(self, clips: Tensor) -> Tensor:
+    def forward(self, clips: Tensor, *, side: int = SIDE) -> Tensor:
         """Logits (N, 400), float32, of ``clips`` (N, T, H, W, 3), uint8.
 
         Computed in float32 without TF32 whatever the surrounding precision: rFVD columns are single
@@ -82,7 +87,7 @@ class I3D(nn.Module):
             ConfigError: if the clips are not uint8, not RGB or shorter than ``MIN_FRAMES``.
         """
         check_clips(clips)
-        return self.logits(preprocess(clips.to(self.head_bias.device)))
+        return self.logits(preprocess(clips.to(self.head_bias.device), side=side))
 
     @torch.inference_mode()
     def logits(self, x: Tensor) -> Tensor:
@@ -118,15 +123,15 @@ def check_clips(clips: Tensor) -> None:
         raise ConfigError(f"I3D needs at least {MIN_FRAMES} frames, got {clips.shape[1]}")
 
 
-def preprocess(clips: Tensor) -> Tensor:
-    """Pixels (N, 3, T, 224, 224) in [-1, 1] from clips (N, T, H, W, 3), uint8.
+def preprocess(clips: Tensor, *, side: int = SIDE) -> Tensor:
+    """Pixels (N, 3, T, side, side) in [-1, 1] from clips (N, T, H, W, 3), uint8.
 
     Straight to the square, bilinear, without antialiasing. This is part of the metric: antialiasing
     alone lowers FVD by a tenth.
     """
     frames = rearrange(clips, "n t h w c -> (n t) c h w").float()
-    if frames.shape[2:] != (SIDE, SIDE):
-        frames = F.interpolate(frames, size=(SIDE, SIDE), mode="bilinear", align_corners=False)
+    if frames.shape[2:] != (side, side):
+        frames = F.interpolate(frames, size=(side, side), mode="bilinear", align_corners=False)
     pixels: Tensor = rearrange(frames, "(n t) c h w -> n c t h w", n=clips.shape[0])
     return pixels / 127.5 - 1.0
 

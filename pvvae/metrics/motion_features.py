@@ -9,8 +9,6 @@ from itertools import pairwise
 import cv2
 import numpy as np
 import torch
-import torch.nn.functional as F
-from einops import reduce
 from torch import Tensor
 
 SIDE = 128
@@ -42,5 +40,8 @@ def _histograms(field: Tensor) -> Tensor:
     """Mean weight in each cell and direction of vectors (T, H, W, 2)."""
     x, y = field.unbind(-1)
     direction = (torch.atan2(y, x) * DIRECTIONS / (2 * torch.pi)).round().long() % DIRECTIONS
-    weights = F.one_hot(direction, DIRECTIONS) * torch.log2(1 + torch.hypot(x, y))[..., None]
-    return 100 * reduce(weights, "t (i h) (j w) d -> (i j d)", "mean", i=CELLS, j=CELLS)
+    part = torch.arange(SIDE) * CELLS // SIDE
+    bins = (part[:, None] * CELLS + part) * DIRECTIONS + direction
+    weights = torch.log2(1 + torch.hypot(x, y)).double()
+    sums = torch.bincount(bins.flatten(), weights.flatten(), minlength=CELLS**2 * DIRECTIONS)
+    return (100 * CELLS**2 * sums / x.numel()).float()

@@ -37,7 +37,7 @@ def test_a_pan_fills_the_bin_of_its_direction_and_hardly_accelerates(image, righ
 
 def test_the_motion_distance_minds_frozen_and_shuffled_clips_more_than_blurred_ones(image):
     clips = [pan(np.roll(image, 9 * i, 1), 1 + i % 2) for i in range(8)]
-    found = ranking(clips, ["motion"], fvd=False)
+    found = ranking(clips, ["motion"], fvd_sides=())
     value = {name: metrics["motion_distance"].value for name, metrics in found.items()}
     assert 3 * max(value["real"], value["blurred"]) < min(value["frozen"], value["shuffled"])
 

@@ -17,7 +17,7 @@ class Features(nn.Module):
     def __init__(self, file: Path | None = None) -> None:
         super().__init__()
 
-    def forward(self, clips: Tensor) -> Tensor:
+    def forward(self, clips: Tensor, *, side: int = 224) -> Tensor:
         """(N, T, H, W, 3), uint8 -> (N, 400): means in [0, 1] of as many parts of each clip."""
         parts = (clips.flatten(1).double() / 255.0).tensor_split(400, dim=1)
         return torch.stack([part.mean(dim=1) for part in parts], dim=1)

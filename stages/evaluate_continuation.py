@@ -1,0 +1,174 @@
+"""How well Latte continues held-out videos: FVD and error of the frames that it generates."""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+import numpy as np
+import torch
+from torch import Tensor
+
+from arch.interface import Backbone, PeerConfig
+from arch.ranges import Count, Several
+from pvvae import config as codec
+from pvvae import distributed
+from pvvae.data.clips import HeldOutClips, held_out_clips, to_pixels, to_uint8
+from pvvae.data.latent_scale import LatentScale
+from pvvae.data.loading.ahead import read_all
+from pvvae.data.video.video import SAMPLE_FPS, write_video
+from pvvae.denoiser.latte_latents import check_decoder, latte_rate, latte_scale
+from pvvae.denoiser.rectified_flow import SamplerConfig
+from pvvae.denoiser.rollout import check_continued, frames_of
+from pvvae.denoiser.sampling import Generation, Labels
+from pvvae.errors import ConfigError
+from pvvae.evaluation.continuation import PREFIXES, Continuer, Scorer
+from pvvae.evaluation.judges import Judges
+from pvvae.evaluation.stage import finish_with_results
+from pvvae.metrics.fvd import FVD
+from pvvae.metrics.i3d import SIDE, Side
+from pvvae.metrics.results import Results
+from pvvae.pretrained.denoisers import denoiser_config, load_denoiser
+from pvvae.pretrained.vae_source import check_trained, open_vae
+from pvvae.run.folder import read_config
+from pvvae.run.item_results import ItemResults
+from pvvae.run.resumable_items import ResumableItems
+from pvvae.run.run import Run, RunConfig
+
+SHOWN = 8
+"""Clips in ``samples.mp4``."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Config(RunConfig):
+    """Latte gets the first frames of each clip, and no class."""
+
+    latte: str
+    """Run folder of a denoiser that was trained with ``history``."""
+    vae: str | PeerConfig
+    """The VAE that made its latents, or a decoder_finetune of it."""
+    predictor: str | None = None
+    """Run folder of a VAE whose own prediction from the same frames is scored too."""
+    clips: str
+    """Shards of held-out clips, which are taken evenly from all videos."""
+    num: Several = 512
+    """Number of clips."""
+    known: Count = 2
+    """Groups of frames that are given."""
+    batch: Count = 16
+    """Clips that are continued at once."""
+    sampler: SamplerConfig = SamplerConfig()
+    fvd_side: Side = SIDE
+    """Pixels a side at which I3D sees frames. Only 224 is comparable with published FVDs; less is
+    faster."""
+    judges: tuple[str, ...] = ("motion",)
+    """Further Fréchet distances: ``motion`` for optical flow, or the hub name or folder of a vision
+    Transformer."""
+    real_features: str | None = None
+    """Folder that caches the features of the real and the frozen clips, for all runs."""
+
+    def __post_init__(self) -> None:
+        check_trained(self.vae)
+        codec.check_ranges(self)
+        if self.sampler.guidance != 1:
+            raise ConfigError("sampler.guidance: no class is given, so none can guide; set it to 1")
+
+
+def run(config: Config) -> None:
+    """Measure, and write RUN/results.json and RUN/samples.mp4."""
+    record = Run(config, stage="evaluate_continuation")
+    if record.finished:
+        return
+    device, scale, vae = distributed.device(), latte_scale(Path(config.latte)), open_vae(config.vae)
+    check_decoder(vae, scale, key="vae", name=str(getattr(config.vae, "name", config.vae)))
+    continuer = _continuer(config, vae.backbone.to(device), scale)
+    predictor = None if config.predictor is None else open_vae(config.predictor).to(device)
+    if predictor is not None and predictor.backbone.stride != vae.backbone.stride:
+        raise ConfigError(f"predictor: {config.predictor} has other strides than vae; name its run")
+    clips = _clips(config, vae.backbone, scale)
+    videos = FVD(device=str(device), side=config.fvd_side)
+    judges = Judges(config.judges, device=device)
+    cache = None if config.real_features is None else Path(config.real_features)
+    scorer = Scorer(videos, judges, seen=continuer.seen, cache=cache)
+    kept, numbers = ItemResults(record.folder / "measured"), range(config.num)
+    blocks = [numbers[first : first + config.batch] for first in numbers[:: config.batch]]
+    for block in ResumableItems(record, blocks, kept=lambda b: all(map(kept.has, b)), clips=len):
+        read = read_all(clips, block, workers=0)
+        x = torch.cat([to_pixels(clip.frames) for clip in read]).to(device)
+        made = continuer.clips(x, block)
+        if predictor is not None:
+            made["prediction"] = continuer.predicted(predictor, x, block, seed=config.seed)
+        if block.start == 0:
+            _show(made, record.folder / "samples.mp4")
+        for number, row in zip(block, scorer.rows(made), strict=True):
+            kept.keep(number, row)
+    results = Results(
+        metrics=scorer.summary(kept.rows(numbers), seed=config.seed),
+        protocol={
+            "size": "x".join(map(str, clips.shape[:3])),
+            "observed": continuer.seen,
+            "fvd": videos.protocol() | {"num_real": config.num, "num_generated": config.num},
+            "sampling": {"sampler": codec.encode(config.sampler)},
+            **judges.protocol,
+        },
+        counts={"clips": config.num},
+        seeds={"samples": config.seed, "intervals": config.seed},
+        weights={"i3d": videos.weights_digest()},
+    )
+    finish_with_results(record, results, kind="continuation", done={"clips": config.num})
+    kept.discard()
+
+
+def _continuer(config: Config, backbone: Backbone, scale: LatentScale) -> Continuer:
+    latte, device = Path(config.latte), distributed.device()
+    check_continued(config.known, backbone, groups=scale.shape[1])
+    trained, denoiser = read_config(latte), load_denoiser(latte).to(device)
+    if not trained.get("history"):
+        raise ConfigError(
+            f"latte: {latte} was trained with history: 0, so it cannot continue a video; train one "
+            "with history=0.2 or more"
+        )
+    if denoiser.num_classes and trained.get("label_dropout") == 0:
+        raise ConfigError(
+            f"latte: {latte} always needs a class; train one with label_dropout=0.1 or no classes"
+        )
+    generation = Generation(
+        denoiser=denoiser,
+        dtype=torch.float32,
+        backbone=backbone,
+        scale=scale,
+        shape=scale.shape,
+        sampler=config.sampler,
+        labels=Labels(seed=config.seed, choices=[denoiser.num_classes]),  # the null label
+        seed=config.seed,
+        device=device,
+    )
+    with torch.random.fork_rng(devices=[]):
+        torch.manual_seed(config.seed)
+        untrained = denoiser_config(latte).build().eval().to(device)
+    return Continuer(generation, untrained, known=config.known)
+
+
+def _clips(config: Config, backbone: Backbone, scale: LatentScale) -> HeldOutClips:
+    _, groups, rows, columns = scale.shape
+    stride, fps = latte_rate(Path(config.latte))
+    clips = held_out_clips(
+        config.clips,
+        frames=frames_of(groups, backbone),
+        height=rows * backbone.stride.space,
+        width=columns * backbone.stride.space,
+        limit=config.num,
+        stride=stride,
+        fps=fps,
+        seed=0,  # from anywhere in each video, and the same for every run
+    )
+    if len(clips) < config.num:
+        raise ConfigError(
+            f"clips: {config.clips} has {len(clips)} clips, num asks for {config.num}; set "
+            f"num={len(clips)} or fewer"
+        )
+    return clips
+
+
+def _show(made: dict[str, Tensor], path: Path) -> None:
+    """A video with a column for each clip; its rows are the real clips, then ``PREFIXES``."""
+    rows = [np.concatenate(to_uint8(made[kind][:SHOWN]), axis=2) for kind in ("real", *PREFIXES)]
+    write_video(path, np.concatenate(rows, axis=1), fps=SAMPLE_FPS)
