@@ -45,6 +45,9 @@ def add(commands: "Commands") -> None:
         "--fraction", required=True, metavar="PART", help="how much to take, such as 1/8 or 0.125"
     )
     subset.add_argument(
+        "--videos", action="store_true", help="take whole source videos instead of single clips"
+    )
+    subset.add_argument(
         "--seed",
         type=number(Seed),
         default=0,
@@ -61,7 +64,13 @@ def _run(arguments: argparse.Namespace) -> int:
     from pvvae.data.shards.subset import make_subset
 
     fraction = _fraction(arguments.fraction)
-    subset = make_subset(arguments.shards, arguments.out, fraction=fraction, seed=arguments.seed)
+    subset = make_subset(
+        arguments.shards,
+        arguments.out,
+        fraction=fraction,
+        seed=arguments.seed,
+        videos=arguments.videos,
+    )
     print(f"{arguments.out}: {subset}")
     return 0
 

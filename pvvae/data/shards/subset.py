@@ -46,11 +46,14 @@ class Subset:
         )
 
 
-def make_subset(source: Path, out: Path, *, fraction: Fraction, seed: int) -> Subset:
+def make_subset(
+    source: Path, out: Path, *, fraction: Fraction, seed: int, videos: bool = False
+) -> Subset:
     """Make ``out`` a folder of shards with a fraction of the samples of ``source``.
 
     No clip is copied: the tars are linked, and the index alone says which samples there are. All
-    shards stay, so that as many processes can read them.
+    shards stay, so that as many processes can read them. With ``videos`` the fraction is of the
+    source videos, each with all its clips.
 
     Raises:
         ConfigError: for a fraction outside (0, 1] or one that leaves no sample, for no shards, and
@@ -59,8 +62,13 @@ def make_subset(source: Path, out: Path, *, fraction: Fraction, seed: int) -> Su
     index = ShardIndex.open(source)
     if out.resolve() == source.resolve():
         raise ConfigError(f"{out}: is the source; choose another folder for the subset")
-    chosen = lowest(index.column("key"), fraction=fraction, seed=seed)
     keys = index.column("key")
+    if videos:
+        names, video = np.unique(index.column("source"), return_inverse=True)
+        taken = lowest(names, fraction=fraction, seed=seed, unit="videos")
+        chosen = np.flatnonzero(np.isin(video, taken)).astype(np.int64)
+    else:
+        chosen = lowest(keys, fraction=fraction, seed=seed)
     subset = Subset(
         source=str(source),
         source_samples=len(index),
@@ -82,7 +90,9 @@ def make_subset(source: Path, out: Path, *, fraction: Fraction, seed: int) -> Su
     return subset
 
 
-def lowest(keys: NDArray[np.bytes_], *, fraction: Fraction, seed: int) -> NDArray[np.int64]:
+def lowest(
+    keys: NDArray[np.bytes_], *, fraction: Fraction, seed: int, unit: str = "samples"
+) -> NDArray[np.int64]:
     """Places, in order, of the keys whose hashes rank lowest: ``fraction`` of them, rounded down.
 
     Raises:
@@ -93,7 +103,7 @@ def lowest(keys: NDArray[np.bytes_], *, fraction: Fraction, seed: int) -> NDArra
     count = int(fraction * len(keys))
     if count == 0:
         raise ConfigError(
-            f"--fraction: {fraction} of {len(keys)} samples is none; "
+            f"--fraction: {fraction} of {len(keys)} {unit} is none; "
             f"the least is 1/{len(keys)}, which is one"
         )
     hashes = [seeding.key(seed, "subset", key.decode()) for key in keys.tolist()]

@@ -125,3 +125,20 @@ def test_a_class_that_a_subset_lacks_has_no_clips(tmp_path, shards):
     index = ShardIndex.open(tmp_path / "one")
     assert index.classes == ("cats", "dogs")
     assert sorted(index.class_clips) == [0, 1]
+
+
+def test_a_subset_of_videos_has_all_clips_of_each(tmp_path, shards, monkeypatch):
+    column = ShardIndex.column
+    videos = np.array([b"a", b"b", b"a", b"c", b"c", b"c"])
+    monkeypatch.setattr(
+        ShardIndex, "column", lambda self, name: videos if name == "source" else column(self, name)
+    )
+    video_of, taken = dict(zip(keys(shards), videos.tolist(), strict=True)), []
+    for count in (1, 2, 3):
+        out = tmp_path / str(count)
+        make_subset(shards, out, fraction=Fraction(count, 3), seed=0, videos=True)
+        taken.append({video_of[key] for key in keys(out)})
+        assert keys(out) == [key for key, video in video_of.items() if video in taken[-1]]
+    assert taken[0] < taken[1] < taken[2]
+    with pytest.raises(ConfigError, match="1/4 of 3 videos is none"):
+        make_subset(shards, tmp_path / "none", fraction=Fraction(1, 4), seed=0, videos=True)
