@@ -33,6 +33,7 @@ setup(
         "lpips>=0.1.4",
         "einops",
         "filelock",
+        "jinja2",
         "webdataset>=1.0",
         "pyyaml",
         "wandb>=0.31",  # sends what a run logged offline, in several parts, as one

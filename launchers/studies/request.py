@@ -93,6 +93,8 @@ class StudyRequest:
             return ConsoleCommand(words=words)
         seed = {} if task.seed is None else {"seed": task.seed}
         sets = {key: value for key, value in task.sets.items() if key != CONFIG}
+        if self.study.plugins:
+            sets["plugins"] = list(task.plain["plugins"])
         return StageCommand(
             config=config_path(entry, task.sets), sets={"run": str(task.folder), **sets, **seed}
         )
@@ -191,6 +193,7 @@ class _Resolver:
         data = codec.merge({"run": "run"}, self._files[path])
         changes = {key: value for key, value in sets.items() if key != CONFIG}
         data = codec.apply_values(data, changes)
+        data["plugins"] = list(dict.fromkeys([*(data.get("plugins") or ()), *self._study.plugins]))
         config = program.decode(data, path)[1]
         plain = without_added_defaults(program.resolved(config), config)
         return {key: value for key, value in plain.items() if key != "run"}

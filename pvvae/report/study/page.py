@@ -1,8 +1,9 @@
 """The page of a study: its answer first, then tables, plots, every run, and how to repeat it."""
 
 from collections.abc import Sequence
-from html import escape
 from pathlib import Path
+
+from jinja2 import Environment
 
 from pvvae import formats
 from pvvae.files import write_json, write_text
@@ -16,6 +17,7 @@ from pvvae.report.study.scaling_plots import scaling_plots
 from pvvae.report.study.tables import changes_grid, means_grid, runs_grid
 from pvvae.report.svg import stand_alone
 from pvvae.study.answers.analysis import Analysis, analyse
+from pvvae.study.answers.controls import control_warnings
 from pvvae.study.outcomes import Outcome, arm_name
 from pvvae.study.spec.study import Study
 from pvvae.study.statistics.equal_cost import HOURS, time_of_curves
@@ -26,7 +28,8 @@ REMARKS = {
     "runs are in no mean.",
     "changes": "Runs paired by seed: the mean change, Student's 95% interval over seeds, and how "
     "many seeds change that way. Bold where the interval excludes no change.",
-    "law": "Dots are runs; law and band are fitted to all seeds of a curve.",
+    "law": "Dots are runs; law and band are fitted to all seeds of a curve. Where no law is "
+    "identified, a dotted line joins the means.",
     "pareto": "Means of arms. Filled: no other arm is at once as good and as cheap.",
     "relation": "Dots are runs; the line is fitted to all of them, the band is its 95% "
     "interval over seeds.",
@@ -37,6 +40,25 @@ REMARKS = {
     "is their 95% interval.",
 }
 """Below the head of each section."""
+
+HEADER = """<div class="lead">{% if analysis.sentences %}<ul class="answers">
+{% for sentence in analysis.sentences %}<li>{{ sentence | printed | safe }}</li>{% endfor %}</ul>
+{% endif %}{% if analysis.study.note %}
+<p>{{ analysis.study.note | printed | safe }}</p>{% endif %}</div>
+{% for warning in warnings %}<p class="notice">{{ warning | printed | safe }}</p>{% endfor %}
+<p class="{{ 'caption' if analysis.whole else 'notice' }}">{{ analysis.standing }}</p>"""
+RUNS = """{% macro fold(outcome) %}<details><summary>{{ outcome.arm | arm }}
+<small>seed {{ outcome.seed }}</small></summary><pre class="time">{{ outcome | details }}</pre>
+</details>{% endmacro %}{{ table | safe }}
+{% if analysis.command %}<h3>Make it again</h3><pre>{{ analysis.command }}</pre>{% endif %}
+<h3>Run folders</h3>{% for outcome in outcomes %}{{ fold(outcome) }}{% endfor %}
+{% if analysis.foreign %}<h3>Not of this study, and left out</h3>{% endif %}
+{% for outcome in analysis.foreign %}{{ fold(outcome) }}{% endfor %}"""
+PLOTS = """<div class="grid plots {{ look }}">{% for plot in plots %}<figure class="plot">
+<figcaption>{{ plot.title }}</figcaption>{{ plot.svg | safe }}</figure>{% endfor %}</div>"""
+CAPTIONS = (
+    """{% for text in sentences %}<p class="caption">{{ text | printed | safe }}</p>{% endfor %}"""
+)
 
 
 def remarks(analysis: Analysis) -> list[str]:
@@ -53,11 +75,6 @@ def remarks(analysis: Analysis) -> list[str]:
     if len(judged) > 1:
         found.append(
             f"{len(judged)} claims at 95% each: by chance alone one in twenty would be seen."
-        )
-    if any(claim.claim.over for claim in analysis.claims):
-        found.append(
-            "Where pairs are of a seed and another factor's value, intervals take them for "
-            "independent, though those of one seed share initial weights and noise."
         )
     return found
 
@@ -100,11 +117,10 @@ def write_study_page(
 def _page(analysis: Analysis, plots: dict[str, list[Plot]]) -> str:
     study = analysis.study
     changes = changes_grid(analysis)
-    names = _legend(analysis)
     sections = [
         Section(
             key="table",
-            head="Table",
+            head="Leaderboard" if study.answer.kind == "benchmark" else "Table",
             lead=REMARKS["means"],
             body=_grid(means_grid(analysis)) + _listed(remarks(analysis)),
         ),
@@ -112,25 +128,25 @@ def _page(analysis: Analysis, plots: dict[str, list[Plot]]) -> str:
             key="law",
             head="Scaling",
             lead=REMARKS["law"],
-            body=_row(plots["law"], _law_legend(analysis), "thirds"),
+            body=_row(plots["law"], "thirds"),
         ),
         Section(
             key="pareto",
             head="Quality against cost",
             lead=REMARKS["pareto"],
-            body=_row(plots["pareto"], "", "halves"),
+            body=_row(plots["pareto"], "halves"),
         ),
         Section(
             key="relation",
             head="Relation",
             lead=REMARKS["relation"],
-            body=_row(plots["relation"], names, "halves"),
+            body=_row(plots["relation"], "halves"),
         ),
         Section(
             key="curves",
-            head="On the way",
+            head="Convergence",
             lead=REMARKS["hours" if _is_over_hours(analysis) else "curves"],
-            body=_row(plots["curves"], names, "halves"),
+            body=_row(plots["curves"], "halves"),
         ),
         Section(
             key="changes",
@@ -142,7 +158,7 @@ def _page(analysis: Analysis, plots: dict[str, list[Plot]]) -> str:
             key="paired",
             head="By seed",
             lead=REMARKS["paired"],
-            body=_row(plots["paired"], "", "halves"),
+            body=_row(plots["paired"], "halves"),
         ),
         Section(key="runs", head="Runs", body=_runs(analysis)),
     ]
@@ -162,57 +178,29 @@ def _is_over_hours(analysis: Analysis) -> bool:
 
 
 def _header(analysis: Analysis) -> str:
-    note = f"<p>{printed(analysis.study.note)}</p>" if analysis.study.note else ""
-    answers = "".join(f"<li>{printed(sentence)}</li>" for sentence in analysis.sentences)
-    listed = f'<ul class="answers">{answers}</ul>' if answers else ""
-    look = "caption" if analysis.whole else "notice"
-    return f'<div class="lead">{listed}{note}</div><p class="{look}">{analysis.standing}</p>'
+    return _html(HEADER, analysis=analysis, warnings=control_warnings(analysis))
 
 
 def _runs(analysis: Analysis) -> str:
-    folds = "".join(
-        _fold(outcome) for cell in analysis.cells for _, outcome in sorted(cell.outcomes.items())
-    )
-    others = "".join(_fold(outcome) for outcome in analysis.foreign)
-    left_out = f"<h3>Not of this study, and left out</h3>{others}" if others else ""
-    command = analysis.command
-    again = f"<h3>Make it again</h3><pre>{escape(command)}</pre>" if command else ""
-    return f"{_grid(runs_grid(analysis))}{again}<h3>Run folders</h3>{folds}{left_out}"
+    outcomes = [one for cell in analysis.cells for _, one in sorted(cell.outcomes.items())]
+    table = _grid(runs_grid(analysis))
+    return _html(RUNS, analysis=analysis, table=table, outcomes=outcomes)
 
 
-def _fold(outcome: Outcome) -> str:
+def _details(outcome: Outcome) -> str:
     lines = [f"{stage}: {folder}" for stage, folder in outcome.runs.items()]
     lines += [f"{name} = {value:g}" for name, value in {**outcome.data, **outcome.costs}.items()]
-    lines += [text for text in (outcome.failed, outcome.stale) if text]
-    return (
-        f"<details><summary>{escape(arm_name(outcome.arm))}<small>seed {outcome.seed}</small>"
-        f'</summary><pre class="time">{escape(chr(10).join(lines))}</pre></details>'
-    )
+    return "\n".join([*lines, *filter(None, (outcome.failed, outcome.stale))])
 
 
-def _row(plots: Sequence[Plot], legend: str, look: str) -> str:
-    if not plots:
-        return ""
-    figures = "".join(
-        f'<figure class="plot"><figcaption>{escape(plot.title)}</figcaption>{plot.svg}</figure>'
-        for plot in plots
-    )
-    named = f'<p class="caption legend">{legend}</p>' if legend else ""
-    return f'{named}<div class="grid plots {look}">{figures}</div>'
+def _row(plots: Sequence[Plot], look: str) -> str:
+    return _html(PLOTS, plots=plots, look=look) if plots else ""
 
 
-def _legend(analysis: Analysis) -> str:
-    return "".join(
-        f'<b class="name b{analysis.colour(cell)}">{escape(cell.name)}</b>'
-        for cell in analysis.cells
-    )
-
-
-def _law_legend(analysis: Analysis) -> str:
-    names = analysis.laws.found if analysis.laws else {}
-    return "".join(
-        f'<b class="name b{analysis.colour_of_curve(name)}">{escape(name)}</b>' for name in names
-    )
+def _html(template: str, **values: object) -> str:
+    pages = Environment(autoescape=True)
+    pages.filters.update(printed=printed, details=_details, arm=arm_name)
+    return pages.from_string(template.replace("\n", "")).render(values)
 
 
 def _grid(grid: Grid) -> str:
@@ -220,7 +208,7 @@ def _grid(grid: Grid) -> str:
 
 
 def _listed(sentences: Sequence[str]) -> str:
-    return "".join(f'<p class="caption">{printed(sentence)}</p>' for sentence in sentences)
+    return _html(CAPTIONS, sentences=sentences)
 
 
 def markdown_page(analysis: Analysis) -> str:
@@ -228,6 +216,7 @@ def markdown_page(analysis: Analysis) -> str:
     study = analysis.study
     parts = [f"# {escaped(study.title)}", escaped(study.note)]
     parts.append("\n".join(f"- {escaped(sentence)}" for sentence in analysis.sentences))
+    parts += map(escaped, control_warnings(analysis))
     parts += [escaped(analysis.standing), "## Table", REMARKS["means"]]
     parts += [markdown_table(means_grid(analysis)), *map(escaped, remarks(analysis))]
     changes = changes_grid(analysis)

@@ -2,15 +2,16 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, cast
 
 import matplotlib as mpl
 import numpy as np
 from matplotlib import ticker
 from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
 
 from pvvae.report.svg import INK, STYLE, scale, stand_in, svg_of
-from pvvae.study.answers.analysis import Analysis
+from pvvae.study.answers.analysis import COLOURS, Analysis
 from pvvae.study.answers.cost_comparison import COSTS, cost_of, pareto_front
 from pvvae.study.cells import Condition
 from pvvae.study.spec.entries import Measure
@@ -22,6 +23,8 @@ MOST_ARMS = 14
 """Ours: rows of dots that a plot holds; of more, those of claims are shown."""
 WIDTH = 4.6
 """Ours: inches; two plots in a row of the page."""
+DASHES = ("-", "--", ":")
+"""Tell apart curves whose colours repeat."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -148,6 +151,7 @@ def relation_plots(analysis: Analysis) -> list[Plot]:
         axes.set_xlabel(_label(across), color=INK, labelpad=2)
         axes.xaxis.set_major_locator(ticker.MaxNLocator(5))
         scale(axes, [y for _, _, y in related.runs], log=False)
+        legend(axes, [(cell, colour, "-") for cell, colour in colours.items()][:MOST_ARMS])
         svg = svg_of(figure, name)
     measure = analysis.study.drawn
     return [Plot(name=name, title=f"{_label(measure)} over {_label(across)}", svg=svg)]
@@ -157,7 +161,7 @@ def curve_plots(analysis: Analysis) -> list[Plot]:
     """Measures taken on the way, over steps, FLOPs and time: a line a seed."""
     plots = []
     for measure in analysis.study.columns:
-        by_steps = _over_steps(analysis.cells, measure)
+        by_steps = _over_steps(analysis.full_size, measure)
         if not by_steps:
             continue
         plots.append(_curves(analysis, measure, "steps", by_steps))
@@ -187,13 +191,19 @@ def _curves(analysis: Analysis, measure: Measure, over: str, curves: Curves) -> 
     with mpl.rc_context(STYLE | {"svg.hashsalt": name}):
         figure, axes = _panel()
         values: list[float] = []
-        for cell in analysis.cells:
-            ink = stand_in(analysis.colour(cell))
-            for curve in curves.get(cell.name, {}).values():
+        drawn = [
+            (cell.name, analysis.colour(cell), DASHES[place // COLOURS % len(DASHES)])
+            for place, cell in enumerate(analysis.full_size)
+            if cell.name in curves
+        ]
+        legend(axes, drawn)
+        for arm, colour, dashes in drawn:
+            ink = stand_in(colour)
+            for curve in curves[arm].values():
                 xs, ys = zip(*curve, strict=True)
                 values += ys
                 look = {"linewidth": 1.3, "marker": "o", "markersize": 2.6, "markeredgewidth": 0}
-                axes.plot(np.multiply(xs, cost.factor), ys, color=ink, alpha=0.85, **look)
+                axes.plot(np.multiply(xs, cost.factor), ys, dashes, color=ink, alpha=0.85, **look)
         axes.set_xlabel(cost.unit, color=INK, labelpad=2)
         axes.xaxis.set_major_locator(ticker.MaxNLocator(5))
         scale(axes, values, log=True)
@@ -202,6 +212,18 @@ def _curves(analysis: Analysis, measure: Measure, over: str, curves: Curves) -> 
             title=f"{_label(measure)} over {cost.name}",
             svg=svg_of(figure, name),
         )
+
+
+def legend(axes: Any, lines: Sequence[tuple[str, int, str]]) -> None:
+    """Name lines inside the plot, so that its file has them too: name, colour and dashes."""
+    handles = [
+        Line2D([], [], color=stand_in(colour), linestyle=cast(Any, dashes))
+        for _, colour, dashes in lines
+    ]
+    names = [_short(name) for name, _, _ in lines]
+    box = axes.legend(handles, names, frameon=False, fontsize=7, labelcolor=INK)
+    for text in box.get_texts():
+        text.set_parse_math(False)
 
 
 def size_axis(axes: Any, sizes: Sequence[float], x: str) -> None:

@@ -8,10 +8,11 @@ import numpy as np
 from matplotlib import ticker
 from matplotlib.figure import Figure
 
-from pvvae.report.study.plots import Plot, size_axis
+from pvvae.report.study.plots import Plot, legend, size_axis
 from pvvae.report.svg import INK, STYLE, stand_in, svg_of
 from pvvae.study.answers.analysis import Analysis
-from pvvae.study.statistics.observations import Observation
+from pvvae.study.answers.scaling_sentences import identified
+from pvvae.study.statistics.observations import Observation, sample_of
 from pvvae.study.statistics.scaling import Scaling
 
 SIZE = (3.7, 2.9)
@@ -20,14 +21,17 @@ ScalingByCurve = Mapping[str, Scaling]
 
 
 def scaling_plots(analysis: Analysis) -> list[Plot]:
-    """Three panels; none without a fitted law."""
+    """Three panels; where no law is identified, only the runs and their means."""
     if analysis.laws is None or not analysis.laws.found:
         return []
     label, found = analysis.study.drawn.label, analysis.laws.found
+    laws = {name: law for name, law in found.items() if identified(law)}
+    if not laws:
+        return [_plot("law", label, analysis, found, _law, log=True)]
     return [
         _plot("law", f"{label}, and the law's 90% band", analysis, found, _law, log=True),
-        _plot("residuals", "What the law misses (%)", analysis, found, _misses, log=False),
-        _plot("excess", f"{label} above the floor", analysis, found, _excess, log=True),
+        _plot("residuals", "What the law misses (%)", analysis, laws, _misses, log=False),
+        _plot("excess", f"{label} above the floor", analysis, laws, _excess, log=True),
     ]
 
 
@@ -46,6 +50,7 @@ def _plot(
         values: list[float] = []
         for curve, law in found.items():
             values += panel(axes, law, stand_in(analysis.colour_of_curve(curve)))
+        legend(axes, [(curve, analysis.colour_of_curve(curve), "-") for curve in found])
         sizes = sorted({size for law in found.values() for size in law.sizes})
         size_axis(axes, sizes, analysis.study.answer.x)
         _ticks(axes, values, log=log)
@@ -66,11 +71,15 @@ def _ticks(axes: Any, values: Sequence[float], *, log: bool) -> None:
 
 
 def _law(axes: Any, law: Scaling, colour: str) -> list[float]:
-    if law.band:
-        sizes, low, high = zip(*law.band, strict=True)
-        axes.fill_between(sizes, low, high, color=colour, alpha=0.16, linewidth=0)
-    line = np.geomspace(law.sizes[0], law.sizes[-1], 60)
-    axes.plot(line, [law.at(size) for size in line], color=colour, linewidth=1.4)
+    if identified(law):
+        if law.band:
+            sizes, low, high = zip(*law.band, strict=True)
+            axes.fill_between(sizes, low, high, color=colour, alpha=0.16, linewidth=0)
+        line = np.geomspace(law.sizes[0], law.sizes[-1], 60)
+        axes.plot(line, [law.at(size) for size in line], color=colour, linewidth=1.4)
+    else:
+        sample = sample_of(law.observations)
+        axes.plot(sample.sizes, sample.middle, color=colour, linewidth=1.0, linestyle=":")
     losses = [run.loss for run in law.observations]
     _dots(axes, law.observations, losses, colour)
     return losses

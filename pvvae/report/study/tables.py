@@ -31,7 +31,7 @@ def means_grid(analysis: Analysis) -> Grid:
     data = _known(analysis.cells, tuple(DATA), lambda outcome: outcome.data)
     places = {m.name: _places(m, analysis.cells) for m in study.columns}
     lines = []
-    for cell in analysis.cells:
+    for cell in analysis.ranked:
         slots = [Slot(text=cell.name, colour=analysis.colour(cell))]
         slots += [_mean(cell, m, places[m.name], notes) for m in study.columns]
         slots += [_cost(cell, cost, study.costs.get(cost)) for cost in costs]

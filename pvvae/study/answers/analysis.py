@@ -1,8 +1,10 @@
 """The analysis of a study's outcomes: effects, claims and their sentences."""
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
+from statistics import fmean
 
 from pvvae.errors import ConfigError
 from pvvae.study.answers.claims import Answered, answer_claims
@@ -72,15 +74,43 @@ class Analysis:
 
     def colour(self, cell: Condition) -> int:
         """Number of a cell's colour: of its own, or in a study of sizes of its curve."""
-        by = self.study.answer.by
+        answer = self.study.answer
+        if answer.kind == "benchmark":
+            curve = answer.curves.get(answer.curve_of(cell.arm) or "", (cell.name,))
+            return self._place(curve[0]) % COLOURS
+        by = answer.by
         if self.laws is not None and by in cell.arm:
             return self.colour_of_curve(cell.arm[by])
         return self.cells.index(cell) % COLOURS
 
     def colour_of_curve(self, name: str) -> int:
         """Number of the colour of a curve of sizes, by its place among the values of its factor."""
+        if cells := self.study.answer.curves.get(name):
+            return self._place(cells[0]) % COLOURS
         labels = list(self.study.factors.get(self.study.answer.by, {}))
         return labels.index(name) % COLOURS if name in labels else 0
+
+    @property
+    def full_size(self) -> tuple[Condition, ...]:
+        """The cells, without those that only add a smaller size to a benchmark's curves."""
+        return tuple(cell for cell in self.cells if not self.study.answer.is_smaller(cell.arm))
+
+    def _place(self, name: str) -> int:
+        return [cell.name for cell in self.full_size].index(name)
+
+    @property
+    def ranked(self) -> list[Condition]:
+        """Rows of the table: the study's order, or in a benchmark the best first."""
+        if self.study.answer.kind != "benchmark":
+            return list(self.cells)
+        measure = self.study.drawn
+        sign = -1 if measure.higher_is_better else 1
+
+        def score(cell: Condition) -> float:
+            values = cell.values(measure.name).values()
+            return sign * fmean(values) if values else math.inf
+
+        return sorted(self.cells, key=score)
 
     @property
     def whole(self) -> bool:
@@ -105,14 +135,15 @@ def analyse(study: Study, outcomes: Sequence[Outcome], *, command: str = "") -> 
     """Answer a study by what there is of its outcomes, in whatever order."""
     cells = cells_of(study, outcomes)
     kind = study.answer.kind
+    full = [cell for cell in cells if not study.answer.is_smaller(cell.arm)]
     return Analysis(
         study=study,
         command=command,
         cells=tuple(cells),
         foreign=tuple(foreign(study, outcomes)),
         claims=tuple(answer_claims(study, cells)),
-        laws=_laws(study, cells) if kind == "scaling" else None,
-        sooner=tuple(convergence(study, cells)) if kind == "curves" else (),
+        laws=_laws(study, cells) if kind == "scaling" or study.answer.curves else None,
+        sooner=tuple(convergence(study, full)) if kind in ("curves", "benchmark") else (),
         compared=tuple(compare_at_equal_costs(study, cells))
         if kind in ("pareto", "curves")
         else (),
@@ -146,7 +177,7 @@ def _laws(study: Study, cells: Sequence[Condition]) -> ScalingAnswer:
         sentences.append(
             difference_sentence(one, other, differences[one, other], degenerate=degenerate)
         )
-    repeated = repetitions(cells, answer.x)
+    repeated = repetitions([c for c in cells if answer.curve_of(c.arm) is not None], answer.x)
     sentences += [words] if (words := repetition_sentence(repeated, size=size)) else []
     return ScalingAnswer(
         found=found,

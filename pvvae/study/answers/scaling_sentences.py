@@ -20,12 +20,11 @@ def law_sentences(name: str, found: Scaling, *, loss: str, size: str) -> list[st
         size: what D counts.
     """
     sentences = [_verdict(name, found, loss, size)]
-    if scales(found):
+    if identified(found):
         sentences.append(_law(found))
     if found.degenerate:
         sentences.append(
-            f"The fit is degenerate, its parameters are not to be believed: "
-            f"{'; '.join(found.degenerate)}."
+            f"The fit is degenerate, so no law is given: {'; '.join(found.degenerate)}."
         )
     if found.forecast is not None:
         sentences.append(_forecast(found.forecast))
@@ -36,6 +35,11 @@ def scales(found: Scaling) -> bool:
     """Whether a law is better than a constant by more than decides nothing."""
     constant = found.rivals.constant
     return constant is not None and constant > UNDECIDED and found.scale > 0
+
+
+def identified(found: Scaling) -> bool:
+    """Whether the runs determine a law; only then is it stated and drawn."""
+    return scales(found) and not found.degenerate
 
 
 def _verdict(name: str, found: Scaling, loss: str, size: str) -> str:

@@ -105,6 +105,10 @@ def _check_questions(study: DeclaredStudy) -> None:
         for name, reading in readings.items():
             with _at(f"{what}.{name}.stage"):
                 known(reading.stage, study.stages, "stage")
+    for name, measure in study.measures.items():
+        if measure.untrained is not None:
+            with _at(f"measures.{name}.untrained"):
+                known(measure.untrained, study.measures, "measure")
     if study.data is not None:
         with _at("data"):
             known(study.data, study.stages, "stage")
@@ -159,6 +163,12 @@ def _check_answer(study: DeclaredStudy) -> None:
         known(answer.x, costs, "cost")
     if answer.kind == "correlation":
         known(answer.x, study.measures, "measure")
+    if answer.curves:
+        if answer.kind != "benchmark":
+            raise ConfigError("curves: only a benchmark has them; set kind: benchmark, or use by")
+        known(answer.x, (*DATA, *costs), "size")
+        for cell in itertools.chain(*answer.curves.values()):
+            known(cell, map(arm_name, study.arms), "cell")
     if answer.kind == "scaling":
         known(answer.x, (*DATA, *costs), "size")
         varying = [f for f in study.factors if len({arm[f] for arm in study.arms}) > 1]

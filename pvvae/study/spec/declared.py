@@ -58,7 +58,7 @@ class DeclaredStudy:
     slurm: dict[str, Any] = field(default_factory=dict)
     """Options of sbatch, and ``at_once``: tasks of an array at the same time."""
     plugins: tuple[str, ...] = ()
-    """Python files that register networks."""
+    """Python files that register networks or parts of the objective, for all stages."""
 
     def arm(self, chosen: str | Mapping[str, str]) -> dict[str, str]:
         """A value of every factor, in their order.

@@ -5,9 +5,12 @@ from typing import Any, Literal
 
 from pvvae.errors import ConfigError
 from pvvae.metrics.score_catalog import BYTES, Better, ScoreEntry, score_entry
+from pvvae.study.outcomes import Arm, arm_name
 
 Sets = dict[str, Any]
 """Key path to value, as on the command line."""
+WHOLE = "all"
+"""Name of the one curve where no factor tells several apart."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -71,6 +74,9 @@ class MeasureEntry(ValueReference):
     then. Otherwise that is a mistake."""
     better: Better | None = None
     """Which direction is better; by default that of the known metric, else lower."""
+    untrained: str | None = None
+    """The measure that gives the same score for an untrained denoiser. The page warns of each cell
+    that does not clearly beat it."""
 
     def __post_init__(self) -> None:
         if self.label is None and self._entry is None:
@@ -96,6 +102,7 @@ class MeasureEntry(ValueReference):
             value=self.value,
             of=self.of,
             optional=self.optional,
+            untrained=self.untrained,
             label=label or self.value,
             unit=unit or "",
             better=better or "lower",
@@ -137,12 +144,25 @@ class ClaimEntry:
 class Answer:
     """What is drawn beside the table that every study has."""
 
-    kind: Literal["table", "scaling", "pareto", "curves", "correlation"]
+    kind: Literal["table", "scaling", "pareto", "curves", "correlation", "benchmark"]
     """Nothing more (table), a scaling law, the best quality for each cost (pareto), quality over
-    steps and costs (curves), or one measure over another (correlation)."""
+    steps and costs (curves), one measure over another (correlation), or a leaderboard by ``y`` with
+    scaling laws for ``curves`` (benchmark). A benchmark runs its cells in their order."""
     x: str = ""
     """Key of an outcome's ``data`` (scaling) or ``costs`` (pareto), or a measure (correlation)."""
     y: str = ""
     """Measure on the vertical axis."""
     by: str = ""
     """Factor whose values are curves of their own; none is one curve for all."""
+    curves: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    """In a benchmark, the cells of each scaling curve, beginning with the largest size."""
+
+    def curve_of(self, arm: Arm) -> str | None:
+        """Name of the scaling curve that a cell is on; None in a benchmark if it is on none."""
+        if self.kind != "benchmark":
+            return arm.get(self.by, WHOLE)
+        return next((name for name, cells in self.curves.items() if arm_name(arm) in cells), None)
+
+    def is_smaller(self, arm: Arm) -> bool:
+        """Whether a cell only adds a smaller size to one of ``curves``."""
+        return any(arm_name(arm) in cells[1:] for cells in self.curves.values())

@@ -101,7 +101,7 @@ class Expansion:
     """A study before anything is run."""
 
     cells: tuple[Trial, ...]
-    """Seed by seed, so that the first seed of all cells is there first."""
+    """Seed by seed, so that all cells get their first seed first; a benchmark's, arm by arm."""
 
     @property
     def tasks(self) -> dict[str, Task]:
@@ -118,6 +118,9 @@ def expand(study: Study, seeds: Sequence[int], resolve: Resolve) -> Expansion:
     expander = _Expander(study, resolve)
     cells = tuple(expander.cell(arm, seed) for seed in seeds for arm in study.arms)
     _check_different(cells[: len(study.arms)])
+    if study.answer.kind == "benchmark":
+        arms = study.arms
+        cells = tuple(sorted(cells, key=lambda cell: arms.index(cell.arm)))
     return Expansion(cells=cells)
 
 

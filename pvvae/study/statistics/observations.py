@@ -102,8 +102,6 @@ def sample_of(observations: Sequence[Observation]) -> SizeSample:
 
 SIZE_NAMES = {"unique_samples": "unique samples", "parameters": "parameters"}
 """What sizes are called in sentences and on axes."""
-WHOLE = "all"
-"""Name of the one curve where no factor tells several apart."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -134,7 +132,9 @@ def grouped(cells: Sequence[Condition], answer: Answer) -> Mapping[str, tuple[Ob
     """
     groups: dict[str, list[Observation]] = {}
     for cell in cells:
-        name = cell.arm.get(answer.by, WHOLE)
+        name = answer.curve_of(cell.arm)
+        if name is None:
+            continue
         for outcome in cell.sound:
             size, loss = size_of(outcome, answer.x), outcome.values.get(answer.y, math.nan)
             if size is not None and math.isfinite(loss):

@@ -31,7 +31,9 @@ def test_nothing_that_scales_is_no_scaling_seen() -> None:
 
 
 def test_degenerate_fits_say_so() -> None:
-    assert "degenerate" in said(runs(noise=0.02, sizes=SIZES[:4]))[2]
+    _, degenerate, *rest = said(runs(noise=0.02, sizes=SIZES[:4]))
+    assert "degenerate" in degenerate
+    assert not any("It falls as" in sentence for sentence in rest)
 
 
 def test_too_few_runs_tell_nothing() -> None:
