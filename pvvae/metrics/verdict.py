@@ -15,8 +15,14 @@ def verdict(lines: Sequence[Mapping[str, Any]]) -> str:
         "its own start": first["psnr"] if first["step"] == 0 else None,
     }
     gains = [
-        f"{abs(last['psnr'] - psnr):.2f} dB {'BELOW' if last['psnr'] < psnr else 'above'} {name}"
+        f"{_relation(last['psnr'] - psnr)} {name}"
         for name, psnr in references.items()
         if isinstance(psnr, float)
     ]
     return f"held-out PSNR is {last['psnr']:.2f} dB, {' and '.join(gains)}" if gains else ""
+
+
+def _relation(gain: float) -> str:
+    if round(gain, 2) == 0:
+        return "equal to"
+    return f"{abs(gain):.2f} dB {'BELOW' if gain < 0 else 'above'}"

@@ -36,4 +36,6 @@ def test_a_run_says_on_which_side_of_baseline_and_start_it_ends():
         "held-out PSNR is 21.00 dB, 2.50 dB BELOW the PCA baseline and 1.00 dB above its own start"
     )
     assert verdict([start, start | {"step": 5, "psnr": 19.0}]).endswith("BELOW its own start")
+    level = start | {"step": 5, "psnr": start["psnr"] - 0.001}
+    assert verdict([start, level]).endswith("equal to its own start")
     assert verdict([start]) == verdict([]) == ""
