@@ -52,8 +52,9 @@ def main() -> None:
     for name, run, label in map(_parts, words.baseline):
         vaes[name] = _vae(run / BASELINE, BoxedVAE(label=label or "PCA", role="baseline"))
     for name, run, _ in map(_parts, words.latte):
-        shift = read_config(run).get("time_shift")
-        lattes[f"{name}_latte"] = _latte(run, BoxedLatte(vae=name, time_shift=shift))
+        shift, history = (read_config(run).get(key) for key in ("time_shift", "history"))
+        latte = BoxedLatte(vae=name, time_shift=shift, continues=bool(history))
+        lattes[f"{name}_latte"] = _latte(run, latte)
         label = f"Latte on {vaes[name].about.label if name in vaes else name}"
         trained.append(Trained(label=label, run=run, network="denoiser"))
     text = card(trained, study=words.study) if words.card is None else words.card.read_text()

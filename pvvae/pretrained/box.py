@@ -58,6 +58,8 @@ class BoxedLatte:
     """Name of the VAE whose latents it learned."""
     time_shift: Count | None = None
     """What its training had, for the sampler to have too."""
+    continues: bool = False
+    """Whether it learned to continue a video from its first frames."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -17,6 +17,7 @@ commands:
   - pvvae train configs/box/lapped/twin_decoder_finetune.yaml
   - pvvae train configs/box/lapped/latents.yaml
   - pvvae train configs/box/lapped/latte.yaml
+  - pvvae train configs/box/lapped/continued.yaml
   - pvvae train configs/box/lapped/evaluate.yaml
   - pvvae train configs/box/lapped/evaluate.yaml run=runs/box/lapped_vit/evaluate vae=runs/box/lapped_vit/decoder_finetune
   - pvvae train configs/box/lapped/evaluate.yaml run=runs/box/lapped_cnn_twin/evaluate vae=runs/box/lapped_cnn_twin/decoder_finetune

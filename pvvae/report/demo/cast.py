@@ -34,6 +34,8 @@ class Sampler:
     vae: PredictiveVAE
     time_shift: int | None = None
     """What its training had, for the sampler to have too."""
+    continues: bool = False
+    """Whether it is shown continuing real clips, instead of starting from noise alone."""
 
 
 Group = Mapping[str, Actor]
@@ -85,7 +87,13 @@ def cast_of(box: Box) -> Cast:
         groups={"": {label[n]: a for n, a in actors.items() if box.vaes[n].twin_of is None}},
         twins={label[n]: a for n, a in actors.items() if box.vaes[n].twin_of is not None},
         samplers=[
-            Sampler(label[vae], *box.latte(name), actors[vae].rebuilds, latte.time_shift)
+            Sampler(
+                label[vae],
+                *box.latte(name),
+                actors[vae].rebuilds,
+                latte.time_shift,
+                latte.continues,
+            )
             for vae in actors
             for name, latte in box.lattes.items()
             if latte.vae == vae

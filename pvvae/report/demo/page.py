@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from html import escape
+from itertools import islice
 from pathlib import Path
 
 import numpy as np
@@ -12,12 +13,13 @@ from pvvae import distributed
 from pvvae.autoencoder.long_video import through
 from pvvae.data.video.pixels import to_pixels
 from pvvae.data.video.video import Frames
+from pvvae.denoiser.rollout import frames_of
 from pvvae.evaluation.futures import REPEATED, predicted, repeated
 from pvvae.evaluation.known_motion import Clip
 from pvvae.files import write_text
 from pvvae.model import PredictiveVAE
 from pvvae.report.demo import sections, verdicts
-from pvvae.report.demo.cast import Actor, Cast, Group
+from pvvae.report.demo.cast import Actor, Cast, Group, Sampler
 from pvvae.report.demo.clips import (
     FRAMES,
     LARGE,
@@ -27,7 +29,7 @@ from pvvae.report.demo.clips import (
     real_clip,
     real_clips,
 )
-from pvvae.report.demo.samples import generated
+from pvvae.report.demo.samples import KNOWN, continued, generated
 from pvvae.report.html_shell import Section, shell
 
 SHOWN, MEASURED = 5, 15
@@ -93,7 +95,9 @@ def _parts(page: _Page, measured: int, real: int) -> Iterator[Section]:
         yield _reconstructions(name, shown, group)
     for name, group in cast.groups.items():
         yield _futures(name, shown, group)
-    found = verdicts.judge(held_out_scenes(measured), real_clips(real), cast.everyone)
+    pca = dict(islice(cast.references.items(), 1))  # the start that follows is of one VAE only
+    scenes = held_out_scenes(measured)
+    found = verdicts.judge(scenes, real_clips(real), cast.everyone, references=pca)
     page.tiles = verdicts.tiles(found, cast.groups)
     yield Section(
         key="horizon",
@@ -103,6 +107,9 @@ def _parts(page: _Page, measured: int, real: int) -> Iterator[Section]:
     )
     yield _latents(shown, cast.everyone)
     for sampler in cast.samplers:
+        if sampler.continues:
+            yield _continuations(sampler)
+            continue
         yield Section(
             key="samples-" + sampler.label.lower().replace(", ", "-").replace(" ", "-"),
             head=f"Samples, {sampler.label}",
@@ -111,6 +118,21 @@ def _parts(page: _Page, measured: int, real: int) -> Iterator[Section]:
             "again.",
             body=sections.samples(generated(sampler)),
         )
+
+
+def _continuations(sampler: Sampler) -> Section:
+    clips, seen = real_clips(10)[::3], frames_of(KNOWN, sampler.vae.backbone)
+    made = {
+        "generated": continued(sampler, [clip.frames for clip in clips]),
+        REPEATED: [repeated(clip.frames, observed=seen) for clip in clips],
+    }
+    return Section(
+        key="continued-" + sampler.label.lower().replace(", ", "-").replace(" ", "-"),
+        head=f"Generated futures, {sampler.label}",
+        lead=f"Latte gets {seen} frames of a video that it has not seen, and generates the latents "
+        "of the rest. Figures are of those frames alone.",
+        body=sections.side_by_side(clips, made, dB=True, observed=seen),
+    )
 
 
 def _against_references(cast: Cast) -> Section:

@@ -1,7 +1,7 @@
 """The demo page's scores: PSNR, and prediction error against baselines."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from html import escape
 from statistics import fmean
 
@@ -22,6 +22,7 @@ from pvvae.evaluation.futures import (
 )
 from pvvae.evaluation.known_motion import Clip
 from pvvae.metrics.score_catalog import SCORES
+from pvvae.model import PredictiveVAE
 from pvvae.report.demo.cast import Actor, Group
 from pvvae.report.demo.clips import OBSERVED
 from pvvae.report.runs.film import clip_psnr
@@ -42,9 +43,17 @@ class Verdicts:
     """dB on scenes and on real clips, by label."""
     scenes: int
     real: int
+    references: Mapping[str, tuple[float, float]] = field(default_factory=dict)
+    """The same PSNRs of the baselines, by label."""
 
 
-def judge(scenes: Sequence[Clip], real: Sequence[Clip], actors: Mapping[str, Actor]) -> Verdicts:
+def judge(
+    scenes: Sequence[Clip],
+    real: Sequence[Clip],
+    actors: Mapping[str, Actor],
+    *,
+    references: Mapping[str, PredictiveVAE] | None = None,
+) -> Verdicts:
     """Measure all of them."""
     vaes = {label: actor.predicts for label, actor in actors.items()}
     made: dict[str, dict[str, list[Frames]]] = {}
@@ -71,6 +80,10 @@ def judge(scenes: Sequence[Clip], real: Sequence[Clip], actors: Mapping[str, Act
         psnr={label: (_psnr(actor, scenes), _psnr(actor, real)) for label, actor in actors.items()},
         scenes=len(scenes),
         real=len(real),
+        references={
+            label: (_psnr(Actor(vae, vae), scenes), _psnr(Actor(vae, vae), real))
+            for label, vae in (references or {}).items()
+        },
     )
 
 
@@ -90,16 +103,21 @@ def tiles(found: Verdicts, groups: Mapping[str, Group]) -> str:
         ours, _ = against(moving[label], moving[REPEATED])
         boxes.append(
             f'<div class="headline c{colour % 6}"><h3>{escape(label)}</h3>'
-            + _tile(f"{of_scenes:.1f}", PSNR.unit, f"{PSNR.label}, scenes")
-            + _tile(f"{of_real:.1f}", PSNR.unit, f"{PSNR.label}, real video")
+            + _tile(f"{of_real:.1f}", PSNR.unit, f"{PSNR.label}, real video{_beside(found, 1)}")
+            + _tile(f"{of_scenes:.1f}", PSNR.unit, f"{PSNR.label}, scenes{_beside(found, 0)}")
             + _tile(
                 _percent(ours),
                 "",
-                "error of the predicted future, what moves, against repeating the last frame",
+                "prediction error on moving pixels of synthetic scenes, against the last frame",
             )
             + "</div>"
         )
     return f'<div class="grid headlines">{"".join(boxes)}</div>'
+
+
+def _beside(found: Verdicts, place: int) -> str:
+    """The references' PSNR, on scenes (0) or on real video (1)."""
+    return "".join(f"; {escape(name)} {dB[place]:.1f}" for name, dB in found.references.items())
 
 
 def _tile(value: str, unit: str, words: str) -> str:
