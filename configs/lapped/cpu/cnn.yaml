@@ -11,7 +11,7 @@ backbone:
   decoder_blocks: [2, 2, 1]
   predictor_blocks: 2
   expansion: 1
-steps: 2000
+steps: 1200
 data:
   train: data/mine/train
   held_out: data/mine/held_out

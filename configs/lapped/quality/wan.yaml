@@ -11,4 +11,4 @@ backbone:
   time: [false, true, true]
   shortcuts: true
   patch: 2
-steps: 4750
+steps: 1700
