@@ -81,7 +81,7 @@ factors:
       vae: &pca {backbone: {name: pca, latent_channels: 64, stride: [4, 16]}, steps: 1, optimizer.lr: 0.0, objective.max_drop_ratio: 0.0}
       decoder: *pca
     Reconstruction at equal PSNR:
-      vae: {objective.max_drop_ratio: 0.0, objective.regularizers.noise: {name: latent_noise, mode: add, scale: 0.35}}
+      vae: {objective.max_drop_ratio: 0.0, objective.regularizers.noise: {name: latent_noise, mode: add, scale: 0.09}}
     Reconstruction 1/4: {vae: *plain, videos: {fraction: 1/4}}
     PV-VAE 1/4: {videos: {fraction: 1/4}}
     Reconstruction 1/16: {vae: *plain, videos: {fraction: 1/16}}
