@@ -89,6 +89,8 @@ def test_every_stage_of_both_backbones_is_there_at_both_sizes(folder: str, backb
 def test_a_stage_of_tables_has_a_config_that_they_share(stage: str) -> None:
     looked_at = "samples" if stage == "evaluate_shapes" else "vae"
     words = ["run=runs/here", f"{looked_at}=runs/there"]
+    if stage == "evaluate_continuation":
+        words += ["latte=runs/latte", "clips=data/clips"]
     _, config = program.load(ROOT / "shared" / f"{stage}.yaml", words)
     assert program.resolved(config)["stage"] == stage
 

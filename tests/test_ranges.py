@@ -44,7 +44,7 @@ ZERO = {
 }
 """Keys of which 0 means something in every class that has them, but for those in ``NEEDED``."""
 NEEDED = {"ViTConfig.encoder_blocks", "ViTConfig.decoder_blocks", "HeldOutConfig.clips"}
-NEEDED |= {"SceneSet.clips"}
+NEEDED |= {"SceneSet.clips", "SampleFVDConfig.known", "stages.evaluate_continuation.Config.known"}
 FIRST = {"SampleFVDConfig.num", "SpeedConfig.warmup", "SampleFigure.frames"}
 FIRST |= {"MixtureConfig.weights", "LocalCorrelationConfig.threshold"}
 FIRST |= {f"{loss}Config.weight" for loss in ("Alignment", "Dino", "LocalCorrelation", "LogError")}
@@ -116,7 +116,8 @@ def meaningful(config: type[Any], key: str, value: float) -> bool:
     if value in LOOSE.get(key, ()):
         return True
     name = f"{config.__name__}.{key}"
-    return value == 0 and ((key in ZERO and name not in NEEDED) or name in FIRST)
+    needed = NEEDED & {name, f"{config.__module__}.{name}"}
+    return value == 0 and ((key in ZERO and not needed) or name in FIRST)
 
 
 def test_nonsense_is_in_no_range_and_what_means_something_is():

@@ -111,7 +111,7 @@ measures:
   frozen: {stage: continued, value: frozen_fvd, label: FVD frozen frame}
   motion: {stage: continued, value: motion_distance}
   frozen_motion: {stage: continued, value: frozen_motion_distance, label: Motion distance frozen frame}
-  error: {stage: continued, value: future_mse, label: MSE}
+  error: {stage: continued, value: future_mse, label: MSE generated}
   frozen_error: {stage: continued, value: frozen_future_mse, label: MSE frozen frame}
   psnr: {stage: continued, value: psnr}
   prediction: {stage: continued, value: moving_error_ratio, label: VAE's prediction error over a blur's, optional: true}

@@ -141,6 +141,8 @@ class FVD:
             )
         self.size = size
         seen = clips[:, : self._seen(clips.shape[1])]
+        if self.side == SIDE:
+            return torch.cat([self.network(clip).cpu() for clip in torch.split(seen, 1)])
         batches = torch.split(seen, (SIDE // self.side) ** 2 if together else 1)
         return torch.cat([self.network(batch, side=self.side).cpu() for batch in batches])
 
