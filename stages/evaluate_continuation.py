@@ -34,7 +34,7 @@ from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run, RunConfig
 
 SHOWN = 8
-"""Clips in ``samples.mp4``."""
+"""Clips in ``samples.mp4``. Ours: a row that fits a screen."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -53,7 +53,7 @@ def main() -> None:
         vaes[name] = _vae(run / BASELINE, BoxedVAE(label=label or "PCA", role="baseline"))
     for name, run, _ in map(_parts, words.latte):
         shift, history = (read_config(run).get(key) for key in ("time_shift", "history"))
-        latte = BoxedLatte(vae=name, time_shift=shift, continues=bool(history))
+        latte = BoxedLatte(vae=name, time_shift=shift, continues=history == 1)
         lattes[f"{name}_latte"] = _latte(run, latte)
         label = f"Latte on {vaes[name].about.label if name in vaes else name}"
         trained.append(Trained(label=label, run=run, network="denoiser"))

@@ -37,17 +37,14 @@ def ranking(
     generator, half = np.random.default_rng(0), len(clips) // 2
     reference = [torch.tensor(clip)[None] for clip in clips[:half]]
     rows = [judges.row(clip, real=True) for clip in reference]
-    real = {
-        metric: i3d.features_of(torch.cat(reference), together=True)
-        for metric, i3d in videos.items()
-    }
+    real = {metric: i3d.features_of(torch.cat(reference)) for metric, i3d in videos.items()}
     found = {}
     for name, degrade in DEGRADATIONS.items():
         made = [torch.tensor(degrade(clip, generator))[None] for clip in clips[half:]]
         others = [judges.row(clip, real=False) for clip in made]
         found[name] = judges.distances([*rows, *others], paired=False, seed=0)
         for metric, i3d in videos.items():
-            features = i3d.features_of(torch.cat(made), together=True)
+            features = i3d.features_of(torch.cat(made))
             found[name][metric] = distance(real[metric], features, paired=False, seed=0)
     return found
 

@@ -52,7 +52,7 @@ stages:
       batch: 12
       label_dropout: 0.0
       history: 1.0
-      time_shift: 1280
+      time_shift: 1280           # a shift of 2 towards noise; this and the sizes come from a pilot on validation clips
       optimizer.lr: 3.0e-3
       optimizer.betas: [0.9, 0.99]
       engine.ema_decay: 0.98
@@ -80,7 +80,7 @@ factors:
     PCA:
       vae: &pca {backbone: {name: pca, latent_channels: 64, stride: [4, 16]}, steps: 1, optimizer.lr: 0.0, objective.max_drop_ratio: 0.0}
       decoder: *pca
-    Reconstruction at equal PSNR:
+    Reconstruction at equal PSNR:   # extrapolated: in the pilot, scales 0.18 and 0.35 cost 0.31 and 0.64 dB, and prediction 0.15
       vae: {objective.max_drop_ratio: 0.0, objective.regularizers.noise: {name: latent_noise, mode: add, scale: 0.09}}
     Reconstruction 1/4: {vae: *plain, videos: {fraction: 1/4}}
     PV-VAE 1/4: {videos: {fraction: 1/4}}
@@ -94,6 +94,7 @@ factors:
     Wan2.2 layout:               # without prediction; a step costs six times as much, so it takes a sixth of the clips
       vae: {backbone: &wan {name: wan, latent_channels: 64, encoder_width: 8, decoder_width: 8, multipliers: [1, 2, 4, 4], blocks: 2, time: [false, true, true], shortcuts: true, patch: 2}, steps: 400, data.buckets: &pair [{frames: 17, height: 64, width: 64, batch: 2}], objective.max_drop_ratio: 0.0, optimizer.lr: 1.0e-3}
       decoder: {backbone: *wan, steps: 20, data.buckets: *pair}
+    # The strengths below are first guesses.
     Infilling: {vae: {objective.masking: {name: infill}, objective.drop: batch}}
     Latent noise (l-DeTok): {vae: {objective.regularizers.noise: {name: latent_noise, scale: 1.0}}}
     Local correlation (SSVAE): {vae: {objective.regularizers.lcr: {name: local_correlation, weight: 0.1}}}

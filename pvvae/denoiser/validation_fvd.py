@@ -242,7 +242,7 @@ class SampleFVD:
         return shown, self._features(clips)
 
     def _features(self, clips: object) -> Tensor:
-        return self._videos.features_of(torch.as_tensor(clips)[:, self._seen :], together=True)
+        return self._videos.features_of(torch.as_tensor(clips)[:, self._seen :])
 
     def _indices(self, block: int) -> range:
         first = block * self._config.batch

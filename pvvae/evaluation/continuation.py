@@ -105,7 +105,7 @@ class Scorer:
         if kind in SHARED:
             found["i3d"] = torch.cat([self._cached.of(clip) for clip in singles])
         else:
-            found["i3d"] = self._videos.features_of(clips, together=True)
+            found["i3d"] = self._videos.features_of(clips)
         if kind in ("real", *JUDGED):
             cache = self._cache if kind in SHARED else None
             rows = [self._judges.row(clip, real=kind == "real", cache=cache) for clip in singles]

@@ -123,11 +123,11 @@ class FVD:
         self.add(features, frames=clips.shape[1], real=real)
         return features
 
-    def features_of(self, clips: Tensor, *, together: bool = False) -> Tensor:
+    def features_of(self, clips: Tensor) -> Tensor:
         """Features (N, 400) of clips that are not added.
 
-        With ``together``, small frames go through I3D in batches: several times as fast, and the
-        last bits depend on the batch.
+        I3D takes as many clips at once as have the pixels of one at its own size. So from half that
+        side down, which is several times as fast, the last bits depend on the batch.
 
         Raises:
             ConfigError: for clips that I3D cannot see, or of another size than those before.
@@ -141,9 +141,7 @@ class FVD:
             )
         self.size = size
         seen = clips[:, : self._seen(clips.shape[1])]
-        if self.side == SIDE:
-            return torch.cat([self.network(clip).cpu() for clip in torch.split(seen, 1)])
-        batches = torch.split(seen, (SIDE // self.side) ** 2 if together else 1)
+        batches = torch.split(seen, (SIDE // self.side) ** 2)
         return torch.cat([self.network(batch, side=self.side).cpu() for batch in batches])
 
     def add(self, features: Tensor, *, frames: int, real: bool) -> None:

@@ -59,7 +59,7 @@ class BoxedLatte:
     time_shift: Count | None = None
     """What its training had, for the sampler to have too."""
     continues: bool = False
-    """Whether it learned to continue a video from its first frames."""
+    """Whether it learned only to continue a video from its first frames (``history: 1``)."""
 
 
 @dataclass(frozen=True, kw_only=True)

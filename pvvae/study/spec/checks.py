@@ -167,8 +167,11 @@ def _check_answer(study: DeclaredStudy) -> None:
         if answer.kind != "benchmark":
             raise ConfigError("curves: only a benchmark has them; set kind: benchmark, or use by")
         known(answer.x, (*DATA, *costs), "size")
-        for cell in itertools.chain(*answer.curves.values()):
+        cells = list(itertools.chain(*answer.curves.values()))
+        for cell in cells:
             known(cell, map(arm_name, study.arms), "cell")
+            if cells.count(cell) > 1:
+                raise ConfigError(f"curves: {cell!r} is listed twice; put it on one curve")
     if answer.kind == "scaling":
         known(answer.x, (*DATA, *costs), "size")
         varying = [f for f in study.factors if len({arm[f] for arm in study.arms}) > 1]

@@ -18,7 +18,7 @@ class Small(torch.nn.Module):
         super().__init__()
         self.register_buffer("head_bias", torch.zeros(NUM_FEATURES))
 
-    def forward(self, clips: torch.Tensor) -> torch.Tensor:
+    def forward(self, clips: torch.Tensor, *, side: int) -> torch.Tensor:
         return self.logits(preprocess(clips))
 
     def logits(self, x: torch.Tensor) -> torch.Tensor:

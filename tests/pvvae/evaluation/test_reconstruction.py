@@ -120,7 +120,7 @@ def test_originals_are_looked_at_once_where_a_folder_keeps_what_i3d_says(monkeyp
     seen: list[Tensor] = []
 
     class Counting(Features):
-        def forward(self, x: Tensor) -> Tensor:
+        def forward(self, x: Tensor, *, side: int) -> Tensor:
             seen.append(x)
             return super().forward(x)
 

@@ -4,6 +4,7 @@ import torch
 from sklearn.metrics.pairwise import polynomial_kernel
 
 from pvvae.errors import ConfigError
+from pvvae.metrics.cached_features import KnownFeatures
 from pvvae.metrics.frechet import frechet_distance, noise_floor
 from pvvae.metrics.fvd import FVD, kernel_distance
 from pvvae.metrics.i3d import NUM_FEATURES
@@ -27,7 +28,7 @@ class Seen:
     def __init__(self) -> None:
         self.shapes: list[tuple[int, ...]] = []
 
-    def __call__(self, clips: torch.Tensor) -> torch.Tensor:
+    def __call__(self, clips: torch.Tensor, *, side: int) -> torch.Tensor:
         self.shapes.append(tuple(clips.shape))
         return clips.float().mean((1, 2, 3, 4))[:, None].expand(-1, NUM_FEATURES)
 
@@ -205,3 +206,16 @@ def test_kernel_distance_has_no_bias_between_equal_distributions():
 def test_kernel_distance_of_one_clip_has_no_pair():
     with pytest.raises(ConfigError, match="at least 2 clips"):
         kernel_distance(torch.zeros(1, 4), torch.zeros(5, 4))
+
+
+def test_small_frames_give_the_same_features_in_a_batch_and_have_their_own_cache(tmp_path):
+    generator = torch.Generator().manual_seed(0)
+    clips = torch.randint(256, (2, 9, 32, 32, 3), dtype=torch.uint8, generator=generator)
+    found = {}
+    for side in (32, 64):
+        videos = FVD(side=side)
+        cache = KnownFeatures(videos, folder=tmp_path, device=torch.device("cpu"))
+        found[side] = torch.cat([cache.of(clip[None]) for clip in clips])
+        torch.testing.assert_close(videos.features_of(clips), found[side], atol=1e-3, rtol=1e-4)
+        assert videos.protocol()["resize"].startswith(f"{side}x{side} ")
+    assert (found[32] - found[64]).abs().max() > 1

@@ -64,10 +64,10 @@ def remembered(monkeypatch: pytest.MonkeyPatch) -> None:
     known: dict[bytes, torch.Tensor] = {}
     forward = I3D.forward
 
-    def look(self: I3D, clips: torch.Tensor) -> torch.Tensor:
+    def look(self: I3D, clips: torch.Tensor, *, side: int = 224) -> torch.Tensor:
         key = clips.numpy().tobytes()
         if key not in known:
-            known[key] = forward(self, clips)
+            known[key] = forward(self, clips, side=side)
         return known[key]
 
     monkeypatch.setattr(I3D, "forward", look)
@@ -109,7 +109,9 @@ def test_values_are_those_of_the_metrics_themselves(
 def test_is_counts_the_classes_of_each_network_under_its_own_name(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(I3D, "forward", lambda self, clips: clips[:, 0, :20, :20, 0].flatten(1) / 9)
+    monkeypatch.setattr(
+        I3D, "forward", lambda self, clips, side=224: clips[:, 0, :20, :20, 0].flatten(1) / 9
+    )
     (tmp_path / "A").mkdir()
     np.save(tmp_path / "A" / "x.npy", moving_pattern(9, frames=3))  # not read
     np.save(tmp_path / "A" / "y.npy", moving_pattern(8, frames=3))
