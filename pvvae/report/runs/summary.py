@@ -19,6 +19,8 @@ FEW_CLIPS = 2048
 """The paper's number of clips for FVD (section 4.1); below it the page warns."""
 MANY = 5
 """Groups from which on only the best are named; the table has all of them. Ours."""
+TIE = 0.05
+"""Relative difference in prediction error within which no winner is named. Ours."""
 
 
 def results_of(group: RunGroup) -> Found:
@@ -159,21 +161,25 @@ def _in_words(size: str) -> str:
 
 def _predicted(groups: Sequence[RunGroup]) -> str:
     parts: list[str] = []
+    ratios: list[float] = []
     winners: list[RunGroup] = []
     for group in groups:
         ratio = against_repeating(results_of(group))
         if ratio is None:
             continue
-        winners += [group] if ratio < 0 else []
+        ratios.append(ratio)
+        winners += [group] if ratio < -TIE else []
         verb = "makes " if not parts else ""
         amount = f"{abs(ratio):.1%} {'less' if ratio < 0 else 'more'} error"
         parts.append(f"{name(group)} {verb}<b>{amount}</b>")
     if not parts:
         return ""
-    if len(winners) in (0, len(parts)):
-        verdict = (
-            "prediction beats repetition" if winners else "repetition is still the better guess"
-        )
+    if min(ratios) > TIE:
+        verdict = "repetition is still the better guess"
+    elif not winners:
+        verdict = "prediction is not clearly better than repetition"
+    elif len(winners) == len(parts):
+        verdict = "prediction beats repetition"
     else:
         verdict = f"prediction beats repetition for {_listed([name(g) for g in winners])} only"
     observed = _first(groups, lambda g: g.observed)

@@ -30,6 +30,9 @@ def test_the_first_words_say_what_was_trained_on_what_and_how_it_went(runs: Path
         ((0.8, 0.9), "At this size prediction beats repetition."),
         ((1.2, 1.1), "At this size repetition is still the better guess."),
         ((1.2, 0.9), "At this size prediction beats repetition for vit only."),
+        ((0.99, 0.9), "At this size prediction beats repetition for vit only."),
+        ((1.2, 0.996), "At this size prediction is not clearly better than repetition."),
+        ((1.01, 1.02), "At this size prediction is not clearly better than repetition."),
     ],
 )
 def test_prediction_is_judged_against_repeating_the_last_frame(
