@@ -1,5 +1,5 @@
 # Trains the small networks that come with the project through every stage of the paper, in 10 minutes on two cores.
-# Run: make quickstart
+# Run: pvvae pipeline configs/quickstart.yaml
 # The data are real videos and synthetic clips. The page shows the networks before and after.
 folder: runs/quickstart
 result: report/quickstart/index.html
@@ -28,4 +28,4 @@ commands:
   - pvvae train configs/quickstart/cnn/evaluate_reconstruction.yaml
   - pvvae train configs/quickstart/cnn/evaluate_generation.yaml
   - pvvae report runs/quickstart --out report/quickstart/runs
-  - pvvae demo --after runs/quickstart --out report/quickstart --no-open
+  - pvvae demo --after runs/quickstart --out report/quickstart --no-open --overwrite   # make quickstart has the same result

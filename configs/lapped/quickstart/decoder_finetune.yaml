@@ -3,6 +3,7 @@ extends: predictive.yaml
 stage: decoder_finetune
 run: runs/lapped_quickstart/cnn/decoder_finetune
 init: runs/lapped_quickstart/cnn/predictive
-steps: 60
+steps: 20
+data: {slots: 1}
 objective: {max_drop_ratio: 0.0, drop: batch, weight_predicted: null}
-optimizer: {lr: 4e-4, warmup: 10}
+optimizer: {lr: 4e-4, warmup: 5}

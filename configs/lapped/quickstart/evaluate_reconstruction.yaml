@@ -5,6 +5,6 @@ vae: runs/lapped_quickstart/cnn/decoder_finetune
 predictor: runs/lapped_quickstart/cnn/predictive
 clips: data/lapped_quickstart/held_out
 real_features: runs/lapped_quickstart/features
-num: 4
+num: 3
 height: 128
 width: 128

@@ -45,3 +45,17 @@ def test_own_videos_and_the_quickstart_have_a_page_each_in_either_order(
     assert demonstration == "demonstration, more in runs/index.html"
     for name in ("report", "report/quickstart/runs"):
         assert "<h2>Runs</h2>" in Path(name, "index.html").read_text()
+
+
+@pytest.mark.parametrize("order", [(0, 1), (1, 0)])
+def test_either_quickstart_replaces_the_page_of_the_other(order, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(box_module, "SHIPPED", small_box(tmp_path / "box"))
+    monkeypatch.setattr(page, "demonstrate", _written)
+    for name in ("quickstart", "lapped_quickstart"):
+        trained_on(tmp_path / "box", Path("runs", name))
+    lapped = codec.read_yaml(CONFIGS / "lapped/quickstart/pipeline.yaml")["commands"][-1]
+    commands = [(PAGES[-1], "demonstration"), (shlex.split(lapped)[1:], "<h2>Runs</h2>")]
+    for words, shown in (commands[i] for i in order):
+        assert cli.main(words) == 0
+        assert shown in Path("report/quickstart/index.html").read_text()
