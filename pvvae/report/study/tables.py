@@ -209,6 +209,8 @@ def _changed(measure: Measure, cell: Condition, baseline: Condition) -> Slot:
     effect = effect_of(measure, cell.comparable(measure), baseline.comparable(measure))
     if effect is None:
         return Slot(text=ABSENT)
+    if not any(effect.changes):
+        return Slot(text="equal")
     num = len(effect.pairs)
     return Slot(
         text=amount(effect.change, effect, measure),

@@ -24,7 +24,7 @@ class Sooner:
     arm: str
     measure: Measure
     effect: Effect | None
-    """Relative difference of the steps; None where no seed reaches the value."""
+    """Relative difference of the steps; None unless every seed reaches the value."""
     never: tuple[int, ...]
     """Seeds that do not get as far."""
     sentence: str
@@ -58,13 +58,14 @@ def _sooner(measure: Measure, cell: Condition, baseline: Condition) -> Sooner:
         else:
             taken[seed] = steps
             needed[seed] = cost_of_reaching(theirs[seed], last, higher_is_better=higher) or 0.0
-    effect = paired_effect(taken, needed, relative=True)
+    # The seeds that get there are the fast ones, so their mean alone would flatter the arm.
+    effect = None if never else paired_effect(taken, needed, relative=True)
     return Sooner(
         arm=cell.name,
         measure=measure,
         effect=effect,
         never=tuple(never),
-        sentence=_sentence(measure, cell, baseline, effect, never)
+        sentence=_sentence(measure, cell, baseline, effect, never, reached=len(taken))
         + left_out((cell, baseline), measure)
         + ".",
     )
@@ -76,13 +77,17 @@ def _sentence(
     baseline: Condition,
     effect: Effect | None,
     never: Sequence[int],
+    *,
+    reached: int,
 ) -> str:
     target = f"the last {measure.label} of {named(baseline.name)}"
     seeds = f"seed{'s' if len(never) > 1 else ''} {', '.join(map(str, never))}"
     if effect is None and not never:
         return f"{named(cell.name)}: nothing can be said of the steps to {target}"
+    if never and reached:
+        share = f"{reached} of {reached + len(never)} seeds"
+        return f"{named(cell.name)} reaches {target} with only {share} (not {seeds})"
     if effect is None:
         return f"{named(cell.name)} never reaches {target} ({seeds})"
     steps = replace(measure, label=f"the steps to {target}", unit="")
-    missed = f"; {seeds} never reach{'' if len(never) > 1 else 'es'} it" if never else ""
-    return f"{sentence_of(named(cell.name), steps, effect)}{missed}"
+    return sentence_of(named(cell.name), steps, effect)

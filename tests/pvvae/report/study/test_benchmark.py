@@ -1,6 +1,7 @@
 """The shipped benchmark, with made-up outcomes: ranking, curves and warnings."""
 
 import re
+from dataclasses import replace
 
 import pytest
 
@@ -49,6 +50,25 @@ def test_a_scaling_curve_has_only_its_own_cells():
         "Reconstruction": (sizes, 12),
         "PV-VAE": (sizes, 12),
     }
+
+
+def test_seeds_that_never_converge_are_not_dropped_from_the_speed_up():
+    slow = {"early": ((0.0, 900.0), (250.0, 800.0), (750.0, 700.0))}
+    found = [
+        replace(outcome, curves=slow)
+        if (arm_name(outcome.arm), outcome.seed) == ("PCA", 1)
+        else outcome
+        for outcome in made_up()
+    ]
+    (pca,) = (sooner for sooner in analyse(STUDY, found).sooner if sooner.arm == "PCA")
+    assert pca.effect is None
+    assert pca.sentence.endswith("of Reconstruction with only 2 of 3 seeds (not seed 1).")
+
+
+def test_a_measure_that_no_arm_changes_is_called_equal(tmp_path):
+    write_study_page(STUDY, made_up(), tmp_path)
+    changes = (tmp_path / "study.md").read_text().partition("## Changes")[2]
+    assert "| equal |" in re.search(r"^\| PV-VAE \|.*", changes, re.M)[0]
 
 
 def test_plots_have_legends_and_no_law_that_is_not_identified(tmp_path):
