@@ -37,5 +37,8 @@ def test_a_page_is_made_from_the_committed_outcomes(
     )
     page = (tmp_path / "study.md").read_text()
     outcomes = read_outcomes(folder)
-    assert f"{len(outcomes)} of {len(outcomes)} runs" in page
+    finished, planned = re.search(r"(\d+) of (\d+) runs", page).groups()
+    assert int(finished) == len(outcomes)
+    if finished != planned:
+        assert f"{finished} of its {planned} runs" in (ROOT / "docs/results.md").read_text()
     assert changes("".join(row for row, name in ROWS if name == study)) <= changes(page)

@@ -6,7 +6,7 @@ folder: runs/studies/real_video
 note: >-
   Latte gets the first 5 frames of 512 held-out clips of 17 x 64 x 64 and generates the other 12, which are judged. gFVD is the main
   measure. Its I3D sees 64 pixels instead of 224, so compare it only within this page. All latents are t4 s16 c64. Each VAE trains for
-  about 8 CPU minutes; its decoder is then fine-tuned, and the same Latte learns the same quarter of the training clips.
+  about 7 CPU minutes; its decoder is then fine-tuned, and the same Latte learns the same quarter of the training clips.
 at_once: 2
 seeds: [0, 1, 2]
 stages:
