@@ -62,7 +62,12 @@ def scale(axes: Any, values: Sequence[float], *, log: bool) -> None:
         axes.yaxis.set_minor_locator(ticker.NullLocator())
     else:
         axes.yaxis.set_major_locator(ticker.MaxNLocator(5))
-    axes.yaxis.set_major_formatter(ticker.FuncFormatter(lambda value, _: f"{value:.4g}"))
+    axes.yaxis.set_major_formatter(ticker.FuncFormatter(tick_label))
+
+
+def tick_label(value: float, _position: int | None = None) -> str:
+    """A number at an axis; tens of thousands read 50K, not 5e+04."""
+    return f"{value / 1e3:.4g}K" if 1e4 <= abs(value) < 1e7 else f"{value:.4g}"
 
 
 def stand_in(colour: int) -> str:

@@ -9,7 +9,7 @@ from matplotlib import ticker
 from matplotlib.figure import Figure
 
 from pvvae.report.study.plots import Plot, legend, size_axis
-from pvvae.report.svg import INK, STYLE, stand_in, svg_of
+from pvvae.report.svg import INK, STYLE, stand_in, svg_of, tick_label
 from pvvae.study.answers.analysis import Analysis
 from pvvae.study.answers.scaling_sentences import identified
 from pvvae.study.statistics.observations import Observation, sample_of
@@ -67,7 +67,7 @@ def _ticks(axes: Any, values: Sequence[float], *, log: bool) -> None:
             ticker.MaxNLocator(5) if narrow else ticker.LogLocator(subs=(1.0, 2.0, 5.0))
         )
     axes.yaxis.set_minor_locator(ticker.NullLocator())
-    axes.yaxis.set_major_formatter(ticker.FuncFormatter(lambda value, _: f"{value:.4g}"))
+    axes.yaxis.set_major_formatter(ticker.FuncFormatter(tick_label))
 
 
 def _law(axes: Any, law: Scaling, colour: str) -> list[float]:

@@ -71,6 +71,14 @@ def test_a_measure_that_no_arm_changes_is_called_equal(tmp_path):
     assert "| equal |" in re.search(r"^\| PV-VAE \|.*", changes, re.M)[0]
 
 
+def test_axes_show_large_fvds_without_exponents(tmp_path):
+    curve = {"early": ((0.0, 160_000.0), (250.0, 60_000.0), (750.0, 45_000.0))}
+    write_study_page(STUDY, [replace(outcome, curves=curve) for outcome in made_up()], tmp_path)
+    curves = (tmp_path / "plots/curves-early-steps.svg").read_text()
+    assert ">60K<" in curves
+    assert not re.search(r">[\d.]+e\+\d+<", curves)
+
+
 def test_plots_have_legends_and_no_law_that_is_not_identified(tmp_path):
     page = write_study_page(STUDY, made_up(), tmp_path).read_text()
     assert "<h2>Leaderboard" in page
