@@ -109,8 +109,7 @@ def test_a_short_quickstart_learns_on_held_out_real_video(tmp_path, monkeypatch)
     assert all(isinstance(stage, StageCommand) for stage in stages)
     assert [program.resolved(stage.load())["stage"] for stage in stages] == [*STAGES] * 2
     assert cli.main(list(prepare.words)) == 0
-    short = ["init=null", "steps=200"]
-    start, config = program.load(stages[1].config, short)
+    start, config = program.load(stages[1].config, ["init=null"])
     start(config)
     before, after = curve(Path(config.run), "psnr", "held_out")
     assert after > before > curve(Path(config.run), "pca_psnr", "held_out")[0]
