@@ -8,7 +8,7 @@ from matplotlib import rc_context
 from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, MaxNLocator
 
-from pvvae.report.svg import INK, LINE, STYLE, stand_in, svg_of, tick_label
+from pvvae.report.svg import INK, LINE, STYLE, stand_in, svg_of
 from pvvae.study.statistics.predictors import RatedRun
 
 COLOURS = 6
@@ -45,5 +45,5 @@ def scatter(runs: Sequence[RatedRun], name: str) -> str:
         axes.set_ylabel("gFVD over its mean there", color=INK, labelpad=2)
         axes.xaxis.set_major_locator(MaxNLocator(4))
         axes.yaxis.set_major_locator(MaxNLocator(4))
-        axes.yaxis.set_major_formatter(FuncFormatter(tick_label))
+        axes.yaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:.3g}"))
         return svg_of(figure, name)
