@@ -11,18 +11,20 @@ import torch
 
 from arch.ranges import Count
 from pvvae import distributed
+from pvvae.config.reading import read_object
 from pvvae.data.evaluation.clip_set import EvaluationClips
 from pvvae.data.loading.ahead import read_all
 from pvvae.denoiser.samples import find_samples, read_labels, read_sample
 from pvvae.errors import ConfigError
-from pvvae.evaluation.judges import Judges
+from pvvae.evaluation.generation_controls import Controls
+from pvvae.evaluation.judges import Judges, distance
 from pvvae.evaluation.stage import EvaluationConfig, finish_with_results
 from pvvae.metrics.c3d import C3D
 from pvvae.metrics.cached_features import KnownFeatures
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.inception_score import I3D_K400, Classifier, InceptionScore
 from pvvae.metrics.released_weights import weights_digest
-from pvvae.metrics.results import Results, Value
+from pvvae.metrics.results import FILE, Results, Value
 from pvvae.metrics.weight_catalog import I3D_KINETICS
 from pvvae.run.folder import is_run, read_config
 from pvvae.run.item_results import ItemResults, ItemRow
@@ -49,12 +51,21 @@ class Config(EvaluationConfig):
     None counts I3D's classes alone, which is another metric and has another name."""
     c3d_mean: str | None = None
     """C3D's mean cube, if it is not where ``pvvae weights`` puts it."""
+    controls: bool = False
+    """Also measure ``untrained_fvd``, with the denoiser as training begins it, and
+    ``reconstruction_fvd``, of the real clips decoded by the samples' VAE. I3D then sees twice as
+    many clips."""
 
 
 def run(config: Config) -> None:
     """Measure, and write RUN/results.json."""
     record = Run(config, stage="evaluate_generation")
     if record.finished:
+        if config.controls and "untrained_fvd" not in read_object(record.folder / FILE)["metrics"]:
+            raise ConfigError(
+                f"controls: {record.folder} was finished without them; name another run folder, "
+                "or set controls=false"
+            )
         return
     paths, (frames, height, width) = find_samples(Path(config.samples), num=config.num)
     if (height, width) != (config.height, config.width):
@@ -64,6 +75,8 @@ def run(config: Config) -> None:
         )
     config.check_length(frames, where="samples")
     c3d, judges = _c3d(config), Judges(config.judges or (), device=distributed.device())
+    size = frames, height, width
+    controls = Controls(Path(config.samples), size=size) if config.controls else None
     real = config.draw(
         config.real,
         frames=frames,
@@ -71,7 +84,7 @@ def run(config: Config) -> None:
         random_start=config.random_start,
     )
     kept = ItemResults(record.folder / "measured")
-    _measure(paths, real, c3d, judges, config, record, kept)
+    _measure(paths, real, c3d, judges, controls, config, record, kept)
     rows = kept.rows(range(config.num))
     classifiers = [I3D_K400] if c3d is None else [I3D_K400, c3d.classifier]
     classes = _classes(Path(config.samples))  # unconditional samples are of none
@@ -85,6 +98,7 @@ def _measure(
     real: EvaluationClips,
     c3d: C3D | None,
     judges: Judges,
+    controls: Controls | None,
     config: Config,
     record: Run,
     kept: ItemResults,
@@ -92,7 +106,11 @@ def _measure(
     """Keep the features of this process's samples, and of as many real clips as there are."""
     videos = FVD(device=str(distributed.device()), frames=config.fvd_frames)
     known = KnownFeatures(videos, folder=config.features_folder, device=distributed.device())
-    items = ResumableItems(record, range(config.num), kept=kept.has)
+
+    def measured(index: int) -> bool:
+        return kept.has(index) and (controls is None or "untrained" in kept.row(index))
+
+    items = ResumableItems(record, range(config.num), kept=measured)
     beside = [index for index in items.mine() if index < len(real)]
     with closing(read_all(real, beside, workers=config.workers or 0)) as ahead:
         for index in items:
@@ -100,9 +118,13 @@ def _measure(
             row = {"sample": videos.features_of(sample), **judges.row(sample, real=False)}
             if c3d is not None:
                 row[c3d.classifier.metric] = c3d(sample)
+            if controls is not None:
+                row["untrained"] = videos.features_of(controls.untrained(index, sample))
             if index < len(real):
                 clip = torch.from_numpy(np.array(next(ahead).frames))[None]
                 row |= {"real": known.of(clip), **judges.row(clip, real=True)}
+                if controls is not None:
+                    row["reconstruction"] = videos.features_of(controls.reconstruction(clip))
             kept.keep(index, row)
 
 
@@ -132,6 +154,8 @@ def _conclude(
     found = videos.compute(seed=config.seed)
     metrics: dict[str, Value] = found.values()
     metrics |= judges.distances(rows, paired=False, seed=config.seed)
+    if config.controls:
+        metrics |= _control_distances(rows, seed=config.seed)
     protocol: dict[str, Any] = {
         "size": f"{frames}x{config.height}x{config.width}",
         "clips": real.protocol(),
@@ -160,6 +184,17 @@ def _conclude(
         facts={"floor": {"fvd": found.floor, "clips": found.num_floor}},
     )
     finish_with_results(record, results, kind="generation", done={"clips": found.num_generated})
+
+
+def _control_distances(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
+    real, untrained, reconstruction = (
+        torch.cat([row[kind] for row in rows if kind in row])
+        for kind in ("real", "untrained", "reconstruction")
+    )
+    return {
+        "untrained_fvd": distance(real, untrained, paired=False, seed=seed),
+        "reconstruction_fvd": distance(real, reconstruction, paired=True, seed=seed),
+    }
 
 
 def _sampling(samples: Path) -> dict[str, Any]:

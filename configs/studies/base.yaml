@@ -22,7 +22,7 @@ stages:
     set: {latte: $latte, vae: $decoder}
   generated:
     config: configs/cnn/evaluate_generation.yaml
-    set: {samples: $samples, real_features: runs/studies/features}
+    set: {samples: $samples, controls: true, real_features: runs/studies/features}
   rebuilt:
     config: configs/cnn/evaluate_reconstruction.yaml
     set: {vae: $decoder, predictor: $vae, real_features: runs/studies/features}

@@ -17,10 +17,10 @@ from pvvae.run.provenance_file import read_provenance
 
 FREE_KEYS = (
     *("run", "tracking", "plugins", "watch", "sequence_parallel", "real_features"),
-    "accept_data",
+    *("accept_data", "controls"),
 )
 """Keys that may differ between the runs of one folder: they change no result, or (as the number of
-processes) nothing but its rounding."""
+processes) nothing but its rounding. ``controls`` only adds metrics."""
 FREE_WITHIN: Mapping[str, Sequence[str]] = {
     **dict.fromkeys(
         ("engine", "discriminator_engine"),

@@ -31,7 +31,7 @@ stages:
     set: {latte: $latte, vae: $decoder}
   generated:
     config: configs/studies/tiny/stages/evaluate_generation.yaml
-    set: {samples: $samples, real: $scenes, real_features: runs/studies/tiny/features}
+    set: {samples: $samples, real: $scenes, controls: true, real_features: runs/studies/tiny/features}
   rebuilt:
     config: configs/studies/tiny/stages/evaluate_reconstruction.yaml
     set: {vae: $decoder, predictor: $vae, clips: $unseen, real_features: runs/studies/tiny/features}

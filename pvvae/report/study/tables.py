@@ -9,6 +9,7 @@ from pvvae.metrics.machine_load import in_words
 from pvvae.report.formats.grid import ABSENT, Footnotes, Grid, Line, Slot
 from pvvae.study.answers.analysis import Analysis
 from pvvae.study.answers.claims import amount, effect_of, ends_of
+from pvvae.study.answers.controls import measured_controls
 from pvvae.study.answers.cost_comparison import COSTS, shown, title
 from pvvae.study.cells import Condition, cell_of
 from pvvae.study.outcomes import Outcome
@@ -29,11 +30,13 @@ def means_grid(analysis: Analysis) -> Grid:
     unmeasured = [cost for cost in COSTS if not _is_measured(cost, analysis)]
     costs = _known(analysis.cells, unmeasured, lambda outcome: outcome.costs)
     data = _known(analysis.cells, tuple(DATA), lambda outcome: outcome.data)
-    places = {m.name: _places(m, analysis.cells) for m in study.columns}
+    controls = measured_controls(analysis)
+    columns = (*study.columns, *controls)
+    places = {m.name: _places(m, analysis.cells) for m in columns}
     lines = []
     for cell in analysis.ranked:
         slots = [Slot(text=cell.name, colour=analysis.colour(cell))]
-        slots += [_mean(cell, m, places[m.name], notes) for m in study.columns]
+        slots += [_mean(cell, m, places[m.name], notes) for m in columns]
         slots += [_cost(cell, cost, study.costs.get(cost)) for cost in costs]
         slots += [_plain(_each(cell, lambda outcome: outcome.data, key)) for key in data]
         lines.append(Line(slots=tuple(slots)))
@@ -44,11 +47,11 @@ def means_grid(analysis: Analysis) -> Grid:
         head=Line(
             slots=(
                 Slot(text=", ".join(study.factors)),
-                *(_head(measure) for measure in study.columns),
+                *(_head(measure) for measure in columns),
                 *(Slot(text=title) for title in titles),
             )
         ),
-        lines=(*lines, *_paper(analysis, len(titles))),
+        lines=(*lines, *_paper(analysis, len(controls) + len(titles))),
         num_labels=1,
         references=PAPER,
         notes=notes.listed(),

@@ -15,12 +15,13 @@ from pvvae.study.answers.analysed_runs import (
     read_analyses,
 )
 from pvvae.study.outcomes import OUTCOMES, Outcome, arm_name, read_outcomes
+from pvvae.study.spec.implied_controls import UNTRAINED
 from pvvae.study.spec.study import read_study
 from pvvae.study.statistics.predictors import RatedRun
 
 QUALITY = "gfvd"
 """Name by which studies measure FVD of samples."""
-NOT_OF_THE_VAE = ("gfvd", "kvd", "is", "ispeed", "tspeed", "repeated")
+NOT_OF_THE_VAE = ("gfvd", QUALITY + UNTRAINED, "kvd", "is", "ispeed", "tspeed", "repeated")
 """Measures that are no number of a VAE: of samples, of speed, of the clips alone."""
 RATIO = "predicted_to_repeated"
 """Error of withheld frames over that of the last frame seen, repeated: below 1 a VAE predicts."""

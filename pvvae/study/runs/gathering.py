@@ -23,6 +23,7 @@ from pvvae.study.runs.journal import Journal
 from pvvae.study.runs.staleness import why_another, why_stale
 from pvvae.study.spec.entries import MeasureEntry, ValueReference
 from pvvae.study.spec.expansion import Task, Trial
+from pvvae.study.spec.implied_controls import implied_controls
 from pvvae.study.spec.study import Study
 
 RESULTS = "results.json"
@@ -138,7 +139,7 @@ def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> 
     return Outcome(
         arm=cell.arm,
         seed=cell.seed,
-        values=values,
+        values=values | _controls(study, cell),
         data={} if study.data is None else _data(cell.runs[study.data]),
         costs=costs,
         curves={name: _curve(m, cell) for name, m in study.measures.items() if m.of is not None},
@@ -156,6 +157,18 @@ def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> 
         runs=_runs(cell),
         machine=journal.machine([task.address for task in cell.runs.values()]),
     )
+
+
+def _controls(study: Study, cell: Trial) -> dict[str, float]:
+    """The implied controls that the cell's runs measured."""
+    found = {}
+    for name, control in implied_controls(study.measures).items():
+        if control.of is None:
+            if not _lacks(control, cell):
+                found[name] = _number(name, control, cell)
+        elif 0 in (curve := dict(_curve(control, cell))):
+            found[name] = curve[0]
+    return found
 
 
 def _runs(cell: Trial) -> dict[str, str]:

@@ -1,0 +1,78 @@
+"""What a run of stage generate would have made with an untrained denoiser, or a perfect one."""
+
+from pathlib import Path
+
+import torch
+from torch import Tensor
+
+from arch.interface import PeerConfig
+from pvvae import config as codec
+from pvvae import distributed
+from pvvae.data.clip_shape import latent_grid
+from pvvae.data.clips import to_pixels, to_uint8
+from pvvae.denoiser.latte_latents import latte_scale
+from pvvae.denoiser.rectified_flow import SamplerConfig
+from pvvae.denoiser.rollout import frames_of
+from pvvae.denoiser.sampling import Generation, Labels
+from pvvae.errors import ConfigError
+from pvvae.pretrained.denoisers import denoiser_config
+from pvvae.pretrained.vae_source import open_vae
+from pvvae.run.folder import is_run, read_config
+
+
+class Controls:
+    """Makes the controls one clip at a time; clips are uint8 (1, T, H, W, C)."""
+
+    def __init__(self, samples: Path, *, size: tuple[int, int, int]) -> None:
+        """Open the VAE of the run in ``samples``, whose clips have ``size`` (T, H, W).
+
+        Raises:
+            ConfigError: if it is no run of stage generate, or its Latte or VAE is gone.
+        """
+        stored = read_config(samples) if is_run(samples) else {}
+        if stored.get("stage") != "generate":
+            raise ConfigError(
+                f"controls: {samples} is no run of stage generate, so its VAE is unknown; set "
+                "controls=false"
+            )
+        latte, vae, seed = Path(stored["latte"]), stored["vae"], stored["seed"]
+        self._known, self._continued = stored.get("known", 0), stored.get("first") is not None
+        device, scale = distributed.device(), latte_scale(latte)
+        source = vae if isinstance(vae, str) else codec.decode(PeerConfig, vae, "vae")
+        backbone = open_vae(source).backbone.to(device)
+        groups, rows, columns = latent_grid(backbone, clip=size)
+        with torch.random.fork_rng(devices=[]):
+            torch.manual_seed(seed)
+            denoiser = denoiser_config(latte).build().eval().to(device)
+        self._generation = Generation(
+            denoiser=denoiser,
+            dtype=torch.float32,
+            backbone=backbone,
+            scale=scale,
+            shape=(scale.shape[0], scale.shape[1] if self._known else groups, rows, columns),
+            sampler=SamplerConfig(steps=1),  # Latte's last layer begins at zero, so one is enough
+            labels=Labels(seed=seed, choices=[denoiser.num_classes]),  # the null label
+            seed=seed,
+            device=device,
+        )
+
+    @torch.inference_mode()
+    def untrained(self, index: int, sample: Tensor) -> Tensor:
+        """From the noise of the sample of this number, and from its first frames if given any."""
+        generation, block = self._generation, range(index, index + 1)
+        if not self._known:
+            return torch.from_numpy(to_uint8(generation.begin(block, done=lambda _: None)()))
+        first = None
+        if self._continued:
+            first = to_pixels(sample[0, : frames_of(self._known, generation.backbone)].numpy())
+        video = generation.roll_out(
+            block, first, frames=sample.shape[1], known=self._known, done=lambda _: None
+        )
+        return torch.from_numpy(to_uint8(video))
+
+    @torch.inference_mode()
+    def reconstruction(self, clip: Tensor) -> Tensor:
+        """A real clip, decoded from its posterior mean."""
+        backbone = self._generation.backbone
+        x = to_pixels(clip[0].numpy()).to(self._generation.device)
+        return torch.from_numpy(to_uint8(backbone.decode(backbone.encode(x).mean)))

@@ -1,0 +1,58 @@
+"""A study that declares no controls shows those that its runs measured."""
+
+import json
+
+import pytest
+
+from pvvae.files import write_json
+from pvvae.report.study.tables import means_grid
+from pvvae.study.answers.analysis import analyse
+from pvvae.study.answers.controls import control_warnings
+from pvvae.study.runs.gathering import settle
+from pvvae.study.runs.journal import Journal
+from pvvae.study.spec.entries import MeasureEntry, StageEntry
+from pvvae.study.spec.expansion import expand
+from pvvae.study.spec.study import Study
+
+
+def analysed(folder, *, of, untrained):
+    """Two arms with a gFVD of 300; ``untrained`` is the control of arm b, or None for none."""
+    study = Study(
+        title="Toy",
+        folder=str(folder),
+        stages={"scored": StageEntry(config="scored.yaml")},
+        factors={"arm": {"a": {}, "b": {"scored": {"key": 1}}}},
+        measures={"gfvd": MeasureEntry(stage="scored", value="fvd", of=of, label="gFVD")},
+        seeds=(0,),
+    )
+    cells = expand(study, study.seeds, lambda stage, sets: {"stage": stage, **sets}).cells
+    for cell, control in zip(cells, (900, untrained), strict=True):
+        run, values = cell.runs["scored"].folder, {"fvd": 300}
+        lines = [{"step": 10, "kind": "held_out", "fvd": 300, "fvd_floor": 50}]
+        if untrained is not None:
+            values |= {"untrained_fvd": control, "reconstruction_fvd": 50}
+            lines.insert(0, lines[0] | {"step": 0, "fvd": control})
+        write_json(run / "results.json", {"metrics": {k: {"value": v} for k, v in values.items()}})
+        write_json(run / "finished.json", {})
+        (run / "metrics.jsonl").write_text("".join(f"{json.dumps(line)}\n" for line in lines))
+    return analyse(study, [settle(study, cell, Journal(folder)) for cell in cells])
+
+
+@pytest.mark.parametrize("of", [None, "held_out"])
+def test_controls_are_columns_and_an_arm_behind_its_control_is_named(of, tmp_path):
+    analysis = analysed(tmp_path, of=of, untrained=250)
+    grid = means_grid(analysis)
+    headings = [slot.text.removesuffix(" ↓") for slot in grid.head.slots[1:]]
+    assert headings == ["gFVD", "gFVD untrained", "gFVD of reconstructions"]
+    values = [[float(slot.text) for slot in line.slots[1:]] for line in grid.lines]
+    assert values == [[300, 900, 50], [300, 250, 50]]
+    (warning,) = control_warnings(analysis)
+    assert "untrained denoiser for b. " in warning
+
+
+@pytest.mark.parametrize("of", [None, "held_out"])
+def test_runs_without_controls_get_a_warning_and_no_empty_columns(of, tmp_path):
+    analysis = analysed(tmp_path, of=of, untrained=None)
+    assert len(means_grid(analysis).head.slots) == 2
+    (warning,) = control_warnings(analysis)
+    assert "has no untrained denoiser" in warning

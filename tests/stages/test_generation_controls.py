@@ -1,0 +1,114 @@
+"""The FVD of samples stands beside that of an untrained denoiser and of reconstructions."""
+
+import json
+
+import numpy as np
+import pytest
+import torch
+
+from pvvae.errors import ConfigError
+from pvvae.evaluation.generation_controls import Controls
+from pvvae.pretrained.denoisers import denoiser_config
+from pvvae.run.item_results import ItemResults
+from stages import generate, program
+from tests.stages.short import run_stage
+from tests.stages.toy_runs import SMALL, cache, vae_run
+from tests.tiny import CONFIGS
+
+pytestmark = pytest.mark.usefixtures("group", "measured_fast")
+
+
+def start(stage, *words):
+    run, config = program.load(CONFIGS / f"shared/{stage}.yaml", words)
+    run(config)
+
+
+def sample(runs, out, *words):
+    given = [f"latte={runs}/latte", f"vae={runs}/decoder_finetune", "num=3", "sampler.steps=2"]
+    start("generate", f"run={out}", *given, *words)
+
+
+@pytest.fixture(scope="module")
+def runs(shards, tmp_path_factory, measured_fast):
+    folder = tmp_path_factory.mktemp("controls")
+    cache(shards, folder, vae_run(folder / "decoder_finetune"), "height=32", "width=32")
+    run_stage(
+        "latte",
+        shards,
+        folder,
+        *SMALL,
+        "steps=3",
+        "history=0.5",
+        "engine.ema_decay=0.1",
+        "optimizer.lr=0.1",
+    )
+    sample(folder, folder / "samples")
+    return folder
+
+
+@pytest.fixture
+def measure(runs, shards, tmp_path):
+    def measured(*words, name="run"):
+        given = [f"run={tmp_path / name}", f"samples={runs}/samples", f"real={shards}/train"]
+        start("evaluate_generation", *given, "num=3", "height=32", "width=32", *words)
+        metrics = json.loads((tmp_path / name / "results.json").read_text())["metrics"]
+        return {key: found["value"] for key, found in metrics.items()}
+
+    return measured
+
+
+def test_controls_add_two_metrics_and_change_no_other(measure):
+    found = measure("controls=true")
+    controls = found.pop("untrained_fvd"), found.pop("reconstruction_fvd")
+    assert found == measure(name="without")
+    assert len({found["fvd"], *controls}) == 3
+
+
+@pytest.mark.parametrize("words", [[], ["frames=13"], ["frames=17", "known=2"]])
+def test_samples_of_an_untrained_denoiser_score_as_the_control(
+    words, measure, runs, tmp_path, monkeypatch
+):
+    with monkeypatch.context() as patch:
+        patch.setattr(generate, "load_denoiser", lambda run: denoiser_config(run).build().eval())
+        sample(runs, tmp_path / "untrained", *words)
+    found = measure("controls=true", f"samples={tmp_path}/untrained")
+    assert found["fvd"] == pytest.approx(found["untrained_fvd"], rel=1e-4)
+
+
+def test_the_control_of_a_continued_video_begins_as_it_does(runs, shards, tmp_path):
+    sample(runs, tmp_path / "continued", "known=2", f"first={shards}/train")
+    controls = Controls(tmp_path / "continued", size=(17, 32, 32))
+    black = torch.zeros(1, 17, 32, 32, 3, dtype=torch.uint8)
+    late, early = black.clone(), black.clone()
+    late[:, 5:], early[:, :5] = 255, 255
+    assert controls.untrained(0, black).equal(controls.untrained(0, late))
+    assert not controls.untrained(0, black).equal(controls.untrained(0, early))
+
+
+def test_a_lossless_vae_has_no_reconstruction_distance(measure, monkeypatch):
+    monkeypatch.setattr(Controls, "reconstruction", lambda _, clip: clip)
+    found = measure("controls=true")
+    assert abs(found["reconstruction_fvd"]) < 1e-6 * found["fvd"]
+
+
+def test_a_run_that_began_without_controls_resumes_with_all_of_them(measure, tmp_path, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(ItemResults, "discard", lambda _: None)
+        measure()
+    (tmp_path / "run/finished.json").unlink()
+    assert measure("controls=true") == measure("controls=true", name="whole")
+
+
+def test_a_run_that_finished_without_controls_says_so(measure):
+    found = measure()
+    with pytest.raises(ConfigError, match=r"^controls: .* finished without them; name another"):
+        measure("controls=true")
+    assert measure() == found
+
+
+def test_samples_of_another_program_have_no_controls(measure, tmp_path):
+    (tmp_path / "other/clips").mkdir(parents=True)
+    for i in range(3):
+        np.save(tmp_path / f"other/clips/{i:06d}.npy", np.zeros((17, 32, 32, 3), np.uint8))
+    with pytest.raises(ConfigError, match=r"^controls: .*other is no run of stage generate"):
+        measure("controls=true", f"samples={tmp_path}/other")
