@@ -144,11 +144,11 @@ def test_what_predicts_gfvd_is_a_page_over_committed_outcomes(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     results = ROOT / "docs/results"
-    studies = [str(results / name) for name in ("figure5b", "clips-figure5b")]
+    studies = [str(results / name) for name in ("figure5b", "clips-table4")]
     out = tmp_path / "predicted"
     assert cli.main(["analyze", "predictors", *studies, "--out", str(out)]) == 0
     printed = capsys.readouterr().out
     assert "PSNR" in printed and printed.endswith(f"{out}/index.html\n")
-    assert len(json.loads((out / "analysis.json").read_text())["runs"]) == 44
+    assert len(json.loads((out / "analysis.json").read_text())["runs"]) == 36
     assert cli.main(["analyze", "predictors", str(tmp_path), "--out", str(out)]) == 2
     assert "no study with outcomes" in capsys.readouterr().err

@@ -16,7 +16,7 @@ COMMANDS = {
     "flow": f"probe flow {{box}}/vit_latte {{box}}/vit --pixels --train {{train}} {SMALL} "
     "--block 1 2 --time 0.1 0.5 --seeds 2 --steps 2 --batch 2 --width 8",
     "tracers": f"probe tracers {{box}}/vit {{box}}/vit_twin {SMALL} --points 4",
-    "predictors": "analyze predictors {results}/figure5b {results}/clips-figure5b",
+    "predictors": "analyze predictors {results}/figure5b {results}/clips-table4",
 }
 
 
