@@ -26,7 +26,7 @@ def law_sentences(name: str, found: Scaling, *, loss: str, size: str) -> list[st
         sentences.append(
             f"The fit is degenerate, so no law is given: {'; '.join(found.degenerate)}."
         )
-    if found.forecast is not None:
+    if found.forecast is not None and scales(found):
         sentences.append(_forecast(found.forecast))
     return sentences
 
@@ -52,10 +52,10 @@ def _verdict(name: str, found: Scaling, loss: str, size: str) -> str:
 
 
 def _law(found: Scaling) -> str:
-    ends = found.intervals
+    ends, form = found.intervals, _form(found.floor + found.scale)
     exponent = f"β = {found.exponent:.2f}{_interval(ends.exponent if ends else None, '.2f')}"
-    floor = f"E = {found.floor:.4g}{_interval(ends.floor if ends else None, '.4g')}"
-    law = f"{found.floor:.4g} + {found.scale:.4g} · (D / {found.smallest:,.0f})^−"
+    floor = f"E = {found.floor:{form}}{_interval(ends.floor if ends else None, form)}"
+    law = f"{found.floor:{form}} + {found.scale:{form}} · (D / {found.smallest:,.0f})^−"
     return f"It falls as {law}{found.exponent:.2f}: {exponent}, {floor}. {_floor(found.rivals)}"
 
 
@@ -70,11 +70,12 @@ def _floor(rivals: Rivals) -> str:
 
 def _forecast(forecast: Forecast) -> str:
     repeated = abs(forecast.repeated / forecast.measured - 1)
+    form = _form(forecast.measured)
     way = "too high" if forecast.error > 0 else "too low"
     return (
-        f"Its smaller sizes forecast {forecast.predicted:.4g}"
-        f"{_interval(forecast.interval, '.4g')} at {forecast.size:,.0f}, measured is "
-        f"{forecast.measured:.4g}: {abs(forecast.error):.1%} {way}, where repeating the size "
+        f"Its smaller sizes forecast {forecast.predicted:{form}}"
+        f"{_interval(forecast.interval, form)} at {forecast.size:,.0f}, measured is "
+        f"{forecast.measured:{form}}: {abs(forecast.error):.1%} {way}, where repeating the size "
         f"before is {repeated:.1%} off."
     )
 
@@ -124,6 +125,11 @@ def repetition_sentence(found: Sequence[Repetition], *, size: str) -> str:
         f"Steps go from {min(steps):,.0f} to {max(steps):,.0f} and epochs from "
         f"{min(epochs):,.3g} to {max(epochs):,.3g}: sizes differ in both."
     )
+
+
+def _form(loss: float) -> str:
+    """The format of losses of about this size: 22,110, not 2.211e+04."""
+    return ",.0f" if abs(loss) >= 1000 else ".4g"
 
 
 def _interval(ends: ConfidenceInterval | None, form: str) -> str:

@@ -1,5 +1,7 @@
 """What is said of laws: the verdict and its numbers. The wording is held in test_sentences."""
 
+from dataclasses import replace
+
 import pytest
 
 from pvvae.study.answers.scaling_sentences import (
@@ -27,7 +29,13 @@ def test_a_law_is_said_with_its_intervals_and_its_forecast() -> None:
 def test_nothing_that_scales_is_no_scaling_seen() -> None:
     verdict, *rest = said(flat())
     assert "no scaling" in verdict
-    assert not any("falls" in sentence for sentence in rest)
+    assert not any("falls" in sentence or "forecast" in sentence for sentence in rest)
+
+
+def test_large_losses_are_written_without_exponents() -> None:
+    _, law, forecast = said([replace(run, loss=20_000 * run.loss) for run in runs(noise=0.002)])
+    assert "E = 19," in law and "measured is 24," in forecast
+    assert "e+" not in law + forecast
 
 
 def test_degenerate_fits_say_so() -> None:
