@@ -179,7 +179,8 @@ class _Expander:
         address = _digest([stage, text, seed if seeded else None, needs])
         if address not in self._tasks:
             labels = {f: v for a in needs.values() for f, v in self._labels[a].items()} | own
-            self._labels[address] = {f: labels[f] for f in arm if f in labels}
+            # This arm's values: a run that it builds on may bear another arm's.
+            self._labels[address] = {f: arm[f] for f in arm if f in labels}
             self._tasks[address] = Task(
                 stage=stage,
                 address=address,

@@ -349,3 +349,12 @@ def test_the_last_layout_of_full_resolution_is_the_shipped_one_over_16() -> None
         assert [16 * width for width in ours[f"{half}_channels"]] == shipped[f"{half}_channels"]
         for key in (f"{half}_blocks", f"{half}_attentions"):
             assert ours[key] == shipped[key]
+
+
+def test_runs_of_one_row_alone_are_not_named_after_a_row_that_shares_their_data() -> None:
+    for cell in ask("real_video.yaml").expansion.cells:
+        if cell.arm["latents"] == "PV-VAE 1/4":
+            for stage in ("vae", "decoder", "latents", "latte", "continued"):
+                assert cell.runs[stage].folder.name.startswith("pv-vae-1-of-4-seed")
+            return
+    pytest.fail("the benchmark has no such row")
