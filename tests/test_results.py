@@ -40,6 +40,6 @@ def test_a_page_is_made_from_the_committed_outcomes(
     finished, planned = re.search(r"(\d+) of (\d+) runs", page).groups()
     assert int(finished) == len(outcomes)
     if finished != planned:
-        assert study == "real_video"  # every other study is stored whole
+        assert study == "real_video"  # its last rows are optional; all others are stored whole
         assert f"{finished} of its {planned} runs" in (ROOT / "docs/results.md").read_text()
     assert changes("".join(row for row, name in ROWS if name == study)) <= changes(page)
