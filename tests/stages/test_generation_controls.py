@@ -6,9 +6,11 @@ import numpy as np
 import pytest
 import torch
 
+from pvvae.data.clips import to_pixels, to_uint8
 from pvvae.errors import ConfigError
 from pvvae.evaluation.generation_controls import Controls
 from pvvae.pretrained.denoisers import denoiser_config
+from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.item_results import ItemResults
 from stages import generate, program
 from tests.stages.short import run_stage
@@ -83,6 +85,15 @@ def test_the_control_of_a_continued_video_begins_as_it_does(runs, shards, tmp_pa
     late[:, 5:], early[:, :5] = 255, 255
     assert controls.untrained(0, black).equal(controls.untrained(0, late))
     assert not controls.untrained(0, black).equal(controls.untrained(0, early))
+
+
+@torch.inference_mode()
+def test_the_reconstruction_is_the_posterior_mean_decoded_by_the_samples_vae(runs):
+    clip = np.random.default_rng(0).integers(0, 256, (17, 32, 32, 3), np.uint8)
+    backbone = open_vae(f"{runs}/decoder_finetune").backbone
+    expected = to_uint8(backbone.decode(backbone.encode(to_pixels(clip)).mean))
+    controls = Controls(runs / "samples", size=(17, 32, 32))
+    assert np.array_equal(controls.reconstruction(torch.from_numpy(clip)[None]), expected)
 
 
 def test_a_lossless_vae_has_no_reconstruction_distance(measure, monkeypatch):
