@@ -20,7 +20,7 @@ OWN = frozenset(
         *("results.json", "data.json", "latents.json", "labels.json", "eval_manifest.json"),
         *("checkpoints", "samples", "clips", "measured", "train", "held_out", "wandb", "wandb_id"),
         *("data_seen.json", "quarantine.jsonl", "ranks.jsonl", "stalls", "profile", ".lock"),
-        *(".alive", "inherited.json", "baseline"),
+        *(".alive", "inherited.json", "baseline", "generator.json", "rate.json", "first.json"),
     )
 )
 """Names in a run folder that are the run's."""

@@ -11,7 +11,7 @@ from pvvae.addresses import is_remote
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.shards.index import ShardIndex
 from pvvae.denoiser.config import DenoiserTrainingConfig
-from pvvae.denoiser.latte_latents import latte_scale
+from pvvae.denoiser.latte_latents import latte_scale, latte_vae
 from pvvae.denoiser.rollout import check_window, frames_of
 from pvvae.errors import ConfigError
 from pvvae.planning.denoiser_rehearsal import PAPER_GRID
@@ -25,9 +25,10 @@ from pvvae.planning.encoding_and_sampling import (
 from pvvae.planning.plan import Machines
 from pvvae.planning.vae_rehearsal import META
 from pvvae.pretrained.box import located
+from pvvae.pretrained.denoisers import denoiser_config, holds_denoiser
 from pvvae.pretrained.vae_folder import is_published
 from pvvae.pretrained.vae_source import fresh_vae
-from pvvae.run.folder import is_run, read_config
+from pvvae.run.folder import is_run
 from stages import extract_latents, generate, program
 
 MOMENTS, HALF = 2, 2
@@ -93,14 +94,19 @@ def _encoded(config: extract_latents.Config, path: Path, machines: Machines) -> 
 
 
 def _sampled(config: generate.Config, path: Path, machines: Machines) -> ItemPlan:
-    network, latte = _backbone(config.vae, path), Path(config.latte)
-    learned = latte_scale(latte).shape[1:] if is_run(latte) else PAPER_GRID
+    latte = Path(config.latte)
+    trained = holds_denoiser(latte)
+    network = _backbone(config.vae or latte_vae(latte), path)
+    learned = latte_scale(latte).shape[1:] if trained else PAPER_GRID
     space, frames = network.stride.space, config.frames or frames_of(learned[0], network)
     height, width = config.height or learned[1] * space, config.width or learned[2] * space
     grid = latent_grid(network, clip=(frames, height, width))
     if config.known:
         grid = (learned[0], *grid[1:])
-    plain = read_config(latte) if is_run(latte) else _beside(config.latte, path, key="latte")
+    if trained:
+        plain = {"denoiser": codec.encode(denoiser_config(latte))}
+    else:
+        plain = _beside(config.latte, path, key="latte")
     denoiser = denoising(
         codec.decode(DenoiserConfig, plain["denoiser"], "denoiser"),  # type: ignore[type-abstract]
         grid,

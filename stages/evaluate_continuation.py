@@ -12,10 +12,9 @@ from arch.ranges import Count, Several
 from pvvae import config as codec
 from pvvae import distributed
 from pvvae.data.clips import HeldOutClips, held_out_clips, to_pixels, to_uint8
-from pvvae.data.latent_scale import LatentScale
 from pvvae.data.loading.ahead import read_all
 from pvvae.data.video.video import SAMPLE_FPS, write_video
-from pvvae.denoiser.latte_latents import check_decoder, latte_rate, latte_scale
+from pvvae.denoiser.generator import Generator, open_generator
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.rollout import check_continued, frames_of
 from pvvae.denoiser.sampling import Generation, Labels
@@ -26,9 +25,7 @@ from pvvae.evaluation.stage import finish_with_results
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.i3d import SIDE, Side
 from pvvae.metrics.results import Results
-from pvvae.pretrained.denoisers import denoiser_config, load_denoiser
 from pvvae.pretrained.vae_source import check_trained, open_vae
-from pvvae.run.folder import read_config
 from pvvae.run.item_results import ItemResults
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run, RunConfig
@@ -42,9 +39,11 @@ class Config(RunConfig):
     """Latte gets the first frames of each clip, and no class."""
 
     latte: str
-    """Run folder of a denoiser that was trained with ``history``."""
-    vae: str | PeerConfig
-    """The VAE that made its latents, or a decoder_finetune of it."""
+    """Run, export or ``box:NAME`` of a denoiser that was trained with ``history``."""
+    vae: str | PeerConfig | None = None
+    """The VAE that decodes, such as a decoder_finetune; null is the one that made the latents."""
+    average: bool = True
+    """Use the moving average of a run's weights, if it kept one."""
     predictor: str | None = None
     """Run folder of a VAE whose own prediction from the same frames is scored too."""
     clips: str
@@ -66,7 +65,8 @@ class Config(RunConfig):
     """Folder that caches the features of the real and the frozen clips, for all runs."""
 
     def __post_init__(self) -> None:
-        check_trained(self.vae)
+        if self.vae is not None:
+            check_trained(self.vae)
         codec.check_ranges(self)
         if self.sampler.guidance != 1:
             raise ConfigError("sampler.guidance: no class is given, so none can guide; set it to 1")
@@ -77,13 +77,13 @@ def run(config: Config) -> None:
     record = Run(config, stage="evaluate_continuation")
     if record.finished:
         return
-    device, scale, vae = distributed.device(), latte_scale(Path(config.latte)), open_vae(config.vae)
-    check_decoder(vae, scale, key="vae", name=str(getattr(config.vae, "name", config.vae)))
-    continuer = _continuer(config, vae.backbone.to(device), scale)
+    device, generator = distributed.device(), open_generator(config.latte)
+    vae = generator.vae(config.vae)
+    continuer = _continuer(config, vae.backbone.to(device), generator)
     predictor = None if config.predictor is None else open_vae(config.predictor).to(device)
     if predictor is not None and predictor.backbone.stride != vae.backbone.stride:
         raise ConfigError(f"predictor: {config.predictor} has other strides than vae; name its run")
-    clips = _clips(config, vae.backbone, scale)
+    clips = _clips(config, vae.backbone, generator)
     videos = FVD(device=str(device), side=config.fvd_side)
     judges = Judges(config.judges, device=device)
     cache = None if config.real_features is None else Path(config.real_features)
@@ -117,16 +117,12 @@ def run(config: Config) -> None:
     kept.discard()
 
 
-def _continuer(config: Config, backbone: Backbone, scale: LatentScale) -> Continuer:
-    latte, device = Path(config.latte), distributed.device()
+def _continuer(config: Config, backbone: Backbone, generator: Generator) -> Continuer:
+    latte, scale, device = config.latte, generator.scale, distributed.device()
     check_continued(config.known, backbone, groups=scale.shape[1])
-    trained, denoiser = read_config(latte), load_denoiser(latte).to(device)
-    if not trained.get("history"):
-        raise ConfigError(
-            f"latte: {latte} was trained with history: 0, so it cannot continue a video; train one "
-            "with history=0.2 or more"
-        )
-    if denoiser.num_classes and trained.get("label_dropout") == 0:
+    generator.check_history(key="latte")
+    denoiser = generator.denoiser(average=config.average).to(device)
+    if denoiser.num_classes and not generator.facts.null_label:
         raise ConfigError(
             f"latte: {latte} always needs a class; train one with label_dropout=0.1 or no classes"
         )
@@ -143,13 +139,13 @@ def _continuer(config: Config, backbone: Backbone, scale: LatentScale) -> Contin
     )
     with torch.random.fork_rng(devices=[]):
         torch.manual_seed(config.seed)
-        untrained = denoiser_config(latte).build().eval().to(device)
+        untrained = generator.facts.denoiser.portable().build().eval().to(device)
     return Continuer(generation, untrained, known=config.known)
 
 
-def _clips(config: Config, backbone: Backbone, scale: LatentScale) -> HeldOutClips:
-    _, groups, rows, columns = scale.shape
-    stride, fps = latte_rate(Path(config.latte))
+def _clips(config: Config, backbone: Backbone, generator: Generator) -> HeldOutClips:
+    _, groups, rows, columns = generator.scale.shape
+    stride, fps = generator.facts.frame_stride, generator.facts.fps
     clips = held_out_clips(
         config.clips,
         frames=frames_of(groups, backbone),

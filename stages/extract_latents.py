@@ -17,6 +17,7 @@ from pvvae.data.latent_shards import channel_statistics, shard_path, write_shard
 from pvvae.data.loading.ahead import read_ahead
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
+from pvvae.pretrained.clip_rate import keep_rate
 from pvvae.pretrained.encoded_clips import EncodedClips
 from pvvae.run.quarantine import MOST_UNUSABLE, Quarantine, Unusable
 from pvvae.run.resumable_items import ResumableItems
@@ -134,6 +135,7 @@ def run(config: Config) -> None:
         _encode_shard(vae, shard, config, quarantine, shards.part)
     encoder = encoder_digest(vae.backbone.encoder)
     lines = [_summarise(split, encoder) for split in splits]
+    keep_rate(record.folder, splits[0].clips.index)
     record.write_metrics(lines)
     record.finish({str(line["split"]): line["clips"] for line in lines})
 

@@ -13,28 +13,21 @@ from arch.interface import Backbone, Denoiser, PeerConfig
 from arch.ranges import Count, Length, Number, Pixels
 from pvvae import distributed
 from pvvae.config import check_ranges
-from pvvae.data.clip_shape import latent_grid
-from pvvae.data.clips import HeldOutClips, held_out_clips, to_pixels, to_uint8
-from pvvae.data.latent_scale import LatentScale
-from pvvae.denoiser.latte_latents import (
-    check_decoder,
-    check_null_label,
-    latte_classes,
-    latte_rate,
-    latte_scale,
-)
+from pvvae.data.clips import held_out_clips, to_pixels, to_uint8
+from pvvae.denoiser.beginnings import Beginnings, FileBeginnings, ShardBeginnings, media_files
+from pvvae.denoiser.classes import class_choices, continued_label
+from pvvae.denoiser.generator import Generator, open_generator
 from pvvae.denoiser.rectified_flow import SamplerConfig
-from pvvae.denoiser.rollout import check_window, frames_of
-from pvvae.denoiser.samples import LABELS, Shown, clip_path, show_samples
+from pvvae.denoiser.rollout import frames_of, window_shape
+from pvvae.denoiser.samples import FIRSTS, LABELS, Shown, clip_path, show_samples
 from pvvae.denoiser.sampling import Done, Generation, Labels
 from pvvae.distributed.slots import check_sharing, check_teams
 from pvvae.engine import KernelFlags, compile_whole, share_clips
 from pvvae.errors import ConfigError
 from pvvae.files import write_array, write_json
-from pvvae.pretrained.denoisers import load_denoiser
-from pvvae.pretrained.vae_source import check_trained, open_vae
-from pvvae.run.folder import read_config
+from pvvae.pretrained.vae_source import check_trained
 from pvvae.run.item_results import BackgroundWorker
+from pvvae.run.progress_bar import say
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run, RunConfig
 
@@ -44,10 +37,12 @@ class Config(RunConfig):
     """Sample i depends on (seed, i) alone, so any number of processes makes the same videos."""
 
     latte: str
-    """Run folder of the denoiser; the latents' scale and shape are found through it."""
-    vae: str | PeerConfig
-    """Run folder of the VAE that decodes: decoder_finetune of the one that made the latents; or the
-    peer that made them."""
+    """The generator: a run of stage latte, its export, or ``box:NAME``."""
+    vae: str | PeerConfig | None = None
+    """The VAE that decodes, such as a decoder_finetune; null is the one that made the latents."""
+    average: bool = True
+    """Use the moving average of a run's weights, if it kept one; false uses those of its last
+    step."""
     num: Count = 2048
     """Number of videos to generate (section 4.1)."""
     batch: Count = 16
@@ -76,13 +71,17 @@ class Config(RunConfig):
     long; from 1 on it is rolled out in windows as long as clips in training, which Latte must have
     learned (``history``)."""
     first: str | None = None
-    """Shards of clips to go on from, sample i from clip i; null begins with noise."""
+    """What the samples continue: shards, a video, an image, or a folder of videos and images; null
+    begins with noise. Sample i takes clip or file i, and its class if Latte has learned that."""
+    from_end: bool = False
+    """Continue the files in ``first`` from their last frames instead of their first."""
     sequence_parallel: Count = 1
     """Consecutive processes that denoise each batch together, each a part of the tokens: for long
     videos."""
 
     def __post_init__(self) -> None:
-        check_trained(self.vae)
+        if self.vae is not None:
+            check_trained(self.vae)
         check_ranges(self)
         if self.compile and self.sequence_parallel > 1:
             raise ConfigError("compile: not possible with sequence_parallel; set compile=false")
@@ -91,6 +90,8 @@ class Config(RunConfig):
             raise ConfigError(f"classes: {twice!r} is named twice; name each class once")
         if self.first is not None and not self.known:
             raise ConfigError("first: needs known >= 1, the number of groups to condition on")
+        if self.from_end and self.first is None:
+            raise ConfigError("from_end: needs first, the videos to continue")
 
     def check(self, processes: int) -> None:
         check_teams(processes, team=self.sequence_parallel)
@@ -99,13 +100,12 @@ class Config(RunConfig):
 def run(config: Config) -> None:
     """Make the samples that do not exist yet: RUN/clips/000000.npy, uint8 (T, H, W, C)."""
     config.check(distributed.world_size())
-    scale = latte_scale(Path(config.latte))
-    classes = latte_classes(Path(config.latte), scale)
-    labels = Labels(seed=config.seed, choices=_class_indices(config, classes, scale.learned))
+    generator = open_generator(config.latte)
+    choices = class_choices(generator, config.classes)
     record = Run(config, stage="generate")
     if record.finished:
         return
-    maker, background = _Maker(config, scale, labels), BackgroundWorker()
+    maker, background = _Maker(config, generator, choices), BackgroundWorker()
     blocks = [
         range(first, min(first + config.batch, config.num))
         for first in range(0, config.num, config.batch)
@@ -118,13 +118,12 @@ def run(config: Config) -> None:
         settle=background.settle,
         team=config.sequence_parallel,
     )
-    names = [classes[labels.of(i)] if classes else "" for i in range(config.num)]
     with KernelFlags(tf32=config.tf32 is not False).applied():
         for block in left:
             decode = maker.begin(block, done=left.part)
             if distributed.rank() % config.sequence_parallel == 0:  # all of a team hold the same
                 background.submit(partial(_write, decode, record.folder, block))
-    _conclude(record, config, names)
+    _conclude(record, config, generator, maker)
 
 
 def _write(decode: Callable[[], Tensor], run: Path, block: range) -> None:
@@ -137,52 +136,66 @@ def _write(decode: Callable[[], Tensor], run: Path, block: range) -> None:
 class _Maker:
     """Opens what the samples are made with, and makes them at once or window by window."""
 
-    def __init__(self, config: Config, scale: LatentScale, labels: Labels) -> None:
+    def __init__(self, config: Config, generator: Generator, choices: list[int]) -> None:
         self._config, device = config, distributed.device()
-        vae = open_vae(config.vae)
-        check_decoder(vae, scale, key="vae", name=_vae_name(config.vae))
-        backbone = vae.backbone.to(device)
-        shape = _shape(config, scale, backbone)
-        self._first = _first_clips(config, backbone, shape)
+        backbone, scale = generator.vae(config.vae).backbone.to(device), generator.scale
+        shape = window_shape(
+            backbone,
+            scale,
+            frames=config.frames,
+            height=config.height,
+            width=config.width,
+            known=config.known,
+        )
+        if config.known:
+            generator.check_history(key="known" if config.first is None else "first")
+        if config.first is None and generator.facts.history == 1:
+            say(
+                f"{config.latte}: has only learned to continue videos (history: 1), so expect poor "
+                "samples from noise; give it a beginning with --first, or first= in a config"
+            )
+        self._frames = config.frames or frames_of(scale.shape[1], backbone)
+        self.first = _beginnings(config, generator, backbone, shape, frames=self._frames)
+        given = None if self.first is None else _own_labels(config, generator, self.first)
+        self.labels = Labels(seed=config.seed, choices=choices, given=given)
         dtype = torch.bfloat16 if config.precision == "bf16" else torch.float32
         self._generation = Generation(
-            denoiser=_denoiser(config).to(device, dtype),
+            denoiser=_denoiser(config, generator).to(device, dtype),
             dtype=dtype,
             backbone=backbone,
             scale=scale,
             shape=shape,
             sampler=config.sampler,
-            labels=labels,
+            labels=self.labels,
             seed=config.seed,
             device=device,
         )
-        self._frames = config.frames or frames_of(scale.shape[1], backbone)
 
     def begin(self, block: range, *, done: Done) -> Callable[[], Tensor]:
         """Generate latents; what is returned makes pixels (B, 3, T, H, W) of them.
 
         A video that is rolled out goes through the decoder window by window, so is whole by then.
         """
-        if not self._config.known:
-            return self._generation.begin(block, done=done)
-        first = None
-        if self._first is not None:
-            first = torch.cat([to_pixels(self._first[i].frames) for i in block])
-        video = self._generation.roll_out(
-            block, first, frames=self._frames, known=self._config.known, done=done
-        )
+        generation, frames, known = self._generation, self._frames, self._config.known
+        if not known:
+            return generation.begin(block, done=done)
+        if self.first is None:
+            video = generation.roll_out(block, None, frames=frames, known=known, done=done)
+        else:
+            firsts = [to_pixels(self.first.frames(i)) for i in block]
+            video = generation.continue_clips(block, firsts, frames=frames, known=known, done=done)
         return lambda: video
 
 
-def _denoiser(config: Config) -> Denoiser:
+def _denoiser(config: Config, generator: Generator) -> Denoiser:
     """Latte, perhaps shared by a team, perhaps compiled.
 
     Raises:
         ConfigError: if it cannot be shared, or guided.
     """
-    denoiser = load_denoiser(Path(config.latte))
+    denoiser = generator.denoiser(average=config.average)
     if config.sampler.guidance != 1:
-        check_null_label(Path(config.latte), key="sampler.guidance")
+        generator.check_guidance(key="sampler.guidance")
     check_sharing(denoiser, team=config.sequence_parallel)
     share_clips(denoiser, team=config.sequence_parallel)
     if config.compile:
@@ -190,85 +203,78 @@ def _denoiser(config: Config) -> Denoiser:
     return denoiser
 
 
-def _vae_name(vae: str | PeerConfig) -> str:
-    return vae if isinstance(vae, str) else vae.name
-
-
-def _shape(config: Config, scale: LatentScale, backbone: Backbone) -> tuple[int, int, int, int]:
-    """(c, t, h, w) of what is generated at once.
-
-    Raises:
-        ConfigError: for a length or a size that the backbone does not have, or windows that Latte
-            did not learn.
-    """
-    c, t, h, w = scale.shape
-    space = backbone.stride.space
-    frames = frames_of(t, backbone) if config.frames is None else config.frames
-    size = config.height or h * space, config.width or w * space
-    grid = latent_grid(backbone, clip=(frames, *size))
-    if config.known:
-        check_window(config.known, groups=t)
-        if not read_config(Path(config.latte)).get("history"):
-            raise ConfigError(
-                f"known: {config.latte} was trained with history: 0, so it cannot continue a "
-                "video; set known=0, or train a Latte with history=0.2"
-            )
-        return c, t, *grid[1:]
-    return c, *grid
-
-
-def _first_clips(
-    config: Config, backbone: Backbone, shape: tuple[int, int, int, int]
-) -> HeldOutClips | None:
+def _beginnings(
+    config: Config,
+    generator: Generator,
+    backbone: Backbone,
+    shape: tuple[int, int, int, int],
+    *,
+    frames: int,
+) -> Beginnings | None:
     """Beginnings of the samples, if they are given.
 
     Raises:
-        ConfigError: if there are fewer than samples, or they are too short or too small.
+        ConfigError: if a file cannot be read, or clips are too few, too short or too small.
     """
     if config.first is None:
         return None
-    stride, fps = latte_rate(Path(config.latte))
+    facts, seen = generator.facts, frames_of(config.known, backbone)
+    if frames <= seen:
+        raise ConfigError(
+            f"frames: {frames} leave nothing to generate after the {seen} that are given; ask for "
+            "more frames, or a smaller known"
+        )
+    height, width = (cells * backbone.stride.space for cells in shape[2:])
+    if (found := media_files(config.first)) is not None:
+        media, others = found
+        if others:
+            say(f"first: {len(others)} files are neither videos nor images, such as {others[0]}")
+        files = FileBeginnings(
+            files=media,
+            facts=facts,
+            wanted=seen,
+            group=backbone.stride.time,
+            size=(height, width),
+            from_end=config.from_end,
+        )
+        for i in range(min(config.num, len(media))):  # find a damaged file before the long work
+            files.frames(i)
+        return files
+    if config.from_end:
+        raise ConfigError(f"from_end: needs video files, and {config.first} has shards")
     clips = held_out_clips(
         config.first,
-        frames=frames_of(config.known, backbone),
-        height=shape[2] * backbone.stride.space,
-        width=shape[3] * backbone.stride.space,
-        stride=stride,
-        fps=fps,
+        frames=seen,
+        height=height,
+        width=width,
+        stride=facts.frame_stride,
+        fps=facts.fps,
     )
     if len(clips) < config.num:
         raise ConfigError(
             f"first: {config.first} has {len(clips)} clips, num asks for {config.num}; set "
             f"num={len(clips)} or fewer"
         )
-    return clips
+    return ShardBeginnings(clips)
 
 
-def _class_indices(config: Config, classes: tuple[str, ...], learned: tuple[int, ...]) -> list[int]:
-    """Places of the classes to draw from, in the order that is asked for.
-
-    Args:
-        config: names them, or none for all.
-        classes: all names.
-        learned: places of those that had clips; nothing is known of the others.
-
-    Raises:
-        ConfigError: for one that Latte did not learn.
-    """
-    names = [classes[i] for i in learned] if classes else []
-    unknown = [name for name in config.classes if name not in names]
-    if unknown:
-        known = ", ".join(names) or f"none, for {config.latte} learned without classes"
-        what = "no clip was learned of" if unknown[0] in classes else "no class is called"
-        raise ConfigError(f"classes: {what} {unknown[0]!r}; known: {known}")
-    return [classes.index(name) for name in config.classes or names]
+def _own_labels(config: Config, generator: Generator, first: Beginnings) -> list[int]:
+    """The label of each sample that continues a clip."""
+    return [
+        continued_label(generator, first.class_of(i), asked=config.classes, where=first.name(i))
+        for i in range(config.num)
+    ]
 
 
-def _conclude(record: Run, config: Config, names: list[str]) -> None:
+def _conclude(record: Run, config: Config, generator: Generator, maker: _Maker) -> None:
     """Labels, contact sheet and the run's one line of metrics."""
     if distributed.is_main():
-        write_json(record.folder / LABELS, names)
-        show_samples(record.folder, config.formats, out=record.folder / "samples")
+        names, numbers = (*generator.classes, ""), range(config.num)  # the null label is last
+        write_json(record.folder / LABELS, [names[maker.labels.of(i)] for i in numbers])
+        if isinstance(maker.first, FileBeginnings):
+            write_json(record.folder / FIRSTS, [maker.first.name(i) for i in numbers])
+        out = record.folder / "samples"
+        show_samples(record.folder, config.formats, out=out, fps=generator.fps)
     line = {"step": 0, "kind": "samples", "clips": config.num, "times": {}}
     record.write_metrics([line])
     record.finish({"clips": config.num})

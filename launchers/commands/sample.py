@@ -2,18 +2,20 @@
 
 import argparse
 import shutil
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
-from arch.ranges import Count, Range, Seed
+from arch.ranges import Count, Length, Pixels, Range, Seed
 from launchers.arguments import GOES_ON, add_command, number
 from launchers.outputs import NOTE, add_overwrite, check_claim
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
+from pvvae.run.places import NAMED
 
 if TYPE_CHECKING:
-    from arch.interface import PeerConfig
     from launchers.arguments import Commands
+    from pvvae.denoiser.generator import Generator
     from pvvae.denoiser.samples import Shown
     from stages.generate import Config
 
@@ -21,15 +23,22 @@ EXAMPLE = """\
 examples:
   pvvae sample --run runs/quickstart/cnn/latte --num 8
   pvvae sample --run runs/quickstart/cnn/latte --classes city,left --guidance 2 --seed 1
+  pvvae sample --run box:lapped_cnn_latte --first in.mp4 --frames 33
 
 Writes an mp4 for each sample, and a contact sheet of the first ones. --format chooses other
 formats, also for samples that exist already. Each sample depends only on the seed and its number,
 so the same command makes the same videos, and a larger --num adds to them.
+
+With --first, each sample begins with the first five frames of a video (see --known) or with an
+image, cropped and scaled to its size. A folder gives one sample for each file, in name order.
 """
 
 
 WORK = ".run"
 """Folder beside the samples from which the same command goes on. Hidden: no stage of a study."""
+
+NUM = 8
+"""Videos that are generated from noise by default."""
 
 
 NAMES = (6 * "[0-9]" + "*", "contact_sheet.mp4")
@@ -49,10 +58,55 @@ def add(commands: "Commands") -> None:
         then=("pvvae sample --run {run} --seed {another}",),
     )
     sample.add_argument(
-        "--run", type=Path, required=True, metavar="RUN", help="folder of a latte run"
+        "--run",
+        type=Path,
+        required=True,
+        metavar="RUN",
+        help="a latte run, its export, or box:NAME",
     )
     sample.add_argument(
-        "--num", type=number(Count), default=8, metavar="N", help="number of videos; default: 8"
+        "--num",
+        type=number(Count),
+        metavar="N",
+        help="number of videos; default: 8, or one for each file of --first",
+    )
+    sample.add_argument(
+        "--first",
+        metavar="FILE",
+        help="a video to continue, an image to animate, or a folder of them",
+    )
+    sample.add_argument(
+        "--from-end", action="store_true", help="continue from the last frames of --first"
+    )
+    sample.add_argument(
+        "--known",
+        type=number(Count),
+        metavar="N",
+        help="latent frames to continue from; default: 2, which are 5 frames",
+    )
+    sample.add_argument(
+        "--frames",
+        type=number(Length),
+        metavar="N",
+        help="length of the videos; default: as in training",
+    )
+    for side in ("height", "width"):
+        sample.add_argument(
+            f"--{side}",
+            type=number(Pixels),
+            metavar="N",
+            help=f"frame {side} in pixels; default: as in training",
+        )
+    sample.add_argument(
+        "--fps",
+        type=number(Annotated[float, Range(0.01, 1_000.0)]),
+        metavar="RATE",
+        help="frames a second at which the videos play; default: as the training clips",
+    )
+    sample.add_argument(
+        "--no-average",
+        action="store_true",
+        help="use the weights of the last step instead of their moving average",
     )
     sample.add_argument(
         "--classes",
@@ -63,22 +117,20 @@ def add(commands: "Commands") -> None:
     sample.add_argument(
         "--steps",
         type=number(Annotated[int, Range(1, 1_000_000)]),
-        default=100,
         metavar="N",
-        help="Euler steps; default: 100",
+        help="sampler steps; default: as the generator recommends, or 100",
     )
     sample.add_argument(
         "--guidance",
         type=number(Annotated[float, Range(0.0, 1_000.0)]),
-        default=1.0,
         metavar="W",
-        help="classifier-free guidance, stronger above 1; default: 1, no guidance",
+        help="classifier-free guidance, stronger above 1; default: as recommended, or 1 (none)",
     )
     sample.add_argument(
         "--time-shift",
         type=number(Count),
         metavar="N",
-        help="base latent size of the time shift, such as 4096; default: none",
+        help="base latent size of the time shift, such as 4096; default: as recommended, or none",
     )
     sample.add_argument(
         "--seed",
@@ -109,42 +161,62 @@ def add(commands: "Commands") -> None:
 
 
 def _sample(arguments: argparse.Namespace) -> int:
-    from pvvae.run.folder import is_finished, read_config
+    from pvvae.run.folder import is_finished, is_run, read_config
 
-    if "latents" not in (plain := read_config(arguments.run)):
+    run = arguments.run
+    if is_run(run) and "latents" not in (plain := read_config(run)):
         raise ConfigError(
-            f"--run: {arguments.run} is a run of stage {plain['stage']}; videos are sampled from "
+            f"--run: {run} is a run of stage {plain['stage']}; videos are sampled from "
             "a run of stage latte"
         )
     formats = _formats(arguments.format)
-    made_by = f"pvvae sample of {arguments.run.resolve()}"
+    made_by = f"pvvae sample of {_anywhere(run)}"
     if arguments.out is not None:
         ours, overwrite = (arguments.out / WORK).is_dir(), arguments.overwrite
         check_claim(arguments.out, made_by, names=NAMES, overwrite=overwrite, ours=ours)
 
     from pvvae.data.video.writers import CONTACT_SHEET
-    from pvvae.denoiser.latte_latents import latte_vae
+    from pvvae.denoiser.generator import open_generator
     from pvvae.denoiser.samples import show_samples
-    from pvvae.run.folder import check_same_config
-    from stages import generate, program
+    from stages import generate
 
-    vae = str(arguments.vae) if arguments.vae else latte_vae(arguments.run)
-    config = _config(arguments, vae)
-    try:
-        check_same_config(Path(config.run), program.resolved(config), config)
-    except ConfigError:
-        if arguments.out is None or not arguments.overwrite:
-            raise
-        shutil.rmtree(config.run)  # other samples, which may be replaced
-    if not is_finished(Path(config.run)):
+    generator = open_generator(run)
+    config = _settled(_config(arguments, generator), overwrite=arguments.overwrite)
+    work = Path(config.run)
+    if not is_finished(work):
         generate.run(config)
-    out = Path(config.run).parent
+    out = work.parent
     write_text(out / NOTE, f"{made_by}\n")
-    show_samples(Path(config.run), formats, out=out)
+    show_samples(work, formats, out=out, fps=arguments.fps or generator.fps)
     print(f"{out}: {config.num} samples as {', '.join(formats)}")
     arguments.another = arguments.seed + 1
     arguments.shown = out / CONTACT_SHEET if "sheet" in formats else out
+    if arguments.first is not None:
+        arguments.then = ("pvvae sample --run {run} --first {first} --seed {another}",)
     return 0
+
+
+def _settled(config: "Config", *, overwrite: bool) -> "Config":
+    """The config to run, once its folder holds nothing but samples that it would make.
+
+    Raises:
+        ConfigError: if the folder holds others, and they may not be replaced.
+    """
+    from pvvae.run.folder import check_same_config
+    from stages import program
+
+    try:
+        check_same_config(Path(config.run), program.resolved(config), config)
+    except ConfigError:
+        if not overwrite:
+            raise
+        shutil.rmtree(config.run)
+    return config
+
+
+def _anywhere(source: Path) -> str:
+    """A name for ``source`` that holds in any working folder."""
+    return str(source if str(source).startswith(NAMED) else source.resolve())
 
 
 def _formats(text: str) -> "tuple[Shown, ...]":
@@ -162,22 +234,53 @@ def _formats(text: str) -> "tuple[Shown, ...]":
     return codec.decode(tuple[Shown, ...], words, "--format")
 
 
-def _config(arguments: argparse.Namespace, vae: "str | PeerConfig") -> "Config":
-    from pvvae.denoiser.rectified_flow import SamplerConfig
+def _config(a: argparse.Namespace, generator: "Generator") -> "Config":
+    from pvvae.denoiser.beginnings import media_files
+    from pvvae.denoiser.classes import split_classes
+    from pvvae.denoiser.rollout import default_known
     from stages.generate import Config
 
-    a = arguments
-    classes = tuple(name for name in a.classes.split(",") if name)
-    words = [f"n{a.num}", f"steps{a.steps}", f"guidance{a.guidance:g}", f"seed{a.seed}", *classes]
-    words += [f"shift{a.time_shift}"] if a.time_shift else []
-    words += [a.vae.name] if a.vae else []
-    return Config(
-        run=str((a.out or a.run.with_name(f"{a.run.name}_samples") / "_".join(words)) / WORK),
+    given = {"steps": a.steps, "guidance": a.guidance, "time_shift": a.time_shift}
+    sampler = replace(generator.sampler, **{k: v for k, v in given.items() if v is not None})
+    files = None if a.first is None else media_files(a.first)
+    continues = a.first is not None or (a.frames is not None and generator.facts.history > 0)
+    config = Config(
+        run="",
         seed=a.seed,
         latte=str(a.run),
-        vae=vae,
-        num=a.num,
-        sampler=SamplerConfig(steps=a.steps, guidance=a.guidance, time_shift=a.time_shift),
-        classes=classes,
+        vae=None if a.vae is None else str(a.vae),
+        average=not a.no_average,
+        num=a.num or (len(files[0]) if files else NUM),
+        sampler=sampler,
+        classes=split_classes(a.classes, generator.classes),
         formats=(),
+        frames=a.frames,
+        height=a.height,
+        width=a.width,
+        known=a.known or (default_known(generator.scale.shape[1]) if continues else 0),
+        first=a.first,
+        from_end=a.from_end,
     )
+    return replace(config, run=str((a.out or _folder(a, config)) / WORK))
+
+
+def _folder(a: argparse.Namespace, config: "Config") -> Path:
+    """The default folder of the samples: beside the generator, named by the settings."""
+    from pvvae.denoiser.samples import file_word
+
+    sampler = config.sampler
+    words = [f"n{config.num}", f"steps{sampler.steps}", f"guidance{sampler.guidance:g}"]
+    words += [f"seed{config.seed}", *config.classes]
+    words += [f"shift{sampler.time_shift}"] if sampler.time_shift else []
+    words += [a.vae.name] if a.vae else []
+    words += [Path(a.first).resolve().name] if a.first else []
+    numbers = {"known": a.known, "frames": a.frames, "height": a.height, "width": a.width}
+    words += [f"{name}{value}" for name, value in numbers.items() if value]
+    words += ["end"] * a.from_end + ["no-average"] * a.no_average
+    run = a.run
+    if str(run).startswith(NAMED):  # these have no folder of the user's to lie beside
+        run = Path(str(run).partition(":")[2].rpartition("/")[2])
+    elif run.name in ("", ".."):
+        run = run.resolve()
+    folder: Path = run.with_name(f"{run.name}_samples")
+    return folder / file_word("_".join(words))

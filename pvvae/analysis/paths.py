@@ -22,9 +22,7 @@ from pvvae.errors import ConfigError
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.results import Results, Value
 from pvvae.metrics.trajectory import PathShape
-from pvvae.pretrained.box import is_boxed_latte, located, open_box
-from pvvae.pretrained.denoisers import load_denoiser
-from pvvae.run.folder import is_run
+from pvvae.pretrained.denoisers import holds_denoiser, load_denoiser
 from pvvae.run.progress_bar import progress
 
 BATCH = 16
@@ -106,9 +104,6 @@ def analyse_paths(
 
 def _opened(run: Path) -> tuple[Denoiser, LatentScale]:
     """A trained Latte and the scale of its latents."""
-    folder = located(run)
-    if is_boxed_latte(folder):
-        return open_box(folder.parent).latte(folder.name)
-    if not is_run(folder):
+    if not holds_denoiser(run):
         raise ConfigError(f"{run}: holds no Latte; name a run of stage latte, or box:vit_latte")
-    return load_denoiser(folder), latte_scale(folder)
+    return load_denoiser(run), latte_scale(run)

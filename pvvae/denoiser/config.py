@@ -15,6 +15,7 @@ from pvvae.config import check_ranges
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.denoiser.latent_source import CachedLatents, Demand, LatentSource
 from pvvae.denoiser.online_latents import OnlineConfig, OnlineLatents
+from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.validation_fvd import SampleFVDConfig
 from pvvae.distributed.slots import check_clips, check_sharing
 from pvvae.engine import EngineConfig
@@ -33,8 +34,8 @@ class DenoiserTrainingConfig(RunConfig):
     denoiser: DenoiserConfig
     """The network that learns to generate latents."""
     init: str | None = None
-    """Run folder of a Latte, whose weights this one starts from; or ``box:NAME``, of the project's
-    own box; null is from scratch. Where the classes are others, each begins as "no class"."""
+    """Run, export or ``box:NAME`` of a denoiser whose weights this one starts from; null is from
+    scratch. Classes are matched by name, and a new one begins as "no class"."""
     latents: str | OnlineConfig
     """Run folder of extract_latents; or clips and a VAE, to encode them when a step needs them."""
     batch: Count
@@ -55,6 +56,9 @@ class DenoiserTrainingConfig(RunConfig):
     history: Share = 0.0
     """How often a clip's first groups are given clean and the rest is to follow, so that videos
     can be continued. Ours; 0, the paper's, keeps comparisons of VAEs faithful."""
+    sampler: SamplerConfig | None = None
+    """The sampler that ``pvvae sample`` and the exported pipeline use by default; null is the
+    paper's. It does not affect training, and can be set on a finished run."""
     optimizer: OptimizerConfig
     early: SampleFVDConfig = SampleFVDConfig()
     """FVD of some samples at every evaluation."""
@@ -120,14 +124,14 @@ class DenoiserTrainingConfig(RunConfig):
         )
 
 
-def build_denoiser(config: DenoiserTrainingConfig) -> Denoiser:
-    """The denoiser with the weights it starts from."""
+def build_denoiser(config: DenoiserTrainingConfig, *, classes: tuple[str, ...] = ()) -> Denoiser:
+    """The denoiser with the weights it starts from; ``classes`` are the names of its labels."""
     with torch.random.fork_rng(devices=[]):
         torch.manual_seed(seeding.key(config.seed, "weights", "denoiser"))
         denoiser = config.denoiser.build()
     if config.init is not None:
         with _at_init():
-            start_denoiser(denoiser, config.denoiser, Path(config.init))
+            start_denoiser(denoiser, config.denoiser, Path(config.init), classes=classes)
     return denoiser
 
 

@@ -1,74 +1,77 @@
-"""What a Latte's run folder says about its latents, and checks that a VAE can decode them."""
+"""The latents of a trained denoiser, and the check that a VAE can decode them.
+
+``latte`` is a run of stage latte, an exported generator or ``box:NAME``.
+"""
 
 from pathlib import Path
-from typing import Any
 
 from arch.interface import PeerConfig
-from pvvae import config as codec
 from pvvae.data.latent_scale import LatentScale, encoder_digest
-from pvvae.data.latent_shards import LatentDataset
-from pvvae.denoiser.online_latents import OnlineConfig, scale_of
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.vae_source import vae_of_latents
-from pvvae.run.folder import is_run, read_config
+from pvvae.pretrained.box import MANIFEST, is_boxed_latte, listed_latte, located
+from pvvae.pretrained.denoisers import denoiser_config, generator_facts
+from pvvae.pretrained.generator_facts import GeneratorFacts
+from pvvae.pretrained.learned_latents import latent_record
+from pvvae.pretrained.pipeline_folder import VAE, is_pipeline
 
 
 def latte_scale(latte: Path) -> LatentScale:
-    """Size, scale and classes of the latents that a run has learned.
+    """Size, scale and classes of the latents that a denoiser has learned.
 
     Raises:
-        ConfigError: if it is no run of stage latte, or its latents are gone.
+        ConfigError: if ``latte`` holds none.
     """
-    latents = _latents(latte)
-    return LatentDataset(Path(latents) / "train") if isinstance(latents, str) else scale_of(latte)
+    return generator_facts(latte).scale
+
+
+def latte_vaes(latte: Path) -> list[str | PeerConfig]:
+    """Where the VAE that made those latents may be, the likeliest place first; or the peer.
+
+    Raises:
+        ConfigError: if ``latte`` holds no denoiser, or was taken out of its box.
+    """
+    folder = located(latte)
+    if is_pipeline(folder):
+        return [str(folder / VAE)]
+    if not is_boxed_latte(folder):
+        return latent_record(folder).vaes(folder)
+    if (about := listed_latte(folder)) is None:
+        raise ConfigError(f"{latte}: a Latte without its box; {MANIFEST} should be beside it")
+    return [str(folder.resolve().with_name(about.vae))]
 
 
 def latte_vae(latte: Path) -> str | PeerConfig:
-    """The run folder of the VAE that made those latents, or the peer that did.
+    """The first of :func:`latte_vaes`.
 
     Raises:
-        ConfigError: if it is no run of stage latte, or a folder on the way is gone.
+        ConfigError: if there is none.
     """
-    latents = _latents(latte)
-    if isinstance(latents, str):
-        return vae_of_latents(Path(latents))
-    return codec.decode(OnlineConfig, latents, "latents").vae
-
-
-def latte_rate(latte: Path) -> tuple[int, float | None]:
-    """``stride`` and ``fps`` by which frames were taken of the clips that a run has learned.
-
-    Raises:
-        ConfigError: if it is no run of stage latte.
-    """
-    latents = _latents(latte)
-    if isinstance(latents, str):
-        source = Path(latents)
-        return 1, read_config(source).get("fps") if is_run(source) else None
-    return latents.get("frame_stride", 1), latents.get("fps")
+    if not (found := latte_vaes(latte)):
+        raise ConfigError(f"{latte}: does not say which VAE made its latents; name one as vae")
+    return found[0]
 
 
 def latte_classes(latte: Path, scale: LatentScale) -> tuple[str, ...]:
-    """Names of the classes that a run has learned; none if it learned without."""
-    return scale.classes if read_config(latte)["denoiser"].get("num_classes") else ()
+    """Names of the classes that a denoiser has learned; none if it learned without."""
+    return scale.classes if denoiser_config(latte).num_classes else ()
 
 
 def check_null_label(latte: Path, *, key: str) -> None:
-    """Refuse to guide a Latte that has not learned what no class looks like.
+    """Refuse to guide a denoiser that has not learned "no class".
 
     Raises:
         ConfigError: that begins with ``key``.
     """
-    plain = read_config(latte)
-    lacking = None
-    if not plain["denoiser"].get("num_classes"):
-        lacking = "without classes"
-    elif plain.get("label_dropout") == 0:
-        lacking = "with label_dropout: 0"
-    if lacking is not None:
+    check_guided(generator_facts(latte), name=str(latte), key=key)
+
+
+def check_guided(facts: GeneratorFacts, *, name: str, key: str) -> None:
+    """:func:`check_null_label` for facts that were read already."""
+    if not (facts.denoiser.num_classes and facts.null_label):
+        how = "with label_dropout: 0" if facts.denoiser.num_classes else "without classes"
         raise ConfigError(
-            f"{key}: {latte} was trained {lacking}, so there is no null label to guide away from; "
+            f"{key}: {name} was trained {how}, so there is no null label to guide away from; "
             "set the guidance to 1"
         )
 
@@ -95,14 +98,3 @@ def check_decoder(vae: PredictiveVAE, scale: LatentScale, *, key: str, name: str
             f"{key}: {name} has another encoder than the one whose latents Latte learned, so it "
             "cannot decode them; name the VAE that made them, or a decoder_finetune of it"
         )
-
-
-def _latents(latte: Path) -> Any:
-    """The key ``latents`` of its config."""
-    plain = read_config(latte)
-    if "latents" not in plain:
-        raise ConfigError(
-            f"{latte} is a run of stage {plain['stage']}; sampling needs one of stage latte"
-        )
-    codec.load_plugins(plain)
-    return plain["latents"]

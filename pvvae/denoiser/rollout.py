@@ -11,6 +11,7 @@ import torch
 from torch import Tensor
 
 from arch.interface import Backbone
+from pvvae.data.clip_shape import latent_grid
 from pvvae.data.latent_scale import LatentScale
 from pvvae.errors import ConfigError
 from pvvae.metrics.i3d import MIN_FRAMES
@@ -46,6 +47,34 @@ def frames_of(groups: int, backbone: Backbone) -> int:
     return 1 + (groups - 1) * backbone.stride.time
 
 
+def window_shape(
+    backbone: Backbone,
+    latents: LatentScale,
+    *,
+    frames: int | None,
+    height: int | None,
+    width: int | None,
+    known: int,
+) -> tuple[int, int, int, int]:
+    """(c, t, h, w) of what is generated at once; None stands for the size of the training clips.
+
+    Raises:
+        ConfigError: for a length or a size that the backbone does not have, or a wrong ``known``.
+    """
+    c, t, h, w = latents.shape
+    size = height or h * backbone.stride.space, width or w * backbone.stride.space
+    grid = latent_grid(backbone, clip=(frames or frames_of(t, backbone), *size))
+    if not known:
+        return c, *grid
+    check_window(known, groups=t)
+    return c, t, *grid[1:]
+
+
+def default_known(groups: int) -> int:
+    """Groups to condition on unless the user says. Ours: two are the fewest that show motion."""
+    return max(1, min(2, groups - 1))
+
+
 def roll_out(
     backbone: Backbone,
     latents: LatentScale,
@@ -63,16 +92,17 @@ def roll_out(
         denoise: generates a window.
         frames: of the whole video.
         known: groups that a window takes over.
-        first: frames (B, 3, T, H, W) that the video begins with, T those of ``known`` groups.
+        first: frames (B, 3, T, H, W) that the video begins with, of ``known`` groups or fewer.
     """
     seen = frames_of(known, backbone)
     video = first
     window = 0
     while video is None or video.shape[2] < frames:
-        given = None
+        given, taken = None, 0
         if video is not None:
-            given = latents.normalize(backbone.encode(video[:, :, -seen:]).mean)
+            taken = min(seen, video.shape[2])
+            given = latents.normalize(backbone.encode(video[:, :, -taken:]).mean)
         made = backbone.decode(latents.denormalize(denoise(given, window))).clamp(-1.0, 1.0)
-        video = made if video is None else torch.cat([video, made[:, :, seen:]], dim=2)
+        video = made if video is None else torch.cat([video, made[:, :, taken:]], dim=2)
         window += 1
     return video[:, :, :frames]

@@ -1,14 +1,19 @@
 """The samples of a run of stage generate: where each lies, and all of them as files to look at."""
 
+import re
+from hashlib import sha256
+from io import BytesIO
 from pathlib import Path
 from typing import Literal
 
 import numpy as np
+from PIL import Image
 
 from pvvae.config.reading import expected_form, read_json
 from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
-from pvvae.data.video.writers import CONTACT_SHEET, WRITERS, contact_sheet
+from pvvae.data.video.writers import CONTACT_SHEET, contact_sheet, write_frames
 from pvvae.errors import ConfigError
+from pvvae.files import write_bytes
 
 Shown = Literal["mp4", "gif", "frames", "sheet"]
 """What a run can show of its samples: each of them, or a contact sheet of the first ones."""
@@ -16,6 +21,12 @@ SHEET = 16
 """Clips on the contact sheet, four by four."""
 LABELS = "labels.json"
 """File of a run with the class of each sample, "" where Latte has none."""
+FIRSTS = "first.json"
+"""File of a run with the file that each sample continues, if it continues files."""
+WORD_BYTES = 96
+"""Ours: a file name has 255 bytes at most, and may hold two such words and a temporary ending."""
+FASTEST_GIF = 50
+"""Frames a second; browsers slow down GIFs that ask for more."""
 
 
 def clip_path(run: Path, index: int) -> Path:
@@ -23,25 +34,60 @@ def clip_path(run: Path, index: int) -> Path:
     return run / "clips" / f"{index:06d}.npy"
 
 
-def show_samples(run: Path, formats: tuple[Shown, ...], *, out: Path) -> None:
+def show_samples(
+    run: Path, formats: tuple[Shown, ...], *, out: Path, fps: float = SAMPLE_FPS
+) -> None:
     """Write the samples of a run as files to look at, into ``out``.
 
     Args:
         run: whose samples and labels are there.
         formats: each sample in these; and a contact sheet of the first ones.
+        fps: frames a second.
 
     Raises:
         ConfigError: for a damaged file.
     """
-    names = read_labels(run)
-    for i, name in enumerate(names):
-        stem = out / "_".join([f"{i:06d}", *([name.replace("/", "-")] if name else [])])
-        for one in formats:
-            if one != "sheet":
-                WRITERS[one](stem, read_sample(clip_path(run, i)))
+    stems = sample_stems(run)
+    for i, stem in enumerate(stems):
+        if "mp4" in formats:
+            write_video(out / f"{stem}.mp4", read_sample(clip_path(run, i)), fps=fps)
+        if "gif" in formats:
+            write_bytes(out / f"{stem}.gif", _gif(read_sample(clip_path(run, i)), fps=fps))
+        if "frames" in formats:
+            write_frames(out / stem, read_sample(clip_path(run, i)))
     if "sheet" in formats:
-        shown = [read_sample(clip_path(run, i)) for i in range(min(SHEET, len(names)))]
-        write_video(out / CONTACT_SHEET, contact_sheet(shown), fps=SAMPLE_FPS)
+        shown = [read_sample(clip_path(run, i)) for i in range(min(SHEET, len(stems)))]
+        write_video(out / CONTACT_SHEET, contact_sheet(shown), fps=fps)
+
+
+def sample_stems(run: Path) -> list[str]:
+    """The name of each sample's files: its number, the file that it continues, and its class."""
+    classes = read_labels(run)
+    firsts = read_json(run / FIRSTS) if (run / FIRSTS).is_file() else [""] * len(classes)
+    with expected_form(run / FIRSTS):
+        parts = [(Path(first).stem, name) for first, name in zip(firsts, classes, strict=True)]
+    return [
+        "_".join([f"{i:06d}", *(file_word(part) for part in named if part)])
+        for i, named in enumerate(parts)
+    ]
+
+
+def file_word(text: str) -> str:
+    """``text`` as a part of a file name. If it has to be cut, a digest keeps it distinct."""
+    whole = re.sub(r"[/\x00-\x1f]", "-", text).encode(errors="replace")
+    if len(whole) <= WORD_BYTES:
+        return whole.decode()
+    return f"{whole[: WORD_BYTES - 9].decode(errors='ignore')}-{sha256(whole).hexdigest()[:8]}"
+
+
+def _gif(clip: Frames, *, fps: float) -> bytes:
+    """A looping GIF. Durations are whole hundredths of a second, and vary to keep the rate."""
+    ends = np.round(np.arange(len(clip) + 1) * 100 / min(fps, FASTEST_GIF))
+    first, *others = (Image.fromarray(frame) for frame in clip)
+    durations, held = (10 * np.diff(ends)).astype(int).tolist(), BytesIO()
+    duration = durations if others else durations[0]
+    first.save(held, "gif", save_all=True, append_images=others, duration=duration, loop=0)
+    return held.getvalue()
 
 
 def find_samples(run: Path, *, num: int) -> tuple[list[Path], tuple[int, int, int]]:

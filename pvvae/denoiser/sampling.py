@@ -6,6 +6,7 @@ processes makes the same samples. Batches of another size round differently in t
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from itertools import groupby
 
 import torch
 from torch import Tensor
@@ -27,9 +28,13 @@ class Labels:
     seed: int
     choices: Sequence[int]
     """Classes to draw from; none where the data have no classes."""
+    given: Sequence[int] | None = None
+    """The class of each sample, where none is drawn."""
 
     def of(self, index: int) -> int:
         """The class of sample ``index``, 0 where there are none."""
+        if self.given is not None:
+            return self.given[index]
         generator = seeding.numpy_generator(self.seed, "label", index)
         drawn = int(generator.integers(max(len(self.choices), 1)))
         return self.choices[drawn] if self.choices else 0
@@ -70,6 +75,19 @@ class Generation:
                 known=known,
                 first=None if first is None else first.to(self.device),
             )
+
+    def continue_clips(
+        self, block: range, firsts: Sequence[Tensor], *, frames: int, known: int, done: Done
+    ) -> Tensor:
+        """:meth:`roll_out` from a beginning (1, 3, T, H, W) for each sample; T may differ."""
+        videos = []
+        for _, alike in groupby(zip(block, firsts, strict=True), key=lambda one: one[1].shape):
+            numbers, given = zip(*alike, strict=True)
+            part = range(numbers[0], numbers[-1] + 1)
+            videos.append(
+                self.roll_out(part, torch.cat(given), frames=frames, known=known, done=done)
+            )
+        return torch.cat(videos)
 
     def latents(self, block: range, known: Tensor | None, window: int, *, done: Done) -> Tensor:
         """Normalised latents (B, c, t, h, w) of a window of the samples in ``block``.

@@ -20,6 +20,7 @@ from pvvae.denoiser.times import TIME_LAWS, shift_of, shifted
 from pvvae.denoiser.validation_fvd import SampleFVD
 from pvvae.distributed.slots import map_over_teams, once, process_slots, teams_of
 from pvvae.engine import Engine, KernelFlags, share_clips, step_all_or_none
+from pvvae.pretrained.learned_latents import keep_latents
 from pvvae.run import checkpoints
 from pvvae.run.folder import read_metrics
 from pvvae.run.run import Run
@@ -47,6 +48,7 @@ def train_denoiser(config: DenoiserTrainingConfig, *, stage: str, count: CountFl
         trainer = DenoiserTrainer(config, count=count, folder=run.folder)
         if distributed.is_main():
             record_data(run.folder, trainer.latents.schedule, unique=trainer.latents.unique)
+            keep_latents(run.folder, trainer.latents.scale)
         run_loop(trainer, run, steps=config.steps, config=config.loop, watch=config.watch)
     if config.early.target is not None and distributed.is_main():
         print(steps_to_fvd(read_metrics(run.folder, "held_out"), config.early.target), flush=True)
@@ -80,7 +82,7 @@ class DenoiserTrainer:
         say_idle(self.latents.schedule, team=config.sequence_parallel)
         self.slots = process_slots(config.slots, team=config.sequence_parallel)
         self.teams = teams_of(config.sequence_parallel)[1]
-        network = build_denoiser(config)
+        network = build_denoiser(config, classes=self.latents.scale.classes)
         share_clips(network, team=config.sequence_parallel)
         self.engine = Engine(
             network, config=config.engine, optimizer=config.optimizer, accumulation=len(self.slots)

@@ -10,13 +10,12 @@ from pvvae import config as codec
 from pvvae import distributed
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.clips import to_pixels, to_uint8
-from pvvae.denoiser.latte_latents import latte_scale
+from pvvae.denoiser.generator import open_generator
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.rollout import frames_of
 from pvvae.denoiser.sampling import Generation, Labels
 from pvvae.errors import ConfigError
 from pvvae.pretrained.denoisers import denoiser_config
-from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.folder import is_run, read_config
 
 
@@ -37,9 +36,9 @@ class Controls:
             )
         latte, vae, seed = Path(stored["latte"]), stored["vae"], stored["seed"]
         self._known, self._continued = stored.get("known", 0), stored.get("first") is not None
-        device, scale = distributed.device(), latte_scale(latte)
-        source = vae if isinstance(vae, str) else codec.decode(PeerConfig, vae, "vae")
-        backbone = open_vae(source).backbone.to(device)
+        device, generator = distributed.device(), open_generator(latte)
+        source = codec.decode(PeerConfig, vae, "vae") if isinstance(vae, dict) else vae
+        backbone, scale = generator.vae(source).backbone.to(device), generator.scale
         groups, rows, columns = latent_grid(backbone, clip=size)
         with torch.random.fork_rng(devices=[]):
             torch.manual_seed(seed)

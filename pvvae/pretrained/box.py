@@ -3,11 +3,11 @@
 box.json             format, which networks there are, size and SHA-256 of each file
 README.md            model card
 NAME/                a VAE, as ``Autoencoder.save_pretrained`` writes it
-NAME_latte/          ``latte.json`` (network, scale of latents) and its weights
+NAME/                a denoiser: ``latte.json`` (network, latents, sampler) and its weights
 
 The project has two: ``models``, and the lapped networks in ``models/lapped``.
 Where a run's folder is asked for, ``box:NAME`` is network NAME of either, and
-``hub:OWNER/NAME`` a VAE of the Hugging Face hub, ``hub:OWNER/NAME@REVISION`` one of its versions.
+``hub:OWNER/NAME`` a model of the Hugging Face hub, ``hub:OWNER/NAME@REVISION`` one of its versions.
 """
 
 from dataclasses import dataclass
@@ -16,7 +16,7 @@ from typing import Literal
 
 import torch
 
-from arch.interface import Denoiser, DenoiserConfig
+from arch.interface import Denoiser
 from arch.ranges import Count
 from pvvae import config as codec
 from pvvae import formats
@@ -24,8 +24,10 @@ from pvvae.config.reading import file_digest, read_object
 from pvvae.data.latent_scale import LatentScale
 from pvvae.errors import ConfigError, shown
 from pvvae.model import PredictiveVAE
+from pvvae.pretrained.generator_facts import GeneratorFacts
+from pvvae.pretrained.pipeline_folder import fetch_pipeline
 from pvvae.pretrained.tensor_files import fill, read_tensors
-from pvvae.pretrained.vae_folder import find_folder, read_folder
+from pvvae.pretrained.vae_folder import find_folder, is_published, read_folder
 
 FORMAT = "pvvae-box-1"
 """Changes when a box of before cannot be read any more."""
@@ -82,19 +84,6 @@ class Manifest:
 
 
 @dataclass(frozen=True, kw_only=True)
-class LatteFacts:
-    """Everything in ``latte.json``."""
-
-    denoiser: DenoiserConfig
-    mean: tuple[float, ...]
-    """Mean of each channel of the latents it learned; samples have mean 0 and deviation 1."""
-    std: tuple[float, ...]
-    shape: tuple[int, int, int, int]
-    """(c, t, h, w)."""
-    classes: tuple[str, ...]
-
-
-@dataclass(frozen=True, kw_only=True)
 class Box:
     """A box whose files were found whole."""
 
@@ -114,14 +103,7 @@ class Box:
             denoiser = facts.denoiser.portable().build()
         path = self.folder / name / WEIGHTS
         fill(denoiser, read_tensors(path), where=str(path))
-        scale = LatentScale(
-            mean=facts.mean,
-            deviation=facts.std,
-            shape=facts.shape,
-            classes=facts.classes,
-            encoder="",
-        )
-        return denoiser.eval().requires_grad_(False), scale
+        return denoiser.eval().requires_grad_(False), facts.scale
 
 
 def open_box(folder: Path | None = None) -> Box:
@@ -134,6 +116,19 @@ def open_box(folder: Path | None = None) -> Box:
         ConfigError: if there is none, another version made it, or a file is missing or damaged.
     """
     folder = folder or SHIPPED
+    path, manifest = folder / MANIFEST, read_manifest(folder)
+    for name, facts in manifest.files.items():
+        _check_file(folder / name, facts)
+    for name, latte in manifest.lattes.items():
+        if latte.vae not in manifest.vaes:
+            raise ConfigError(
+                f"{path}: {name} needs the VAE {latte.vae!r}, which is not in the box"
+            )
+    return Box(folder=folder, vaes=manifest.vaes, lattes=manifest.lattes)
+
+
+def read_manifest(folder: Path) -> Manifest:
+    """The ``box.json`` of a box; errors are those of :func:`open_box`."""
     path = folder / MANIFEST
     if not path.is_file():
         what = "no such file, so there is no box"
@@ -149,15 +144,7 @@ def open_box(folder: Path | None = None) -> Box:
             f"{path}: a box of format {found!r}, but this version opens format {FORMAT!r}; use the "
             "box that came with this version"
         )
-    manifest = codec.decode(Manifest, plain, MANIFEST)
-    for name, facts in manifest.files.items():
-        _check_file(folder / name, facts)
-    for name, latte in manifest.lattes.items():
-        if latte.vae not in manifest.vaes:
-            raise ConfigError(
-                f"{path}: {name} needs the VAE {latte.vae!r}, which is not in the box"
-            )
-    return Box(folder=folder, vaes=manifest.vaes, lattes=manifest.lattes)
+    return codec.decode(Manifest, plain, MANIFEST)
 
 
 def shipped_folders() -> list[Path]:
@@ -177,7 +164,10 @@ def located(source: str | Path) -> Path:
     """
     if str(source).startswith(HUB):
         name, _, revision = str(source).removeprefix(HUB).partition("@")
-        return find_folder(name, subfolder=None, revision=revision or None)
+        folder = find_folder(name, subfolder=None, revision=revision or None)
+        if is_published(folder) or name.count("/") != 1:
+            return folder
+        return fetch_pipeline(name, revision=revision or None)
     if not str(source).startswith(PREFIX):
         return Path(source)
     name = str(source).removeprefix(PREFIX)
@@ -202,13 +192,25 @@ def is_boxed_latte(folder: Path) -> bool:
     return (folder / LATTE).is_file()
 
 
-def latte_facts(folder: Path) -> LatteFacts:
-    """Network and latents of a box's Latte.
+def latte_facts(folder: Path) -> GeneratorFacts:
+    """Network, latents and sampler of a box's denoiser.
 
     Raises:
         ConfigError: if they cannot be read.
     """
-    return codec.decode(LatteFacts, read_object(folder / LATTE), f"{folder.name}/{LATTE}")
+    plain = read_object(folder / LATTE)
+    if "history" not in plain and (about := listed_latte(folder)) is not None:
+        # Earlier releases kept these two in the manifest alone.
+        plain |= {"history": float(about.continues), "sampler": {"time_shift": about.time_shift}}
+    return codec.decode(GeneratorFacts, plain, f"{folder.name}/{LATTE}")
+
+
+def listed_latte(folder: Path) -> BoxedLatte | None:
+    """What the box around ``folder`` says of this denoiser; None if it lies in no box."""
+    folder = folder.resolve()
+    if not (folder.parent / MANIFEST).is_file():
+        return None
+    return read_manifest(folder.parent).lattes.get(folder.name)
 
 
 def facts_of(path: Path) -> BoxedFile:

@@ -1,9 +1,11 @@
 """Writing a box from trained networks."""
 
 import copy
+import shutil
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from safetensors.torch import save_file
 
@@ -21,10 +23,12 @@ from pvvae.pretrained.box import (
     WEIGHTS,
     BoxedLatte,
     BoxedVAE,
-    LatteFacts,
     Manifest,
     facts_of,
+    open_box,
+    read_manifest,
 )
+from pvvae.pretrained.generator_facts import GeneratorFacts, latents_of
 from pvvae.pretrained.tensor_files import check_finite
 from pvvae.pretrained.vae_folder import AutoencoderConfig, write_folder
 
@@ -49,6 +53,8 @@ class PackedLatte:
     config: DenoiserConfig
     scale: LatentScale
     about: BoxedLatte
+    facts: GeneratorFacts | None = None
+    """All that is known of it; None stores only what the other fields say."""
 
 
 def write_box(
@@ -80,25 +86,69 @@ def write_box(
         lattes={name: latte.about for name, latte in lattes.items()},
         files={path.relative_to(folder).as_posix(): facts_of(path) for path in files},
     )
+    total = _checked_size(folder, manifest)
+    write_json(folder / MANIFEST, codec.encode(manifest) | formats.stamp())
+    return total
+
+
+def add_to_box(
+    folder: Path, *, lattes: Mapping[str, PackedLatte], card: str | None, overwrite: bool = False
+) -> int:
+    """Add denoisers to a box without rewriting its other networks; the box's bytes.
+
+    Args:
+        folder: of the box.
+        lattes: by name.
+        card: replaces the box's card; None keeps it.
+        overwrite: whether a denoiser of the same name may be replaced.
+
+    Raises:
+        ConfigError: as :func:`write_box`, and if a name is taken; the box is then unchanged.
+    """
+    box, manifest = open_box(folder), read_manifest(folder)
+    for name, latte in lattes.items():
+        if (folder / name).exists() and not (overwrite and name in box.lattes):
+            raise ConfigError(
+                f"{folder / name}: is there already; choose another name, or replace a denoiser "
+                "with --overwrite"
+            )
+        if latte.about.vae not in box.vaes:
+            raise ConfigError(f"{folder}: {name} needs the VAE {latte.about.vae!r}, which it lacks")
+    with TemporaryDirectory() as temporary:
+        new = Path(temporary)
+        for name, latte in lattes.items():
+            _write_latte(new / name, latte)
+        if card is not None:
+            write_text(new / "README.md", card)
+        files = {p.relative_to(new).as_posix(): facts_of(p) for p in new.rglob("*") if p.is_file()}
+        abouts = {name: latte.about for name, latte in lattes.items()}
+        manifest = replace(manifest, lattes=manifest.lattes | abouts, files=manifest.files | files)
+        total = _checked_size(folder, manifest)
+        for name in files:
+            (folder / name).parent.mkdir(exist_ok=True)
+            shutil.copyfile(new / name, folder / name)
+    write_json(folder / MANIFEST, codec.encode(manifest) | formats.stamp())
+    return total
+
+
+def _checked_size(folder: Path, manifest: Manifest) -> int:
     total = sum(facts.bytes for facts in manifest.files.values())
     if total > MOST_BYTES:
         raise ConfigError(
             f"{folder}: {total / 2**20:.1f} MiB, and a box has {MOST_BYTES / 2**20:.0f} at most; "
             "leave a network out"
         )
-    write_json(folder / MANIFEST, codec.encode(manifest) | formats.stamp())
     return total
 
 
 def _write_latte(folder: Path, latte: PackedLatte) -> None:
-    scale = latte.scale
-    facts = LatteFacts(
+    facts = latte.facts or GeneratorFacts(
+        **vars(latents_of(latte.scale)),
         denoiser=latte.config,
-        mean=tuple(scale.mean.tolist()),
-        std=tuple(scale.deviation.tolist()),
-        shape=scale.shape,
-        classes=scale.classes,
+        history=float(latte.about.continues),
+        sampler={"time_shift": latte.about.time_shift},
     )
+    facts = replace(facts, encoder="")  # rounding the box's VAE to float16 changes its digest
     weights = copy.deepcopy(latte.denoiser).half().state_dict()
     tensors = {name: value.contiguous() for name, value in weights.items()}
     check_finite(tensors, where=str(folder))

@@ -27,12 +27,13 @@ def networks_in(checkpoint: Path) -> list[str]:
     return sorted(found)
 
 
-def read_network(checkpoint: Path, network: str) -> dict[str, Tensor]:
+def read_network(checkpoint: Path, network: str, *, average: bool = True) -> dict[str, Tensor]:
     """All weights of one network, on the CPU; averaged if the run kept an average.
 
     Args:
         checkpoint: its folder.
         network: vae, discriminator or denoiser.
+        average: False takes the weights of the last step instead.
 
     Raises:
         ConfigError: if the checkpoint has no such network, or one that is damaged or not finite.
@@ -44,7 +45,7 @@ def read_network(checkpoint: Path, network: str) -> dict[str, Tensor]:
     if whole.exists():
         return read_tensors(whole)
     with expected_form(parts, SafetensorError):
-        weights = FragmentReader(parts).network(averaged=network != NEVER_AVERAGED)
+        weights = FragmentReader(parts).network(averaged=average and network != NEVER_AVERAGED)
     if network == "vae":  # only a resumed run needs the regularizers' parameters
         weights = {k: v for k, v in weights.items() if not k.startswith("regularizers.")}
     check_finite(weights, where=str(parts))

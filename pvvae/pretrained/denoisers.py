@@ -1,40 +1,64 @@
-"""Loading trained denoisers from run folders and from the box."""
+"""Loading trained denoisers from runs, exports and the box."""
 
+from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
+import torch
 from torch import Tensor
 
 from arch.interface import Denoiser, DenoiserConfig
 from pvvae import config as codec
 from pvvae.errors import ConfigError
+from pvvae.pretrained import weight_files
+from pvvae.pretrained.averages import say_if_young
 from pvvae.pretrained.box import WEIGHTS, is_boxed_latte, latte_facts, located
 from pvvae.pretrained.checkpoint_weights import read_network
+from pvvae.pretrained.generator_facts import GeneratorFacts
+from pvvae.pretrained.learned_latents import latent_record
+from pvvae.pretrained.pipeline_folder import DENOISER, is_pipeline, pipeline_facts
 from pvvae.pretrained.runs import checkpoint_of, load_run_plugins, require_same
 from pvvae.pretrained.tensor_files import fill, read_tensors
-from pvvae.run.folder import read_config
+from pvvae.pretrained.vae_folder import is_published
+from pvvae.run.folder import is_run, read_config
+from pvvae.run.progress_bar import say
+
+WITHOUT_AVERAGE = "to do without the average, give --no-average, or average=false in a config"
 
 
-def load_denoiser(run: Path) -> Denoiser:
-    """The trained denoiser of a run (its averaged weights, if it kept any), in evaluation mode.
-
-    Raises:
-        ConfigError: if the run holds no denoiser.
-    """
-    denoiser = denoiser_config(run).build()
-    fill(denoiser, _weights(located(run)), where=str(run))
-    return denoiser.eval().requires_grad_(False)
+def holds_denoiser(source: Path) -> bool:
+    """Whether ``source`` is a run of stage latte, an exported generator or a boxed denoiser."""
+    folder = located(source)
+    return _is_packed(folder) or (is_run(folder) and "denoiser" in read_config(folder))
 
 
-def denoiser_config(run: Path) -> DenoiserConfig:
-    """The denoiser of a run of stage latte, or of a box: ``box:NAME`` is one of the project's.
+def load_denoiser(run: Path, *, step: int | None = None, average: bool = True) -> Denoiser:
+    """The trained denoiser of a run, an export or ``box:NAME``, in evaluation mode.
+
+    Args:
+        run: its folder or name.
+        step: of a run's checkpoint; None means the newest.
+        average: whether to take a run's averaged weights, if it kept any.
 
     Raises:
         ConfigError: if it holds no denoiser.
     """
-    run = located(run)
-    if is_boxed_latte(run):
-        return latte_facts(run).denoiser.portable()
-    plain = read_config(run)
+    denoiser = denoiser_config(run).build()
+    weights = _weights(run, step=step, average=average, remedy=WITHOUT_AVERAGE)
+    fill(denoiser, weights, where=str(run))
+    return denoiser.eval().requires_grad_(False)
+
+
+def denoiser_config(run: Path) -> DenoiserConfig:
+    """The network of whatever :func:`load_denoiser` takes.
+
+    Raises:
+        ConfigError: if it holds no denoiser.
+    """
+    if _is_packed(located(run)):
+        return generator_facts(run).denoiser.portable()
+    plain = _run_config(run)
     if "denoiser" not in plain:
         raise ConfigError(
             f"{run}: a run of stage {plain.get('stage')} holds no denoiser; name one of latte"
@@ -46,10 +70,57 @@ def denoiser_config(run: Path) -> DenoiserConfig:
         raise ConfigError(f"{run}: another version made it; {error}") from None
 
 
-def _weights(run: Path) -> dict[str, Tensor]:
-    if is_boxed_latte(run):
-        return read_tensors(run / WEIGHTS)
-    return read_network(checkpoint_of(run).folder, "denoiser")
+def generator_facts(source: Path) -> GeneratorFacts:
+    """All that sampling needs to know of whatever :func:`load_denoiser` takes.
+
+    Raises:
+        ConfigError: if it holds no denoiser, or does not know its latents.
+    """
+    folder = located(source)
+    if is_boxed_latte(folder):
+        return latte_facts(folder)
+    if is_pipeline(folder):
+        return pipeline_facts(folder)
+    plain = _run_config(source)
+    return GeneratorFacts(
+        **vars(latent_record(folder).latents),
+        denoiser=denoiser_config(folder),
+        history=plain.get("history") or 0.0,
+        null_label=plain.get("label_dropout") != 0,
+        sampler=plain.get("sampler") or {},
+    )
+
+
+def _is_packed(folder: Path) -> bool:
+    return is_boxed_latte(folder) or is_pipeline(folder)
+
+
+def _run_config(source: Path) -> dict[str, Any]:
+    if is_published(located(source)):
+        raise ConfigError(
+            f"{source}: holds no generator; name a run of stage latte, its export "
+            "(--format diffusers), or a diffusion model of the box such as box:vit_latte"
+        )
+    return read_config(source)
+
+
+def _weights(
+    source: Path, *, remedy: str, step: int | None = None, average: bool = True
+) -> dict[str, Tensor]:
+    folder = located(source)
+    if not _is_packed(folder):
+        found = checkpoint_of(folder, step)
+        if average:
+            say_if_young(folder, found.step, remedy=remedy)
+        return read_network(found.folder, "denoiser", average=average)
+    if step is not None or not average:
+        raise ConfigError(
+            f"{source}: has only one set of weights; name its run to choose a step or to do "
+            "without the average"
+        )
+    if is_boxed_latte(folder):
+        return read_tensors(folder / WEIGHTS)
+    return weight_files.read(folder / DENOISER, None)
 
 
 def check_denoiser_start(config: DenoiserConfig, run: Path) -> None:
@@ -69,21 +140,53 @@ def check_denoiser_start(config: DenoiserConfig, run: Path) -> None:
         )
 
 
-def start_denoiser(denoiser: Denoiser, config: DenoiserConfig, run: Path) -> None:
-    """Fill a denoiser with the weights of a run or of a box's, to be trained on.
+def start_denoiser(
+    denoiser: Denoiser, config: DenoiserConfig, run: Path, *, classes: Sequence[str] = ()
+) -> None:
+    """Fill a denoiser with trained weights, to be trained on.
 
-    Where its classes are others in number, each begins as "no class", the last row of a table of
-    classes: nothing is known of it.
+    A class that ``run`` has learned keeps its embedding, found by name. Every other class begins
+    as "no class".
+
+    Args:
+        denoiser: is filled.
+        config: that built it.
+        run: whatever :func:`load_denoiser` takes.
+        classes: names of the new classes; without them, all begin as "no class".
 
     Raises:
         ConfigError: if that run trained another denoiser.
     """
     check_denoiser_start(config, run)
-    before, weights = denoiser_config(run).num_classes, _weights(located(run))
-    for name, own in denoiser.state_dict().items():
-        found = weights.get(name)
-        if found is None or not found.ndim or config.num_classes == before:
-            continue
-        if (len(found), len(own)) == (before + 1, config.num_classes + 1):
-            weights[name] = found[-1:].expand_as(own).clone()
+    remedy = "to start without the average, name an export made with --no-average"
+    weights = _weights(run, remedy=remedy)
+    if config.num_classes:
+        before, known = denoiser_config(run).num_classes, _class_rows(run) if classes else {}
+        rows = [known.get(name, before) for name in classes] or [before] * config.num_classes
+        for name, axis in _class_axes(config).items():
+            if name in weights and weights[name].shape[axis] == before + 1:
+                weights[name] = weights[name].index_select(axis, torch.tensor([*rows, before]))
     fill(denoiser, weights, where=str(run))
+
+
+def _class_rows(run: Path) -> dict[str, int]:
+    """The label of each class that ``run`` has learned, by name."""
+    try:
+        scale = generator_facts(run).scale
+    except ConfigError as error:
+        say(f'init: every class begins as "no class", since the old names are unknown: {error}')
+        return {}
+    return {scale.classes[i]: i for i in scale.learned}
+
+
+def _class_axes(config: DenoiserConfig) -> dict[str, int]:
+    """The tensors that grow with the number of classes, and the axis along which each does."""
+    with torch.device("meta"):
+        own = config.build().state_dict()
+        larger = replace(config, num_classes=config.num_classes + 1).build().state_dict()
+    return {
+        name: axis
+        for name, tensor in own.items()
+        for axis, size in enumerate(tensor.shape)
+        if larger[name].shape[axis] != size
+    }

@@ -19,6 +19,7 @@ from pvvae.pretrained.stored_facts import WeightFacts as WeightFacts
 from pvvae.pretrained.vae_folder import TRAINED_FRAMES, is_published
 from pvvae.run.data_seen import value_at
 from pvvae.run.folder import INHERITED, is_run, read_config
+from pvvae.run.places import path_in_run
 
 
 def inherited_from(init: str | None, *, frozen_encoder: bool) -> dict[str, Any] | None:
@@ -57,17 +58,6 @@ def lost_statistics(run: Path, facts: WeightFacts) -> str:
         f"{facts.lost_source}, which is gone; put that back, or pass a run of extract_latents "
         "as --latents"
     )
-
-
-def path_in_run(run: Path, name: str) -> Path:
-    """A path from a run's config, which is relative to the folder that the run was started in."""
-    own = Path(str(read_config(run).get("run", "")))
-    for whole in (run.absolute(), run.resolve()):
-        if not own.is_absolute() and own.parts and whole.parts[-len(own.parts) :] == own.parts:
-            path = whole.parents[len(own.parts) - 1] / name
-            if path.exists():
-                return path
-    return Path(name)
 
 
 def _after_training(facts: WeightFacts, *, frozen_encoder: bool) -> WeightFacts:

@@ -15,7 +15,7 @@ from pvvae.errors import ConfigError, shown
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.pretrained.box import located
 from pvvae.pretrained.checkpoint_weights import read_network
-from pvvae.pretrained.inherited import ChannelFacts, path_in_run, weight_facts
+from pvvae.pretrained.inherited import ChannelFacts, weight_facts
 from pvvae.pretrained.tensor_files import fill, inflate, read_tensors
 from pvvae.pretrained.vae_folder import (
     WEIGHTS,
@@ -26,6 +26,7 @@ from pvvae.pretrained.vae_folder import (
 from pvvae.run import checkpoints
 from pvvae.run.checkpoints import Checkpoint
 from pvvae.run.folder import read_config
+from pvvae.run.places import path_in_run
 from pvvae.run.progress_bar import say
 
 

@@ -43,9 +43,11 @@ READ_BY_OTHERS: Mapping[str, tuple[type, str]] = {
 """Keys of a run's config that more than its own stage reads, and what they are there."""
 INHERITED = "inherited.json"
 """In the run folder: facts that came with the weights that the run began with."""
+GENERATOR = "generator.json"
+"""In a run of stage latte: the latents that it learns, and where their VAE is."""
 BEGUN = (
     *("config.yaml", "provenance.json", "data.json", "data_seen.json", "progress.json"),
-    *("wandb", "wandb_id", "stalls", "profile", "baseline", INHERITED),
+    *("wandb", "wandb_id", "stalls", "profile", "baseline", INHERITED, GENERATOR),
 )
 """What a run may write before its first result."""
 FREE_GOING_ON = (
@@ -112,6 +114,8 @@ def read_config(folder: Path) -> dict[str, Any]:
         raise ConfigError(f"{path}: damaged: a run's config is a mapping of words")
     for key, (kind, words) in READ_BY_OTHERS.items():
         value = data.get(key)
+        if key == "sampler" and value is None:  # a denoiser need not recommend one
+            continue
         if key in data and (not isinstance(value, kind) or isinstance(value, bool)):
             raise ConfigError(f"{path}: damaged: {key} must be {words}, got {quoted(value)}")
     return data
@@ -212,7 +216,15 @@ def changes(folder: Path, plain: Mapping[str, Any]) -> list[str]:
 
 def is_done(folder: Path, plain: Mapping[str, Any]) -> bool:
     """Whether a run is complete, and ``plain`` asks for no more steps than it has taken."""
-    return is_finished(folder) and not is_longer(folder, plain)
+    if not is_finished(folder) or is_longer(folder, plain):
+        return False
+    # A new recommendation is stored by starting the run, which then has no step left to take.
+    return not _recommends(plain) or plain.get("sampler") == read_config(folder).get("sampler")
+
+
+def _recommends(plain: Mapping[str, Any]) -> bool:
+    """Whether the key ``sampler`` only recommends one, and so changes no result of the run."""
+    return plain.get("stage") == "latte"
 
 
 def is_longer(folder: Path, plain: Mapping[str, Any]) -> bool:
@@ -227,6 +239,8 @@ def _may_change(path: str, folder: Path, plain: Mapping[str, Any]) -> bool:
     """Whether a run goes on as it would have with the old value of a key."""
     if path == "steps":
         return is_longer(folder, plain) and _any_length(plain)
+    if path.partition(".")[0] == "sampler" and _recommends(plain):
+        return True
     if path in DATA:
         where = value_at(plain, path)
         seen = data_seen(folder).get(path)

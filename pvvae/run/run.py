@@ -23,6 +23,7 @@ from pvvae import distributed, formats
 from pvvae.files import raise_if_unwritable, write_json, write_text
 from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, other_data, value_at
 from pvvae.run.folder import (
+    GENERATOR,
     INHERITED,
     QUARANTINE,
     changes,
@@ -106,7 +107,7 @@ class Run:
         """Take the folder, on the main process."""
         self._lock = lock_folder(self.folder)
         if not is_begun(self.folder):  # what a failed start left may be of another config
-            for name in (PROVENANCE, INHERITED):
+            for name in (PROVENANCE, INHERITED, GENERATOR):
                 (self.folder / name).unlink(missing_ok=True)
         else:
             self._migrate(goes_on=goes_on)

@@ -41,7 +41,7 @@ def test_a_video_goes_on_from_the_frames_it_is_given(runs, shards, tmp_path):
     run, words = tmp_path / "onward", ["frames=33", "known=2", f"first={shards}/held_out"]
     run_stage("generate", shards, runs, *SHORT, f"run={run}", *words)
     given = held_out_clips(shards / "held_out", frames=5, height=32, width=32)
-    for made, first in zip(clips(run), given, strict=False):
+    for made, first in zip(clips(run), (given[0], given[1]), strict=True):
         assert made.shape == (33, 32, 32, 3)
         assert np.array_equal(made[:5], first.frames)
         assert not np.array_equal(made[5:17], made[17:29])
@@ -55,6 +55,7 @@ def test_a_rollout_begins_as_a_clip_does_and_a_longer_one_as_a_shorter(runs, sha
         run_stage("generate", shards, runs, *SHORT, *words)
         made[frames] = clips(run)
     run_stage("generate", shards, runs, *SHORT, f"run={tmp_path / 'whole'}")
+    assert len(clips(tmp_path / "whole")) == 2
     for i, whole in enumerate(clips(tmp_path / "whole")):
         assert np.array_equal(made[17][i], whole)
         assert np.array_equal(made[21][i][:17], whole)

@@ -7,12 +7,13 @@ import pytest
 import torch
 
 from pvvae.data.clips import to_pixels, to_uint8
+from pvvae.denoiser import generator
 from pvvae.errors import ConfigError
 from pvvae.evaluation.generation_controls import Controls
 from pvvae.pretrained.denoisers import denoiser_config
 from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.item_results import ItemResults
-from stages import generate, program
+from stages import program
 from tests.stages.short import run_stage
 from tests.stages.toy_runs import SMALL, cache, vae_run
 from tests.tiny import CONFIGS
@@ -71,7 +72,9 @@ def test_samples_of_an_untrained_denoiser_score_as_the_control(
     words, measure, runs, tmp_path, monkeypatch
 ):
     with monkeypatch.context() as patch:
-        patch.setattr(generate, "load_denoiser", lambda run: denoiser_config(run).build().eval())
+        patch.setattr(
+            generator, "load_denoiser", lambda run, **_: denoiser_config(run).build().eval()
+        )
         sample(runs, tmp_path / "untrained", *words)
     found = measure("controls=true", f"samples={tmp_path}/untrained")
     assert found["fvd"] == pytest.approx(found["untrained_fvd"], rel=1e-4)

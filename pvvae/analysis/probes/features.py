@@ -8,6 +8,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import lcm
+from pathlib import Path
 
 import torch
 from einops import rearrange
@@ -18,14 +19,12 @@ from pvvae import seeding
 from pvvae.analysis.probes.head import folded
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.latent_scale import LatentScale, encoder_digest
-from pvvae.denoiser.latte_latents import check_decoder, latte_scale, latte_vae
+from pvvae.denoiser.generator import open_generator
 from pvvae.denoiser.rectified_flow import interpolate
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.box import MANIFEST, is_boxed_latte, located, open_box
-from pvvae.pretrained.denoisers import load_denoiser
+from pvvae.pretrained.denoisers import holds_denoiser
 from pvvae.pretrained.vae_source import open_vae
-from pvvae.run.folder import is_run, read_config
 
 PIXELS = "pixels"
 """What raw pixels are called."""
@@ -223,21 +222,12 @@ def frames_seen(sources: Sequence[FeatureSource], frames: int) -> int:
 
 def _denoiser(run: str) -> TrainedDenoiser | None:
     """The denoiser of a run of stage latte or of a box; None where the run is of a VAE."""
-    folder = located(run)
-    if is_boxed_latte(folder):
-        if not (folder.parent / MANIFEST).is_file():
-            raise ConfigError(f"{run}: a Latte without its box; {MANIFEST} should be beside it")
-        box = open_box(folder.parent)
-        denoiser, scale = box.latte(folder.name)
-        return TrainedDenoiser(denoiser, scale, box.vae(box.lattes[folder.name].vae))
-    if not is_run(folder) or "denoiser" not in read_config(folder):
+    if not holds_denoiser(Path(run)):
         return None
-    plain = read_config(folder)
-    if plain["denoiser"].get("num_classes") and plain.get("label_dropout") == 0:
+    generator = open_generator(run)
+    if generator.classes and not generator.facts.null_label:
         raise ConfigError(
             f"{run}: was trained with label_dropout: 0, but probes need its null label; name a "
             "Latte trained with label_dropout above 0"
         )
-    scale, vae = latte_scale(folder), open_vae(latte_vae(folder))
-    check_decoder(vae, scale, key="latents", name=str(run))
-    return TrainedDenoiser(load_denoiser(folder), scale, vae)
+    return TrainedDenoiser(generator.denoiser(), generator.scale, generator.vae(key="latents"))

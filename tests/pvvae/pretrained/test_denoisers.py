@@ -11,7 +11,7 @@ from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.pretrained.denoisers import check_denoiser_start, denoiser_config, start_denoiser
 from tests.launchers.conftest import toy_latte_run
-from tests.small_box import latte, small_box
+from tests.small_box import CLASSES, latte, small_box
 
 
 @pytest.fixture(scope="module")
@@ -19,17 +19,17 @@ def boxed(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return small_box(tmp_path_factory.mktemp("denoisers") / "box") / "vit_latte"
 
 
-def started(config: DenoiserConfig, source: Path) -> dict[str, torch.Tensor]:
+def started(config: DenoiserConfig, source: Path, *classes: str) -> dict[str, torch.Tensor]:
     torch.manual_seed(5)
     denoiser = config.build()
-    start_denoiser(denoiser, config, source)
+    start_denoiser(denoiser, config, source, classes=classes)
     return denoiser.state_dict()
 
 
 def test_all_weights_are_those_it_starts_from(boxed: Path) -> None:
     packed = latte()
     assert denoiser_config(boxed) == packed.config.portable()
-    found, wanted = started(packed.config, boxed), packed.denoiser.state_dict()
+    found, wanted = started(packed.config, boxed, *CLASSES), packed.denoiser.state_dict()
     assert all(torch.equal(found[name], wanted[name].half().float()) for name in wanted)
 
 
@@ -43,6 +43,22 @@ def test_classes_of_another_number_begin_as_no_class(boxed: Path) -> None:
     assert torch.equal(found["label_table.weight"], null.expand(5, -1))
     same = wanted.keys() - others
     assert all(torch.equal(found[name], wanted[name].half().float()) for name in same)
+
+
+@pytest.mark.parametrize(
+    ("classes", "rows"),
+    [
+        (("zoom", "pan"), [1, 0, 2]),
+        (("zoom", "tilt"), [1, 2, 2]),
+        (("a", "pan", "b"), [2, 0, 2, 2]),
+    ],
+)
+def test_classes_are_kept_by_name(boxed: Path, classes: tuple[str, ...], rows: list[int]) -> None:
+    packed = latte()
+    found = started(replace(packed.config, num_classes=len(classes)), boxed, *classes)
+    table = packed.denoiser.state_dict()["label_table.weight"].half().float()
+    assert len(table.unique(dim=0)) == 3
+    assert torch.equal(found["label_table.weight"], table[rows])
 
 
 def test_a_run_is_started_from_as_a_box_is(tmp_path: Path) -> None:

@@ -1,0 +1,136 @@
+"""A generator: a trained denoiser with its facts and its VAE, from a run, an export or the box."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+
+from arch.interface import Denoiser, PeerConfig
+from pvvae import config as codec
+from pvvae.data.latent_scale import LatentScale, encoder_digest
+from pvvae.data.video.video import SAMPLE_FPS
+from pvvae.denoiser.latte_latents import check_decoder, check_guided, latte_vaes
+from pvvae.denoiser.rectified_flow import SamplerConfig
+from pvvae.errors import ConfigError
+from pvvae.model import PredictiveVAE
+from pvvae.pretrained.box import located
+from pvvae.pretrained.denoisers import generator_facts, load_denoiser
+from pvvae.pretrained.generator_facts import GeneratorFacts
+from pvvae.pretrained.runs import load_vae
+from pvvae.pretrained.vae_source import open_vae
+from pvvae.run.folder import checkpoint_folders, is_run, step_of_folder
+from pvvae.run.progress_bar import say
+
+
+@dataclass(frozen=True, kw_only=True)
+class Sampleable:
+    """What can be asked of a generator, as its facts tell."""
+
+    name: str
+    """What messages call it."""
+    facts: GeneratorFacts
+
+    @cached_property
+    def scale(self) -> LatentScale:
+        """Size and normalisation of its latents."""
+        return self.facts.scale
+
+    @property
+    def classes(self) -> tuple[str, ...]:
+        """Names of its labels; none if it was trained without."""
+        return self.facts.classes if self.facts.denoiser.num_classes else ()
+
+    @property
+    def fps(self) -> float:
+        """Frames a second at which its samples play."""
+        return self.facts.playback_fps or SAMPLE_FPS
+
+    @property
+    def sampler(self) -> SamplerConfig:
+        """The recommended sampler."""
+        return codec.decode(SamplerConfig, self.facts.sampler, f"{self.name}: sampler")
+
+    def check_guidance(self, *, key: str) -> None:
+        """Raise ConfigError, beginning with ``key``, unless it has learned "no class"."""
+        check_guided(self.facts, name=self.name, key=key)
+
+    def check_history(self, *, key: str) -> None:
+        """Raise ConfigError, beginning with ``key``, unless it can continue a video."""
+        if not self.facts.history:
+            raise ConfigError(
+                f"{key}: {self.name} was trained with history: 0, so it cannot continue a video; "
+                "train one with history=0.2 or more"
+            )
+
+
+@dataclass(frozen=True, kw_only=True)
+class Generator(Sampleable):
+    """A stored generator, whose weights are read when they are asked for."""
+
+    def denoiser(self, *, step: int | None = None, average: bool = True) -> Denoiser:
+        """Its network; see :func:`load_denoiser`."""
+        return load_denoiser(Path(self.name), step=step, average=average)
+
+    def vae(self, other: str | PeerConfig | None = None, *, key: str = "vae") -> PredictiveVAE:
+        """The VAE that made its latents, or ``other``, which must have the same encoder.
+
+        Raises:
+            ConfigError: beginning with ``key``, if that VAE is gone or has another encoder.
+        """
+        if other is None:
+            return self.own_vae(key=key)[1]
+        vae, scale = open_vae(other), self.facts.scale
+        if not scale.encoder and not is_run(located(self.name)):
+            scale.encoder = encoder_digest(self.own_vae(key=key)[1].backbone.encoder)
+        check_decoder(vae, scale, key=key, name=other if isinstance(other, str) else other.name)
+        return vae
+
+    def own_vae(self, *, key: str = "vae") -> tuple[str | PeerConfig, PredictiveVAE]:
+        """Where the VAE that made its latents is, and that VAE.
+
+        If the VAE's run has trained on, this is the checkpoint that made the latents.
+
+        Raises:
+            ConfigError: beginning with ``key``, if that VAE is gone.
+        """
+        problem = "does not say which VAE made its latents"
+        for source in latte_vaes(Path(self.name)):
+            name = source if isinstance(source, str) else source.name
+            problem = f"the encoder of {name} has changed since it made the latents"
+            try:
+                found = next((v for v in _versions(source) if self._is_decoded_by(v[1])), None)
+            except ConfigError as error:
+                problem, found = f"its VAE does not open ({error})", None
+            if found is not None:
+                step, vae = found
+                if step is not None:
+                    say(
+                        f"{name}: has trained on; decoding with step {step}, which made the latents"
+                    )
+                return source, vae
+        raise ConfigError(
+            f"{key}: {self.name}: {problem}; name a copy or a decoder_finetune of the VAE that "
+            "made them, with --vae or vae="
+        )
+
+    def _is_decoded_by(self, vae: PredictiveVAE) -> bool:
+        if vae.backbone.latent_channels != self.scale.channels:
+            return False
+        return not self.scale.encoder or self.scale.encoder == encoder_digest(vae.backbone.encoder)
+
+
+def open_generator(source: str | Path) -> Generator:
+    """The generator of a run of stage latte, of an export, of ``box:NAME`` or ``hub:OWNER/NAME``.
+
+    Raises:
+        ConfigError: if ``source`` holds none.
+    """
+    return Generator(name=str(source), facts=generator_facts(Path(source)))
+
+
+def _versions(source: str | PeerConfig) -> Iterator[tuple[int | None, PredictiveVAE]]:
+    """A VAE as it is now, then at each earlier checkpoint that its run has kept."""
+    yield None, open_vae(source)
+    if isinstance(source, str):
+        for folder in checkpoint_folders(Path(source) / "checkpoints")[-2::-1]:
+            yield step_of_folder(folder), load_vae(Path(source), step=step_of_folder(folder))

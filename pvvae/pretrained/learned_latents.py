@@ -1,0 +1,108 @@
+"""``generator.json``: the latents that a run of stage latte learned, and the VAE that made them.
+
+Runs of earlier releases have no such file. Theirs are looked up in the folder of latents, as long
+as that still holds the ones that they were trained on.
+"""
+
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from arch.interface import PeerConfig
+from pvvae import config as codec
+from pvvae import formats
+from pvvae.config.reading import expected_form, read_object
+from pvvae.data.latent_scale import LatentScale
+from pvvae.data.latent_shards import LatentDataset
+from pvvae.errors import ConfigError
+from pvvae.files import write_json
+from pvvae.pretrained.clip_rate import rate_of_latents, rate_of_shards
+from pvvae.pretrained.generator_facts import LearnedLatents, latents_of
+from pvvae.pretrained.runs import load_run_plugins
+from pvvae.run.data_seen import LATENTS, data_seen, index_digest
+from pvvae.run.folder import GENERATOR, is_run, read_config
+from pvvae.run.places import found_at, path_in_run, places_of
+
+MEASURED = "latents.json"
+"""In a run that encodes while it trains: the scale that it measured before its first step."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class LatentRecord:
+    """Everything in ``generator.json``."""
+
+    latents: LearnedLatents
+    vae: tuple[str, ...] = ()
+    """Places of the VAE (:func:`pvvae.run.places.places_of`); none for a peer, or if unknown."""
+    peer: PeerConfig | None = None
+
+    def vaes(self, run: Path) -> list[str | PeerConfig]:
+        """Candidates for the VAE, the likeliest first."""
+        if self.peer is not None:
+            return [self.peer]
+        return [*found_at(self.vae, run=run)] if self.vae else []
+
+
+def keep_latents(run: Path, scale: LatentScale) -> None:
+    """Record the latents that ``run`` is about to be trained on."""
+    if (run / GENERATOR).is_file():
+        known = latent_record(run).latents
+        if latents_of(known.scale) == latents_of(scale):
+            return  # the VAE and the clips may have gone since
+    write_json(run / GENERATOR, codec.encode(_looked_up(run, scale)) | formats.stamp())
+
+
+def latent_record(run: Path) -> LatentRecord:
+    """What a run of stage latte has learned.
+
+    Raises:
+        ConfigError: if it is of another stage, or of an earlier release and its latents are gone.
+    """
+    plain, path = read_config(run), run / GENERATOR
+    if LATENTS not in plain:
+        raise ConfigError(
+            f"{run} is a run of stage {plain.get('stage')}; sampling needs one of stage latte"
+        )
+    load_run_plugins(run, plain)
+    if path.is_file():
+        return codec.decode(LatentRecord, formats.check(read_object(path), path), str(path))
+    return _looked_up(run, _scale(run, plain[LATENTS]))
+
+
+def _scale(run: Path, latents: Any) -> LatentScale:
+    if not isinstance(latents, str):
+        path = run / MEASURED
+        if not path.is_file():
+            raise ConfigError(f"{path}: no such file; train this Latte first (pvvae train)")
+        with expected_form(path):
+            return LatentScale.from_facts(read_object(path))
+    folder = path_in_run(run, latents)
+    scale, seen = LatentDataset(folder / "train"), data_seen(run).get(LATENTS)
+    if seen is not None and seen != index_digest(folder):
+        raise ConfigError(
+            f"{run}: {latents} holds other latents than it was trained on, and the release that "
+            "trained it kept no copy of their scale; extract them again from the same VAE and clips"
+        )
+    return scale
+
+
+def _looked_up(run: Path, scale: LatentScale) -> LatentRecord:
+    """The record, from the configs of ``run`` and of the run that extracted its latents."""
+    maker, settings = run, read_config(run)[LATENTS]
+    if isinstance(settings, str):
+        maker = path_in_run(run, settings)
+        settings, rate = read_config(maker) if is_run(maker) else {}, rate_of_latents(maker)
+    else:
+        rate = rate_of_shards(run, settings.get("train"))
+    stride, fps = settings.get("frame_stride", 1), settings.get("fps")
+    playback = fps or (rate and rate / stride)
+    latents = replace(latents_of(scale), frame_stride=stride, fps=fps, playback_fps=playback)
+    vae = settings.get("vae")
+    if vae is None:
+        return LatentRecord(latents=latents)
+    if isinstance(vae, str):
+        return LatentRecord(latents=latents, vae=places_of(str(path_in_run(maker, vae)), run=run))
+    peer = codec.decode(PeerConfig, vae, "vae")
+    if peer.weights and (weights := path_in_run(maker, peer.weights)).exists():
+        peer = replace(peer, weights=str(weights.absolute()))
+    return LatentRecord(latents=latents, peer=peer)

@@ -1,0 +1,99 @@
+"""A generator as the folder of a diffusers pipeline, written and read without diffusers.
+
+model_index.json     the classes of the pipeline and of its two parts
+denoiser/            ``config.json`` (:class:`GeneratorFacts`) and the weights
+vae/                 as ``Autoencoder.save_pretrained`` writes it
+"""
+
+from collections.abc import Mapping
+from pathlib import Path
+
+from safetensors.torch import save_file
+from torch import Tensor
+
+from pvvae import config as codec
+from pvvae import formats
+from pvvae.config.reading import read_object
+from pvvae.errors import ConfigError
+from pvvae.files import write_atomic, write_json
+from pvvae.model import PredictiveVAE
+from pvvae.pretrained import weight_files
+from pvvae.pretrained.generator_facts import GeneratorFacts
+from pvvae.pretrained.tensor_files import check_finite
+from pvvae.pretrained.vae_folder import (
+    CLASS,
+    STAMP,
+    WEIGHTS,
+    AutoencoderConfig,
+    hub_errors,
+    write_folder,
+)
+from pvvae.pretrained.weight_files import CONFIG
+
+INDEX = "model_index.json"
+DENOISER, VAE = "denoiser", "vae"
+PIPELINE_CLASS, DENOISER_CLASS = "PVPipeline", "DenoiserPV"
+LIBRARY = "pvvae.diffusers"
+
+
+def is_pipeline(folder: Path) -> bool:
+    """Whether ``folder`` holds an exported generator."""
+    index = folder / INDEX
+    return index.is_file() and read_object(index).get("_class_name") == PIPELINE_CLASS
+
+
+def write_pipeline(
+    folder: Path,
+    *,
+    facts: GeneratorFacts,
+    weights: Mapping[str, Tensor],
+    vae: PredictiveVAE,
+    vae_config: AutoencoderConfig,
+) -> None:
+    """Fill ``folder``. The index is written last, so an interrupted export does not open.
+
+    Raises:
+        ConfigError: if a weight is not finite, or the disk refuses.
+    """
+    tensors = {name: tensor.contiguous() for name, tensor in weights.items()}
+    check_finite(tensors, where=str(folder))
+    (folder / INDEX).unlink(missing_ok=True)
+    write_folder(folder / VAE, vae, vae_config)
+    part = folder / DENOISER
+    write_atomic(part / WEIGHTS, lambda partial: save_file(tensors, partial, {"format": "pt"}))
+    write_json(part / CONFIG, {"_class_name": DENOISER_CLASS, **codec.encode(facts)} | STAMP)
+    weight_files.remove_others(part, {WEIGHTS}, variant=None)
+    classes = {DENOISER: [LIBRARY, DENOISER_CLASS], VAE: [LIBRARY, CLASS]}
+    write_json(folder / INDEX, {"_class_name": PIPELINE_CLASS, **classes})
+
+
+def pipeline_facts(folder: Path) -> GeneratorFacts:
+    """The facts of an exported generator.
+
+    Raises:
+        ConfigError: if they are damaged, or name a network that is not registered.
+    """
+    path = folder / DENOISER / CONFIG
+    data = read_object(path)
+    formats.check({key.removeprefix("_"): value for key, value in data.items()}, path)
+    try:
+        return codec.decode(GeneratorFacts, {k: v for k, v in data.items() if k[:1] != "_"})
+    except ConfigError as error:
+        raise ConfigError(f"{path}: {error}") from None
+
+
+def fetch_pipeline(name: str, *, revision: str | None) -> Path:
+    """A local copy of a hub repository, with the files of a generator if it holds one.
+
+    Raises:
+        ConfigError: if the hub does not give it.
+    """
+    from huggingface_hub import snapshot_download
+
+    with hub_errors(f"{name}: the hub does not give it"):
+        folder = Path(snapshot_download(name, revision=revision, allow_patterns=[INDEX]))
+        if is_pipeline(folder):
+            files = weight_files.patterns(None)
+            wanted = [f"{part}/{file}" for part in (DENOISER, VAE) for file in files]
+            snapshot_download(name, revision=revision, allow_patterns=wanted)
+    return folder
