@@ -229,7 +229,7 @@ class Encoder(Stream, nn.Module):
         return self._moments(x), (middle, coarse)
 
     def _moments(self, x: Tensor) -> Tensor:
-        mean = self.mean(x) * self.gain
+        mean = self.mean(x) * self.gain.to(x.dtype)
         # Bounded inputs: an outlier in the mean must not be exponentiated into the noise.
         logvar = self.logvar(torch.tanh(mean) / len(self.gain) ** 0.5)
         return torch.cat([mean, logvar], dim=-1).permute(0, 4, 1, 2, 3)
@@ -294,13 +294,13 @@ class Decoder(Stream, nn.Module):
         return out
 
     def stream(self, z: Tensor, past: Past | None = None) -> tuple[Tensor, Past]:
-        x = self.embed(z.permute(0, 2, 3, 4, 1) / self.gain)
+        x = self.embed(z.permute(0, 2, 3, 4, 1) / self.gain.to(z.dtype))
         x, coarse = through(self.coarse, x, part(past, 0))
         x, middle = through(self.middle, self.overlaps(unmerge(self.to_middle(x))), part(past, 1))
         return self.head(self.fine(unmerge(self.to_fine(x))), first=past is None), (coarse, middle)
 
     def _features(self, z: Tensor) -> Tensor:
-        x = self.coarse(self.embed(z / self.gain))
+        x = self.coarse(self.embed(z / self.gain.to(z.dtype)))
         out: Tensor = self.middle(self.overlaps(unmerge(self.to_middle(x))))
         return out
 

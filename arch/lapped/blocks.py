@@ -50,7 +50,7 @@ class ConvBlock(Stream, nn.Module):
         return self.stream(x, None)[0]
 
     def stream(self, x: Tensor, past: Past | None) -> tuple[Tensor, Past]:
-        y = self.norm(x * self.gain)
+        y = self.norm(x * self.gain.to(x.dtype))
         kept: Past = ()
         if self.temporal:
             kept = (y[:, -1:].clone(),)
@@ -76,9 +76,11 @@ class TransformerBranch(Stream, nn.Module):
         self.out = zero_linear(config.width, len(gain))
 
     def forward(self, x: Tensor, observed: Tensor | None = None) -> Tensor:
-        y = self.trunk(self.embed(x * self.gain), None if self.trunk.causal else observed)
+        y = self.trunk(
+            self.embed(x * self.gain.to(x.dtype)), None if self.trunk.causal else observed
+        )
         return torch.add(x, self.out(y), alpha=BRANCH_GAIN)
 
     def stream(self, x: Tensor, past: Past | None) -> tuple[Tensor, Past]:
-        y, past = self.trunk.stream(self.embed(x * self.gain), past)
+        y, past = self.trunk.stream(self.embed(x * self.gain.to(x.dtype)), past)
         return torch.add(x, self.out(y), alpha=BRANCH_GAIN), past

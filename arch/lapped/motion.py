@@ -56,7 +56,8 @@ class Motion(nn.Module):
             [flows.flatten(1, 2), change, F.pixel_unshuffle(grey[:, :1], PATCH.space)], dim=1
         )
         x = self.embed(rearrange(seen, "b d h w -> b 1 h w d").to(tokens.dtype))
-        x = self.out(self.blocks(x + unmerge(self.context(tokens * self.gain / 4)))).float()
+        context = self.context(tokens * self.gain.to(tokens.dtype) / 4)
+        x = self.out(self.blocks(x + unmerge(context))).float()
         x = rearrange(x, "b 1 h w (n d) -> b n d h w", n=len(HORIZONS))
         shares = x[:, :, 2:, None] + 1 / (len(HORIZONS) * ESTIMATES)
         velocities = x[:, :, :2] + (shares * flows[:, None]).sum(2)

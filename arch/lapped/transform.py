@@ -63,8 +63,13 @@ class Projection(nn.Module):
         self.weight = nn.Parameter(torch.zeros(outputs, len(gain)))
         self.weight.data.diagonal().copy_(1 / (gain[:outputs] * LINEAR_RATE))
 
+    def matrix(self) -> Tensor:
+        """The map itself (outputs, inputs), in the precision of the weights."""
+        # DeepSpeed casts parameters to bf16 and leaves buffers in fp32.
+        return self.weight * self.scale.to(self.weight.dtype)
+
     def forward(self, x: Tensor) -> Tensor:
-        return F.linear(x, self.weight * self.scale)
+        return F.linear(x, self.matrix())
 
 
 class Overlap(Projection):
@@ -75,7 +80,7 @@ class Overlap(Projection):
         self.axis = axis
 
     def forward(self, x: Tensor) -> Tensor:
-        return mix_pairs(x, self.weight * self.scale, axis=self.axis)
+        return mix_pairs(x, self.matrix(), axis=self.axis)
 
 
 def mix_pairs(x: Tensor, matrix: Tensor, *, axis: int) -> Tensor:

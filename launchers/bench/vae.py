@@ -75,6 +75,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
         peak_bytes,
         time_in_turn,
     )
+    from pvvae.planning.mixed_precision import cast_parameters
     from pvvae.run.progress_bar import say
 
     shape = (arguments.batch, 3, *clip_of(arguments.clip))
@@ -87,7 +88,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     models = {}
     for name, build in builds.items():
         say(f"building {name}")
-        models[name] = build().to(device, dtype).eval()
+        models[name] = cast_parameters(build().to(device), dtype).eval()
     rounds = Rounds(warmup=arguments.warmup, timed=timed)
     say(f"{rounds.warmup} + {rounds.timed} rounds of {', '.join(models)}")
     seconds = time_in_turn(models, x, rounds=rounds, train=arguments.train)

@@ -11,6 +11,7 @@ from pvvae.engine import EngineConfig, recompute, share_clips
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.planning.meta_attention import FusedAttention
+from pvvae.planning.mixed_precision import cast_parameters
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.vae.losses.adversarial import discriminator_loss
 from pvvae.vae.objective import Objective, draw_mask, draw_slot, reconstruct
@@ -42,9 +43,8 @@ class VAERehearsal:
         with META:
             vae = PredictiveVAE(config.backbone.build(), pad=config.pad)
             if config.discriminator is not None:
-                discriminator = config.discriminator.build().to(
-                    dtype_of(config.discriminator_engine)
-                )
+                discriminator = config.discriminator.build()
+                cast_parameters(discriminator, dtype_of(config.discriminator_engine))
                 rehearse_recomputing(discriminator, config.discriminator_engine)
         if freeze_encoder:
             vae.freeze_encoder()
@@ -53,7 +53,7 @@ class VAERehearsal:
         share_clips(vae.backbone, team=config.sequence_parallel, absent=True)
         rehearse_recomputing(vae, config.engine)
         objective = Objective(config.objective, head=vae.backbone.head, device=META)
-        return cls(config, vae.to(dtype_of(config.engine)), discriminator, objective)
+        return cls(config, cast_parameters(vae, dtype_of(config.engine)), discriminator, objective)
 
     @property
     def perceptual(self) -> nn.Module | None:

@@ -11,6 +11,7 @@ from torch import Tensor, nn
 
 from launchers.doctor.shipped_networks import shipped_backbone
 from pvvae.model import Pad, PredictiveVAE
+from pvvae.planning.mixed_precision import cast_parameters
 from tests.arch.published_wan import WAN22
 from tests.tiny import denoiser_config, discriminator_config, fragments
 
@@ -36,7 +37,7 @@ def assert_like_fp32(network: nn.Module, x: Tensor, *more: object) -> None:
             parameter.add_(0.02 * torch.randn_like(parameter))
     results = []
     for dtype in (torch.float32, torch.bfloat16):
-        cast = copy.deepcopy(network).to(dtype)
+        cast = cast_parameters(copy.deepcopy(network), dtype)
         out = cast(x.to(dtype), *more)
         out = (out[0] if isinstance(out, tuple) else out).float()
         out.square().mean().backward()
