@@ -5,8 +5,12 @@ import re
 from pvvae.report.formats.grid import Grid, Line, Slot
 from pvvae.report.formats.text import first_reference
 
-SPECIAL = re.compile(r"([\\`*_{}\[\]<>|])")
+SPECIAL = re.compile(r"([\\`*_{}\[\]<>|~$]|&(?=#?\w+;))")
 """What Markdown would read as markup inside a cell."""
+BLOCK = re.compile(r"^(?:\d+(?=[.)](?: |$))|(?=[-+](?: |$)|#|[-= ]+$))")
+"""The place of the character with which a line would begin a list, a heading or a rule."""
+MINUS = re.compile(r"(?<![A-Za-df-z])-(?=[\d.]|inf)")
+"""The sign of a number or of its exponent, but no hyphen in a name."""
 
 
 def markdown_table(grid: Grid) -> str:
@@ -15,7 +19,7 @@ def markdown_table(grid: Grid) -> str:
     groups = groups or [""] * len(grid.head.slots)
     head = [_head(slot, group) for slot, group in zip(grid.head.slots, groups, strict=True)]
     rule = [":--" if i < grid.num_labels else "--:" for i in range(len(head))]
-    body = [_row(_line(line)) for line in grid.lines]
+    body = [_row(_line(line, grid.num_labels)) for line in grid.lines]
     first = first_reference(grid.lines)
     if first is not None and grid.references:
         above = [f"*{escaped(grid.references)}*", *[""] * (len(head) - 1)]
@@ -23,14 +27,30 @@ def markdown_table(grid: Grid) -> str:
     lines = [*([f"**{escaped(grid.title)}**", ""] if grid.title else []), _row(head), _row(rule)]
     lines += body
     notes = [f"<sup>{letter}</sup> {escaped(note)}" for letter, note in grid.notes]
-    for paragraph in (*notes, *map(escaped, grid.remarks)):
-        lines += ["", paragraph]
+    for text in (*notes, *map(paragraph, grid.remarks)):
+        lines += ["", text]
     return "\n".join(lines) + "\n"
 
 
 def escaped(text: str) -> str:
-    """Text in which nothing is markup."""
-    return SPECIAL.sub(r"\\\1", text)
+    """Text in which nothing is markup, on one line."""
+    return "<br>".join(SPECIAL.sub(r"\\\1", text).splitlines())
+
+
+def paragraph(text: str) -> str:
+    """Escaped text that may stand at the start of a line or of a list item."""
+    return BLOCK.sub(r"\g<0>\\", escaped(text.strip()))
+
+
+def code_block(text: str, language: str) -> str:
+    """A fenced block that no backticks in the text can end."""
+    fence = "`" * max(3, 1 + max(map(len, re.findall("`+", text)), default=0))
+    return f"{fence}{language}\n{text}\n{fence}"
+
+
+def code(text: str) -> str:
+    """A path or name in a table's cell or in a sentence: as code, where that can hold it."""
+    return f"`{text}`" if text.isprintable() and not {*text} & {*"`|"} else escaped(text)
 
 
 def _row(cells: list[str]) -> str:
@@ -43,13 +63,14 @@ def _head(slot: Slot, group: str) -> str:
     return " ".join([*words, *([slot.arrow] if slot.arrow else [])]) + _marks(slot)
 
 
-def _line(line: Line) -> list[str]:
-    cells = [_head(line.slots[0], ""), *map(_value, line.slots[1:])]
+def _line(line: Line, num_labels: int) -> list[str]:
+    labels = max(num_labels, 1)
+    cells = [*(_head(slot, "") for slot in line.slots[:labels]), *map(_value, line.slots[labels:])]
     return [f"*{cell}*" if line.grey else cell for cell in cells]
 
 
 def _value(slot: Slot) -> str:
-    text = escaped(slot.text.replace("-", "−"))
+    text = escaped(MINUS.sub("−", slot.text))
     text = {"best": f"**{text}**", "second": f"<ins>{text}</ins>", None: text}[slot.rank]
     interval = f" <sub>{escaped(slot.interval.replace('-', '−'))}</sub>" if slot.interval else ""
     beside = f" ({escaped(slot.beside)})" if slot.beside else ""

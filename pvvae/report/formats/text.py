@@ -32,7 +32,7 @@ def text_table(grid: Grid) -> str:
 
 def _shown(slot: Slot) -> str:
     words = [slot.text, f"({slot.unit})" if slot.unit else "", slot.arrow]
-    return " ".join(word for word in words if word)
+    return " ".join(line for word in words for line in word.splitlines())
 
 
 def _end(slot: Slot) -> str:

@@ -1,12 +1,11 @@
 """A study's results as files: JSON of all statistics, CSV of every run."""
 
-import csv
-import io
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
 
+from pvvae.report.formats.csv import csv_table
 from pvvae.report.study.tables import DATA, state_of
 from pvvae.study.answers.analysis import Analysis
 from pvvae.study.answers.cost_comparison import COSTS
@@ -62,13 +61,11 @@ def runs_csv(analysis: Analysis) -> str:
     """A line a run, with whatever is known of it."""
     factors, measures = list(analysis.study.factors), list(analysis.study.measures)
     head = [*factors, "seed", "state", *measures, *DATA, *COSTS, "machine", "why"]
-    file = io.StringIO()
-    writer = csv.writer(file, lineterminator="\n")
-    writer.writerow(head)
+    rows: list[Sequence[object]] = [head]
     for cell in analysis.cells:
         for outcome in _all(cell.outcomes):
             why = outcome.failed or outcome.stale
-            writer.writerow(
+            rows.append(
                 [
                     *(outcome.arm[factor] for factor in factors),
                     outcome.seed,
@@ -80,7 +77,7 @@ def runs_csv(analysis: Analysis) -> str:
                     why,
                 ]
             )
-    return file.getvalue()
+    return csv_table(rows)
 
 
 def _finite(plain: Any) -> Any:

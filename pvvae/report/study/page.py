@@ -1,5 +1,6 @@
 """The page of a study: its answer first, then tables, plots, every run, and how to repeat it."""
 
+import re
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -9,13 +10,13 @@ from pvvae import formats
 from pvvae.files import write_json, write_text
 from pvvae.report.formats.grid import Grid
 from pvvae.report.formats.html import html_table, printed
-from pvvae.report.formats.markdown import escaped, markdown_table
+from pvvae.report.formats.markdown import code_block, escaped, markdown_table, paragraph
 from pvvae.report.html_shell import Section, shell
 from pvvae.report.study.data_files import plain_analysis, runs_csv
+from pvvae.report.study.palette import added_style, plot_file
 from pvvae.report.study.plots import Plot, curve_plots, paired_plots, pareto_plots, relation_plots
 from pvvae.report.study.scaling_plots import scaling_plots
 from pvvae.report.study.tables import changes_grid, means_grid, runs_grid
-from pvvae.report.svg import stand_alone
 from pvvae.study.answers.analysis import Analysis, analyse
 from pvvae.study.answers.controls import control_warnings
 from pvvae.study.outcomes import Outcome, arm_name
@@ -106,7 +107,7 @@ def write_study_page(
         "paired": paired_plots(analysis),
     }
     for plot in (plot for row in plots.values() for plot in row):
-        write_text(folder / "plots" / f"{plot.name}.svg", stand_alone(plot.svg))
+        write_text(folder / "plots" / f"{plot.name}.svg", plot_file(plot.svg))
     write_json(folder / "study.json", plain_analysis(analysis) | formats.stamp())
     write_text(folder / "runs.csv", runs_csv(analysis))
     write_text(folder / "study.md", markdown_page(analysis))
@@ -178,7 +179,8 @@ def _is_over_hours(analysis: Analysis) -> bool:
 
 
 def _header(analysis: Analysis) -> str:
-    return _html(HEADER, analysis=analysis, warnings=control_warnings(analysis))
+    style = added_style(analysis.num_colours)
+    return style + _html(HEADER, analysis=analysis, warnings=control_warnings(analysis))
 
 
 def _runs(analysis: Analysis) -> str:
@@ -214,9 +216,10 @@ def _listed(sentences: Sequence[str]) -> str:
 def markdown_page(analysis: Analysis) -> str:
     """Answer, tables, runs, and the command."""
     study = analysis.study
-    parts = [f"# {escaped(study.title)}", escaped(study.note)]
-    parts.append("\n".join(f"- {escaped(sentence)}" for sentence in analysis.sentences))
-    parts += map(escaped, control_warnings(analysis))
+    title = re.sub(r"#(?=#*$)", r"\\#", escaped(study.title))
+    parts = [f"# {title}", "\n".join(map(paragraph, study.note.splitlines()))]
+    parts.append("\n".join(f"- {paragraph(sentence)}" for sentence in analysis.sentences))
+    parts += map(paragraph, control_warnings(analysis))
     parts += [escaped(analysis.standing), "## Table", REMARKS["means"]]
     parts += [markdown_table(means_grid(analysis)), *map(escaped, remarks(analysis))]
     changes = changes_grid(analysis)
@@ -224,5 +227,5 @@ def markdown_page(analysis: Analysis) -> str:
         parts += ["## Changes", REMARKS["changes"], markdown_table(changes)]
     parts += ["## Runs", markdown_table(runs_grid(analysis))]
     if analysis.command:
-        parts.append(f"```sh\n{analysis.command}\n```")
+        parts.append(code_block(analysis.command, "sh"))
     return "\n\n".join(part.strip("\n") for part in parts if part) + "\n"

@@ -11,7 +11,7 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
 from pvvae.report.svg import INK, STYLE, scale, stand_in, svg_of
-from pvvae.study.answers.analysis import COLOURS, Analysis
+from pvvae.study.answers.analysis import Analysis
 from pvvae.study.answers.cost_comparison import COSTS, cost_of, pareto_front
 from pvvae.study.cells import Condition
 from pvvae.study.spec.entries import Measure
@@ -23,8 +23,8 @@ MOST_ARMS = 14
 """Ours: rows of dots that a plot holds; of more, those of claims are shown."""
 WIDTH = 4.6
 """Ours: inches; two plots in a row of the page."""
-DASHES = ("-", "--", ":")
-"""Tell apart curves whose colours repeat."""
+DASHES, EACH = ("-", "--", ":"), 6
+"""Line styles, and the curves that get each: many colours alone are hard to tell apart."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -65,10 +65,10 @@ def _paired(analysis: Analysis, cells: Sequence[Condition], measure: Measure) ->
         for y, (cell, row) in enumerate(zip(cells, rows, strict=True)):
             if row:
                 _row(axes, y, np.array(list(row.values())), analysis.colour(cell))
-        axes.set_yticks(range(len(cells)), names)
+        axes.set_yticks(range(len(cells)), names, parse_math=False)
         axes.set_ylim(len(cells) - 0.5, -0.5)
         axes.xaxis.set_major_locator(ticker.MaxNLocator(5))
-        axes.set_xlabel(_label(measure), color=INK, labelpad=2)
+        axes.set_xlabel(_label(measure), color=INK, labelpad=2, parse_math=False)
         return svg_of(figure, name)
 
 
@@ -123,6 +123,7 @@ def _pareto(analysis: Analysis, measure: Measure, cost: str, best: Mapping[str, 
                 textcoords="offset points",
                 color=INK,
                 fontsize=7.5,
+                parse_math=False,
             )
         xs, ys = zip(*sorted(front), strict=True)
         where = "pre" if kind.higher_is_better else "post"
@@ -148,7 +149,7 @@ def relation_plots(analysis: Analysis) -> list[Plot]:
         axes.plot(found.places, found.line, color=INK, linewidth=1.2)
         for cell, x, y in related.runs:
             axes.plot([x], [y], "o", color=stand_in(colours[cell]), markersize=5)
-        axes.set_xlabel(_label(across), color=INK, labelpad=2)
+        axes.set_xlabel(_label(across), color=INK, labelpad=2, parse_math=False)
         axes.xaxis.set_major_locator(ticker.MaxNLocator(5))
         scale(axes, [y for _, _, y in related.runs], log=False)
         legend(axes, [(cell, colour, "-") for cell, colour in colours.items()][:MOST_ARMS])
@@ -192,7 +193,7 @@ def _curves(analysis: Analysis, measure: Measure, over: str, curves: Curves) -> 
         figure, axes = _panel()
         values: list[float] = []
         drawn = [
-            (cell.name, analysis.colour(cell), DASHES[place // COLOURS % len(DASHES)])
+            (cell.name, analysis.colour(cell), DASHES[place // EACH % len(DASHES)])
             for place, cell in enumerate(analysis.full_size)
             if cell.name in curves
         ]
@@ -252,4 +253,5 @@ def _label(measure: Measure) -> str:
 
 
 def _short(name: str) -> str:
+    name = " ".join(name.splitlines())
     return name if len(name) <= 30 else f"{name[:29]}…"

@@ -27,8 +27,8 @@ from pvvae.study.statistics.scaling import (
     measure_scaling,
 )
 
-COLOURS = 6
-"""Number of colours in the report's style sheet; a seventh arm takes the first again."""
+COLOURS = 240
+"""Number of colours that the report's plots can refer to."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -82,6 +82,11 @@ class Analysis:
         if self.laws is not None and by in cell.arm:
             return self.colour_of_curve(cell.arm[by])
         return self.cells.index(cell) % COLOURS
+
+    @property
+    def num_colours(self) -> int:
+        """How many colours the cells take."""
+        return 1 + max(map(self.colour, self.cells), default=0)
 
     def colour_of_curve(self, name: str) -> int:
         """Number of the colour of a curve of sizes, by its place among the values of its factor."""
