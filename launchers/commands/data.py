@@ -155,7 +155,7 @@ def _contents(index: "ShardIndex") -> list[str]:
     """What there is, class by class."""
     import numpy as np
 
-    from pvvae.data.packing.report import grouped
+    from pvvae.data.packing.report import reject_lines
 
     size = sum(shard.size for shard in index.shards)
     sizes = {
@@ -173,4 +173,5 @@ def _contents(index: "ShardIndex") -> list[str]:
     ]
     for label, name in enumerate(index.classes):
         lines.append(f"  class {name}: {int((index.column('label') == label).sum())} clips")
-    return lines + [f"  rejected {line}" for line in grouped(index.rejects)]
+    used = {name.decode() for name in np.unique(index.column("source")).tolist()}
+    return lines + [f"  {line}" for line in reject_lines(index.rejects, used)]

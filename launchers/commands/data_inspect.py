@@ -26,8 +26,8 @@ examples:
   pvvae data inspect data/mine --config configs/own/24gb.yaml    which clips its batches can have
   pvvae data inspect s3://bucket/mine/train
 
-The page shows clips, lengths, sizes, rates, aspects, classes, cuts, what looks the same, and what
-was left out and why. It is written to OUT/index.html.
+The page shows clips, lengths, sizes, rates, aspects, classes, cuts, black bars, repeated frames,
+what looks the same, and what was left out and why. It is written to OUT/index.html.
 """
 
 
@@ -77,6 +77,9 @@ def _run(arguments: argparse.Namespace) -> int:
         for name, folder in folders.items()
     )
     parts = [data_facts_of(folder, name=name) for name, folder in folders.items()]
+    for part in parts:
+        for line in part.flaws:
+            print(f"{part.name}: {line}")
     if arguments.config is None:
         print(write_page(parts, arguments.out))
         return 0

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from launchers.arguments import Commands
+    from pvvae.data.packing.forecast import Forecast
     from pvvae.data.packing.headers import Header
 
 COLUMNS = ("file", "start", "end", "times", "start_frame", "end_frame", "label", "split", "video")
@@ -39,9 +40,9 @@ examples:
   pvvae data prepare VIDEOS data/mine --store file --check headers       as fast as files are copied
   sbatch --array=1-16 --wrap 'pvvae data prepare VIDEOS data/mine --part $SLURM_ARRAY_TASK_ID/16'
 
-SOURCE is a folder of videos or images; UCF101, Kinetics, RealEstate10K or ImageNet as downloaded;
-shards of video2dataset or img2dataset; or a table (CSV, JSON lines, parquet) or list of files, with
-times if each clip is a part of one.
+SOURCE is a folder of videos, images or .npy clips; LeRobot 2 or 3, UCF101, Kinetics, RealEstate10K
+or ImageNet as downloaded; shards of video2dataset or img2dataset; or a table (CSV, JSON lines,
+parquet) or list of files, with times if each clip is a part of one.
 
 OUT/train is for training. OUT/held_out has whole videos that training never sees: those that the
 data set itself holds out, or a tenth. Copies of them in another size or codec are left out of
@@ -147,7 +148,7 @@ def _run(arguments: argparse.Namespace) -> int:
     from launchers.packing_settings import chosen_clips
     from pvvae.data.packing.pack import pack
     from pvvae.distributed import visible_cores
-    from pvvae.run.progress_bar import PLACE
+    from pvvae.run.progress_bar import PLACE, say
 
     if arguments.check == "headers":
         arguments.usual = {}  # cuts are only seen in frames; the report says so
@@ -159,6 +160,10 @@ def _run(arguments: argparse.Namespace) -> int:
     def check(headers: "Sequence[Header]") -> None:
         if not begun:
             clips.check_size(headers, processes=processes)
+
+    def announce(forecast: "Forecast") -> None:
+        for line in forecast.lines(arguments.out):
+            say(line)
 
     columns = dict(_column(word) for word in arguments.columns)
     status = shown(
@@ -189,6 +194,7 @@ def _run(arguments: argparse.Namespace) -> int:
             processes=processes,
             part=arguments.part,
             on_headers=check,
+            on_forecast=announce,
             on_progress=on_progress,
         ),
         notice=clips.notice,

@@ -9,6 +9,8 @@ import numpy as np
 from pvvae.data.file_names import printable
 from pvvae.data.packing.sources import Source, frame_files, iterate_pictures
 from pvvae.data.packing.tree import told, tree_of
+from pvvae.data.video.arrays import NPY as NPY
+from pvvae.data.video.arrays import read_array
 from pvvae.data.video.crops import Crop
 from pvvae.data.video.frames import resize_to_cover
 from pvvae.data.video.images import IMAGE_SUFFIXES, RARE_IMAGE_SUFFIXES
@@ -16,8 +18,6 @@ from pvvae.data.video.video import VIDEO_SUFFIXES, Frames, count_frames, iterate
 from pvvae.errors import ConfigError
 from pvvae.run.progress_bar import say
 
-NPY = ".npy"
-"""A clip as it was computed: uint8 (T, H, W, 3). It loses nothing, unlike any video file."""
 VIDEOS, FOLDERS, ARRAYS = "videos", "folders of frames", ".npy clips"
 """The kinds, as messages call them."""
 
@@ -85,7 +85,7 @@ def known_length(source: Source) -> int | None:
         ConfigError: if the source cannot be read.
     """
     if source.path.suffix.lower() == NPY:
-        return len(_array(source.path))
+        return len(read_array(source.path))
     if source.path.is_dir():
         return len(frame_files(source))
     return 1 if source.is_image else probe(source.path).frames
@@ -107,7 +107,7 @@ def iterate_clip(source: Source, *, start: int = 0, stride: int = 1) -> Iterator
         ConfigError: naming the file and the reason, if it cannot be read.
     """
     if source.path.suffix.lower() == NPY:
-        yield from _array(source.path)[start::stride]
+        yield from read_array(source.path)[start::stride]
     elif source.path.is_dir() or source.is_image:
         yield from islice(iterate_pictures(source, start=start), 0, None, stride)
     else:
@@ -131,21 +131,3 @@ def read_clip_file(source: Source, *, frames: int | None, size: tuple[int, int] 
     height, width = size
     covering = np.stack([resize_to_cover(row, height=height, width=width) for row in rows])
     return Crop(height=height, width=width)(covering)
-
-
-def _array(path: Path) -> Frames:
-    """The file, mapped: only what is asked for is read."""
-    try:
-        clip = np.load(path, mmap_mode="r", allow_pickle=False)
-    except FileNotFoundError:
-        raise ConfigError(f"{path}: no such file") from None
-    except (ValueError, OSError, EOFError) as error:
-        raise ConfigError(f"{path}: not an array ({error})") from None
-    if clip.dtype != np.uint8 or clip.ndim != 4 or clip.shape[-1] != 3 or not clip.size:
-        nans = int(np.isnan(clip).sum()) if clip.dtype.kind == "f" else 0
-        raise ConfigError(
-            f"{path}: a clip is uint8 (T, H, W, 3), got {clip.dtype} {clip.shape}"
-            + (f" with {nans} NaN" if nans else "")
-        )
-    frames: Frames = clip
-    return frames

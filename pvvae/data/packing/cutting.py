@@ -9,6 +9,7 @@ from numpy.typing import NDArray
 from pvvae.data.packing.alike import look
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Source, iterate_source
+from pvvae.data.video.flaws import FlawFinder
 from pvvae.data.video.frames import resize_short_side, with_cuts
 from pvvae.data.video.listing import Listing
 from pvvae.data.video.moments import evenly, uneven_times
@@ -40,6 +41,8 @@ class Cutting:
         """How the first frame of each clip looks; of a file, that of each shot."""
         self.reasons: list[str] = []
         """Why the source, or a part of it, gives no clip."""
+        self.flaws = FlawFinder()
+        """Sees the frames that go into clips."""
         self._is_enough = False
         """Whether frames that are left are only decoded and counted."""
         self._timed: NDArray[np.int64] | None = None
@@ -63,6 +66,7 @@ class Cutting:
                 continue  # it ended a clip, and is still shown
             if made != most and kept % self.settings.stride == 0:
                 begin = begin if clip else at
+                self.flaws.add(frame)
                 clip.append(resize_short_side(frame, self.settings.short_side))
             kept += 1
             if len(clip) == wanted:
@@ -109,6 +113,8 @@ class Cutting:
             for at, frame, begins in self._frames():
                 if begins or not at:
                     self.looks.append(look(frame))
+                if self.settings.drop_cuts or self.source.is_image:  # else only one frame is seen
+                    self.flaws.add(frame)
                 self._is_enough = not self.settings.drop_cuts
         else:
             self._believe(self.source.listing)

@@ -68,15 +68,18 @@ def finished_report(folder: Path) -> FolderReport | None:
     contents = load_contents(folder / PACKED_INDEX)
     if contents is None:
         return None
+    used = {name.decode() for name in contents.columns["source"].tolist()}
     return FolderReport(
         folder=folder,
-        num_sources=len(set(contents.columns["source"].tolist())),
+        num_sources=len(used),
         num_clips=len(contents.columns["key"]),
         num_shards=len(contents.shards),
         num_bytes=sum(shard.size for shard in contents.shards),
         classes=contents.classes,
         rejects=contents.rejects,
         already_done=True,
+        num_classes=len(set(contents.columns["label"].tolist()) - {-1}),
+        partly_used=frozenset(used & {reject.source for reject in contents.rejects}),
     )
 
 

@@ -59,6 +59,7 @@ class FolderPacker:
         self.out, self.settings, self._rest = out, settings, out / UNFINISHED
         self.sources: dict[Identity, Source] = {}
         self._clips: dict[Identity, int] = {}
+        self.headers = {header.source.name: header for header in headers}
         seen: Counter[Identity] = Counter()
         for source, header in zip(sources, headers, strict=True):
             twin = (header.content, source.label)

@@ -12,6 +12,8 @@ from pvvae.data.packing.content import content_key
 from pvvae.data.packing.cutting import too_short
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Check, Source, frame_files, reason_of
+from pvvae.data.slow_loops import tracked
+from pvvae.data.video.arrays import read_array
 from pvvae.data.video.decoding import from_first_key, opened
 from pvvae.data.video.images import check_image
 from pvvae.data.video.listing import read_listing
@@ -52,7 +54,9 @@ class Header:
     reason: str = ""
     """Why it is certain to give none."""
     size: tuple[int, int] = (0, 0)
-    """Rows and columns of a video's frames or an image, as stored; of folders not looked at."""
+    """Rows and columns of a video's frames or an image, as stored."""
+    fps: float = 0.0
+    """0 for images, arrays and folders."""
 
 
 def read_headers(
@@ -69,8 +73,10 @@ def read_headers(
     jobs = header_jobs(sources)
     helpers = min(processes, len(jobs) - 1)  # a single job is done before a process has begun
     work = partial(read_job, settings, check)
-    found = {start: headers for (start, _), headers in work_off(jobs, work, processes=helpers)}
-    return [header for start, _ in jobs for header in found[start]]
+    done = work_off(jobs, work, processes=helpers)
+    placed = (pair for (start, _), headers in done for pair in enumerate(headers, start))
+    found = dict(tracked(placed, "reading headers", total=len(sources)))
+    return [found[place] for place in range(len(sources))]
 
 
 def header_jobs(sources: Sequence[Source]) -> list[SourcesFrom]:
@@ -90,34 +96,38 @@ def _header(source: Source, settings: PackSettings, check: Check) -> Header:
         if source.is_image:
             size = check_image(source.file(), name=str(source.path))
             return Header(source, _key(source), 1, 1, size=size)
-        if check == "headers" and not source.is_folder:
+        if settings.store == "file" and source.is_folder:
+            raise ConfigError("is a folder of frames, not a file; use --store frames or video")
+        if check == "headers" and source.is_video_file:
             source = replace(source, listing=read_listing(source.file(), name=str(source.path)))
-        known = None if source.is_folder else _probe(source)
-        if source.seconds is not None and known is not None:
+        known = _probe(source)
+        if source.seconds is not None:
             source = _in_frames(source, source.seconds, known)
-        elif source.may_be_cut and source.stop is not None and known is not None:
+        elif source.may_be_cut and source.stop is not None:
             length = source.stop - source.start
             if 0 < known.frames < min(source.stop - BEYOND * known.fps, LONGER * length):
                 source = replace(source, start=0, stop=None)
     except (ConfigError, OSError) as error:
         reason = reason_of(error, source)
         return Header(replace(source, seconds=None), _key(source), 0, 0, reason)
-    whole = len(frame_files(source)) if known is None else known.frames or 0
-    stop = whole if source.stop is None else min(source.stop, whole)
+    stop = known.frames if source.stop is None else min(source.stop, known.frames)
     frames = max(stop - source.start, 0)
-    is_certain = known is None or known.is_certain
-    span = settings.reach(known.fps if known else 0.0)
-    if is_certain and frames < span:
+    span = settings.reach(known.fps)
+    if known.is_certain and frames < span:
         return Header(source, _key(source), 0, frames, too_short(frames, span))
     clips = 1 if settings.store == "file" else max(frames // span, 1)
     clips = min(clips, settings.max_clips_per_video or clips)
-    return Header(source, _key(source), clips, frames, size=known.size if known else (0, 0))
+    return Header(source, _key(source), clips, frames, size=known.size, fps=known.fps)
 
 
 def _in_frames(source: Source, seconds: tuple[float, float | None], known: "_Length") -> Source:
     """A part of a video that was said in seconds; all of a file that was cut to it before."""
+    if not source.is_video_file:
+        raise ConfigError(
+            "has no frame rate, so times do not apply; give start_frame and end_frame"
+        )
     start, end = seconds
-    length = known.frames / known.fps if known.fps else 0.0
+    length = known.frames / known.fps if known.fps and not source.is_part else 0.0
     if end is not None and 0 < length < min(end - BEYOND, LONGER * (end - start)):
         return replace(source, seconds=None)
     # Others than MP4 would have to be read to their end to tell.
@@ -146,6 +156,12 @@ class _Length(NamedTuple):
 
 
 def _probe(source: Source) -> _Length:
+    if source.is_folder:
+        files = frame_files(source)
+        return _Length(len(files), 0.0, True, check_image(files[0]) if files else (0, 0))
+    if source.is_array:
+        count, height, width, _ = read_array(source.path).shape
+        return _Length(count, 0.0, True, (height, width))
     if (told := source.listing) is not None:
         return _Length(told.frames, told.fps, told.is_listed, (told.height, told.width))
     file, name = source.file(), str(source.path)

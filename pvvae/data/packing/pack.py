@@ -13,6 +13,7 @@ from pvvae.data.packing import first_release
 from pvvae.data.packing.alike import alike
 from pvvae.data.packing.copies import leave_out_copies
 from pvvae.data.packing.folder import FolderPacker
+from pvvae.data.packing.forecast import Forecast
 from pvvae.data.packing.headers import Header, read_headers
 from pvvae.data.packing.layouts.find import find_any
 from pvvae.data.packing.losses import Losses, fewer_frames
@@ -61,6 +62,7 @@ def pack(
     processes: int = 0,
     part: tuple[int, int] | None = None,
     on_headers: Callable[[Sequence[Header]], None] = lambda headers: None,
+    on_forecast: Callable[[Forecast], None] = lambda forecast: None,
     on_progress: Callable[[int, int], None] = lambda done, total: None,
 ) -> PackReport:
     """Pack ``source`` into ``out``, or into ``out/train`` and ``out/held_out``.
@@ -89,6 +91,7 @@ def pack(
             from the headers of all sources, which they read together.
         on_headers: called with what is known of all sources before any is decoded or a clip
             written; what it raises ends the call.
+        on_forecast: called with what is left to write, once it is known to fit on the disk.
         on_progress: called with the number of sources that were read, and of all.
 
     Raises:
@@ -149,10 +152,14 @@ def pack(
     if not sides.held_out:
         parts = [(out if held_out_fraction == 0 else out / "train", sides.train)]
     packers = [_packer(folder, chosen, headers, settings) for folder, chosen in parts]
+    left = [[p.headers[s.name] for s in work.sources] for p in packers for work in p.works]
+    forecast = Forecast(left, settings)
+    forecast.check_space(out)
+    on_forecast(forecast)
     try:
         if _read(packers, processes=processes, part=part, on_progress=on_progress):
             _check_clips(packers)
-            if drop_copies and sides.held_out:
+            if drop_copies and sides.held_out and not found.are_episodes:
                 note = leave_out_copies(*packers, is_given=sides.is_given)
                 sides.notes.extend([note] if note else [])
             else:
@@ -173,7 +180,8 @@ def pack(
     if check == "headers" and not all(folder.already_done for folder in folders):
         sides.notes.append(BELIEVED)
     sides.notes.extend(folder.enlarged for folder in folders if folder.enlarged)
-    return PackReport(folders=folders, notes=tuple(sides.notes), same=_same(folders))
+    same = () if found.are_episodes else _same(folders)
+    return PackReport(folders=folders, notes=tuple(sides.notes), same=same)
 
 
 def _complete(

@@ -2,13 +2,14 @@
 
 import json
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from pvvae import formats
 from pvvae.config.reading import expected_form, parse_json
 from pvvae.data.shards.samples import Shard
+from pvvae.data.video.flaws import Flaws
 
 RECORDS = "sources.jsonl"
 """In a packed folder: a line for the tars of each unit, followed by one for each of its sources."""
@@ -62,6 +63,8 @@ class SourceRecord:
     """Why the source, or a part of it, gave no clip."""
     copy_of: str = ""
     """Name of a held-out source that looks the same, for which this one is not trained on."""
+    flaws: Flaws = field(default_factory=Flaws)
+    """Black bars and repeated frames; only written if there are any."""
 
     @property
     def identity(self) -> Identity:
@@ -88,7 +91,14 @@ class SourceRecord:
         """What ``unit_lines`` wrote of one."""
         clips = tuple(ClipPlace(*clip) for clip in data["clips"])
         tuples = {name: tuple(data[name]) for name in ("cuts", "looks", "stored", "reasons")}
-        return cls(**data | tuples | {"clips": clips})
+        flaws = Flaws(**{name: tuple(value) for name, value in data.get("flaws", {}).items()})
+        return cls(**data | tuples | {"clips": clips, "flaws": flaws})
+
+    def to_json(self) -> dict[str, Any]:
+        """The record as plain data."""
+        plain = dict(vars(self))
+        flaws = {name: value for name, value in vars(plain.pop("flaws")).items() if value}
+        return plain | {"flaws": flaws} if flaws else plain
 
 
 @dataclass(frozen=True)
@@ -107,7 +117,7 @@ def plain_key(content: str) -> str:
 def unit_lines(unit: Unit) -> str:
     """The text of a unit in ``sources.jsonl``."""
     head = {"shards": [vars(shard) for shard in unit.shards]} | formats.stamp()
-    lines = [head, *map(vars, unit.sources)]
+    lines = [head, *map(SourceRecord.to_json, unit.sources)]
     return "".join(json.dumps(line) + "\n" for line in lines)
 
 

@@ -1,7 +1,7 @@
 """The printed summary of a packed folder: clips, rejects and their reasons."""
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -10,9 +10,12 @@ from pvvae.data.packing.records import RECORDS, Identity, SourceRecord, read_uni
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Source
 from pvvae.data.shards.samples import Reject, Shard
+from pvvae.data.video.flaws import Flaws, flaw_lines
 
 SHOWN = 20
 """Lines of a kind that are printed. Ours: a screen; all rejects are in the folder."""
+NAMED = 5
+"""Names in one line; ``pvvae data inspect`` lists all."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -33,14 +36,24 @@ class FolderReport:
     """Limits that cost sources, and which would not have."""
     enlarged: str = ""
     """How many sources were smaller than their clips, in words; empty for none."""
+    num_classes: int = 0
+    """Classes that have a clip in this folder."""
+    partly_used: frozenset[str] = frozenset()
+    """Sources among the rejects that gave clips: only a part of them is left out."""
+    flaws: tuple[str, ...] = ()
+    """Lines about black bars and repeated frames."""
 
     def __str__(self) -> str:
+        rejected = {reject.source for reject in self.rejects} - self.partly_used
+        classes = "1 class" if self.num_classes == 1 else f"{self.num_classes or 'no'} classes"
         return (
             f"{self.folder}: {self.num_clips} clips of {self.num_sources} videos and images in "
             f"{self.num_shards} shards, {self.num_bytes / 1e6:.1f} MB, "
-            f"{len(self.classes)} classes, {len(self.rejects)} rejects"
+            + classes
+            + (f", {len(rejected)} rejected" if rejected else "")
             + (" (was already packed)" if self.already_done else "")
             + "".join(f"\n  {line}, into a new folder" for line in self.advice)
+            + "".join(f"\n  {line}" for line in self.flaws)
         )
 
 
@@ -61,15 +74,27 @@ class PackReport:
 
     def __str__(self) -> str:
         lines = [*map(str, self.folders), *(f"  {note}" for note in self.notes)]
-        lines += [f"  look the same: {', '.join(names)}" for names in self.same[:SHOWN]]
+        lines += [f"  look the same: {_some(names)}" for names in self.same[:SHOWN]]
         if len(self.same) > SHOWN:
             lines.append(f"  and {len(self.same) - SHOWN} more that look the same")
-        rejects = grouped(self.rejects)
-        lines += [f"  rejected {line}" for line in rejects[:SHOWN]]
+        rejects = reject_lines(self.rejects, {s for f in self.folders for s in f.partly_used})
+        lines += [f"  {line}" for line in rejects[:SHOWN]]
         if len(rejects) < len(self.rejects) or len(rejects) > SHOWN:
             where = " and ".join(str(folder.folder / RECORDS) for folder in self.folders)
             lines.append(f"  each of them with its reason: {where}")
         return "\n".join(lines)
+
+
+def _some(names: Sequence[str]) -> str:
+    more = f" and {len(names) - NAMED} more" if len(names) > NAMED else ""
+    return ", ".join(names[:NAMED]) + more
+
+
+def reject_lines(rejects: Sequence[Reject], used: Set[str]) -> list[str]:
+    """Lines about sources without a clip, then about skipped parts of the ``used`` ones."""
+    whole = grouped([reject for reject in rejects if reject.source not in used])
+    parts = grouped([reject for reject in rejects if reject.source in used])
+    return [*(f"rejected {line}" for line in whole), *(f"skipped shots: {line}" for line in parts)]
 
 
 def grouped(rejects: Sequence[Reject]) -> list[str]:
@@ -97,6 +122,9 @@ def folder_report(
     shards: list[Shard] = []
     clips: list[int] = []
     rejects: list[Reject] = []
+    labels: set[str | None] = set()
+    partly_used: set[str] = set()
+    flaws: list[tuple[str, Flaws]] = []
 
     def records() -> Iterator[SourceRecord]:
         for unit in read_units(folder / RECORDS):
@@ -105,6 +133,10 @@ def folder_report(
                 if (source := sources.get(record.identity)) is not None:
                     clips.append(len(record.used))
                     rejects.extend(Reject(source=source.name, reason=r) for r in record.rejected)
+                    if record.used:
+                        labels.add(source.label)
+                        partly_used.update([source.name] if record.rejected else [])
+                        flaws.append((source.name, record.flaws))
                 yield record
 
     losses = Losses.of(records(), settings)
@@ -119,4 +151,7 @@ def folder_report(
         already_done=already_done,
         advice=() if already_done else losses.advice(settings),
         enlarged="" if already_done else losses.enlargement(folder, settings),
+        num_classes=len(labels - {None}),
+        partly_used=frozenset(partly_used),
+        flaws=tuple(flaw_lines(flaws)),
     )

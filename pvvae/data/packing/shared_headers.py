@@ -11,9 +11,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from pvvae.data.packing.headers import Header, SourcesFrom, header_jobs, read_job
+from pvvae.data.packing.headers import AT_ONCE, Header, SourcesFrom, header_jobs, read_job
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Check, Source
+from pvvae.data.slow_loops import tracked
 from pvvae.data.video.listing import Listing
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
@@ -61,7 +62,8 @@ def read_headers_of_all(
                 found[start] = list(map(_header, some, known))
 
     helpers = min(processes, len(jobs) - 1)
-    for job, headers in work_off(left(), partial(read_job, settings, check), processes=helpers):
+    done = work_off(left(), partial(read_job, settings, check), processes=helpers)
+    for job, headers in tracked(done, f"reading headers, {AT_ONCE} at a time", few=4):
         found[job[0]] = headers
         with suppress(OSError, ConfigError):  # where nothing can be kept, each reads all
             write_text(place(job[1]), json.dumps(list(map(_plain, headers))), shared=True)

@@ -15,6 +15,7 @@ MOST = 1000
 """Videos that are held out then, at most. Ours: FVD's 2,048 clips, twice over."""
 
 ALONE = "one video alone: its end is held out, which is much like the rest"
+ONE_EPISODE = "there is only one episode, so none is held out"
 ONE_CLIP = "one clip alone: none is held out"
 """What those are told who have a single video."""
 
@@ -104,6 +105,8 @@ def choose_sides(
             raise ConfigError(f"--held-out-fraction: must be between 0 and 1, got {fraction}")
         is_one_file = len(groups) == 1 == len({s.whole for s in sources}) < len(sources)
         is_one_video = len({keys[n] for n in usable}) == 1 < len({contents[n] for n in usable})
+        if not chosen and is_one_video and found.are_episodes:
+            return Sides(train=_labelled(sources, notes), held_out=[], notes=[*notes, ONE_EPISODE])
         if not chosen and (is_one_file or is_one_video):
             return _by_parts(sources, headers, fraction=fraction, trained=trained, notes=notes)
         old = {key: {contents[name] for name in names} for key, names in groups.items()}

@@ -1,15 +1,20 @@
 """Sources to pack: videos, parts of videos, and images."""
 
 import re
-from collections.abc import Callable, Iterator
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
 from typing import Literal, NamedTuple
 
+import numpy as np
+
 from pvvae.data.file_names import printable
 from pvvae.data.packing.tree import OUTSIDE, told, tree_of
 from pvvae.data.shards.tars import Extent, read_extent
+from pvvae.data.slow_loops import tracked
+from pvvae.data.video.arrays import NPY, holds_clip, read_array
 from pvvae.data.video.images import (
     COMMON_IMAGE_SUFFIXES,
     IMAGE_SUFFIXES,
@@ -21,7 +26,7 @@ from pvvae.data.video.video import VIDEO_SUFFIXES, Frames, iterate_wanted
 from pvvae.errors import ConfigError
 
 Only = Literal["videos", "images"]
-KINDS: dict[Only, frozenset[str]] = {"videos": VIDEO_SUFFIXES, "images": IMAGE_SUFFIXES}
+KINDS: dict[Only, frozenset[str]] = {"videos": VIDEO_SUFFIXES | {NPY}, "images": IMAGE_SUFFIXES}
 """What each of the two may be called."""
 Check = Literal["frames", "headers"]
 """How a video is known to be whole: all of it is decoded, or its container is believed."""
@@ -51,6 +56,8 @@ class Source:
     """The part in seconds instead, until the file's rate is known."""
     may_be_cut: bool = False
     """Whether the file may already be the part that ``start`` and ``stop`` describe."""
+    is_part: bool = False
+    """Whether ``seconds`` are known to be of this file, even if it ends before them."""
     video: str | None = None
     """The recording that this was cut from, if others were too."""
     member: Member | None = None
@@ -72,6 +79,16 @@ class Source:
     def is_image(self) -> bool:
         """Whether this is a single image."""
         return self.suffix in IMAGE_SUFFIXES
+
+    @property
+    def is_array(self) -> bool:
+        """Whether this is a ``.npy`` clip."""
+        return self.suffix == NPY
+
+    @property
+    def is_video_file(self) -> bool:
+        """Whether FFmpeg reads it."""
+        return not (self.is_image or self.is_array or self.is_folder)
 
     @property
     def is_folder(self) -> bool:
@@ -96,6 +113,9 @@ class FoundSources:
     """What was passed over, in words; none if nothing was."""
     held_out: frozenset[str] = frozenset()
     """Names of those that the data set itself keeps from training."""
+    are_episodes: bool = False
+    """Whether all are views of separate recordings, such as a robot's episodes. Those look alike
+    without being copies, and the views of one are never split."""
 
 
 def find_sources(
@@ -114,12 +134,12 @@ def find_sources(
     Raises:
         ConfigError: for a missing folder, or one with nothing to pack.
     """
-    suffixes = KINDS[only] if only and not frame_folders else VIDEO_SUFFIXES | IMAGE_SUFFIXES
+    suffixes = KINDS[only] if only and not frame_folders else KINDS["videos"] | KINDS["images"]
     tree = tree_of(folder, suffixes=suffixes)
     passed_over, paths = tree.passed_over.copy(), set()
     common = {p.parent for p in tree.paths if p.suffix.lower() in COMMON_IMAGE_SUFFIXES}
-    for path in tree.paths:
-        if path.suffix.lower() in VIDEO_SUFFIXES or not frame_folders:
+    for path in _without_other_arrays(tree.paths, passed_over):
+        if path.suffix.lower() in KINDS["videos"] or not frame_folders:
             paths.add(path)
         elif path.parent in common and path.suffix.lower() not in COMMON_IMAGE_SUFFIXES:
             passed_over[path.suffix.lower()] += 1
@@ -127,6 +147,11 @@ def find_sources(
             paths.add(path.parent)
         else:
             passed_over[OUTSIDE] += 1
+    if not paths and passed_over.pop(OUTSIDE, 0):  # the folder itself is the one video
+        notes = [told(passed_over)] if passed_over else []
+        return FoundSources(
+            (Source(path=folder, name=printable(folder.resolve().name)),), (*notes,)
+        )
     if not paths:
         others = f" ({told(passed_over)})" if passed_over else ""
         known = " ".join(sorted(suffixes))
@@ -155,6 +180,24 @@ def find_sources(
     )
 
 
+def _without_other_arrays(paths: Sequence[Path], passed_over: Counter[str]) -> Sequence[Path]:
+    """Leave out and count the ``.npy`` files that only accompany clips: actions, depth, masks.
+
+    If there is no clip at all they stay, so that reading them says what is wrong.
+    """
+    arrays = [path for path in paths if path.suffix.lower() == NPY]
+    if not arrays:
+        return paths
+    videos = {path.with_suffix("") for path in paths if path.suffix.lower() in VIDEO_SUFFIXES}
+    twins = {path for path in arrays if path.with_suffix("") in videos}
+    others = {p for p in tracked(arrays, "checking arrays") if not (p in twins or holds_clip(p))}
+    if len(others) == len(paths):
+        return paths
+    passed_over.update(f"{NPY} beside a video of the same name" for _ in twins)
+    passed_over.update(f"{NPY} other than uint8 (T, H, W, 3)" for _ in others)
+    return [path for path in paths if path not in twins and path not in others]
+
+
 def reason_of(error: ConfigError | OSError, source: Source) -> str:
     """Why a source cannot be used, without its own path, which differs from one to the next."""
     if isinstance(error, OSError):
@@ -171,7 +214,7 @@ def iterate_source(source: Source, wanted: Callable[[], bool]) -> Iterator[Frame
     Raises:
         ConfigError: as the reader of its kind.
     """
-    if source.is_folder or source.is_image:
+    if not source.is_video_file:
         yield from iterate_pictures(source)
         return
     frames = iterate_wanted(source.file(), wanted, name=str(source.path), start=source.start)
@@ -179,13 +222,16 @@ def iterate_source(source: Source, wanted: Callable[[], bool]) -> Iterator[Frame
 
 
 def iterate_pictures(source: Source, *, start: int = 0) -> Iterator[Frames]:
-    """Frames (H, W, 3) of an image, or from the ``start``-th on of a folder of them.
+    """Frames (H, W, 3) of an image, or from the ``start``-th on of a folder or an array.
 
     Raises:
         ConfigError: if one cannot be read, or has another size than the first.
     """
     if source.is_image:
         yield read_image(source.file(), name=str(source.path))
+        return
+    if source.is_array:
+        yield from map(np.array, read_array(source.path)[source.start + start : source.stop])
         return
     size = None
     for path in frame_files(source)[source.start + start : source.stop]:

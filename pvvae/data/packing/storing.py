@@ -10,7 +10,9 @@ import numpy as np
 from pvvae.data.packing.alike import look
 from pvvae.data.packing.cutting import Cutting
 from pvvae.data.packing.encoding import ShotFile
+from pvvae.data.video.arrays import read_array
 from pvvae.data.video.frames import resize_short_side
+from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 
 LONGEST = 300
@@ -41,7 +43,9 @@ def stored(cutting: Cutting, *, again: bool = False) -> Iterator[Stored]:
         ConfigError: if it cannot be read to its end.
     """
     try:
-        if cutting.settings.store == "file":
+        if cutting.settings.store == "file" and cutting.source.is_array:
+            yield from _array_shots(cutting)
+        elif cutting.settings.store == "file":
             yield from _files(cutting, again=again)
         elif cutting.settings.store == "video" and not cutting.source.is_image:
             yield from _videos(cutting)
@@ -55,10 +59,21 @@ def stored(cutting: Cutting, *, again: bool = False) -> Iterator[Stored]:
 
 def _arrays(cutting: Cutting) -> Iterator[Stored]:
     for start, clip in cutting.clips():
-        file = io.BytesIO()
-        np.save(file, clip, allow_pickle=False)
-        frames, height, width, _ = clip.shape
-        yield Stored("npy", file.getvalue(), height, width, ((start, frames),))
+        yield _as_array(clip, start)
+
+
+def _array_shots(cutting: Cutting) -> Iterator[Stored]:
+    """Each shot at its own size. An array in a tar is read whole, so shots cannot share one."""
+    frames = read_array(cutting.source.path)[cutting.source.start :]
+    for start, length in cutting.shots():
+        yield _as_array(np.ascontiguousarray(frames[start : start + length]), start)
+
+
+def _as_array(clip: Frames, start: int) -> Stored:
+    file = io.BytesIO()
+    np.save(file, clip, allow_pickle=False)
+    frames, height, width, _ = clip.shape
+    return Stored("npy", file.getvalue(), height, width, ((start, frames),))
 
 
 def _files(cutting: Cutting, *, again: bool) -> Iterator[Stored]:
@@ -90,6 +105,7 @@ def _videos(cutting: Cutting) -> Iterator[Stored]:
             continue  # it ended the piece before, and is still shown
         last = at
         if kept % settings.stride == 0:
+            cutting.flaws.add(frame)
             small = resize_short_side(frame, settings.short_side)
             if file is None:
                 begin = at

@@ -2,10 +2,12 @@
 
 import os
 from collections import Counter
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 from pvvae.data.file_names import is_hidden
+from pvvae.data.slow_loops import tracked
 from pvvae.data.video.images import is_animation
 from pvvae.errors import ConfigError
 
@@ -43,19 +45,21 @@ def tree_of(folder: Path, *, suffixes: frozenset[str]) -> Tree:
     def closed(error: OSError) -> None:
         passed_over[CLOSED] += 1
 
-    for where, folders, files in os.walk(folder, onerror=closed):
-        hidden = [name for name in folders if is_hidden(name)]
-        linked = [name for name in folders if (Path(where) / name).is_symlink()]
-        folders[:] = sorted({*folders}.difference(hidden, linked))
-        passed_over[HIDDEN] += len(hidden)
-        passed_over[LINKED] += len({*linked}.difference(hidden))
-        for name in files:
-            path = Path(where) / name
-            reason = _passed_over(path, suffixes)
-            if reason is None:
-                paths.append(path)
-            else:
-                passed_over[reason] += 1
+    def walk() -> Iterator[Path]:
+        for where, folders, files in os.walk(folder, onerror=closed):
+            hidden = [name for name in folders if is_hidden(name)]
+            linked = [name for name in folders if (Path(where) / name).is_symlink()]
+            folders[:] = sorted({*folders}.difference(hidden, linked))
+            passed_over[HIDDEN] += len(hidden)
+            passed_over[LINKED] += len({*linked}.difference(hidden))
+            yield from map(Path(where).joinpath, files)
+
+    for path in tracked(walk(), "listing files"):
+        reason = _passed_over(path, suffixes)
+        if reason is None:
+            paths.append(path)
+        else:
+            passed_over[reason] += 1
     return Tree(tuple(sorted(paths)), +passed_over)
 
 

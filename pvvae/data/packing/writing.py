@@ -70,7 +70,7 @@ def do_work(work: UnitWork, begins: Callable[[int], None]) -> None:
         mark = writer.mark()
         try:
             record = _packed(source, record, writer, work.settings, whole.get(source.whole))
-            if record.clips and work.settings.store == "file":
+            if record.clips and work.settings.store == "file" and not source.is_array:
                 whole[source.whole] = record
         except ConfigError as error:
             writer.back_to(mark)
@@ -130,7 +130,7 @@ def _packed(
     Raises:
         ConfigError: if it cannot be read to its end; its first clips may be written by then.
     """
-    is_video = not (source.is_image or source.is_folder)
+    is_video = source.is_video_file
     told = source.listing or (probe(source.file(), name=str(source.path)) if is_video else None)
     fps = told.fps if told else 0.0
     cutting = Cutting(source, settings, fps=fps)
@@ -168,6 +168,7 @@ def _packed(
         looks=ends_and_middle(cutting.looks),
         clips=tuple(places),
         reasons=tuple(cutting.reasons),
+        flaws=cutting.flaws.found(),
     )
 
 

@@ -23,10 +23,15 @@ def require_size(index: ShardIndex, *, frames: int, height: int, width: int) -> 
         first = index.sample(int(short[0]))
         advice = f"pack again with --{'frames' if name == 'frames' else 'short-side'} {least}"
         images = int((values[short] == 1).sum()) if name == "frames" else 0
-        if images:
+        if images == len(index):
+            advice = (
+                "all are single images; if they are the frames of videos, prepare them again with "
+                "--frame-folders,"
+            )
+        elif images:
             advice = (
                 f"{images} of them are images, which are no part of longer clips: pack the "
-                "videos alone (--only videos)"
+                "frames of videos with --frame-folders, or the videos alone (--only videos)"
             )
         raise ConfigError(
             f"{index.where}: {len(short)} of {len(index)} samples have too few {_kind(name)}: "

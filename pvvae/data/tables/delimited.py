@@ -8,8 +8,10 @@ from dataclasses import dataclass
 from itertools import chain, islice, zip_longest
 from pathlib import Path
 
+from pvvae.data.tables.formulas import unguarded
 from pvvae.data.tables.names import KNOWN, folded
 from pvvae.data.tables.row import Row
+from pvvae.data.video.arrays import NPY
 from pvvae.data.video.images import IMAGE_SUFFIXES
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.errors import ConfigError, quoted
@@ -17,7 +19,7 @@ from pvvae.errors import ConfigError, quoted
 SEPARATORS = ",;\t| "
 HEADER_WITHIN = 50
 """Lines in which the header is looked for."""
-SUFFIX = "(?i:" + "|".join(map(re.escape, sorted(VIDEO_SUFFIXES | IMAGE_SUFFIXES))) + ")"
+SUFFIX = "(?i:" + "|".join(map(re.escape, sorted(VIDEO_SUFFIXES | IMAGE_SUFFIXES | {NPY}))) + ")"
 NAMES_FILE = re.compile(rf"""\S{SUFFIX}(?:["'\s,;|]|$)""")
 END = "\0"
 """Appended to the input; it ends up inside a cell if a quote is never closed."""
@@ -57,7 +59,7 @@ def delimited_rows(
         )
     # Unquoted separators are harmless in a last column of free text, if it is the only such column.
     may_overflow = [name for name in header.names if folded(name) not in known] == header.names[-1:]
-    width = len(header.names)
+    names, width = list(map(unguarded, header.names)), len(header.names)
     for number, cells in _records(path, chain(head[header.number :], lines), header):
         if _is_comment(" ".join(cells)):
             note("lines that begin with # are comments")
@@ -67,7 +69,7 @@ def delimited_rows(
                     f"{path}: row {number} has {len(cells)} cells and the header has {width}; put "
                     f"double quotes around cells that contain {header.separator!r}"
                 )
-            named = dict(zip_longest(header.names, cells[:width], fillvalue=""))
+            named = dict(zip_longest(names, map(unguarded, cells[:width]), fillvalue=""))
             yield Row(path, number, named, decimal_comma=header.separator == ";")
 
 

@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from pvvae.config.reading import expected_form
+from pvvae.data.slow_loops import tracked
 from pvvae.data.tables.delimited import delimited_rows
 from pvvae.data.tables.json_rows import json_rows
 from pvvae.data.tables.names import KNOWN, folded
@@ -39,7 +40,7 @@ class TableReader:
         known = {folded(name) for names in (self._wanted, *KNOWN.values()) for name in names}
         is_kept: dict[str, bool] = {}
         rows = []
-        for row in self:
+        for row in tracked(self, f"reading rows of {self.path.name}"):
             is_kept |= {name: folded(name) in known for name in row.cells if name not in is_kept}
             cells = {name: value for name, value in row.cells.items() if is_kept[name]}
             rows.append(Row(row.path, row.number, cells, row.decimal_comma))

@@ -16,6 +16,7 @@ from PIL import Image, ImageOps, UnidentifiedImageError
 from pvvae.config.reading import MISTAKES
 from pvvae.data.video.alpha import on_white
 from pvvae.data.video.decoding import source_name
+from pvvae.data.video.profiles import in_srgb
 from pvvae.errors import ConfigError
 
 WIDE = 257
@@ -24,6 +25,8 @@ ORIENTATION = 0x0112  # EXIF's tag
 _DEPTH = 24
 """Where a PNG has the bits of a channel: behind signature, length, name, width and height of its
 first chunk (PNG specification, section 11.2.1)."""
+_COLOURED = 2
+"""The bit of the colour type, which follows the depth, that grey images lack."""
 _CHANNELS = {"gray16be": 1, "ya16be": 2, "rgb48be": 3, "rgba64be": 4}
 """FFmpeg's names of PNG's kinds of 16-bit pixels."""
 _EXACT = ("1", "L", "LA", "P", "PA", "RGB", "RGBA", "CMYK", "YCbCr")
@@ -51,7 +54,8 @@ def read_image(
 ) -> NDArray[np.uint8]:
     """One image (H, W, 3), turned and mirrored as its EXIF says.
 
-    Transparent pixels are shown on white; without ``composite`` they keep their hidden colours.
+    Colours are converted from its ICC profile to sRGB, and transparent pixels are shown on white.
+    Without ``composite``, all pixels keep their stored levels.
 
     Raises:
         ConfigError: naming the file and the reason; for an animation, and for floats too.
@@ -126,7 +130,7 @@ def _rgb_levels(image: Image.Image, data: bytes, *, composite: bool) -> NDArray[
     Args:
         image: as Pillow opened it.
         data: the bytes of its file.
-        composite: whether transparent pixels are shown on white.
+        composite: whether the profile is applied, and transparent pixels are shown on white.
 
     Raises:
         ValueError: if it is an animation or has several pages, or its numbers are no levels
@@ -143,14 +147,18 @@ def _rgb_levels(image: Image.Image, data: bytes, *, composite: bool) -> NDArray[
         _check_tiff(image)
     image.load()  # all of it, checksums too
     turn = image.getexif().get(ORIENTATION, 1)
+    profile = image.info.get("icc_profile") if composite else None
     if image.format == "PNG" and data[_DEPTH : _DEPTH + 1] == b"\x10":
         image = Image.fromarray(_of_16_bits(data))
+        if not data[_DEPTH + 1] & _COLOURED:
+            image = image.convert("LA" if image.mode == "RGBA" else "L")
     elif image.mode not in _EXACT:
         raise ValueError(f"has pixels of a kind that is not read (Pillow's {image.mode})")
     if image.has_transparency_data:
-        rgba = np.asarray(image.convert("RGBA"))
-        image = Image.fromarray(on_white(rgba[..., :3], rgba[..., 3]) if composite else rgba)
-    colours = image.convert("RGB")
+        image = image.convert("LA" if image.mode in ("L", "LA") else "RGBA")
+    colours = in_srgb(image, profile)
+    if composite and image.has_transparency_data:
+        colours = Image.fromarray(on_white(np.asarray(colours), np.asarray(image)[..., -1]))
     colours.getexif()[ORIENTATION] = turn
     return np.asarray(ImageOps.exif_transpose(colours))
 

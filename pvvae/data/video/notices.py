@@ -6,7 +6,8 @@ from functools import cache
 
 
 @cache
-def announce(adjustment: str) -> None:
+def announce(adjustment: str, *, changed: bool = True) -> None:
     """Print one line per kind of adjustment and reading process, on the first rank only."""
     if os.environ.get("RANK", "0") == "0":
-        print(f"{adjustment}; these pixels differ from what pvvae 0.1.0 read", file=sys.stderr)
+        since = "; these pixels differ from what pvvae 0.1.0 read" if changed else ""
+        print(adjustment + since, file=sys.stderr)

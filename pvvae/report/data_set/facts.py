@@ -2,7 +2,8 @@
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from pathlib import Path
 
@@ -11,8 +12,10 @@ import numpy as np
 from pvvae.addresses import is_remote
 from pvvae.data.packing.alike import Looks
 from pvvae.data.packing.records import RECORDS, SourceRecord, read_units
+from pvvae.data.shards.clip import read_clip
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.remote import RemoteFolder
+from pvvae.data.video.flaws import flaw_lines, flaws_of
 from pvvae.errors import ConfigError
 
 SHAPES = ((1, 1), (5, 4), (4, 3), (3, 2), (16, 10), (16, 9), (37, 20), (21, 9))
@@ -23,6 +26,8 @@ CUTS = (0, 1, 3, 10, 30)
 """Numbers of cuts at which sources are divided. Ours."""
 KEYS = (12, 30, 60, 120, 250)
 """Frames from one key frame to the next at which videos are divided. Ours; 250 is x264's most."""
+SAMPLED, FRAMES = 12, 17
+"""Clips that are searched for flaws, and their frames. Ours: seconds of decoding at 1080p."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -49,6 +54,8 @@ class DataFacts:
     """Clips that are not trained on, since they look like held-out ones."""
     enlarged: int = 0
     """Sources whose clips are larger than they are."""
+    flaws: tuple[str, ...] = ()
+    """Lines about black bars and repeated frames."""
 
 
 def data_facts_of(folder: Path | str, *, name: str) -> DataFacts:
@@ -78,12 +85,27 @@ def data_facts_of(folder: Path | str, *, name: str) -> DataFacts:
         looks = tuple((record.name, record.looks) for record in records if record.used)
         copies = sum(len(record.clips) for record in records if record.copy_of)
         enlarged = sum(record.is_enlarged for record in records)
+        flaws = flaw_lines((record.name, record.flaws) for record in records if record.used)
         found = {"looks": looks, "copies": copies, "enlarged": enlarged}
+        found["flaws"] = tuple(flaws) or _sampled_flaws(index)
         return DataFacts(**vars(facts) | found)
     columns = (index.column(name).tolist() for name in ("frames", "height", "width", "fps"))
     for length, height, width, fps in zip(*columns, strict=True):
         _count_one(facts, length, height, width, fps)
-    return facts
+    return replace(facts, flaws=_sampled_flaws(index))
+
+
+def _sampled_flaws(index: ShardIndex) -> tuple[str, ...]:
+    """The flaws of a few clips, for shards whose frames were not looked at when they were made."""
+    found = []
+    for i in np.unique(np.linspace(0, len(index) - 1, SAMPLED).round().astype(int)).tolist():
+        sample = index.sample(i)
+        for frames in dict.fromkeys((min(sample.frames or FRAMES, FRAMES), 1)):
+            with suppress(ConfigError):  # training names damaged clips
+                clip = read_clip(index, i, frames=frames, choose=lambda starts: starts // 2)
+                found.append((sample.source, flaws_of(clip)))
+                break
+    return tuple(flaw_lines(found, what="sampled clips"))
 
 
 def _records_of(folder: Path | str) -> Path:

@@ -10,7 +10,7 @@ import numpy as np
 
 from pvvae.data.mixture import MoreData
 from pvvae.data.packing.alike import alike
-from pvvae.data.packing.report import grouped
+from pvvae.data.packing.report import reject_lines
 from pvvae.data.shards.clip import read_clip
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.frames import resize_short_side
@@ -77,7 +77,7 @@ def write_page(
         ),
         Section(key="counts", head="Counts", body="".join(map(_counts, parts))),
         Section(key="alike", head="Looking the same", body=_alike(parts)),
-        Section(key="rejects", head="Rejects", body="".join(map(_rejects, parts))),
+        Section(key="rejects", head="Left out", body="".join(map(_rejects, parts))),
     ]
     text = shell(
         sections,
@@ -144,6 +144,7 @@ def _counts(part: DataFacts) -> str:
         lines += f"<p>{of} videos and images were enlarged when packed.</p>"
     if part.copies:
         lines += f"<p>{part.copies:,} clips are left out, since they look like held-out ones.</p>"
+    lines += "".join(f'<p class="notice">{escape(line)}</p>' for line in part.flaws)
     return f'<h3>{escape(part.name)}</h3>{lines}<div class="grid thirds">{body}</div>'
 
 
@@ -187,7 +188,8 @@ def _rejects(part: DataFacts) -> str:
     rejects = part.index.rejects
     if not rejects:
         return ""
-    reasons = "".join(f"<li>{escape(line)}</li>" for line in grouped(rejects))
+    used = {name.decode() for name in np.unique(part.index.column("source")).tolist()}
+    reasons = "".join(f"<li>{escape(line)}</li>" for line in reject_lines(rejects, used))
     rows = "".join(
         f"<tr><th>{escape(reject.source)}</th><td>{escape(reject.reason)}</td></tr>"
         for reject in rejects[:REJECTS]

@@ -7,10 +7,12 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from pvvae.data.packing.tree import tree_of
+from pvvae.data.slow_loops import tracked
+from pvvae.data.video.arrays import NPY, holds_clip
 from pvvae.data.video.images import IMAGE_SUFFIXES
 from pvvae.data.video.video import VIDEO_SUFFIXES
 
-MEDIA = VIDEO_SUFFIXES | IMAGE_SUFFIXES
+MEDIA = VIDEO_SUFFIXES | IMAGE_SUFFIXES | {NPY}
 KINETICS_REPLACEMENTS = "replacement_for_corrupted_k400"
 """Files in this folder supersede their namesakes."""
 
@@ -26,7 +28,7 @@ class FileLookup:
         """``names`` are all that the table lists: a file never goes to another row's name."""
         self.folder = folder
         self._files: dict[str, list[Path]] = defaultdict(list)
-        for path in tree_of(folder, suffixes=MEDIA).paths:
+        for path in tracked(tree_of(folder, suffixes=MEDIA).paths, "indexing files"):
             for tail in self._tails_of(path):
                 self._files[tail].append(path)
         listed = {_without_suffix(_normal(name)) for name in names}
@@ -55,6 +57,8 @@ class FileLookup:
                 for path in self._files.get(tail, ())
                 if suffix in ("", path.suffix.lower()) and not self._is_another(path, stem, tail)
             ]
+            if not suffix:  # an array without its suffix in the table may be features or actions
+                files = [p for p in files if p.suffix.lower() != NPY or holds_clip(p)]
             if not files:
                 continue
             files = [p for p in files if p.suffix.lower() in VIDEO_SUFFIXES] or files  # thumbnails

@@ -6,6 +6,8 @@ from pathlib import Path
 
 from pvvae.data.file_names import is_hidden
 from pvvae.data.packing.layouts.columns import TABLES, read_rows
+from pvvae.data.packing.layouts.lerobot import lerobot_roots, with_episodes
+from pvvae.data.packing.layouts.numbered_frames import frame_folder_note
 from pvvae.data.packing.layouts.recordings import with_recordings
 from pvvae.data.packing.layouts.split_folders import side, split_folder
 from pvvae.data.packing.layouts.table import table_sources
@@ -13,6 +15,7 @@ from pvvae.data.packing.layouts.tar_files import tar_sources
 from pvvae.data.packing.layouts.ucf101 import test_clips
 from pvvae.data.packing.sources import FoundSources, Only, Source, find_sources
 from pvvae.data.tables.names import matching
+from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.errors import ConfigError
 
 KINETICS = {"label", "youtube_id", "time_start", "time_end"}
@@ -40,7 +43,7 @@ def find_any(
     """All videos and images of a folder, a table or a list.
 
     Args:
-        place: folders of files, UCF101, Kinetics, RealEstate10K, ImageNet, shards, or a table.
+        place: folders of files, a data set in a known layout, shards, or a table.
         files: folder with the files of a table; its own by default.
         columns: names of the table's columns, by field of ``Columns``.
         split: which of UCF101's splits is held out.
@@ -81,10 +84,19 @@ def _find_files(
             frozenset().union(*(one.held_out for one in found)),
         )
     addresses = _clip_addresses(place) if place.is_dir() else {}
-    found_there = find_sources(place, frame_folders=frame_folders or bool(addresses), only=only)
+    try:
+        found_there = find_sources(place, frame_folders=frame_folders or bool(addresses), only=only)
+    except ConfigError:
+        if not (place.is_dir() and lerobot_roots(place)):
+            raise
+        found_there = FoundSources(())  # the metadata says better what is missing
+    videos = [source.path for source in found_there.sources if source.suffix in VIDEO_SUFFIXES]
+    # Loose images inside such a data set can still be packed, by naming their own folder.
+    if (videos or not found_there.sources) and (roots := lerobot_roots(place, videos)):
+        return _by_folders(place, with_episodes(place, roots, found_there))
     # img2dataset writes folders of numbers, each with a table of the same name: no classes.
     numbered = {source.path.parent for source in found_there.sources}
-    numbered = {folder for folder in numbered if folder.with_suffix(".parquet").is_file()}
+    numbered = {f for f in numbered if f.name and f.with_suffix(".parquet").is_file()}
     sources = [
         replace(
             source,
@@ -94,7 +106,10 @@ def _find_files(
         for source in found_there.sources
     ]
     held_out = test_clips(place, sources, split=split)
-    return _by_folders(place, replace(found_there, sources=tuple(sources), held_out=held_out))
+    images = (s.name for s in sources if s.is_image and s.path.parent not in numbered)
+    hint = "" if only == "images" else frame_folder_note(images)
+    notes = (*found_there.notes, *filter(None, [hint]))
+    return _by_folders(place, FoundSources(tuple(sources), notes, held_out))
 
 
 def _kinetics(folder: Path) -> list[Path]:

@@ -9,6 +9,7 @@ from typing import Any
 
 from pvvae.data.packing.layouts.ucf101 import recording
 from pvvae.data.packing.sources import FoundSources, Source
+from pvvae.data.slow_loops import tracked
 from pvvae.data.tables.names import KNOWN, matching
 
 CLIP_NAMES = (
@@ -21,7 +22,7 @@ CLIP_NAMES = (
 def with_recordings(found: FoundSources) -> FoundSources:
     """Fill in each source's video from the JSON file beside it, or else from its name."""
     sources, unreadable = [], []
-    for source in found.sources:
+    for source in tracked(found.sources, "grouping clips by video"):
         if source.video in (None, str(source.path)):
             try:
                 video = _from_sidecar(source)
@@ -46,7 +47,9 @@ def recording_in(facts: Mapping[str, Any]) -> str | None:
 
 
 def _from_sidecar(source: Source) -> str | None:
-    if source.member or not (path := source.path.with_suffix(".json")).is_file():
+    if source.member or source.path.name in ("", ".."):
+        return None
+    if not (path := source.path.with_suffix(".json")).is_file():
         return None
     facts = json.loads(path.read_bytes())
     return recording_in(facts) if isinstance(facts, dict) else None

@@ -8,6 +8,7 @@ from pvvae.data.file_names import printable
 from pvvae.data.packing.layouts.file_lookup import AmbiguousNameError, FileLookup
 from pvvae.data.packing.layouts.split_folders import side
 from pvvae.data.packing.sources import FoundSources, Source
+from pvvae.data.slow_loops import tracked
 from pvvae.data.tables.names import KNOWN, describe, matching
 from pvvae.data.tables.reader import TableReader
 from pvvae.data.tables.row import Row
@@ -85,10 +86,11 @@ def table_sources(
         raise ConfigError(f"{path}: lists nothing")
     columns = choose_columns(path, names, chosen or {})
     table.note(describe(names, asdict(columns)))
-    places = FileLookup(files or path.parent, (row.text(columns.file) for row in rows))
+    listed = (row.text(columns.file) for row in tracked(rows, "collecting file names"))
+    places = FileLookup(files or path.parent, listed)
     sources: dict[str, Source] = {}
     held_out, twice = set(), 0
-    for row in rows:
+    for row in tracked(rows, "finding files"):
         try:
             clips = list(_sources(row, columns, places)) if row.text(columns.file) else []
         except AmbiguousNameError as error:

@@ -1,3 +1,4 @@
+import numpy as np
 import pytest
 
 from pvvae.data.packing.losses import fewer_frames
@@ -5,6 +6,7 @@ from pvvae.data.packing.pack import pack
 from pvvae.data.packing.report import grouped
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.shards.samples import Reject
+from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.report.data_set.facts import data_facts_of
 from pvvae.report.data_set.page import write_page
@@ -70,3 +72,15 @@ def test_rejects_of_one_reason_are_one_line_and_the_commonest_comes_first():
         "2, such as 9.mp4: has 9 of the 17 frames",
         "a.txt: not a video",
     ]
+
+
+def test_a_folder_counts_its_own_classes_and_rejects_no_video_that_it_uses(tmp_path):
+    for name, shots in {"cat/a": [5, 3], "dog/b": [6], "fox/c": [7], "fox/d": [3]}.items():
+        frames = [np.full((n, 16, 16, 3), 50 + 150 * i, np.uint8) for i, n in enumerate(shots)]
+        write_video(tmp_path / f"in/{name}.mp4", np.concatenate(frames), fps=25)
+    options = {"frames": 5, "short_side": 16, "drop_cuts": True, "held_out": ["dog/*"]}
+    report = pack(tmp_path / "in", tmp_path / "out", **options)
+    train, held_out = (str(folder).splitlines()[0] for folder in report.folders)
+    assert train.endswith(", 2 classes, 1 rejected") and held_out.endswith(", 1 class")
+    assert "rejected fox/d.mp4" in str(report) and "rejected cat" not in str(report)
+    assert "skipped shots: cat/a.mp4: has 3 of the 5 frames" in str(report)
