@@ -1,6 +1,7 @@
 """``pvvae study``: runs a study's file and writes its page."""
 
 import argparse
+import sys
 from typing import TYPE_CHECKING
 
 from arch.ranges import Count, Seed
@@ -69,6 +70,9 @@ def add(commands: "Commands") -> None:
         "--dry-run", action="store_true", help="print what would be done; do nothing"
     )
     study.add_argument("--report", action="store_true", help="run nothing; write the page")
+    study.add_argument(
+        "--pilot", action="store_true", help="run even with too few sizes or seeds for an answer"
+    )
     stale = study.add_mutually_exclusive_group()
     stale.add_argument("--rerun", action="store_true", help="run stale cells again")
     stale.add_argument(
@@ -78,7 +82,7 @@ def add(commands: "Commands") -> None:
 
 
 def _study(arguments: argparse.Namespace) -> int:
-    from launchers.studies.request import read
+    from launchers.studies.request import read, taken
     from launchers.studies.show import plan_lines
     from pvvae.study.spec.expansion import RUNS
 
@@ -87,6 +91,15 @@ def _study(arguments: argparse.Namespace) -> int:
         overrides.append(f"at_once={arguments.at_once}")
     asked = read(arguments.file, overrides, seeds=arguments.seeds, only=arguments.only)
     arguments.folder = asked.folder
+    if not arguments.report:
+        for line in _shortcomings(asked, pilot=arguments.pilot):
+            # With --slurm, the output may be a script.
+            print(f"warning: {line}", file=sys.stderr if arguments.slurm else sys.stdout)
+    elif not (asked.is_begun or any(taken(asked.study, asked.whole).values())):
+        raise ConfigError(
+            f"{asked.folder}: no run or outcome of this study is there, so there is nothing to "
+            "report; check `folder`, or run the study without --report"
+        )
     if arguments.slurm:
         return _slurm(asked, arguments)
     print("\n".join(plan_lines(asked, commands=arguments.dry_run)), flush=True)
@@ -103,6 +116,23 @@ def _study(arguments: argparse.Namespace) -> int:
     if arguments.report:
         return _report(asked)
     return _run(_fresh(asked, arguments), asked, arguments)
+
+
+def _shortcomings(asked: "StudyRequest", *, pilot: bool) -> list[str]:
+    """Why a pilot, a released study or a begun one cannot answer its questions.
+
+    Raises:
+        ConfigError: with the first reason, for any other study.
+    """
+    from pvvae.study.spec.answerable import inherited_shortcomings, is_released, shortcomings
+
+    # --seeds may run a part of the file's seeds now, and the others later.
+    found = shortcomings(asked.study, {*asked.study.seeds, *asked.reported.seeds})
+    if found and not (pilot or asked.is_begun or is_released(asked.path)):
+        inherited = inherited_shortcomings(asked.path)
+        if own := [line for line in found if line not in inherited]:
+            raise ConfigError(f"{asked.path}: {own[0]}, or run it anyway with --pilot")
+    return found
 
 
 def _fresh(asked: "StudyRequest", arguments: argparse.Namespace) -> "StudyRequest":

@@ -17,7 +17,7 @@ from pvvae.study.outcomes import read_outcomes
 from pvvae.study.runs.journal import Journal
 from pvvae.study.spec.added_keys import without_added_defaults
 from pvvae.study.spec.entries import Sets, StageEntry
-from pvvae.study.spec.expansion import Expansion, Task, Trial, expand
+from pvvae.study.spec.expansion import RUNS, Expansion, Task, Trial, expand
 from pvvae.study.spec.references import referred
 from pvvae.study.spec.study import Study, read_study
 
@@ -48,6 +48,11 @@ class StudyRequest:
     def folder(self) -> Path:
         """Folder of outcomes, page and runs."""
         return Path(self.study.folder)
+
+    @property
+    def is_begun(self) -> bool:
+        """Whether the study's own folder has a run or an outcome."""
+        return (self.folder / RUNS).is_dir() or bool(read_outcomes(self.folder))
 
     @property
     def reported(self) -> Study:

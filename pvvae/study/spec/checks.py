@@ -1,6 +1,7 @@
 """Validation of a study's file before anything is run."""
 
 import itertools
+import math
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 
@@ -12,6 +13,8 @@ from pvvae.study.spec.references import known, references
 
 DATA = ("unique_samples", "epochs", "steps")
 """Keys of an outcome's ``data``."""
+MOST_CELLS, MOST_TRIALS = 10_000, 100_000
+"""Cells of a study, and cells times seeds. Ours: hundreds of times those of any shipped study."""
 
 
 def check_study(study: DeclaredStudy) -> None:
@@ -21,10 +24,31 @@ def check_study(study: DeclaredStudy) -> None:
         ConfigError: saying where.
     """
     _check_whole(study)
+    check_size(study, len(study.seeds))
     _check_stages(study)
     _check_overlaps(study)
     _check_questions(study)
     _check_cells(study)
+
+
+def check_size(study: DeclaredStudy, num_seeds: int) -> None:
+    """Refuse a study that is too large to expand, without expanding it.
+
+    Raises:
+        ConfigError: with its size and the limit.
+    """
+    cells = len(study.cells) or math.prod(map(len, study.factors.values()))
+    if cells > MOST_CELLS:
+        count = f"{cells:,}" if cells < 10**15 else f"about 10^{math.log10(cells):.0f}"
+        raise ConfigError(
+            f"factors: {count} cells, and a study may have {MOST_CELLS:,}; use fewer values, or "
+            "list the combinations to run under `cells`"
+        )
+    if cells * num_seeds > MOST_TRIALS:
+        raise ConfigError(
+            f"seeds: {cells:,} cells x {num_seeds:,} seeds, and a study may have {MOST_TRIALS:,} "
+            "in all; use fewer of either"
+        )
 
 
 @contextmanager

@@ -15,6 +15,7 @@ from typing import Any
 from pvvae.errors import ConfigError
 from pvvae.run.folder import FREE_KEYS, FREE_WITHIN, bound
 from pvvae.study.outcomes import Arm, arm_name, is_any_complete, plain_name
+from pvvae.study.spec.checks import check_size
 from pvvae.study.spec.entries import Sets
 from pvvae.study.spec.references import references, referred
 from pvvae.study.spec.study import Study
@@ -115,6 +116,7 @@ def expand(study: Study, seeds: Sequence[int], resolve: Resolve) -> Expansion:
     Raises:
         ConfigError: for a config that its stage refuses, or stages that wait for one another.
     """
+    check_size(study, len(seeds))
     expander = _Expander(study, resolve)
     cells = tuple(expander.cell(arm, seed) for seed in seeds for arm in study.arms)
     _check_different(cells[: len(study.arms)])

@@ -1,0 +1,79 @@
+"""Studies that are refused before they run, or before they are expanded."""
+
+import re
+
+import pytest
+import yaml
+
+from launchers import cli
+from pvvae.config.shipped import ROOT
+from pvvae.errors import ConfigError
+from pvvae.study.spec.answerable import inherited_shortcomings, is_released, shortcomings
+from pvvae.study.spec.study import read_study
+
+
+@pytest.fixture
+def study(plain, path, capsys):
+    def give(*words):
+        path.write_text(yaml.safe_dump(plain, sort_keys=False))
+        status, said = cli.main(["study", str(path), *words]), capsys.readouterr()
+        return status, said.err + "".join(re.findall("warning: .*", said.out))
+
+    return give
+
+
+def as_law(plain, sizes):
+    plain["factors"] = {"size": {f"n{n}": {"vae": {"steps": n + 1}} for n in range(sizes)}}
+    plain["measures"]["psnr"]["better"] = "lower"
+    plain |= {"claims": [], "answer": {"kind": "scaling", "x": "steps", "y": "psnr"}}
+
+
+@pytest.mark.parametrize("words", [(), ("--dry-run",), ("--slurm",)])
+def test_a_claim_with_one_seed_is_refused_before_anything_is_written(words, study, tmp_path):
+    status, said = study("seeds=[0]", *words)
+    assert status == 2 and "claims need an interval" in said and said.count("\n") == 1
+    assert not (tmp_path / "study").exists()
+
+
+def test_pilots_and_begun_studies_get_a_warning_and_single_seeds_of_many_none(study, tmp_path):
+    assert study("--dry-run", "--seeds", "0") == (0, "")
+    status, said = study("seeds=[0]", "--dry-run", "--pilot")
+    assert status == 0 and said.startswith("warning: ")
+    (tmp_path / "study/runs").mkdir(parents=True)
+    assert study("seeds=[0]", "--dry-run") == (0, said)
+
+
+def test_a_law_needs_five_sizes_of_a_loss(study, plain):
+    as_law(plain, 4)
+    assert "needs 5 sizes, and curve 'all' has 4; add 1 more, or run" in study("--dry-run")[1]
+    as_law(plain, 5)
+    assert study("--dry-run") == (0, "")
+    assert "fitted to a loss" in study("--dry-run", "measures.psnr.better=higher")[1]
+
+
+def test_a_claim_about_a_row_that_is_not_run_is_refused(study):
+    status, said = study("cells=[{objective: baseline}]", "--dry-run", "--pilot")
+    assert status == 2 and "claims[0]: arm:" in said
+
+
+def test_a_released_study_passes_on_only_its_own_shortcomings(path):
+    released = ROOT / "studies/real_video.yaml"
+    path.write_text("extends: configs/studies/real_video.yaml\n")
+    assert is_released(released) and not is_released(path)
+    inherited = inherited_shortcomings(path)
+    assert inherited and set(shortcomings(read_study(path), [0, 1])) == inherited
+    assert set(shortcomings(read_study(path), [0])) > inherited
+
+
+def test_a_report_of_a_missing_folder_is_refused(study, tmp_path):
+    status, said = study(f"folder={tmp_path / 'missing'}", "--report")
+    assert status == 2 and "nothing to report" in said
+    assert not (tmp_path / "missing").exists()
+
+
+def test_a_billion_cells_are_refused_without_listing_them(ask, plain):
+    with pytest.raises(ConfigError, match="2 cells x 50,001 seeds"):
+        ask(seeds=list(range(50_001)))
+    plain["factors"] = {f"f{i}": {f"v{j}": {} for j in range(10)} for i in range(9)}
+    with pytest.raises(ConfigError, match="1,000,000,000 cells, and a study may have 10,000"):
+        ask()
