@@ -1,38 +1,65 @@
-"""Importing torchvision beside a torch that its binary was not built for."""
+"""Importing torchvision beside a torch that its binary was not built for.
+
+The wheel on the package index is a CUDA build. Beside a CPU torch its library does not load, and
+``import torchvision`` stops with "operator torchvision::nms does not exist", because it attaches
+shape functions to two operators of object detection without asking whether they are there. LPIPS
+and diffusers use no such operator, so declaring the two, without an implementation, is enough.
+
+An import hook does that, so that a user's own ``from diffusers import ...`` works too, as long as
+it comes after an import of ours.
+"""
 
 import importlib
 import sys
+import warnings
 
 import torch
 
 _SCHEMA = "(Tensor dets, Tensor scores, float iou_threshold) -> Tensor"
+_MISMATCH = (
+    "torchvision was not built for torch {}; reinstall both with one command from one index, as "
+    "https://pytorch.org/get-started shows"
+)
 
-# Registrations of a torch library live as long as the object that made them.
-_definitions: list[torch.library.Library] = []
+
+class _MissingOperators:
+    """Import hook that finds no module, but prepares for two of torchvision's."""
+
+    def __init__(self) -> None:
+        self.warns = True
+        # Registrations of a torch library live as long as the object that made them.
+        self._library: torch.library.Library | None = None
+
+    def find_spec(self, name: str, path: object = None, target: object = None) -> None:
+        if name == "torchvision":  # an earlier import may have failed halfway
+            for part in [part for part in sys.modules if part.startswith("torchvision.")]:
+                del sys.modules[part]
+        elif name == "torchvision._meta_registrations" and not hasattr(
+            torch.ops.torchvision, "nms"
+        ):
+            self._library = torch.library.Library("torchvision", "FRAGMENT")  # type: ignore[no-untyped-call]
+            for operator in ("nms", "qnms"):
+                self._library.define(operator + _SCHEMA)  # type: ignore[no-untyped-call]
+            if self.warns:
+                lost = "torchvision.ops will not work: "
+                warnings.warn(lost + _MISMATCH.format(torch.__version__), stacklevel=1)
+
+
+_HOOK = _MissingOperators()
+sys.meta_path.insert(0, _HOOK)
 
 
 def import_torchvision() -> None:
-    """Import torchvision; if its compiled operators are missing, declare them first.
-
-    The wheel on the package index is a CUDA build. Beside a CPU torch its library does not load,
-    and ``import torchvision`` stops with "operator torchvision::nms does not exist", because it
-    attaches shape functions to two operators of object detection without asking whether they are
-    there. The networks LPIPS needs use no such operator, so declaring the two (without an
-    implementation) is enough. Where the library loads nothing is declared: its own definitions
-    count.
+    """Import torchvision for a use that needs none of its compiled operators.
 
     Raises:
-        RuntimeError: torchvision's own, if it fails for another reason.
+        ImportError: if it is missing, or fails in another way; with the cause and the remedy.
     """
+    _HOOK.warns = False
     try:
         importlib.import_module("torchvision")
-    except RuntimeError as error:
-        if "torchvision::nms" not in str(error):
-            raise
-        for name in [name for name in sys.modules if name.partition(".")[0] == "torchvision"]:
-            del sys.modules[name]  # the halves of a failed import
-        definition = torch.library.Library("torchvision", "FRAGMENT")  # type: ignore[no-untyped-call]
-        for operator in ("nms", "qnms"):
-            definition.define(operator + _SCHEMA)  # type: ignore[no-untyped-call]
-        _definitions.append(definition)
-        importlib.import_module("torchvision")
+    except (RuntimeError, AttributeError, OSError) as error:
+        cause = str(error).partition("\n")[0]
+        raise ImportError(f"{_MISMATCH.format(torch.__version__)} ({cause})") from error
+    finally:
+        _HOOK.warns = True
