@@ -1,6 +1,8 @@
 """Merging configs, and ``key.path=value`` overrides."""
 
+import json
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from pvvae.config.reading import parse_yaml
@@ -53,6 +55,14 @@ def read_overrides(words: Sequence[str]) -> dict[str, Any]:
         values.pop(path, None)  # it is applied where it stands last
         values[path] = value
     return values
+
+
+def write_override(path: str, value: Any) -> str:
+    """The ``key.path=value`` word that :func:`read_overrides` reads as ``value``."""
+    with suppress(ConfigError):
+        if isinstance(value, str) and parse_yaml(value, path) == value:
+            return f"{path}={value}"
+    return f"{path}={json.dumps(value, ensure_ascii=False)}"
 
 
 def apply_values(data: Mapping[str, Any], values: Mapping[str, Any]) -> dict[str, Any]:
