@@ -9,11 +9,13 @@ from numpy.typing import NDArray
 from torch import Tensor
 from torch.nn import functional as F
 
-from arch.interface import Past, Posterior, Stream
+from arch.interface import Posterior, Stream
 from pvvae import distributed
+from pvvae.autoencoder.tile_pasts import TilePasts
 from pvvae.autoencoder.tiling import Tiles, Tiling
 from pvvae.data.clips import to_pixels, to_uint8
 from pvvae.errors import ConfigError
+from pvvae.metrics.psnr import frame_psnr
 from pvvae.model import PredictiveVAE
 
 Frames = NDArray[np.uint8]
@@ -37,14 +39,31 @@ class Rebuilder:
             tiling: how pictures are cut; None leaves them whole.
         """
         self._vae, self._frames, self._tiling = vae, frames, tiling
-        self._pasts: dict[int, tuple[Past, Past]] = {}
 
     def rebuild(self, video: Iterable[Frames]) -> Iterator[tuple[Frames, Frames]]:
         """Chunks (T, H, W, 3) of a video's frames (H, W, 3), each with what became of it."""
-        self._pasts = {}
         later = self._frames - 1 if self._streams else self._frames
-        for clip in windows(video, self._frames, later):
-            yield clip, self._chunk(clip)
+        before: TilePasts | None = None
+        try:
+            for clip in windows(video, self._frames, later):
+                after = TilePasts(distributed.device())
+                recon = self._chunk(clip, before, after)
+                if before is not None:
+                    before.close()
+                before = after if self._streams else None
+                yield clip, recon
+                del clip, recon  # before the next chunk is read
+        finally:
+            if before is not None:
+                before.close()
+
+    def scored(self, video: Iterable[Frames]) -> Iterator[tuple[Frames, float]]:
+        """Each rebuilt frame (H, W, 3) and its PSNR, holding only the current chunk, as uint8."""
+        for clip, recon in self.rebuild(video):
+            for i in range(len(clip)):
+                pair = unit(recon[i : i + 1]), unit(clip[i : i + 1])
+                yield recon[i].copy(), float(frame_psnr(*pair))
+            del clip, recon, pair
 
     @property
     def _streams(self) -> bool:
@@ -52,31 +71,40 @@ class Rebuilder:
         return self._vae.backbone.streams and self._frames > 1
 
     @torch.inference_mode()
-    def _chunk(self, clip: Frames) -> Frames:
+    def _chunk(self, clip: Frames, before: TilePasts | None, after: TilePasts) -> Frames:
+        """Only one row of tiles exists as floats at a time."""
         frames, height, width, _ = clip.shape
-        x = to_pixels(clip).to(distributed.device())
-        x = fill(self._vae, x, first=not self._pasts)
+        bands: Iterable[Tensor]
         if self._tiling is None:
-            recon = self._tile(x, 0)
+            bands = [self._tile(torch.from_numpy(clip), before, after)]
         else:
-            size = (x.shape[3], x.shape[4])
-            tiles = Tiles(*size, self._tiling, stride=self._vae.backbone.stride.space)
-            recon = tiles.blend([self._tile(tile, i) for i, tile in enumerate(tiles.split(x))])
-        whole: Frames = to_uint8(recon[:, :, :frames, :height, :width])[0]
-        return whole
+            stride = self._vae.backbone.stride.space
+            size = (height + -height % stride, width + -width % stride)
+            tiles = Tiles(*size, self._tiling, stride=stride)
+            parts = tiles.split(torch.from_numpy(clip).movedim(-1, 0))
+            bands = tiles.bands(self._tile(part.movedim(0, -1), before, after) for part in parts)
+        recon, top = np.empty_like(clip), 0
+        for band in bands:
+            bottom = min(top + band.shape[3], height)
+            for i in range(frames):
+                recon[i, top:bottom] = to_uint8(band[:, :, i : i + 1, : bottom - top, :width])[0, 0]
+            top = bottom
+            del band
+        return recon
 
-    def _tile(self, x: Tensor, index: int) -> Tensor:
-        """One tile of a chunk, which goes on where the same tile of the last chunk ended."""
+    def _tile(self, part: Tensor, before: TilePasts | None, after: TilePasts) -> Tensor:
+        """uint8 (T, H, W, 3) to padded pixels, going on where this tile of the last chunk ended."""
+        x = fill(self._vae, to_pixels(part).to(distributed.device()), first=before is None)
         if not self._streams:
             recon: Tensor = self._vae(x)[0]
             return recon
         encoder, decoder = self._vae.backbone.encoder, self._vae.backbone.decoder
         assert isinstance(encoder, Stream)
         assert isinstance(decoder, Stream)
-        seen, known = self._pasts.get(index, (None, None))
+        seen, known = (None, None) if before is None else before.take()
         moments, seen = encoder.stream(x, seen)
         recon, known = decoder.stream(Posterior.from_moments(moments).mean, known)
-        self._pasts[index] = seen, known
+        after.put((seen, known))
         return recon
 
 
@@ -84,8 +112,13 @@ def windows(frames: Iterable[Frames], first: int, later: int) -> Iterator[Frames
     """Consecutive clips of frames (H, W, 3), ``first``, then ``later``; the last has the rest."""
     rest = iter(frames)
     length = first
-    while clip := list(islice(rest, length)):
-        yield np.stack(clip)
+    while rows := list(islice(rest, length)):
+        clip = np.empty((len(rows), *rows[0].shape), rows[0].dtype)
+        while rows:  # unlike np.stack, this never holds all frames twice
+            clip[len(rows) - 1] = rows[-1]
+            rows.pop()
+        yield clip
+        del clip
         length = later
 
 

@@ -1,7 +1,8 @@
 """Tiled encoding and decoding of large pictures, blended where tiles overlap."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import islice
 
 import torch
 from torch import Tensor
@@ -60,11 +61,16 @@ class Tiles:
 
         Weights of neighbours add up to one, so what they agree on comes out as it was.
         """
-        rows = iter(tiles)
-        bands = [
-            self._join([next(rows) for _ in self._columns], self._columns, -1) for _ in self._rows
-        ]
-        return self._join(bands, self._rows, -2)
+        return torch.cat(list(self.bands(tiles)), dim=-2)
+
+    def bands(self, tiles: Iterable[Tensor]) -> Iterator[Tensor]:
+        """:meth:`blend` in bands (..., rows, W), holding one row of tiles at a time."""
+        rest, columns = iter(tiles), self._columns
+        rows = (
+            torch.cat(list(_faded(islice(rest, len(columns)), columns, -1)), dim=-1)
+            for _ in self._rows
+        )
+        return _faded(rows, self._rows, -2)
 
     def near_edges(self, distance: int) -> Tensor:
         """Where a seam would be: bool (H, W), within ``distance`` pixels of an edge inside."""
@@ -72,18 +78,24 @@ class Tiles:
         rows = _near(self._rows, height, distance)
         return rows[:, None] | _near(self._columns, width, distance)
 
-    def _join(self, parts: Sequence[Tensor], spans: Sequence[slice], dim: int) -> Tensor:
-        """One after the other along ``dim``; each fades in over what it shares with the last."""
-        whole = parts[0]
-        for part, span in zip(parts[1:], spans[1:], strict=True):
-            shared = whole.shape[dim] - span.start
-            done = whole.narrow(dim, 0, span.start)
-            ending, beginning = whole.narrow(dim, span.start, shared), part.narrow(dim, 0, shared)
+
+def _faded(parts: Iterable[Tensor], spans: Sequence[slice], dim: int) -> Iterator[Tensor]:
+    """Parts that overlap along ``dim`` as pieces that do not; each fades in over the last."""
+    ending: Tensor | None = None
+    coming = iter(parts)
+    for number, span in enumerate(spans, 1):
+        part = next(coming)
+        if ending is not None:
+            shared = ending.shape[dim]
             fade = ((torch.arange(shared, device=part.device) + 0.5) / max(shared, 1)).to(part)
             fade = fade if dim == -1 else fade[:, None]
-            rest = part.narrow(dim, shared, part.shape[dim] - shared)
-            whole = torch.cat([done, torch.lerp(ending, beginning, fade), rest], dim=dim)
-        return whole
+            beginning, rest = part.split([shared, part.shape[dim] - shared], dim)
+            part = torch.cat([torch.lerp(ending, beginning, fade), rest], dim=dim)
+            del beginning, rest
+        own = (spans[number].start if number < len(spans) else span.stop) - span.start
+        ending = part.narrow(dim, own, part.shape[dim] - own).clone()  # a view would keep all
+        yield part.narrow(dim, 0, own)
+        del part
 
 
 def _spans(length: int, tiling: Tiling) -> list[slice]:

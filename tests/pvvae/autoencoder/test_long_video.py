@@ -6,8 +6,10 @@ import torch
 
 from arch.interface import BackboneConfig
 from pvvae import config as codec
-from pvvae.autoencoder.long_video import Rebuilder, through
-from pvvae.autoencoder.tiling import Tiling
+from pvvae.autoencoder import tile_pasts
+from pvvae.autoencoder.long_video import Rebuilder, through, unit
+from pvvae.autoencoder.tiling import Tiles, Tiling
+from pvvae.metrics.psnr import frame_psnr
 from pvvae.model import PredictiveVAE
 from tests.arch.contract import awake
 from tests.tiny import CONFIGS
@@ -72,3 +74,21 @@ def test_a_rebuilder_begins_anew_with_each_video():
     rebuilder = Rebuilder(network, frames=5, tiling=None)
     first, again = ([recon for _, recon in rebuilder.rebuild(whole)] for _ in range(2))
     assert all(np.array_equal(a, b) for a, b in zip(first, again, strict=True))
+
+
+@pytest.mark.parametrize("name", ["cnn", "vit_causal"])
+def test_pasts_in_a_file_give_the_same_frames_and_each_has_its_psnr(name, monkeypatch):
+    network, whole, tiling = vae(name), video(11), Tiling(size=32, overlap=16)
+    expected = in_chunks(network, whole, tiling=tiling)
+    monkeypatch.setattr(tile_pasts, "IN_MEMORY", 0)
+    found, psnrs = zip(*Rebuilder(network, frames=5, tiling=tiling).scored(whole), strict=True)
+    assert np.array_equal(np.stack(found), expected)
+    assert psnrs == pytest.approx(frame_psnr(unit(expected), unit(whole))[0].tolist())
+
+
+def test_a_band_is_finished_before_the_next_row_of_tiles_is_computed():
+    picture = torch.rand(3, 112, 80)
+    tiles = Tiles(112, 80, Tiling(size=48, overlap=16), stride=16)
+    waiting = iter(tiles.split(picture))
+    assert torch.allclose(next(tiles.bands(waiting)), picture[:, :32])
+    assert len(list(waiting)) == len(tiles) - 2
