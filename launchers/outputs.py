@@ -6,6 +6,7 @@ has a note of what made it, and that same command may write there again.
 """
 
 import argparse
+import shutil
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -21,6 +22,7 @@ OWN = frozenset(
         *("checkpoints", "samples", "clips", "measured", "train", "held_out", "wandb", "wandb_id"),
         *("data_seen.json", "quarantine.jsonl", "ranks.jsonl", "stalls", "profile", ".lock"),
         *(".alive", "inherited.json", "baseline", "generator.json", "rate.json", "first.json"),
+        *("inputs.json", "samples.mp4"),
     )
 )
 """Names in a run folder that are the run's."""
@@ -105,6 +107,31 @@ def check_not_of_a_run(out: Path) -> None:
                 f"{out}: lies in the folder of the run {folder}, where only the run "
                 "itself writes; name another place"
             )
+
+
+def discard_results(run: Path, *, stage: str) -> None:
+    """Remove what a run of ``stage`` has computed, so that it begins anew; other files stay.
+
+    Raises:
+        ConfigError: for a training run, a run of another stage, or one that is running.
+    """
+    from pvvae.run.folder import is_run, read_config
+    from pvvae.run.process_lifetime import lock_folder
+
+    if not is_run(run):
+        return
+    stored = read_config(run)
+    if "steps" in stored or stored.get("stage") != stage:
+        what = "a training run" if "steps" in stored else f"a run of stage {stored.get('stage')}"
+        raise ConfigError(f"--overwrite: {run} is {what}, which is kept; choose another run=...")
+    with lock_folder(run):
+        # The record of the inputs goes last: until then, what is left is still refused as stale.
+        last = ("inputs.json", "data_seen.json")
+        for name in ("finished.json", *sorted(OWN - {".lock", "config.yaml", *last}), *last):
+            if (run / name).is_dir() and not (run / name).is_symlink():
+                shutil.rmtree(run / name)
+            else:
+                (run / name).unlink(missing_ok=True)
 
 
 def claim_folder(

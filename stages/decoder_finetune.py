@@ -11,6 +11,7 @@ from arch.ranges import Steps
 from pvvae.errors import ConfigError
 from pvvae.planning.flops import slot_counter
 from pvvae.pretrained.inherited import inherited_from
+from pvvae.pretrained.trained_clips import say_if_validated_on_training
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig
 from pvvae.vae.regularized import refuse_latent_losses
@@ -42,6 +43,9 @@ class Config(VAETrainingConfig):
         if self.teacher is not None:
             return teacher_facts(self.teacher)
         return inherited_from(self.init, frozen_encoder=True)
+
+    def check_held_out(self) -> None:
+        say_if_validated_on_training(self)
 
 
 def run(config: Config) -> None:

@@ -25,6 +25,7 @@ from pvvae.evaluation.stage import finish_with_results
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.i3d import SIDE, Side
 from pvvae.metrics.results import Results
+from pvvae.pretrained.trained_clips import say_if_trained_on
 from pvvae.pretrained.vae_source import check_trained, open_vae
 from pvvae.run.item_results import ItemResults
 from pvvae.run.resumable_items import ResumableItems
@@ -84,6 +85,7 @@ def run(config: Config) -> None:
     if predictor is not None and predictor.backbone.stride != vae.backbone.stride:
         raise ConfigError(f"predictor: {config.predictor} has other strides than vae; name its run")
     clips = _clips(config, vae.backbone, generator)
+    say_if_trained_on(config.clips, key="clips", models=[config.latte, config.predictor])
     videos = FVD(device=str(device), side=config.fvd_side)
     judges = Judges(config.judges, device=device)
     cache = None if config.real_features is None else Path(config.real_features)

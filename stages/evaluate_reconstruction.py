@@ -32,6 +32,7 @@ from pvvae.model import PredictiveVAE
 from pvvae.pretrained.baseline import FIT_CLIPS, fit_crops, read_baseline, write_baseline
 from pvvae.pretrained.encoded_clips import EncodedClips
 from pvvae.pretrained.runs import load_vae
+from pvvae.pretrained.trained_clips import say_if_trained_on
 from pvvae.run.item_results import ItemResults
 from pvvae.run.progress_bar import progress
 from pvvae.run.resumable_items import ResumableItems
@@ -79,6 +80,7 @@ def run(config: Config) -> None:
         check_inner_frames(config.frames, vae.backbone)
     judges = Judges(config.judges or (), device=distributed.device())
     clips = config.draw(config.clips, frames=config.frames)
+    say_if_trained_on(config.clips, key="clips", models=[config.vae, config.predictor])
     kept = ItemResults(record.folder / "measured")
     _measure(vae, predictor, judges, clips, config, record, kept)
     rows = kept.rows(range(len(clips)))

@@ -19,6 +19,7 @@ from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.clip_rate import keep_rate
 from pvvae.pretrained.encoded_clips import EncodedClips
+from pvvae.pretrained.trained_clips import say_if_validated_on_training
 from pvvae.run.quarantine import MOST_UNUSABLE, Quarantine, Unusable
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run
@@ -135,6 +136,7 @@ def run(config: Config) -> None:
         _encode_shard(vae, shard, config, quarantine, shards.part)
     encoder = encoder_digest(vae.backbone.encoder)
     lines = [_summarise(split, encoder) for split in splits]
+    say_if_validated_on_training(config)
     keep_rate(record.folder, splits[0].clips.index)
     record.write_metrics(lines)
     record.finish({str(line["split"]): line["clips"] for line in lines})

@@ -18,7 +18,7 @@ from pvvae.denoiser.beginnings import Beginnings, FileBeginnings, ShardBeginning
 from pvvae.denoiser.classes import class_choices, continued_label
 from pvvae.denoiser.generator import Generator, open_generator
 from pvvae.denoiser.rectified_flow import SamplerConfig
-from pvvae.denoiser.rollout import frames_of, window_shape
+from pvvae.denoiser.rollout import check_room, frames_of, window_shape
 from pvvae.denoiser.samples import FIRSTS, LABELS, Shown, clip_path, show_samples
 from pvvae.denoiser.sampling import Done, Generation, Labels
 from pvvae.distributed.slots import check_sharing, check_teams
@@ -176,15 +176,9 @@ class _Maker:
 
         A video that is rolled out goes through the decoder window by window, so is whole by then.
         """
-        generation, frames, known = self._generation, self._frames, self._config.known
-        if not known:
-            return generation.begin(block, done=done)
-        if self.first is None:
-            video = generation.roll_out(block, None, frames=frames, known=known, done=done)
-        else:
-            firsts = [to_pixels(self.first.frames(i)) for i in block]
-            video = generation.continue_clips(block, firsts, frames=frames, known=known, done=done)
-        return lambda: video
+        first, known = self.first, self._config.known
+        firsts = None if first is None else [to_pixels(first.frames(i)) for i in block]
+        return self._generation.videos(block, firsts, frames=self._frames, known=known, done=done)
 
 
 def _denoiser(config: Config, generator: Generator) -> Denoiser:
@@ -219,11 +213,7 @@ def _beginnings(
     if config.first is None:
         return None
     facts, seen = generator.facts, frames_of(config.known, backbone)
-    if frames <= seen:
-        raise ConfigError(
-            f"frames: {frames} leave nothing to generate after the {seen} that are given; ask for "
-            "more frames, or a smaller known"
-        )
+    check_room(frames, given=seen)
     height, width = (cells * backbone.stride.space for cells in shape[2:])
     if (found := media_files(config.first)) is not None:
         media, others = found

@@ -7,6 +7,7 @@ from arch.interface import DiscriminatorConfig
 from arch.ranges import Steps
 from pvvae.planning.flops import slot_counter
 from pvvae.pretrained.inherited import inherited_from
+from pvvae.pretrained.trained_clips import say_if_validated_on_training
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig
 from pvvae.vae.trainer import train
@@ -27,6 +28,9 @@ class Config(VAETrainingConfig):
 
     def inherited(self) -> dict[str, Any] | None:
         return inherited_from(self.init, frozen_encoder=False)
+
+    def check_held_out(self) -> None:
+        say_if_validated_on_training(self)
 
 
 def run(config: Config) -> None:

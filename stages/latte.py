@@ -8,6 +8,7 @@ from pvvae.denoiser.trainer import train_denoiser
 from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.planning.flops import slot_counter
+from pvvae.pretrained.trained_clips import say_if_validated_on_training
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -29,6 +30,9 @@ class Config(DenoiserTrainingConfig):
     Latte's code has none."""
     engine: EngineConfig = EngineConfig(zero_stage=1, ema_decay=0.9999)
     """DeepSpeed settings; ema_decay is from Latte's public code."""
+
+    def check_held_out(self) -> None:
+        say_if_validated_on_training(self)
 
 
 def run(config: Config) -> None:

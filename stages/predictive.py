@@ -6,6 +6,7 @@ from typing import Any
 from arch.ranges import Steps
 from pvvae.planning.flops import slot_counter
 from pvvae.pretrained.inherited import inherited_from
+from pvvae.pretrained.trained_clips import say_if_validated_on_training
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig
 from pvvae.vae.teacher import teacher_facts
@@ -24,6 +25,9 @@ class Config(VAETrainingConfig):
         if self.teacher is not None:
             return teacher_facts(self.teacher)
         return inherited_from(self.init, frozen_encoder=False)
+
+    def check_held_out(self) -> None:
+        say_if_validated_on_training(self)
 
 
 def run(config: Config) -> None:

@@ -13,6 +13,7 @@ from pvvae import config as codec
 from pvvae.config.defaults import with_defaults
 from pvvae.errors import ConfigError, one_line
 from pvvae.run.folder import check_same_config, is_begun, is_done, read_config
+from pvvae.run.inputs import notes_on_inputs
 from pvvae.run.migrations import former_folders, migrate
 from pvvae.run.request import Request, request_of
 from pvvae.run.stored_settings import stored_settings
@@ -59,6 +60,8 @@ class Start:
         if done:
             if self.note:
                 print(self.note)
+            for line in notes_on_inputs(folder, plain):
+                print(line)
             print(f"{folder}: is finished; `pvvae report` shows it")
         return done
 

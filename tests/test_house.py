@@ -14,6 +14,7 @@ APART = {
 }
 """What no test file has, and why."""
 FOR_USERS = {
+    "check_null_label": "arch/aliases.toml: a name of the first release",
     "decode_packed": "the way back from `ViT.encode_packed`",
     "do_GET": "http.server calls it",
     "do_HEAD": "http.server calls it",
@@ -21,6 +22,7 @@ FOR_USERS = {
     "find_class": "pickle calls it",
     "first_queries": "docs/studies.md: probes of one's own",
     "handle_error": "socketserver calls it",
+    "latte_classes": "arch/aliases.toml: a name of the first release",
     "log_message": "http.server calls it",
     "sample_dropped": "docs/api.md: public since the first release",
     "strided_queries": "docs/studies.md: probes of one's own",

@@ -1,12 +1,13 @@
 """``pvvae evaluate``: the paper's comparison tables, over any number of runs and peers."""
 
 import argparse
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Count
 from launchers.arguments import GOES_ON, add_command, add_overrides, number
 from launchers.machines.shipped_configs import config_named
-from launchers.outputs import add_overwrite, claim_folder
+from launchers.outputs import add_overwrite, claim_folder, discard_results
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
@@ -97,6 +98,23 @@ def add(commands: "Commands") -> None:
         )
 
 
+def _discard_stale(plan: "TablePlan") -> None:
+    """Discard samples and scores whose inputs have changed, and those that were made of them."""
+    from launchers.machines.command import StageCommand
+    from pvvae.run.folder import is_run
+    from pvvae.run.inputs import changed_inputs, inputs_named
+    from stages import program
+
+    gone: set[Path] = set()
+    for command in plan.commands:
+        plain = program.resolved(command.load()) if isinstance(command, StageCommand) else None
+        if plain is None or "steps" in plain or not is_run(run := Path(plain["run"])):
+            continue
+        if changed_inputs(run, plain) or gone & set(map(Path, inputs_named(plain).values())):
+            discard_results(run, stage=plain["stage"])
+            gone.add(run)
+
+
 def _evaluate(arguments: argparse.Namespace) -> int:
     from launchers.tables.make import FIGURE, as_pipeline, check_runs, make_table, read_table
 
@@ -107,6 +125,8 @@ def _evaluate(arguments: argparse.Namespace) -> int:
         processes=arguments.processes,
         whole=arguments.dry_run,
     )
+    if arguments.overwrite and not arguments.dry_run:
+        _discard_stale(asked.plan)
     check_runs(asked)
     arguments.folder = asked.plan.folder
     if arguments.slurm:

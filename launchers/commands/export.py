@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from arch.ranges import Length, Step
 from launchers.arguments import add_command, number
+from launchers.generator_options import add_generator_options, check_generator_options
 from launchers.outputs import add_overwrite, check_ending, check_output
 from pvvae.errors import ConfigError
 
@@ -21,6 +22,7 @@ examples:
   pvvae export runs/cnn/predictive d.safetensors --network discriminator
   pvvae export runs/cnn/decoder_finetune vae --format pretrained --latents runs/cnn/latents
   pvvae export runs/finetune/wan2.2/predictive wan --format diffusers
+  pvvae export runs/cnn/latte generator --format diffusers
   pvvae export vae vae_onnx --format onnx --clip 17x256x256 --stream 16
 
 Writes all weights in fp32, or their moving average if the run has one. Needs no GPU.
@@ -30,18 +32,22 @@ pretrained    a folder for pvvae.autoencoder.Autoencoder.from_pretrained, for di
               (pvvae.diffusers.AutoencoderPV), and for all commands that take a trained VAE
 diffusers     a folder for diffusers' own class, for Wan's VAEs. If only the decoder was trained,
               it replaces the VAE in a pipeline. Otherwise the latents have changed: latents_mean
-              and latents_std are then 0 and 1, unless --latents gives measured ones
+              and latents_std are then 0 and 1, unless --latents gives measured ones.
+              Of a generator, a pipeline with its VAE, for pvvae.diffusers.PVPipeline
 wan           one .safetensors (ComfyUI) or .pth (Wan's repository) file, for Wan's VAEs
 torch-export  a folder with encoder and decoder as graphs of fixed shapes, which run without this
 and onnx      project; its README.md says how. With --stream they process long videos in chunks
 """
 FORMATS = ("safetensors", "pretrained", "diffusers", "wan", "torch-export", "onnx")
 GRAPHS = ("torch-export", "onnx")
+PIPELINES = ("diffusers", "pretrained")
+"""Formats that write a generator as a pipeline."""
 OPTIONS = {
     "--network": ("safetensors",),
     "--latents": ("pretrained", "diffusers", *GRAPHS),
     "--clip": GRAPHS,
     "--stream": GRAPHS,
+    "--vae": PIPELINES,
 }
 """Options that not every format has."""
 
@@ -57,7 +63,7 @@ def add(commands: "Commands") -> None:
         made="{out}",
     )
     export.add_argument(
-        "run", type=Path, metavar="RUN", help="folder of a trained stage, or a pretrained one"
+        "run", type=Path, metavar="RUN", help="folder of a trained stage, an export, or box:NAME"
     )
     export.add_argument(
         "out", type=Path, metavar="OUT", help="a file for safetensors and wan, otherwise a folder"
@@ -96,27 +102,37 @@ def add(commands: "Commands") -> None:
         metavar="FRAMES",
         help="frames of each chunk after the first; default: no stream",
     )
+    add_generator_options(export)
     add_overwrite(export)
 
 
 def _export(arguments: argparse.Namespace) -> int:
+    from pvvae.pretrained.denoisers import holds_denoiser
+
+    generates = holds_denoiser(arguments.run)
+    if generates and arguments.format == "safetensors" and not arguments.out.suffix:
+        arguments.format = "diffusers"  # OUT names a folder
     given = {
         "--network": arguments.network,
         "--latents": arguments.latents,
         "--clip": arguments.clip,
         "--stream": arguments.stream,
+        "--vae": arguments.vae,
     }
     for option, formats in OPTIONS.items():
         if given[option] is not None and arguments.format not in formats:
             raise ConfigError(f"{option}: needs --format {' or '.join(formats)}")
     check_output(
         arguments.out,
-        sources=[arguments.run, arguments.latents],
+        sources=[arguments.run, arguments.latents, arguments.vae],
         overwrite=arguments.overwrite,
         whole=arguments.format not in ("safetensors", "wan"),
     )
     if arguments.format == "safetensors":
-        return _weights(arguments)
+        return _weights(arguments, generates=generates)
+    check_generator_options(arguments, generates=generates)
+    if generates and arguments.format in PIPELINES:
+        return _pipeline(arguments)
     if arguments.format == "wan":
         return _wan(arguments)
     if arguments.format == "pretrained":
@@ -126,30 +142,53 @@ def _export(arguments: argparse.Namespace) -> int:
     return _graphs(arguments)
 
 
-def _weights(arguments: argparse.Namespace) -> int:
+def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
     """One file, put together from the parts of a checkpoint."""
     from safetensors.torch import save_file
 
+    from pvvae.denoiser.export import generator_metadata
     from pvvae.files import write_atomic
-    from pvvae.pretrained.checkpoint_weights import networks_in, read_network
+    from pvvae.pretrained.averages import say_if_young
+    from pvvae.pretrained.checkpoint_weights import NEVER_AVERAGED, networks_in, read_network
     from pvvae.pretrained.inherited import WeightFacts, file_metadata, weight_facts
     from pvvae.pretrained.runs import checkpoint_of, vae_config
     from pvvae.pretrained.single_file import network_metadata
+    from pvvae.run.folder import is_run
 
     run, out = arguments.run, arguments.out
+    if generates and not is_run(run):
+        raise ConfigError(
+            f"{run}: has no checkpoints; export it to a folder, with --format diffusers"
+        )
     found = checkpoint_of(run, arguments.step)
     name = arguments.network or ("vae" if "vae" in networks_in(found.folder) else "denoiser")
     if out.is_dir():
         raise ConfigError(f"{out}: is a folder; name a file, like {out / name}.safetensors")
     check_ending(out, ".safetensors", what="a file of weights")  # by which stages know it
-    weights = read_network(found.folder, name)
+    weights = read_network(found.folder, name, average=not arguments.no_average)
+    if name != NEVER_AVERAGED and not arguments.no_average:
+        say_if_young(run, found.step, remedy="--no-average writes those of the last step")
     metadata = file_metadata(weight_facts(run) if name == "vae" else WeightFacts())
     if name == "vae":
         metadata |= network_metadata(*vae_config(run))
+    elif generates:
+        metadata |= generator_metadata(run, out=out)
     write_atomic(out, lambda partial: save_file(weights, partial, metadata))
     print(f"{out}: {name} of {run} after {found.step} steps")
     if name == "vae":
         arguments.then = ("pvvae train CONFIG init={out}",)
+    return 0
+
+
+def _pipeline(arguments: argparse.Namespace) -> int:
+    """A generator and its VAE, as a pipeline of diffusers."""
+    from pvvae.denoiser.export import export_generator
+    from pvvae.denoiser.generator import open_generator
+
+    a = arguments
+    export_generator(open_generator(a.run), a.out, vae=a.vae, step=a.step, average=not a.no_average)
+    print(f"{a.out}: generator of {a.run} with its VAE, for pvvae.diffusers.PVPipeline")
+    a.then = ("pvvae sample --run {out}",)
     return 0
 
 

@@ -1,4 +1,4 @@
-"""``pvvae push``: a trained VAE to the Hugging Face hub."""
+"""``pvvae push``: a trained VAE or generator to the Hugging Face hub."""
 
 import argparse
 import re
@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from arch.ranges import Step
 from launchers.arguments import add_command, number
+from launchers.generator_options import add_generator_options, check_generator_options
 from pvvae.errors import ConfigError, shown
 
 if TYPE_CHECKING:
@@ -19,8 +20,8 @@ examples:
   pvvae reconstruct in.mp4 out.mp4 --run hub:someone/my-vae   from anywhere
 
 Uploads weights, config.json and a model card with the run's stages, commands and results. You can
-then use hub:OWNER/NAME wherever a command or a config takes the run of a VAE. Log in first, with
-`hf auth login`.
+then use hub:OWNER/NAME wherever a command or a config takes such a run. A generator goes with its
+VAE, as a pipeline of diffusers. Log in first, with `hf auth login`.
 """
 
 
@@ -29,14 +30,16 @@ def add(commands: "Commands") -> None:
     push = add_command(
         commands,
         "push",
-        help="send a trained VAE to the Hugging Face hub, with a model card",
+        help="send a VAE or generator to the Hugging Face hub, with a model card",
         more=EXAMPLE,
         run=_push,
         interrupted="nothing was sent, or all of it; given again, the command begins anew",
         made="hub:{repo}",
         then=("pvvae reconstruct IN.mp4 OUT.mp4 --run hub:{repo}",),
     )
-    push.add_argument("run", type=Path, metavar="RUN", help="folder of a trained VAE stage")
+    push.add_argument(
+        "run", type=Path, metavar="RUN", help="folder of a trained VAE stage, or a generator"
+    )
     push.add_argument("repo", metavar="REPO", help="OWNER/NAME; made if it is not there")
     push.add_argument(
         "--latents",
@@ -53,36 +56,65 @@ def add(commands: "Commands") -> None:
     push.add_argument(
         "--private", action="store_true", help="if the repository is made: only you can see it"
     )
+    add_generator_options(push)
     push.add_argument("--dry-run", action="store_true", help="print what would be sent")
 
 
 def _push(arguments: argparse.Namespace) -> int:
     from tempfile import TemporaryDirectory
 
-    from pvvae.autoencoder import Autoencoder
     from pvvae.files import write_text
-    from pvvae.pretrained.runs import checkpoint_of
-    from pvvae.report.model_card import model_card
+    from pvvae.pretrained.denoisers import holds_denoiser
 
-    run, repo = arguments.run, arguments.repo
+    repo = arguments.repo
     _check_hub_id(repo)
-    step = checkpoint_of(run, arguments.step).step
-    vae = Autoencoder.from_run(run, latents=arguments.latents, step=step)
-    card = model_card(run, vae.config, repo=repo, step=step)
+    generates = holds_denoiser(arguments.run)
+    check_generator_options(arguments, generates=generates)
     with TemporaryDirectory() as made:
         folder = Path(made)
-        vae.save_pretrained(folder)
+        card, message = (_write_generator if generates else _write_vae)(arguments, folder)
         write_text(folder / "README.md", card)
         if arguments.dry_run:
             print(card)
-            for path in sorted(folder.iterdir()):
-                print(f"{path.name}: {path.stat().st_size / 1e6:.1f} MB")
+            for path in sorted(path for path in folder.rglob("*") if path.is_file()):
+                print(f"{path.relative_to(folder)}: {path.stat().st_size / 1e6:.1f} MB")
             arguments.made, arguments.then = "nothing was sent", ("pvvae push {run} {repo}",)
             return 0
-        message = f"{run.name} after {step} steps"
         print(_send_folder(folder, repo, private=arguments.private, message=message))
-    print(f"from anywhere: pvvae reconstruct in.mp4 out.mp4 --run hub:{repo}")
+    if generates:
+        arguments.then = ("pvvae sample --run hub:{repo}",)
+    use = "sample" if generates else "reconstruct in.mp4 out.mp4"
+    print(f"from anywhere: pvvae {use} --run hub:{repo}")
     return 0
+
+
+def _write_vae(arguments: argparse.Namespace, folder: Path) -> tuple[str, str]:
+    """Fill ``folder`` with a VAE; its card, and the commit message."""
+    from pvvae.autoencoder import Autoencoder
+    from pvvae.pretrained.runs import checkpoint_of
+    from pvvae.report.model_card import model_card
+
+    run = arguments.run
+    step = checkpoint_of(run, arguments.step).step
+    vae = Autoencoder.from_run(run, latents=arguments.latents, step=step)
+    vae.save_pretrained(folder)
+    card = model_card(run, vae.config, repo=arguments.repo, step=step)
+    return card, f"{run.name} after {step} steps"
+
+
+def _write_generator(arguments: argparse.Namespace, folder: Path) -> tuple[str, str]:
+    """Fill ``folder`` with a generator's pipeline; its card, and the commit message."""
+    from pvvae.denoiser.export import export_generator
+    from pvvae.denoiser.generator import open_generator
+    from pvvae.pretrained.runs import checkpoint_of
+    from pvvae.report.generator_card import generator_card
+    from pvvae.run.folder import is_run
+
+    a, generator = arguments, open_generator(arguments.run)
+    step = checkpoint_of(a.run, a.step).step if is_run(a.run) else a.step
+    vae = export_generator(generator, folder, vae=a.vae, step=step, average=not a.no_average)
+    card = generator_card(generator, vae, repo=a.repo, step=step)
+    return card, a.run.name if step is None else f"{a.run.name} after {step} steps"
 
 
 def _check_hub_id(repo: str) -> None:

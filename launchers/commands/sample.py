@@ -176,12 +176,15 @@ def _sample(arguments: argparse.Namespace) -> int:
         check_claim(arguments.out, made_by, names=NAMES, overwrite=overwrite, ours=ours)
 
     from pvvae.data.video.writers import CONTACT_SHEET
+    from pvvae.denoiser.classes import class_choices
     from pvvae.denoiser.generator import open_generator
     from pvvae.denoiser.samples import show_samples
     from stages import generate
 
     generator = open_generator(run)
-    config = _settled(_config(arguments, generator), overwrite=arguments.overwrite)
+    config = _config(arguments, generator)
+    class_choices(generator, config.classes)  # a misspelt class must not cost the old samples
+    config = _make_room(config, overwrite=arguments.overwrite)
     work = Path(config.run)
     if not is_finished(work):
         generate.run(config)
@@ -196,22 +199,57 @@ def _sample(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _settled(config: "Config", *, overwrite: bool) -> "Config":
-    """The config to run, once its folder holds nothing but samples that it would make.
+def _make_room(config: "Config", *, overwrite: bool) -> "Config":
+    """Leave nothing in the samples' folder but what ``config`` makes now; the config to run.
 
     Raises:
-        ConfigError: if the folder holds others, and they may not be replaced.
+        ConfigError: if it holds other samples, and they may not be replaced.
     """
-    from pvvae.run.folder import check_same_config
+    from pvvae.denoiser.samples import sample_stems
+    from pvvae.run.fingerprints import recorded
+    from pvvae.run.folder import is_begun
+    from pvvae.run.progress_bar import say
     from stages import program
 
-    try:
-        check_same_config(Path(config.run), program.resolved(config), config)
-    except ConfigError:
-        if not overwrite:
-            raise
-        shutil.rmtree(config.run)
+    work = Path(config.run)
+    unrecorded = is_begun(work) and not recorded(work)
+    if not overwrite:
+        if unrecorded and config.vae is None:  # earlier releases wrote the default VAE out
+            config = replace(config, vae=program.load(work / "config.yaml", [])[1].vae)
+        if why := _other_samples(config):
+            raise ConfigError(f"{work.parent}: {why}; give --overwrite, or another --out")
+        if unrecorded:
+            say(
+                f"{work.parent}: an earlier release made these samples, perhaps of an earlier "
+                "checkpoint; --overwrite makes them anew"
+            )
+        return config
+    if not (unrecorded or _other_samples(config)):
+        return config
+    shown = [f"{stem}{ending}" for stem in sample_stems(work) for ending in ("", ".mp4", ".gif")]
+    for path in (*(work.parent / name for name in (*shown, NAMES[1])), work):
+        if path.is_dir():
+            shutil.rmtree(path)
+        else:
+            path.unlink(missing_ok=True)
     return config
+
+
+def _other_samples(config: "Config") -> str:
+    """Why the samples in the folder are not those of ``config``; empty if they are, or none is."""
+    from pvvae.run.folder import check_same_config
+    from pvvae.run.inputs import OutOfDateError
+    from stages import program
+
+    work = Path(config.run)
+    try:
+        check_same_config(work, program.resolved(config), config)
+    except OutOfDateError as error:
+        return f"its samples are out of date: {error.changes}"
+    except ConfigError as error:
+        key = str(error).partition("another config: ")[2].rpartition("; choose another")[0]
+        return f"its samples were made with other settings ({key})" if key else str(error)
+    return ""
 
 
 def _anywhere(source: Path) -> str:
@@ -243,7 +281,6 @@ def _config(a: argparse.Namespace, generator: "Generator") -> "Config":
     given = {"steps": a.steps, "guidance": a.guidance, "time_shift": a.time_shift}
     sampler = replace(generator.sampler, **{k: v for k, v in given.items() if v is not None})
     files = None if a.first is None else media_files(a.first)
-    continues = a.first is not None or (a.frames is not None and generator.facts.history > 0)
     config = Config(
         run="",
         seed=a.seed,
@@ -257,7 +294,7 @@ def _config(a: argparse.Namespace, generator: "Generator") -> "Config":
         frames=a.frames,
         height=a.height,
         width=a.width,
-        known=a.known or (default_known(generator.scale.shape[1]) if continues else 0),
+        known=a.known or default_known(generator.facts, first=a.first is not None, frames=a.frames),
         first=a.first,
         from_end=a.from_end,
     )

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from arch.ranges import Count
 from launchers.arguments import GOES_ON, add_command, add_overrides, number
 from launchers.machines.shipped_configs import config_named
+from launchers.outputs import discard_results
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
@@ -70,6 +71,11 @@ def add(commands: "Commands") -> None:
     train.add_argument(
         "--dry", action="store_true", help="print the resolved config and the command; run nothing"
     )
+    train.add_argument(
+        "--overwrite",
+        action="store_true",
+        help="discard the run's latents, samples or scores and make them anew; not for training",
+    )
 
 
 def _train(arguments: argparse.Namespace) -> int:
@@ -85,6 +91,12 @@ def _train(arguments: argparse.Namespace) -> int:
     )
     if arguments.dry:
         return _show(command)
+    if arguments.overwrite:
+        config = command.load()
+        plain = program.resolved(config)
+        if "steps" not in plain:  # a training run is refused in any case
+            config.check(command.processes_for(config))  # before anything is removed
+        discard_results(Path(config.run), stage=plain["stage"])
     status = command.run()
     if status == 0:
         _close(program.run_folder(command.config, command.sets))

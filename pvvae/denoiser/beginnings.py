@@ -69,10 +69,9 @@ class FileBeginnings(Beginnings):
     from_end: bool = False
 
     def frames(self, index: int) -> Frames:
-        path = Path(self.name(index))
-        found = self._read(path)
-        count = 1 + (min(len(found), self.wanted) - 1) // self.group * self.group
-        return fitted(found[-count:] if self.from_end else found[:count], self.size)
+        found = self._read(Path(self.name(index)))
+        taken = whole_groups(found, self.wanted, group=self.group, from_end=self.from_end)
+        return fitted(taken, self.size)
 
     def class_of(self, index: int) -> str | None:
         return Path(self.name(index)).absolute().parent.name
@@ -101,6 +100,29 @@ class FileBeginnings(Beginnings):
         return clip[wanted] if len(clip) == span else clip
 
 
+@dataclass(frozen=True)
+class FrameBeginning(Beginnings):
+    """Every sample continues the same frames, which have no class."""
+
+    clip: Frames
+
+    @classmethod
+    def of(
+        cls, clip: Frames, *, wanted: int, group: int, size: tuple[int, int], from_end: bool
+    ) -> "FrameBeginning":
+        """Take of ``clip`` what :class:`FileBeginnings` takes of a file."""
+        return cls(fitted(whole_groups(clip, wanted, group=group, from_end=from_end), size))
+
+    def frames(self, index: int) -> Frames:
+        return self.clip
+
+    def class_of(self, index: int) -> str | None:
+        return None
+
+    def name(self, index: int) -> str:
+        return "first"
+
+
 def media_files(first: str) -> tuple[list[Path], list[Path]] | None:
     """The videos and images that ``first`` names, in name order, and the other files beside them.
 
@@ -124,6 +146,12 @@ def media_files(first: str) -> tuple[list[Path], list[Path]] | None:
             f"first: {first} has no videos, images or shards; name a folder that has, or one file"
         )
     return media, [file for file in files if file.suffix.lower() not in SUFFIXES]
+
+
+def whole_groups(clip: Frames, wanted: int, *, group: int, from_end: bool) -> Frames:
+    """``wanted`` frames from one end of a clip; of a shorter one, 1 + n * ``group``."""
+    count = 1 + (min(len(clip), wanted) - 1) // group * group
+    return clip[-count:] if from_end else clip[:count]
 
 
 def fitted(clip: Frames, size: tuple[int, int]) -> Frames:

@@ -10,6 +10,7 @@ from pvvae.data.latent_scale import LatentScale, encoder_digest
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import MANIFEST, is_boxed_latte, listed_latte, located
+from pvvae.pretrained.denoiser_file import file_record, is_denoiser_file
 from pvvae.pretrained.denoisers import denoiser_config, generator_facts
 from pvvae.pretrained.generator_facts import GeneratorFacts
 from pvvae.pretrained.learned_latents import latent_record
@@ -34,6 +35,8 @@ def latte_vaes(latte: Path) -> list[str | PeerConfig]:
     folder = located(latte)
     if is_pipeline(folder):
         return [str(folder / VAE)]
+    if is_denoiser_file(folder):
+        return file_record(folder).vaes(folder)
     if not is_boxed_latte(folder):
         return latent_record(folder).vaes(folder)
     if (about := listed_latte(folder)) is None:

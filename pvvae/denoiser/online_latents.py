@@ -30,9 +30,11 @@ from pvvae.denoiser.latent_source import Demand, LatentBatch, LatentSource
 from pvvae.distributed.slots import map_over_teams, numbers_of_team
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
+from pvvae.pretrained.learned_latents import MEASURED
+from pvvae.pretrained.learned_latents import scale_of as scale_of
 from pvvae.pretrained.vae_source import bare_backbone, check_trained, open_vae
 
-FILE = "latents.json"
+FILE = MEASURED
 """In the folder of a run that encodes online: the scale it found before its first step."""
 
 
@@ -222,16 +224,3 @@ class OnlineLatents(LatentSource):
             "class_clips": list(self._clips.index.class_clips),
             "encoder": encoder_digest(self._encoder.encoder),
         }
-
-
-def scale_of(run: Path) -> LatentScale:
-    """The scale that a run of encoding online has found.
-
-    Raises:
-        ConfigError: if it has not come so far.
-    """
-    path = run / FILE
-    if not path.is_file():
-        raise ConfigError(f"{path}: no such file; train this Latte first (pvvae train)")
-    with expected_form(path):
-        return LatentScale.from_facts(read_object(path))

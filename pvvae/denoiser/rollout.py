@@ -15,6 +15,7 @@ from pvvae.data.clip_shape import latent_grid
 from pvvae.data.latent_scale import LatentScale
 from pvvae.errors import ConfigError
 from pvvae.metrics.i3d import MIN_FRAMES
+from pvvae.pretrained.generator_facts import GeneratorFacts
 
 Denoise = Callable[[Tensor | None, int], Tensor]
 """(known (B, c, k, h, w) or None, number of the window) -> (B, c, t, h, w), both normalised."""
@@ -70,9 +71,22 @@ def window_shape(
     return c, t, *grid[1:]
 
 
-def default_known(groups: int) -> int:
-    """Groups to condition on unless the user says. Ours: two are the fewest that show motion."""
-    return max(1, min(2, groups - 1))
+def check_room(frames: int, *, given: int) -> None:
+    """Raise ConfigError unless a video of ``frames`` is longer than its given beginning."""
+    if frames <= given:
+        raise ConfigError(
+            f"frames: {frames} leave nothing to generate after the {given} that are given; ask "
+            "for more frames, or a smaller known"
+        )
+
+
+def default_known(facts: GeneratorFacts, *, first: bool, frames: int | None) -> int:
+    """Groups to condition on unless the user says. Ours: two are the fewest that show motion.
+
+    0 without a ``first`` to continue, unless a length is asked of a generator that can roll out.
+    """
+    rolls_out = first or (frames is not None and facts.history > 0)
+    return max(1, min(2, facts.shape[1] - 1)) if rolls_out else 0
 
 
 def roll_out(

@@ -76,10 +76,19 @@ class Generation:
                 first=None if first is None else first.to(self.device),
             )
 
-    def continue_clips(
-        self, block: range, firsts: Sequence[Tensor], *, frames: int, known: int, done: Done
-    ) -> Tensor:
-        """:meth:`roll_out` from a beginning (1, 3, T, H, W) for each sample; T may differ."""
+    def videos(
+        self, block: range, firsts: Sequence[Tensor] | None, *, frames: int, known: int, done: Done
+    ) -> Callable[[], Tensor]:
+        """Generate at once or, from ``known`` 1 on, window by window.
+
+        What is returned gives the pixels (B, 3, T, H, W); a rollout has decoded them by then.
+        ``firsts`` has a beginning (1, 3, T, H, W) for each sample, where T may differ.
+        """
+        if not known:
+            return self.begin(block, done=done)
+        if firsts is None:
+            video = self.roll_out(block, None, frames=frames, known=known, done=done)
+            return lambda: video
         videos = []
         for _, alike in groupby(zip(block, firsts, strict=True), key=lambda one: one[1].shape):
             numbers, given = zip(*alike, strict=True)
@@ -87,7 +96,7 @@ class Generation:
             videos.append(
                 self.roll_out(part, torch.cat(given), frames=frames, known=known, done=done)
             )
-        return torch.cat(videos)
+        return lambda: torch.cat(videos)
 
     def latents(self, block: range, known: Tensor | None, window: int, *, done: Done) -> Tensor:
         """Normalised latents (B, c, t, h, w) of a window of the samples in ``block``.

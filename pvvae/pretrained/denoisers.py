@@ -11,13 +11,13 @@ from torch import Tensor
 from arch.interface import Denoiser, DenoiserConfig
 from pvvae import config as codec
 from pvvae.errors import ConfigError
-from pvvae.pretrained import weight_files
 from pvvae.pretrained.averages import say_if_young
 from pvvae.pretrained.box import WEIGHTS, is_boxed_latte, latte_facts, located
 from pvvae.pretrained.checkpoint_weights import read_network
+from pvvae.pretrained.denoiser_file import file_record, is_denoiser_file
 from pvvae.pretrained.generator_facts import GeneratorFacts
 from pvvae.pretrained.learned_latents import latent_record
-from pvvae.pretrained.pipeline_folder import DENOISER, is_pipeline, pipeline_facts
+from pvvae.pretrained.pipeline_folder import is_pipeline, pipeline_facts, pipeline_weights
 from pvvae.pretrained.runs import checkpoint_of, load_run_plugins, require_same
 from pvvae.pretrained.tensor_files import fill, read_tensors
 from pvvae.pretrained.vae_folder import is_published
@@ -81,6 +81,8 @@ def generator_facts(source: Path) -> GeneratorFacts:
         return latte_facts(folder)
     if is_pipeline(folder):
         return pipeline_facts(folder)
+    if is_denoiser_file(folder):
+        return file_record(folder).facts
     plain = _run_config(source)
     return GeneratorFacts(
         **vars(latent_record(folder).latents),
@@ -92,14 +94,14 @@ def generator_facts(source: Path) -> GeneratorFacts:
 
 
 def _is_packed(folder: Path) -> bool:
-    return is_boxed_latte(folder) or is_pipeline(folder)
+    return is_boxed_latte(folder) or is_pipeline(folder) or is_denoiser_file(folder)
 
 
 def _run_config(source: Path) -> dict[str, Any]:
     if is_published(located(source)):
         raise ConfigError(
-            f"{source}: holds no generator; name a run of stage latte, its export "
-            "(--format diffusers), or a diffusion model of the box such as box:vit_latte"
+            f"{source}: holds no generator; name a run of stage latte, a new export "
+            "of one, or a diffusion model of the box such as box:vit_latte"
         )
     return read_config(source)
 
@@ -120,7 +122,7 @@ def _weights(
         )
     if is_boxed_latte(folder):
         return read_tensors(folder / WEIGHTS)
-    return weight_files.read(folder / DENOISER, None)
+    return pipeline_weights(folder) if is_pipeline(folder) else read_tensors(folder)
 
 
 def check_denoiser_start(config: DenoiserConfig, run: Path) -> None:

@@ -20,7 +20,8 @@ from pvvae.pretrained.clip_rate import rate_of_latents, rate_of_shards
 from pvvae.pretrained.generator_facts import LearnedLatents, latents_of
 from pvvae.pretrained.runs import load_run_plugins
 from pvvae.run.data_seen import LATENTS, data_seen, index_digest
-from pvvae.run.folder import GENERATOR, is_run, read_config
+from pvvae.run.folder import is_run, read_config
+from pvvae.run.inputs import GENERATOR
 from pvvae.run.places import found_at, path_in_run, places_of
 
 MEASURED = "latents.json"
@@ -45,11 +46,13 @@ class LatentRecord:
 
 def keep_latents(run: Path, scale: LatentScale) -> None:
     """Record the latents that ``run`` is about to be trained on."""
+    record = _looked_up(run, scale)
     if (run / GENERATOR).is_file():
-        known = latent_record(run).latents
-        if latents_of(known.scale) == latents_of(scale):
-            return  # the VAE and the clips may have gone since
-    write_json(run / GENERATOR, codec.encode(_looked_up(run, scale)) | formats.stamp())
+        known = latent_record(run)
+        if latents_of(known.latents.scale) == latents_of(scale):  # the clips may have gone since
+            is_there = bool(record.vae) and Path(record.vae[-1]).exists()
+            record = replace(known, vae=record.vae) if is_there else known
+    write_json(run / GENERATOR, codec.encode(record) | formats.stamp())
 
 
 def latent_record(run: Path) -> LatentRecord:
@@ -69,13 +72,22 @@ def latent_record(run: Path) -> LatentRecord:
     return _looked_up(run, _scale(run, plain[LATENTS]))
 
 
+def scale_of(run: Path) -> LatentScale:
+    """The scale that a run of encoding online has found.
+
+    Raises:
+        ConfigError: if it has not come so far.
+    """
+    path = run / MEASURED
+    if not path.is_file():
+        raise ConfigError(f"{path}: no such file; train this Latte first (pvvae train)")
+    with expected_form(path):
+        return LatentScale.from_facts(read_object(path))
+
+
 def _scale(run: Path, latents: Any) -> LatentScale:
     if not isinstance(latents, str):
-        path = run / MEASURED
-        if not path.is_file():
-            raise ConfigError(f"{path}: no such file; train this Latte first (pvvae train)")
-        with expected_form(path):
-            return LatentScale.from_facts(read_object(path))
+        return scale_of(run)
     folder = path_in_run(run, latents)
     scale, seen = LatentDataset(folder / "train"), data_seen(run).get(LATENTS)
     if seen is not None and seen != index_digest(folder):

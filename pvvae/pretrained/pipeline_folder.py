@@ -34,6 +34,8 @@ INDEX = "model_index.json"
 DENOISER, VAE = "denoiser", "vae"
 PIPELINE_CLASS, DENOISER_CLASS = "PVPipeline", "DenoiserPV"
 LIBRARY = "pvvae.diffusers"
+PREFIX = "network."
+"""Of the denoiser's tensors: the attribute under which the diffusers model holds the network."""
 
 
 def is_pipeline(folder: Path) -> bool:
@@ -55,7 +57,7 @@ def write_pipeline(
     Raises:
         ConfigError: if a weight is not finite, or the disk refuses.
     """
-    tensors = {name: tensor.contiguous() for name, tensor in weights.items()}
+    tensors = {PREFIX + name: tensor.contiguous() for name, tensor in weights.items()}
     check_finite(tensors, where=str(folder))
     (folder / INDEX).unlink(missing_ok=True)
     write_folder(folder / VAE, vae, vae_config)
@@ -80,6 +82,12 @@ def pipeline_facts(folder: Path) -> GeneratorFacts:
         return codec.decode(GeneratorFacts, {k: v for k, v in data.items() if k[:1] != "_"})
     except ConfigError as error:
         raise ConfigError(f"{path}: {error}") from None
+
+
+def pipeline_weights(folder: Path) -> dict[str, Tensor]:
+    """The weights of an exported denoiser, under the network's own names."""
+    found = weight_files.read(folder / DENOISER, None)
+    return {name.removeprefix(PREFIX): tensor for name, tensor in found.items()}
 
 
 def fetch_pipeline(name: str, *, revision: str | None) -> Path:

@@ -10,9 +10,11 @@ from arch.interface import BackboneConfig, DiscriminatorConfig
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
+from pvvae.data.latent_scale import encoder_digest
 from pvvae.data.latent_shards import STATISTICS
 from pvvae.errors import ConfigError, shown
 from pvvae.model import Pad, PredictiveVAE
+from pvvae.pretrained.averages import say_if_young
 from pvvae.pretrained.box import located
 from pvvae.pretrained.checkpoint_weights import read_network
 from pvvae.pretrained.inherited import ChannelFacts, weight_facts
@@ -26,6 +28,7 @@ from pvvae.pretrained.vae_folder import (
 from pvvae.run import checkpoints
 from pvvae.run.checkpoints import Checkpoint
 from pvvae.run.folder import read_config
+from pvvae.run.inputs import changed_inputs, in_words
 from pvvae.run.places import path_in_run
 from pvvae.run.progress_bar import say
 
@@ -147,13 +150,24 @@ def channel_facts(latents: Path, *, vae: PredictiveVAE, run: Path) -> ChannelFac
             f"{latents}: has latents of another project's VAE, {shown(maker)}, not "
             f"of {run}; name the latents that {run} made"
         )
-    other = path_in_run(latents, maker)
-    if other.resolve() != run.resolve() and not _same_encoder(load_vae(other), vae):
+    facts, other = formats.check(read_object(path), path), path_in_run(latents, maker)
+    is_own = other.resolve() == run.resolve()
+    if facts.get("encoder"):
+        fits = facts["encoder"] == encoder_digest(vae.backbone.encoder)
+    else:
+        fits = is_own or _same_encoder(load_vae(other), vae)
+    if not fits and is_own:
+        raise ConfigError(
+            f"{latents}: is out of date: the encoder of {run} has changed since it made them; "
+            f"redo it with `pvvae train {latents / 'config.yaml'} --overwrite`"
+        )
+    if not fits:
         raise ConfigError(
             f"{latents}: has latents of another encoder, that of {maker}, not of "
             f"{run}; name the latents that {run} made"
         )
-    facts = formats.check(read_object(path), path)
+    if changes := [change for change in changed_inputs(latents) if not change.encoder]:
+        say(f"{latents}: its statistics are out of date: {in_words(changes)}")
     with expected_form(path):
         mean, std = (tuple(map(float, facts[name])) for name in ("mean", "std"))
         return ChannelFacts(mean, std, f"{int(facts['count'])} clips, {latents}")
@@ -175,7 +189,9 @@ def load_vae_weights(
         ConfigError: if that run trained another backbone.
     """
     check_vae_run(backbone, run)
-    found = checkpoint_of(run, step).folder
+    checkpoint = checkpoint_of(run, step)
+    say_if_young(run, checkpoint.step, remedy="`pvvae export --no-average` writes the last ones")
+    found = checkpoint.folder
     weights = read_network(found, "vae")
     _fit_pad(vae, weights)
     fill(vae, weights, where=f"{found}/vae")

@@ -6,9 +6,11 @@ from pathlib import Path
 
 from pvvae.metrics.score_catalog import HELD_OUT, SCORES
 from pvvae.pretrained.vae_folder import AutoencoderConfig
+from pvvae.report.formats.markdown import code, code_block, escaped
 from pvvae.report.runs.provenance import commands_of
 from pvvae.report.runs.run_records import RunRecord
 from pvvae.run.folder import runs_below
+from pvvae.run.inputs import changed_inputs
 
 CARD = """\
 ---
@@ -46,9 +48,7 @@ pvvae train CONFIG.yaml init=hub:{repo}          # train it on
 |---|---|---|---|
 {stages}
 
-```sh
 {commands}
-```
 
 ## Measured
 
@@ -75,10 +75,15 @@ def model_card(run: Path, config: AutoencoderConfig, *, repo: str, step: int) ->
         "taught": ", taught to predict frames that were withheld from it" if dropped else "",
         "facts": "\n".join(f"| {name} | {value} |" for name, value in _facts(config).items()),
         "stages": "\n".join(_row(r, step if r is records[-1] else r.steps) for r in records),
-        "commands": "\n".join(_commands(records)),
+        "commands": code_block("\n".join(_commands(records)), "sh"),
         "figures": _figures(records[-1], step) or NOTHING,
     }
     return re.sub(r"\{(\w+)\}", lambda found: parts[found[1]], CARD)
+
+
+def typed_commands(run: Path) -> list[str]:
+    """The commands that trained a run and those that it began from, in order."""
+    return _commands(_trained(run))
 
 
 def _trained(run: Path) -> list[RunRecord]:
@@ -96,13 +101,16 @@ def _facts(config: AutoencoderConfig) -> dict[str, str]:
         "Frames": f"1 + n x {time}",
         "Height, width": f"multiples of {space}",
         "Latents": f"{config.z_dim} channels; {time} frames of {space} x {space} pixels a cell",
-        "Statistics of latents": config.latents_measured_on or "not measured: mean 0, deviation 1",
+        "Statistics of latents": escaped(
+            config.latents_measured_on or "not measured: mean 0, deviation 1"
+        ),
     }
 
 
 def _row(record: RunRecord, steps: int) -> str:
     data = record.config.get("data") or {}
-    return f"| {record.stage} | {steps:,} | {record.seconds / 3600:.1f} | `{data.get('train')}` |"
+    clips = code(str(data.get("train")))
+    return f"| {record.stage} | {steps:,} | {record.seconds / 3600:.1f} | {clips} |"
 
 
 def _commands(records: Sequence[RunRecord]) -> list[str]:
@@ -130,6 +138,7 @@ def _evaluations(run: Path) -> list[RunRecord]:
         record
         for record in beside
         if record.results
+        and not changed_inputs(record.folder)  # of other weights or clips
         and isinstance(vae := record.config.get("vae"), str)
         and Path(vae).resolve() == run.resolve()
     ]
@@ -142,10 +151,10 @@ def _evaluated(record: RunRecord) -> str:
             interval = found.get("interval")
             sure = "" if interval is None else " [{:.4g}, {:.4g}]".format(*interval)
             entry = SCORES.get(name)
-            label = entry.study_label if entry else name
+            label = entry.study_label if entry else escaped(name)
             unit = f" {entry.unscaled_unit}" if entry and entry.unscaled_unit else ""
             rows.append(f"| {label} | {found['value']:.4g}{sure}{unit} |")
-    clips = record.config.get("clips")
+    clips = code(str(record.config.get("clips")))
     size = record.results["protocol"].get("size")
-    head = f"`{record.stage}` on `{clips}`{f', {size}' if size else ''}, with 95% intervals:"
+    head = f"`{record.stage}` on {clips}{f', {size}' if size else ''}, with 95% intervals:"
     return "\n".join([head, "", "| | |", "|---|---|", *rows])

@@ -45,9 +45,14 @@ def index_digest(shards: Path | str) -> str | None:
     for name in INDEXES:
         path = Path(shards) / name
         if path.is_file():
-            with path.open("rb") as file:
-                return _digest(file)
+            return digest_of_index(path)
     return None
+
+
+def digest_of_index(path: Path) -> str:
+    """:func:`index_digest` of one file."""
+    with path.open("rb") as file:
+        return _digest(file)
 
 
 def _index_at(url: str) -> bytes:
@@ -106,7 +111,7 @@ def other_data(folder: Path, plain: Mapping[str, Any]) -> dict[str, str]:
 def is_accepted(digest: str, plain: Mapping[str, Any]) -> bool:
     """Whether a config says that a run may go on with the shards of this digest."""
     accepted = plain.get("accept_data")
-    return isinstance(accepted, str) and accepted == digest[:DIGITS]
+    return isinstance(accepted, str) and digest[:DIGITS] in accepted.split(",")
 
 
 def value_at(plain: Mapping[str, Any], path: str) -> Any:

@@ -12,6 +12,8 @@ from pvvae.config.defaults import restricted, with_defaults
 from pvvae.config.reading import parse_json, read_text, read_yaml_text
 from pvvae.errors import ConfigError, quoted
 from pvvae.run.data_seen import DATA, data_seen, index_digest, is_accepted, value_at
+from pvvae.run.fingerprints import INPUTS
+from pvvae.run.inputs import GENERATOR, check_inputs, check_latents_current, has_moved
 from pvvae.run.migrations import migrated_settings
 from pvvae.run.provenance_file import read_provenance
 
@@ -43,11 +45,9 @@ READ_BY_OTHERS: Mapping[str, tuple[type, str]] = {
 """Keys of a run's config that more than its own stage reads, and what they are there."""
 INHERITED = "inherited.json"
 """In the run folder: facts that came with the weights that the run began with."""
-GENERATOR = "generator.json"
-"""In a run of stage latte: the latents that it learns, and where their VAE is."""
 BEGUN = (
     *("config.yaml", "provenance.json", "data.json", "data_seen.json", "progress.json"),
-    *("wandb", "wandb_id", "stalls", "profile", "baseline", INHERITED, GENERATOR),
+    *("wandb", "wandb_id", "stalls", "profile", "baseline", INHERITED, GENERATOR, INPUTS),
 )
 """What a run may write before its first result."""
 FREE_GOING_ON = (
@@ -177,7 +177,7 @@ def step_of(line: str) -> int | None:
 
 
 def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None) -> None:
-    """Refuse to go on in a folder with another config; one without results may get any.
+    """Refuse to go on in a folder with another config or changed inputs, if it has results.
 
     Args:
         folder: of a run, or where one will be.
@@ -186,9 +186,10 @@ def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None
             they are left for the stage to check.
 
     Raises:
-        ConfigError: naming the first key that differs.
+        ConfigError: naming the first key that differs, or the inputs that have changed.
     """
     if not is_begun(folder):
+        check_latents_current(plain)
         return
     then = read_config(folder)
     now = restricted(plain, then) if config is None else plain
@@ -201,6 +202,7 @@ def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None
             f"choose another run=..., or continue it as it began: "
             f"pvvae train {folder / 'config.yaml'} run={folder}"
         )
+    check_inputs(folder, plain, done=is_finished(folder) and not is_longer(folder, plain))
 
 
 def changes(folder: Path, plain: Mapping[str, Any]) -> list[str]:
@@ -249,6 +251,8 @@ def _may_change(path: str, folder: Path, plain: Mapping[str, Any]) -> bool:
             seen = index_digest(before)
         now = index_digest(where) if isinstance(where, str) else None
         return now is not None and bool(now == seen or is_accepted(now, plain))
+    if has_moved(path, folder, plain):
+        return True
     if path == "objective.drop":  # what "batch" was before it drew one number for all slots
         return (value_at(read_config(folder), path), value_at(plain, path)) == ("batch", "slot")
     migrated = migrated_settings(folder, read_config(folder))

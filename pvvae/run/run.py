@@ -1,6 +1,6 @@
 """The run folder: config, metrics and checkpoints; the same command resumes the run.
 
-config.yaml  metrics.jsonl  checkpoints/  samples/  provenance.json  finished.json
+config.yaml  metrics.jsonl  checkpoints/  samples/  provenance.json  inputs.json  finished.json
 and, where there was reason, data.json, progress.json, quarantine.jsonl, measured/, stalls/ and
 profile/
 """
@@ -11,6 +11,7 @@ import subprocess
 import sys
 import time
 from dataclasses import dataclass
+from functools import cache
 from importlib.metadata import version
 from pathlib import Path
 from typing import Any
@@ -22,8 +23,8 @@ from pvvae import config as codec
 from pvvae import distributed, formats
 from pvvae.files import raise_if_unwritable, write_json, write_text
 from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, other_data, value_at
+from pvvae.run.fingerprints import INPUTS
 from pvvae.run.folder import (
-    GENERATOR,
     INHERITED,
     QUARANTINE,
     changes,
@@ -35,6 +36,7 @@ from pvvae.run.folder import (
     read_config,
     step_of,
 )
+from pvvae.run.inputs import GENERATOR, keep_inputs, notes_on_inputs
 from pvvae.run.migrations import MIGRATED, migrated_settings, numeric_changes
 from pvvae.run.process_lifetime import lock_folder
 from pvvae.run.progress_bar import say
@@ -59,7 +61,8 @@ class RunConfig:
     """Python files that register networks, relative to the YAML that names them."""
     tracking: TrackingConfig = TrackingConfig()
     accept_data: str | None = None
-    """Digest of changed shards to resume with; the error that refuses them prints it."""
+    """Digest of changed inputs to go on with; the error that refuses them prints it. Separate
+    several by commas."""
 
     @property
     def longest_step(self) -> float | None:
@@ -73,6 +76,9 @@ class RunConfig:
         Raises:
             ConfigError: naming the key or the folder.
         """
+
+    def check_held_out(self) -> None:
+        """Say what is wrong with the held-out clips; called at a start's first score of them."""
 
     def inherited(self) -> dict[str, Any] | None:
         """Facts about the initial weights that the run folder has to keep, if there are any."""
@@ -92,6 +98,7 @@ class Run:
         self.stage = stage
         self._plain = {"stage": stage, **codec.encode(config)}
         self._tracker: Tracker | None = None
+        self._check_held_out = cache(config.check_held_out)  # once
         check_same_config(self.folder, self._plain, config)
         goes_on = is_begun(self.folder) and not is_done(self.folder, self._plain)
         self._other = other_data(self.folder, self._plain) if goes_on else {}
@@ -107,7 +114,7 @@ class Run:
         """Take the folder, on the main process."""
         self._lock = lock_folder(self.folder)
         if not is_begun(self.folder):  # what a failed start left may be of another config
-            for name in (PROVENANCE, INHERITED, GENERATOR):
+            for name in (DATA_SEEN, PROVENANCE, INHERITED, GENERATOR, INPUTS):
                 (self.folder / name).unlink(missing_ok=True)
         else:
             self._migrate(goes_on=goes_on)
@@ -122,6 +129,9 @@ class Run:
             write_json(self.folder / "provenance.json", provenance())
         if not self.finished:  # a run that is complete asks no server
             self._see_data()
+            for line in notes_on_inputs(self.folder, self._plain):
+                say(line)
+            keep_inputs(self.folder, self._plain)
         self._tracker = Tracker(config.tracking, folder=self.folder, settings=self._plain)
 
     def _migrate(self, *, goes_on: bool) -> None:
@@ -168,6 +178,8 @@ class Run:
         """Append one line to metrics.jsonl; what depends on the clock goes into ``times``."""
         if not distributed.is_main():
             return
+        if kind == "held_out":
+            self._check_held_out()
         line = {"step": step, "kind": kind, **values, "times": times}
         path = self.folder / "metrics.jsonl"
         try:
@@ -202,6 +214,7 @@ class Run:
     def finish(self, facts: dict[str, Any]) -> None:
         """Mark the run complete, with the facts worth keeping."""
         if distributed.is_main():
+            keep_inputs(self.folder, self._plain, only_new=True)  # such as downloaded weights
             write_json(self.folder / "finished.json", facts)
         self.close()
 

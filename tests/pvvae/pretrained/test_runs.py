@@ -26,7 +26,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     plain = {"stage": "predictive", "backbone": codec.encode(config), "pad": "learnable"}
     (tmp_path / "config.yaml").write_text(yaml.safe_dump(plain))
     save_file(PredictiveVAE(VIT.build()).state_dict(), tmp_path / "vae.safetensors")
-    checkpoint = SimpleNamespace(folder=tmp_path)
+    checkpoint = SimpleNamespace(folder=tmp_path, step=1)
     monkeypatch.setattr(pretrained, "checkpoint_of", lambda run, step: checkpoint)
     return tmp_path
 

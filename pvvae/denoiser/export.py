@@ -1,0 +1,78 @@
+"""Exporting a generator: as a pipeline with its VAE, or as the metadata of a single file."""
+
+from dataclasses import replace
+from pathlib import Path
+
+from pvvae.denoiser.generator import Generator
+from pvvae.denoiser.latte_latents import latte_vaes
+from pvvae.errors import ConfigError
+from pvvae.pretrained.denoiser_file import FileRecord
+from pvvae.pretrained.denoisers import generator_facts
+from pvvae.pretrained.pipeline_folder import write_pipeline
+from pvvae.pretrained.runs import trained_frames, vae_config
+from pvvae.pretrained.vae_folder import AutoencoderConfig, describe
+from pvvae.run.places import places_of
+from pvvae.run.progress_bar import say
+
+
+def export_generator(
+    generator: Generator,
+    folder: Path,
+    *,
+    vae: Path | None = None,
+    step: int | None = None,
+    average: bool = True,
+) -> AutoencoderConfig:
+    """Write a generator as a pipeline of diffusers; the config of the VAE in it.
+
+    Args:
+        generator: is exported.
+        folder: is filled.
+        vae: replaces the generator's own, and must have the same encoder.
+        step: of a run's checkpoint; None means the newest.
+        average: whether to take a run's averaged weights.
+
+    Raises:
+        ConfigError: if the VAE is gone, has another encoder, or is another project's.
+    """
+    if folder.is_file():
+        raise ConfigError(f"{folder}: is a file; name a folder")
+    if vae is None:
+        source, network = generator.own_vae(key="--vae")
+    else:
+        source, network = str(vae), generator.vae(str(vae), key="--vae")
+    if not isinstance(source, str):
+        raise ConfigError(
+            f"{generator.name}: its VAE is {source.name}, whose code is another project's; export "
+            "the denoiser alone, to a .safetensors file"
+        )
+    facts = generator.facts
+    config = describe(
+        network,
+        vae_config(Path(source))[0],
+        mean=facts.mean,
+        std=facts.std,
+        measured_on="the generator's training clips",
+        trained_frames=trained_frames(Path(source)),
+    )
+    write_pipeline(
+        folder,
+        # No digest: the pipeline may be saved again in another precision.
+        facts=replace(facts, encoder="", denoiser=facts.denoiser.portable()),
+        weights=generator.denoiser(step=step, average=average).state_dict(),
+        vae=network,
+        vae_config=config,
+    )
+    return config
+
+
+def generator_metadata(run: Path, *, out: Path) -> dict[str, str]:
+    """Metadata with which the denoiser of ``run`` can sample from the file ``out``."""
+    try:
+        facts, vae = generator_facts(run), next(iter(latte_vaes(run)), None)
+    except ConfigError as error:
+        say(f"{out}: has only the weights, and cannot sample: {error}")
+        return {}
+    if isinstance(vae, str):
+        vae = places_of(vae, run=out.parent)[0]
+    return FileRecord(facts=facts, vae=vae).metadata()

@@ -1,0 +1,145 @@
+"""A digest of what a name stands for, the same wherever that is copied to.
+
+Checkpoints, packed shards and latents are known by their manifest or index. Other files have none,
+and are known by their names, their sizes and a bounded sample of their bytes.
+"""
+
+import hashlib
+import json
+import os
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from pvvae import formats
+from pvvae.addresses import is_remote
+from pvvae.config.reading import expected_form, read_object, read_yaml_text
+from pvvae.errors import ConfigError
+from pvvae.run.data_seen import digest_of_index, index_digest
+
+INPUTS = "inputs.json"
+"""In a run folder: the fingerprint of each input, by the key that names it."""
+BOXES = Path(__file__).parents[1] / "pretrained" / "models"
+SAMPLED, BLOCK = 2**23, 2**12
+"""Bytes that are read of one input at most, and at a time. Ours: milliseconds of work, and blocks
+so dense in a file of weights that training any part of the network changes some."""
+NOTES = (".json", ".jsonl", ".txt", ".md", ".yaml", ".csv", ".html", ".log", ".samples", ".details")
+"""Endings of files that may come and go beside clips or weights without changing them."""
+SETTINGS = ("config.json", "latte.json")
+"""Files with such an ending that do count."""
+
+
+@dataclass(frozen=True)
+class Fingerprint:
+    """What an input was at one time."""
+
+    digest: str
+    step: int | None = None
+    """Of the checkpoint, if the input is a training run."""
+
+
+def fingerprint(name: str, *, encoder: bool = False) -> Fingerprint | None:
+    """The fingerprint of a path, an address, ``box:NAME`` or ``hub:NAME``; None if it has none.
+
+    Args:
+        name: as a config gives it.
+        encoder: whether only the encoder of a VAE is used.
+    """
+    with suppress(ConfigError, OSError):  # whoever opens the input says what is wrong with it
+        if is_remote(name):
+            return _known(index_digest(name))
+        path = _local(name)
+        if path is None or not path.exists():
+            return None
+        if (path / "config.yaml").is_file():
+            return _of_run(path, encoder=encoder)
+        if (path / "index.json").is_file():
+            return _known(digest_of_index(path / "index.json"))
+        return _of_files(path)
+    return None
+
+
+def recorded(run: Path) -> dict[str, Fingerprint]:
+    """The fingerprints that a run has recorded; none for a run of an earlier release.
+
+    Raises:
+        ConfigError: if the record is damaged.
+    """
+    path = run / INPUTS
+    if not path.is_file():
+        return {}
+    with expected_form(path):
+        found = formats.check(read_object(path), path)["inputs"]
+        return {key: Fingerprint(str(one["digest"]), one["step"]) for key, one in found.items()}
+
+
+def digest_of(data: Any) -> str:
+    """The sha256 of plain data."""
+    return hashlib.sha256(json.dumps(data, sort_keys=True, default=str).encode()).hexdigest()
+
+
+def _known(digest: str | None) -> Fingerprint | None:
+    return None if digest is None else Fingerprint(digest)
+
+
+def _local(name: str) -> Path | None:
+    """Where a name leads, without asking a server."""
+    kind, _, rest = name.partition(":")
+    if kind == "box":
+        return next((p for box in (BOXES, *BOXES.iterdir()) if (p := box / rest).is_dir()), None)
+    if kind != "hub":
+        return Path(name)
+    repository, _, revision = rest.partition("@")
+    with suppress(ImportError, ValueError):
+        from huggingface_hub import try_to_load_from_cache
+
+        for file in ("config.json", "model_index.json"):
+            found = try_to_load_from_cache(repository, file, revision=revision or None)
+            if isinstance(found, str):
+                return Path(found).parent
+    return None
+
+
+def _of_run(run: Path, *, encoder: bool) -> Fingerprint | None:
+    plain = read_yaml_text(run / "config.yaml")
+    stage = plain.get("stage") if isinstance(plain, dict) else None
+    if stage == "extract_latents":
+        return _known(index_digest(run))
+    if stage == "generate":
+        return _of_files(run / "clips") if (run / "finished.json").exists() else None
+    if encoder and stage == "decoder_finetune":  # its encoder stays as it was given
+        given = [recorded(run).get(key) for key in ("init", "teacher")]
+        return _known(digest_of([one and one.digest for one in given]) if any(given) else None)
+    for path in sorted(run.glob(f"checkpoints/step_{8 * '[0-9]'}/manifest.json"))[-1:]:
+        with expected_form(path):
+            manifest = read_object(path)
+            return Fingerprint(digest_of(manifest["files"]), int(manifest["step"]))
+    return None
+
+
+def _of_files(path: Path) -> Fingerprint | None:
+    files = [path] if path.is_file() else sorted(_files(path))
+    if not files:
+        return None
+    digest, blocks = hashlib.sha256(), SAMPLED // len(files) // BLOCK
+    for file in files:
+        size = file.stat().st_size
+        digest.update(os.fsencode(f"{file.relative_to(path)}\0{size}\0"))
+        if blocks:
+            with file.open("rb") as opened:
+                for offset in range(0, size, max(BLOCK, -(-size // blocks))):
+                    digest.update(os.pread(opened.fileno(), BLOCK, offset))
+    return Fingerprint(digest.hexdigest())
+
+
+def _files(folder: Path) -> Iterator[Path]:
+    """Files below ``folder``, without hidden ones, notes and runs."""
+    for root, folders, names in os.walk(folder):
+        here = Path(root)
+        folders[:] = [f for f in folders if f[0] != "." and not (here / f / "config.yaml").exists()]
+        for name in names:
+            counts = name in SETTINGS or not (name[0] == "." or name.endswith(NOTES))
+            if counts and (here / name).is_file():
+                yield here / name

@@ -1,0 +1,209 @@
+"""The inputs of a run, known by content: recording them, and what follows when one changes.
+
+An input is whatever a key of the config names: weights, clips, latents or samples. Results that
+were computed from an input which has changed are refused as out of date. A finished training run
+stays what it is, and only says so. An input that is gone has not changed.
+"""
+
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any
+
+from pvvae import formats
+from pvvae.addresses import is_remote
+from pvvae.config.reading import read_object, read_yaml_text
+from pvvae.errors import ConfigError
+from pvvae.files import write_json
+from pvvae.run.data_seen import DIGITS, LATENTS, data_named, data_seen, index_digest, is_accepted
+from pvvae.run.fingerprints import INPUTS, Fingerprint, digest_of, fingerprint, recorded
+from pvvae.run.places import found_at, path_in_run
+
+GENERATOR = "generator.json"
+"""In a run of stage latte: the latents that it learns, and where their VAE is."""
+WEIGHTS = ("vae", "weights", "predictor", "latte", "teacher", "init", "model")
+KEYS = (*WEIGHTS, "clips", "real", "first", "manifest", "samples")
+"""Keys that name an input, at any depth of a config; so do those of ``data_seen.DATA``."""
+PASSING = ("init", "early.vae", "early.real")
+"""Inputs that do not affect the remaining steps of a training run."""
+MADE = (LATENTS, "samples")
+"""Inputs that are another run's results, and so can be out of date themselves."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Change:
+    """An input that is no longer what a run recorded."""
+
+    key: str
+    name: str
+    then: Fingerprint
+    now: Fingerprint
+    encoder: bool = False
+    """Whether only the encoder counts."""
+
+    def __str__(self) -> str:
+        steps = ""
+        if None not in (self.then.step, self.now.step) and self.then.step != self.now.step:
+            steps = f" from the checkpoint of step {self.then.step} to that of {self.now.step}"
+        if self.key.rpartition(".")[2] in WEIGHTS:
+            what = "the encoder of {} has" if self.encoder else "the weights of {} have"
+        else:
+            what = f"the {self.key if self.key in MADE else 'clips'} in {{}} have"
+        return f"{what.format(self.name)} changed{steps}"
+
+
+class OutOfDateError(ConfigError):
+    """Results are of inputs that have changed since."""
+
+    changes: str
+    """Which ones, in words."""
+
+
+def inputs_named(plain: Mapping[str, Any], *, run: Path | None = None) -> dict[str, str]:
+    """The inputs of a config, by the path of their key.
+
+    Args:
+        plain: the resolved config.
+        run: whose stored config it is; paths then hold in the present working folder.
+    """
+    if str(plain.get("stage")).startswith("measure_"):  # speed does not depend on any
+        return {}
+    found = dict(_named(plain, "")) | data_named(plain)
+    if run is not None:
+        local = [key for key, name in found.items() if not is_remote(name)]
+        found |= {key: str(path_in_run(run, found[key])) for key in local}
+    if "latte" in found and plain.get("vae") is None:  # the generator's own VAE decodes
+        latte = Path(found["latte"])
+        with suppress(ConfigError, KeyError, IndexError, TypeError):
+            found["vae"] = found_at(read_object(latte / GENERATOR)["vae"], run=latte)[0]
+    return found
+
+
+def keep_inputs(folder: Path, plain: Mapping[str, Any], *, only_new: bool = False) -> None:
+    """Record the inputs of a run; with ``only_new``, those that had no fingerprint before."""
+    known = recorded(folder)
+    for key, name in inputs_named(plain).items():
+        if key in known and (only_new or key == "init"):
+            continue
+        if not is_remote(name) and (now := _fingerprint(key, name, plain)) is not None:
+            known[key] = now
+    if known != recorded(folder):
+        inputs = {key: asdict(one) for key, one in known.items()}
+        write_json(folder / INPUTS, {"inputs": inputs} | formats.stamp())
+
+
+def has_moved(key: str, folder: Path, plain: Mapping[str, Any]) -> bool:
+    """Whether ``key`` names the input that the run recorded, in whatever place."""
+    name, then = inputs_named(plain).get(key), recorded(folder).get(key)
+    now = None if name is None or then is None else _fingerprint(key, name, plain)
+    return now is not None and then is not None and now.digest == then.digest
+
+
+def changed_inputs(folder: Path, plain: Mapping[str, Any] | None = None) -> list[Change]:
+    """The inputs that differ from a run's record; ``plain`` defaults to its stored config."""
+    run = None
+    if plain is None:
+        run, stored = folder, read_yaml_text(folder / "config.yaml")
+        plain = stored if isinstance(stored, dict) else {}
+    known, seen, found = recorded(folder), data_seen(folder), []
+    for key, name in inputs_named(plain, run=run).items():
+        then, now = known.get(key), None
+        if is_remote(name):  # only a run that goes on asks a server (``other_data``)
+            continue
+        if then is not None:
+            now = _fingerprint(key, name, plain)
+        elif key in seen and (digest := index_digest(name)):  # all that earlier releases recorded
+            then, now = Fingerprint(seen[key]), Fingerprint(digest)
+        if then is not None and now is not None and now.digest != then.digest:
+            encoder = _only_encodes(key, plain)
+            found.append(Change(key=key, name=name, then=then, now=now, encoder=encoder))
+    return found
+
+
+def check_inputs(folder: Path, plain: Mapping[str, Any], *, done: bool) -> None:
+    """Refuse to reuse or add to results of inputs that have changed.
+
+    Args:
+        folder: of a run that has results.
+        plain: its resolved config.
+        done: whether it has nothing left to do.
+
+    Raises:
+        OutOfDateError: unless ``accept_data`` has the digest that it names.
+    """
+    found = [one for one in changed_inputs(folder, plain) if _binds(one, plain, done=done)]
+    if "steps" in plain:
+        _refuse(found, plain, f"{folder}: since it began", "choose another run=...")
+    else:
+        _refuse(found, plain, f"{folder}: is out of date", _redo(folder))
+
+
+def check_latents_current(plain: Mapping[str, Any]) -> None:
+    """Refuse to begin training on latents whose encoder or clips have changed.
+
+    Raises:
+        OutOfDateError: unless ``accept_data`` has the digest that it names.
+    """
+    name = plain.get(LATENTS)
+    if isinstance(name, str) and (Path(name) / "config.yaml").is_file():
+        what = f"latents: {name} is out of date"
+        _refuse(changed_inputs(Path(name)), plain, what, _redo(Path(name)))
+
+
+def notes_on_inputs(folder: Path, plain: Mapping[str, Any]) -> list[str]:
+    """Lines about changes that do not stop a run."""
+    lines = []
+    if found := changed_inputs(folder, plain):
+        lines.append(f"{folder}: since it began, {in_words(found)}; a new run=... starts afresh")
+    for key, name in inputs_named(plain).items():
+        is_made = key in MADE and (Path(name) / "config.yaml").is_file()
+        if is_made and (found := changed_inputs(Path(name))):
+            lines.append(f"{key}: {name} is out of date: {in_words(found)}")
+    return lines
+
+
+def in_words(changes: list[Change]) -> str:
+    """Changes as a part of a sentence."""
+    return ", and ".join(dict.fromkeys(map(str, changes)))
+
+
+def _binds(change: Change, plain: Mapping[str, Any], *, done: bool) -> bool:
+    """Whether a change makes the run's results wrong."""
+    if done:
+        return "steps" not in plain
+    return change.key not in (*PASSING, *data_named(plain))  # ``other_data`` refuses those data
+
+
+def _refuse(found: list[Change], plain: Mapping[str, Any], what: str, remedy: str) -> None:
+    digest = digest_of([one.now.digest for one in found])
+    if found and not is_accepted(digest, plain):
+        error = OutOfDateError(
+            f"{what}: {in_words(found)}; {remedy}, or go on anyway: accept_data={digest[:DIGITS]}"
+        )
+        error.changes = in_words(found)
+        raise error
+
+
+def _redo(folder: Path) -> str:
+    return f"redo it with `pvvae train {folder / 'config.yaml'} --overwrite`"
+
+
+def _named(part: Any, where: str) -> Iterator[tuple[str, str]]:
+    if isinstance(part, list | tuple):
+        for i, item in enumerate(part):
+            yield from _named(item, f"{where}[{i}]")
+    for key, value in part.items() if isinstance(part, Mapping) else ():
+        path = f"{where}.{key}" if where else key
+        if key in KEYS and isinstance(value, str) and value:
+            yield path, value
+        else:
+            yield from _named(value, path)
+
+
+def _only_encodes(key: str, plain: Mapping[str, Any]) -> bool:
+    return key == "latents.vae" or (key, plain.get("stage")) == ("vae", "extract_latents")
+
+
+def _fingerprint(key: str, name: str, plain: Mapping[str, Any]) -> Fingerprint | None:
+    return fingerprint(name, encoder=_only_encodes(key, plain))
