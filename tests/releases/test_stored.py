@@ -15,22 +15,12 @@ from pvvae.autoencoder import Autoencoder
 from pvvae.run.folder import read_config
 from pvvae.run.migrations import numeric_changes
 from stages import program
+from tests.releases.logs import assert_same_training
 from tests.releases.record import FINISHED, INTERRUPTED, interrupt
 from tests.releases.surface import broken
 
 FIRST = "20c8fe55"
 first_release = pytest.mark.parametrize("release", [FIRST], indirect=True)
-
-
-def assert_same_training(log: Path, expected: Path) -> None:
-    now, then = (
-        [row for row in map(json.loads, path.read_text().splitlines()) if row["kind"] == "train"]
-        for path in (log, expected)
-    )
-    for new, old in zip(now, then, strict=True):
-        numbers = {key: value for key, value in old.items() if isinstance(value, int | float)}
-        # Processors round differently. The changes that this guards against were 5e-2 and more.
-        assert {key: new[key] for key in numbers} == pytest.approx(numbers, rel=2e-3, abs=1e-5)
 
 
 def edit(path: Path, **values: object) -> None:
