@@ -124,7 +124,7 @@ def _shortcomings(asked: "StudyRequest", *, pilot: bool) -> list[str]:
     Raises:
         ConfigError: with the first reason, for any other study.
     """
-    from pvvae.study.spec.answerable import inherited_shortcomings, is_released, shortcomings
+    from pvvae.study.answers.answerable import inherited_shortcomings, is_released, shortcomings
 
     # --seeds may run a part of the file's seeds now, and the others later.
     found = shortcomings(asked.study, {*asked.study.seeds, *asked.reported.seeds})

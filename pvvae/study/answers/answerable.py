@@ -11,7 +11,7 @@ from pvvae.errors import ConfigError
 from pvvae.study.spec.study import Study, read_study
 from pvvae.study.statistics import correlation, model_selection
 
-RELEASED = Path(__file__).with_name("released_studies.json")
+RELEASED = Path(__file__).parents[1] / "spec" / "released_studies.json"
 """The shipped studies of the releases that did not check this yet."""
 
 
