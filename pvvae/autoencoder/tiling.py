@@ -89,7 +89,7 @@ def _faded(parts: Iterable[Tensor], spans: Sequence[slice], dim: int) -> Iterato
             shared = ending.shape[dim]
             fade = ((torch.arange(shared, device=part.device) + 0.5) / max(shared, 1)).to(part)
             fade = fade if dim == -1 else fade[:, None]
-            beginning, rest = part.split([shared, part.shape[dim] - shared], dim)
+            beginning, rest = torch.split(part, [shared, part.shape[dim] - shared], dim)
             part = torch.cat([torch.lerp(ending, beginning, fade), rest], dim=dim)
             del beginning, rest
         own = (spans[number].start if number < len(spans) else span.stop) - span.start
