@@ -7,7 +7,7 @@ from typing import TypeVar
 from pvvae.run.progress_bar import progress
 
 T = TypeVar("T")
-QUIET = 0.5
+QUIET = 0.3
 """Seconds that a loop may take without a bar."""
 FEW = 200
 """Items that never get a bar: a slow import before the first one is no long loop."""

@@ -32,7 +32,9 @@ class FileLookup:
             for tail in self._tails_of(path):
                 self._files[tail].append(path)
         listed = {_without_suffix(_normal(name)) for name in names}
-        self._listed = Counter(tail for name in listed for tail in _tails(name))
+        self._listed = Counter(
+            t for name in tracked(listed, "indexing names") for t in _tails(name)
+        )
         self._folders = {name.split("/")[-2].casefold() for name in listed if "/" in name}
 
     def find(self, name: str, hints: Iterable[str] = ()) -> Path | None:

@@ -46,12 +46,16 @@ def lerobot_roots(place: Path, paths: Iterable[Path] = ()) -> list[Path]:
     """Absolute folders of the data sets that ``place`` or any of ``paths`` lies in."""
     inner = {_absolute(folder) for folder in {place, *(path.parent for path in paths)}}
     folders = inner.union(*(folder.parents for folder in inner))
-    return sorted(
-        folder
-        for folder in folders
-        if os.path.isfile(folder / INFO)
-        and b'"codebase_version"' in (folder / INFO).read_bytes().replace(b"\0", b"")
-    )
+    return sorted(filter(_is_root, folders))
+
+
+def _is_root(folder: Path) -> bool:
+    """Either sign is enough, so that a damaged data set is refused, not packed as plain files."""
+    if not os.path.isfile(folder / INFO):
+        return False
+    if any(os.path.exists(folder / "meta" / name) for name in ("episodes", "episodes.jsonl")):
+        return True
+    return b'"codebase_version"' in (folder / INFO).read_bytes()
 
 
 def with_episodes(place: Path, roots: Sequence[Path], files: FoundSources) -> FoundSources:
@@ -163,7 +167,7 @@ def _read_info(root: Path) -> Info:
 def _cameras(features: Mapping[str, Any]) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """The colour cameras that have video files, and notes about the others."""
     cameras, depth, embedded = [], [], []
-    for name, feature in features.items():
+    for name, feature in sorted(features.items()):
         facts = feature.get("info") or feature.get("video_info") or {}
         if feature.get("dtype") == "image":
             embedded.append(name)

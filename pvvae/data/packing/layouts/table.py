@@ -120,7 +120,8 @@ def _doubts(rows: Sequence[Row], columns: Columns) -> Iterator[str]:
         (columns.split, lambda text: side(text) is None, "is no known split, so counts as train"),
         (columns.label, is_respelled, "differs from another class only in case, and stays apart"),
     ):
-        if column and (found := [row for row in rows if applies(row.text(column))]):
+        checked = tracked(rows, f"checking column {column}")
+        if column and (found := [row for row in checked if applies(row.text(column))]):
             yield str(found[0].error(column, f"{outcome} ({len(found)} of {len(rows)} rows)"))
 
 

@@ -156,3 +156,9 @@ def test_what_cannot_be_read_is_refused_by_name(info, removed, message, tmp_path
         shutil.rmtree(root / removed)
     with pytest.raises(ConfigError, match=message):
         find_any(root)
+
+
+def test_a_data_set_with_an_empty_description_is_not_packed_as_plain_files(tmp_path):
+    (write_data_set(tmp_path, 3, episodes=1) / "meta/info.json").write_text("")
+    with pytest.raises(ConfigError, match="LeRobot's description is damaged"):
+        find_any(tmp_path)
