@@ -8,6 +8,7 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 
+from arch.offline import is_offline as is_offline
 from pvvae.addresses import is_remote
 from pvvae.errors import ConfigError
 
@@ -166,11 +167,6 @@ def named_folder() -> Path | None:
     if not (folder := Path(named).expanduser()).is_dir():
         raise ConfigError(f"PVVAE_WEIGHTS: {named} is not a folder; correct or unset the variable")
     return folder
-
-
-def is_offline() -> bool:
-    """Whether the user forbids downloads."""
-    return os.environ.get("PVVAE_OFFLINE", "").lower() not in ("", "0", "false", "no")
 
 
 def _caches(cache: Path | None) -> tuple[Path, ...]:

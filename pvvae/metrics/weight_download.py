@@ -2,11 +2,14 @@
 
 import os
 import socket
+import ssl
 import sys
+import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from http.client import HTTPException
 from pathlib import Path
+from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
 from filelock import FileLock, Timeout
@@ -19,6 +22,8 @@ from pvvae.metrics.weight_catalog import Release, is_offline
 from pvvae.run.progress_bar import Bar
 
 CHUNK_BYTES = 2**18
+BUSY = (408, 429)
+"""HTTP statuses below 500 that ask for another try."""
 REMEDY = (
     "; try again, or run `pvvae weights --fetch FOLDER` on a machine with internet and set "
     "PVVAE_WEIGHTS=FOLDER"
@@ -69,7 +74,7 @@ def download(
         partial = cache / f".partial-{socket.gethostname()}-{release.file}"
         for url in release.addresses():
             try:
-                _transfer(url, partial, title=name)
+                _transfer_with_retries(url, partial, title=name)
                 if release.sha256 not in (None, found := file_digest(partial)):
                     raise ConfigError(f"wrong checksum {found}, expected {release.sha256}")
                 verify(partial)
@@ -82,6 +87,32 @@ def download(
     raise ConfigError(
         f"{name}: cannot download the weights to {cache} ({'; '.join(problems)}){REMEDY}"
     )
+
+
+def _transfer_with_retries(url: str, path: Path, *, title: str) -> None:
+    """Try again after each of ``addresses.PAUSES``; raise the last error."""
+    for pause in addresses.PAUSES:
+        try:
+            return _transfer(url, path, title=title)
+        except (OSError, HTTPException) as error:
+            if not _may_pass(error):
+                raise
+        life.alive()
+        time.sleep(pause)
+    return _transfer(url, path, title=title)
+
+
+def _may_pass(error: BaseException) -> bool:
+    """Whether the server is busy or the connection broke.
+
+    A missing file, a full disk or a machine without internet stays as it is, and the user should
+    not wait for that answer.
+    """
+    if isinstance(error, HTTPError):
+        return error.code >= 500 or error.code in BUSY
+    cause = getattr(error, "reason", None)
+    broke = ConnectionError | TimeoutError | HTTPException | ssl.SSLEOFError
+    return isinstance(error, broke) or isinstance(cause, broke)
 
 
 def _transfer(url: str, path: Path, *, title: str) -> None:

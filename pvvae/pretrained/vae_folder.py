@@ -15,6 +15,7 @@ import torch
 from safetensors.torch import save_file
 
 from arch.interface import BackboneConfig, wan_file
+from arch.offline import hub_follows_offline, is_offline
 from arch.ranges import Channels, Count, Length, Positive, Range
 from pvvae import config as codec
 from pvvae import formats
@@ -68,7 +69,7 @@ class AutoencoderConfig:
     scaling_factor: Positive = 1.0
     """On top of mean and deviation: nothing. LTX and Mochi multiply with it too."""
     trained_frames: Length = TRAINED_FRAMES
-    """Frames of the longest clips in training. `pvvae reconstruct` looks back no farther."""
+    """Frames of the longest clips in training. Causal attention looks back no farther."""
 
     def __post_init__(self) -> None:
         """Refuse statistics that do not fit the network.
@@ -286,8 +287,17 @@ def find_folder(
         ) from None
     wanted = [f"{below}/{file}".lstrip("/") for file in weight_files.patterns(variant)]
     wanted = [below] if below.endswith(ENDINGS) else wanted
-    with hub_errors(f"{name}: no such folder, and the hub does not give it"):
-        copy = snapshot_download(str(name), revision=revision, allow_patterns=wanted, **hub)
+    if is_offline():
+        hub |= {"local_files_only": True, "force_download": False}
+    with hub_errors(f"{name}: no such folder, and the hub does not give it"), hub_follows_offline():
+        try:
+            copy = snapshot_download(str(name), revision=revision, allow_patterns=wanted, **hub)
+        except FileNotFoundError:
+            if not is_offline():
+                raise
+            raise ConfigError(
+                "it is not in the cache; unset PVVAE_OFFLINE to download it"
+            ) from None
     return Path(copy) / below
 
 

@@ -11,9 +11,9 @@ from safetensors import SafetensorError
 from torch import Tensor
 
 from arch.interface import import_torchvision
+from arch.offline import hub_follows_offline, is_offline
 from pvvae.config.reading import read_object
 from pvvae.errors import shown
-from pvvae.metrics.weight_catalog import is_offline
 
 DEFAULT_MODEL = "facebook/dinov2-small"
 
@@ -35,7 +35,8 @@ class FrozenFeatures:
         except ImportError:
             raise ValueError(f"model {model} needs transformers; install pvvae[features]") from None
         try:
-            self.network, pixels = _load(library, model)
+            with hub_follows_offline():
+                self.network, pixels = _load(library, model)
         except (OSError, ValueError, RuntimeError, SafetensorError) as error:
             offline = ", or unset PVVAE_OFFLINE" if is_offline() else ""
             raise ValueError(
@@ -85,10 +86,29 @@ class FrozenFeatures:
             self.network.to(images.device)
             self._moments = self._moments.to(images.device)
         size = rows * self.patch, columns * self.patch
-        unit = (F.interpolate(images.float(), size, mode="bilinear") + 1) / 2
+        unit = (resized(images.float(), size) + 1) / 2
         mean, std = self._moments
         normalised: Tensor = (unit - mean) / std
         return normalised
+
+
+def resized(images: Tensor, size: tuple[int, int]) -> Tensor:
+    """Images (N, C, H, W) resized bilinearly, with antialiasing as in the publishers' processors.
+
+    It shrinks by matrix products: on a GPU, torch's own antialiasing has no deterministic gradient.
+    """
+    height, width = images.shape[2:]
+    if size[0] >= height and size[1] >= width:
+        return F.interpolate(images, size, mode="bilinear")
+    return (
+        _resizing(height, size[0], like=images) @ images @ _resizing(width, size[1], like=images).T
+    )
+
+
+def _resizing(before: int, after: int, *, like: Tensor) -> Tensor:
+    """The matrix (after, before) that resizes one axis."""
+    identity = torch.eye(before, device=like.device)[None, None]
+    return F.interpolate(identity, (after, before), mode="bilinear", antialias=True)[0, 0]
 
 
 def _load(library: Any, model: str) -> tuple[Any, dict[str, Any]]:

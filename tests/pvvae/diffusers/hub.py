@@ -3,10 +3,12 @@
 import base64
 import hashlib
 import json
+import os
 import re
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
 from typing import Any, Self
+from unittest import mock
 
 COMMIT = "0" * 40
 REPOSITORY = r"(?P<name>[\w.-]+/[\w.-]+)"
@@ -44,20 +46,24 @@ for name in ("someone/pushed", "someone/absent"):
 
 
 class Hub:
-    """Repositories in memory, served while it is open."""
+    """Repositories in memory, served while it is open; downloads are allowed meanwhile."""
 
     def __init__(self) -> None:
         self.files: dict[str, dict[str, bytes]] = {}
         """Content by name, by repository."""
+        self.requests: list[str] = []
+        self._online = mock.patch.dict(os.environ, PVVAE_OFFLINE="0")
         self._server = ThreadingHTTPServer(("127.0.0.1", 0), _Handler)
         self._server.hub = self  # type: ignore[attr-defined]
         self.address = f"http://127.0.0.1:{self._server.server_port}"
 
     def __enter__(self) -> Self:
+        self._online.start()
         Thread(target=self._server.serve_forever, daemon=True).start()
         return self
 
     def __exit__(self, *_: object) -> None:
+        self._online.stop()
         self._server.shutdown()
         self._server.server_close()
 
@@ -125,6 +131,7 @@ class _Handler(BaseHTTPRequestHandler):
         self._send(code, json.dumps(data).encode(), headers or {})
 
     def _send(self, code: int, content: bytes, headers: dict[str, str]) -> None:
+        self._hub.requests.append(self.path)
         self.send_response(code)
         for key, value in headers.items():
             self.send_header(key, value)

@@ -4,6 +4,7 @@ import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 import torch
@@ -11,9 +12,10 @@ from safetensors.torch import save_file
 from torch import nn
 
 from launchers.cli import main
+from pvvae import addresses
 from pvvae.config.reading import file_digest
 from pvvae.errors import ConfigError
-from pvvae.metrics import weight_catalog
+from pvvae.metrics import weight_catalog, weight_download
 from pvvae.metrics.lpips import lpips_network
 from pvvae.metrics.released_weights import content_digest, fetch, load, weights_digest
 from pvvae.metrics.weight_catalog import I3D_KINETICS, LPIPS_ALEX, LPIPS_VGG, RAFT, Release
@@ -50,7 +52,15 @@ def i3d_state():
 
 
 @pytest.fixture
-def host(tmp_path, monkeypatch):
+def pauses(monkeypatch):
+    """The pauses that downloads ask for; none is waited out."""
+    asked = []
+    monkeypatch.setattr(weight_download, "time", SimpleNamespace(sleep=asked.append))
+    return asked
+
+
+@pytest.fixture
+def host(tmp_path, monkeypatch, pauses):
     """A server for ``tmp_path``. As the mirror, it replaces every real address."""
     with Server(tmp_path) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
@@ -86,7 +96,7 @@ def test_concurrent_users_download_once(alex, host, tmp_path):
 @pytest.mark.parametrize("reason", ["cut off", "wrong checksum", "refused", "PVVAE_OFFLINE"])
 def test_a_failure_is_one_line_and_leaves_no_file(reason, alex, host, tmp_path, monkeypatch):
     if reason == "cut off":
-        host.trouble.append("cuts")
+        host.trouble.extend(["cuts"] * 99)
     elif reason == "wrong checksum":
         (tmp_path / "alex.pth").write_text("<html>Please sign in</html>")
     elif reason == "refused":
@@ -97,7 +107,23 @@ def test_a_failure_is_one_line_and_leaves_no_file(reason, alex, host, tmp_path, 
     with pytest.raises(ConfigError, match=f"^LPIPS, AlexNet: .*{reason}.*weights --fetch.*$"):
         load(alex, cache=tmp_path / "cache")
     assert cached(tmp_path / "cache") == []
-    assert host.asked == (reason in ("cut off", "wrong checksum"))
+    assert host.asked == {"cut off": 1 + len(addresses.PAUSES), "wrong checksum": 1}.get(reason, 0)
+
+
+def test_a_failed_download_is_retried_with_growing_pauses(
+    alex, host, pauses, tmp_path, monkeypatch
+):
+    monkeypatch.setattr(addresses, "SECONDS", 3.0)
+    host.trouble.extend(["errs", "cuts", "stalls"])
+    assert content_digest(load(alex, cache=tmp_path / "cache")) == alex.content_sha256
+    assert (host.asked, pauses) == (4, [1.0, 5.0, 15.0])
+
+
+def test_a_missing_file_is_not_asked_for_again(alex, host, pauses, tmp_path):
+    (tmp_path / "alex.pth").unlink()
+    with pytest.raises(ConfigError, match="Not Found"):
+        load(alex, cache=tmp_path / "cache")
+    assert (host.asked, pauses) == (1, [])
 
 
 def test_a_hub_copy_is_tried_next_and_verified_by_its_tensors(alex, host, tmp_path, monkeypatch):
@@ -166,11 +192,11 @@ def test_the_publisher_precedes_the_package_and_other_tensors_get_another_digest
 
 
 def test_a_failed_download_falls_back_to_the_package_once(alex, host, tmp_path, capsys):
-    host.trouble.append("cuts")
+    host.trouble.extend(["cuts"] * 99)
     source = replace(alex, package=LPIPS_ALEX.package)
     with ThreadPoolExecutor(3) as pool:
         found = pool.map(lambda _: load(source, cache=tmp_path / "cache"), range(3))
     assert set(map(content_digest, found)) == {source.content_sha256}
     (line,) = [line for line in "".join(capsys.readouterr()).splitlines() if "third-party" in line]
     assert source.requirement in line and "cut off" in line
-    assert host.asked == 1
+    assert host.asked == 1 + len(addresses.PAUSES)
