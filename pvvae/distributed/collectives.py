@@ -83,7 +83,11 @@ def from_main(make: Callable[[], T]) -> T:
             made = make()
         except ConfigError as error:
             problem = str(error)
-    found: Any = gather_objects((made, problem))[0]
+    found: list[Any] = [made, problem]
+    if (group := _group()) and world_size() > 1:
+        # An all-gather would hold the largest object once for each process, on every device.
+        group.broadcast_object_list(found, src=0)
+        barrier()  # unlike an all-gather, a broadcast does not wait for its receivers
     if found[1] is not None:
         raise ConfigError(found[1])
     return found[0]  # type: ignore[no-any-return]

@@ -10,6 +10,7 @@ from pvvae import distributed
 from pvvae.data.clips import TrainingClips
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.baseline import FIT_CLIPS, fit_crops, read_baseline, write_baseline
+from pvvae.run import checkpoints
 from pvvae.run.progress_bar import say
 
 
@@ -19,10 +20,16 @@ class DataFit:
     def __init__(self, backbone: Backbone, data: TrainingClips) -> None:
         self._backbone, self._data = backbone, data
 
-    def initialise(self) -> None:
-        """Give the backbone its fitted start, if it has one."""
+    def initialise(self, saved: Path | None = None) -> None:
+        """Give the backbone its fitted start, unless a checkpoint in ``saved`` will replace it."""
+
+        def start() -> dict[str, Tensor]:
+            # The training loop reports damaged checkpoints.
+            resumes = saved is not None and checkpoints.newest(saved, warn=lambda _: None)
+            return {} if resumes else self._start()
+
         if self._backbone.starts_from_data:
-            self._backbone.load_state_dict(distributed.from_main(self._start), strict=False)
+            self._backbone.load_state_dict(distributed.from_main(start), strict=False)
 
     def baseline(self, run: Path) -> PredictiveVAE | None:
         """The PCA stored in ``run``, which is fitted first if it is not there yet."""

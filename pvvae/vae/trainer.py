@@ -158,7 +158,7 @@ class VAETrainer:
         vae = build_vae(config)
         fit = DataFit(vae.backbone, self.data)
         if config.init is None:
-            fit.initialise()
+            fit.initialise(run.checkpoints)
         if config.teacher is not None:
             teacher = load_teacher(config.teacher)
             if config.init is None:

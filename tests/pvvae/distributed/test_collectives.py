@@ -14,6 +14,7 @@ from pvvae import distributed
 from pvvae.errors import ConfigError
 
 dist.init_process_group("gloo")
+dist.all_gather_object = None  # it would hold a copy for each process
 
 
 def refuse():
