@@ -6,9 +6,10 @@ look back at lies in Python lists. Nothing but that bookkeeping keeps a clip fro
 convolutions look back only, norms and attention stay within a frame, and the three places that
 treat the first frame alone are written out in :class:`Resample`. The numbers are the same within
 rounding (tests/arch/test_wan.py). Not taken over is the clamp to [-1, 1] at the end, beyond which
-nothing would be learned.
+nothing would be learned. For inference, long clips do go in chunks, which bounds their memory.
 """
 
+from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -28,6 +29,12 @@ from arch.ranges import Cells, Channels, Depth
 from arch.registry import register
 
 CLASS = "AutoencoderKLWan"
+WHOLE_GROUPS = 5
+"""Most latent frames that inference passes at once: 17 frames, as in training. At 81 x 480 x 832,
+one tensor of Wan2.1's encoder would have more than 2^31 elements."""
+
+Cache = defaultdict[int, Tensor | None]
+"""The frames that each layer keeps from earlier chunks, by the layer's position."""
 
 
 @register(BackboneConfig, "wan")
@@ -192,13 +199,22 @@ class Wan(Backbone):
 
     def encode(self, x: Tensor, observed: Tensor | None = None) -> Posterior:
         """Posterior of every group; ``observed`` needs no care, since no group sees a later one."""
-        self.latent_frames(x.shape[2])
+        groups = self.latent_frames(x.shape[2])
         self.check_size(*x.shape[3:])
-        return Posterior.from_moments(self.encoder(x))
+        return Posterior.from_moments(self._run(self.encoder, x, groups, stride=self.stride.time))
 
     def decode(self, z: Tensor) -> Tensor:
-        out: Tensor = self.decoder(z)
-        return out
+        return self._run(self.decoder, z, z.shape[2], stride=1)
+
+    def _run(self, coder: nn.Module, x: Tensor, groups: int, *, stride: int) -> Tensor:
+        """The whole clip at once, or group by group if it is long and nothing is trained."""
+        recorded = torch.is_grad_enabled() or torch.compiler.is_compiling()
+        if recorded or self.training or groups <= WHOLE_GROUPS:
+            out: Tensor = coder(x)
+            return out
+        cache: Cache = defaultdict(lambda: None)
+        chunks = x[:, :, :1], *x[:, :, 1:].split(stride, dim=2)
+        return torch.cat([coder(chunk, cache) for chunk in chunks], dim=2)
 
 
 class Encoder(nn.Module):
@@ -209,11 +225,11 @@ class Encoder(nn.Module):
         self.patch = patch
         self.coder, self.quant_conv = network.encoder, network.quant_conv
 
-    def forward(self, x: Tensor) -> Tensor:
+    def forward(self, x: Tensor, cache: Cache | None = None) -> Tensor:
         p = self.patch
         x = rearrange(x, "b c t (h p) (w q) -> b (c q p) t h w", p=p, q=p)
         x = x.contiguous(memory_format=torch.channels_last_3d)
-        moments: Tensor = self.quant_conv(self.coder(x))
+        moments: Tensor = self.quant_conv(self.coder(x, feat_cache=cache, feat_idx=[0]))
         return moments
 
 
@@ -225,10 +241,10 @@ class Decoder(nn.Module):
         self.coder, self.post_quant_conv = network.decoder, network.post_quant_conv
         self.coder.conv_out = Head(self.coder.conv_out, patch=patch)
 
-    def forward(self, z: Tensor) -> Tensor:
-        z = z.contiguous(memory_format=torch.channels_last_3d)
-        # The shortcuts then drop the copies of the first frame, as for a chunk that begins a clip.
-        out: Tensor = self.coder(self.post_quant_conv(z), first_chunk=True)
+    def forward(self, z: Tensor, cache: Cache | None = None) -> Tensor:
+        z = self.post_quant_conv(z.contiguous(memory_format=torch.channels_last_3d))
+        # At the start of a clip, the shortcuts drop the copies of the first frame.
+        out: Tensor = self.coder(z, feat_cache=cache, feat_idx=[0], first_chunk=not cache)
         return out
 
 
@@ -239,14 +255,14 @@ class Head(nn.Module):
         super().__init__()
         self.conv, self.patch = conv, patch
 
-    def forward(self, x: Tensor) -> Tensor:
+    def forward(self, x: Tensor, before: Tensor | None = None) -> Tensor:
         p = self.patch
-        y: Tensor = self.conv(x)
+        y: Tensor = self.conv(x, before)
         return rearrange(y, "b (c q p) t h w -> b c t (h p) (w q)", p=p, q=p)
 
 
 class Resample(nn.Module):
-    """``WanResample`` for a whole clip.
+    """``WanResample`` for a whole clip, or for its next chunk.
 
     In time the first frame is passed on as it is, and the others do not see it on the way up; an
     image therefore has no use for ``time_conv``, which joins with weight zero: ZeRO waits for every
@@ -263,26 +279,49 @@ class Resample(nn.Module):
             self.time_conv: nn.Module = theirs.time_conv
 
     def forward(
-        self, x: Tensor, feat_cache: None = None, feat_idx: list[int] | None = None
+        self, x: Tensor, feat_cache: Cache | None = None, feat_idx: list[int] | None = None
     ) -> Tensor:
         """(B, C, T, H, W), halved or doubled; the other arguments are diffusers' of a chunk."""
         if self.mode == "upsample3d":
-            x = self._doubled(x)
+            x = self._doubled(x, self._before(x, feat_cache, feat_idx))
         batch = len(x)
         x = self.resample(rearrange(x, "b c t h w -> (b t) c h w"))
         x = rearrange(x, "(b t) c h w -> b c t h w", b=batch)
-        return self._halved(x) if self.mode == "downsample3d" else x
+        if self.mode == "downsample3d":
+            x = self._halved(x, self._before(x, feat_cache, feat_idx))
+        return x
 
-    def _doubled(self, x: Tensor) -> Tensor:
-        """1 + n frames -> 1 + 2n."""
+    def _before(self, x: Tensor, cache: Cache | None, position: list[int] | None) -> Tensor | None:
+        """The last two frames before this chunk, None at the start of a clip; keeps the next."""
+        if cache is None or position is None:
+            return None
+        before = cache[position[0]]
+        if before is not None:
+            kept = torch.cat([before, x[:, :, -2:]], dim=2)[:, :, -2:]
+        elif self.mode == "upsample3d":
+            kept = torch.zeros_like(x)  # later frames do not see the first
+        else:
+            kept = x
+        cache[position[0]] = kept
+        position[0] += 1
+        return before
+
+    def _doubled(self, x: Tensor, before: Tensor | None) -> Tensor:
+        """1 + n frames -> 1 + 2n; a later chunk of n frames -> 2n."""
+        unfold = "b (two c) t h w -> b c (t two) h w"
+        if before is not None:
+            out: Tensor = self.time_conv(x, before)
+            return rearrange(out, unfold, two=2)
         if x.shape[2] == 1:
             return x + self._nothing(x)
         later = self.time_conv(x[:, :, 1:])  # pads two frames of zeros in front
-        later = rearrange(later, "b (two c) t h w -> b c (t two) h w", two=2)
-        return torch.cat([x[:, :, :1], later], dim=2)
+        return torch.cat([x[:, :, :1], rearrange(later, unfold, two=2)], dim=2)
 
-    def _halved(self, x: Tensor) -> Tensor:
-        """1 + 2n frames -> 1 + n."""
+    def _halved(self, x: Tensor, before: Tensor | None) -> Tensor:
+        """1 + 2n frames -> 1 + n; a later chunk of 2n frames -> n."""
+        if before is not None:
+            out: Tensor = self.time_conv(torch.cat([before[:, :, -1:], x], dim=2))
+            return out
         if x.shape[2] == 1:
             return x + self._nothing(x)
         return torch.cat([x[:, :, :1], self.time_conv(x)], dim=2)

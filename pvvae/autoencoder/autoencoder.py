@@ -36,7 +36,9 @@ class Autoencoder(nn.Module):
     """Videos (B, 3, T, H, W) in [-1, 1] to latents (B, c, t, h, w) and back.
 
     T = 1 + n * ``config.scale_factor_temporal``; H and W are multiples of
-    ``config.scale_factor_spatial``.
+    ``config.scale_factor_spatial``. Inputs may have any floating-point type: the network computes
+    in that of its weights, and the result has the input's. Causal attention looks back over
+    ``config.trained_frames`` frames at most.
     """
 
     pad: nn.Parameter | None
@@ -47,6 +49,8 @@ class Autoencoder(nn.Module):
         # Parameters go by the names that the exported file has, so the network's parts are held
         # here, and the network itself is none of this module's.
         self.backbone = vae.backbone
+        # Pipelines pass far longer videos than a Transformer has learned to attend over.
+        self.backbone.look_back(config.trained_frames)
         self.register_parameter("pad", vae.pad)
         self._network = (vae,)
         self._config = config
@@ -255,9 +259,12 @@ class Autoencoder(nn.Module):
         self._tiling = None
 
     def _slice_by_slice(self, x: Tensor, compute: Callable[[Tensor], Tensor]) -> Tensor:
-        if not self._slicing:
-            return compute(x)
-        return torch.cat([compute(clip) for clip in torch.split(x, 1)])
+        if not x.is_floating_point():
+            raise ValueError(f"got {x.dtype}; pass floating-point values, pixels in [-1, 1]")
+        cast = x.to(self.dtype)
+        clips = torch.split(cast, 1) if self._slicing else None
+        out = compute(cast) if clips is None else torch.cat([compute(clip) for clip in clips])
+        return out if cast.dtype == x.dtype else out.to(x.dtype)
 
     def _encode_tiles(self, x: Tensor) -> Tensor:
         """Pixels to mean and log-variance (B, 2c, t, h, w); tiles are blended as latents."""

@@ -161,3 +161,17 @@ def test_a_peer_that_does_not_train_says_what_it_is():
 def test_levels_must_fit_each_other():
     with pytest.raises(ValueError, match="time: must have 3 entries for 4 multipliers, got 2"):
         WanConfig(**TINY | {"time": (True, True)}, shortcuts=True, patch=2)
+
+
+@BOTH
+def test_inference_takes_a_long_clip_in_chunks_with_the_numbers_of_one_pass(config):
+    torch.manual_seed(0)
+    backbone, x, lengths = config.build().eval(), pixels(config, 25), []
+    mean = backbone.encode(x).mean
+    whole = backbone.decode(mean)
+    for conv in (backbone.encoder.coder.conv_in, backbone.head):
+        conv.register_forward_hook(lambda _, inputs, out: lengths.append(out.shape[2]))
+    with torch.no_grad():
+        torch.testing.assert_close(backbone.encode(x).mean, mean, rtol=1e-4, atol=1e-5)
+        torch.testing.assert_close(backbone.decode(mean), whole, rtol=1e-4, atol=1e-5)
+    assert lengths == [1, *[4] * 6] * 2
