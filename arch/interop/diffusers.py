@@ -4,6 +4,7 @@ import importlib
 from types import ModuleType
 from typing import Any
 
+from arch.interop.cuda_runtime import load_for_xformers
 from arch.interop.torchvision import import_torchvision
 
 WAN = "diffusers.models.autoencoders.autoencoder_kl_wan"
@@ -18,6 +19,7 @@ def class_of_diffusers(name: str) -> Any:
     """
     try:
         import_torchvision()  # diffusers imports it where it finds it
+        load_for_xformers()  # likewise
         return getattr(importlib.import_module("diffusers"), name)
     except (ImportError, AttributeError) as error:
         raise ValueError(

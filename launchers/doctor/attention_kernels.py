@@ -14,10 +14,10 @@ from arch.layers.attention.kernels import KERNELS, Kernel
 from arch.layers.attention.short import short_attention
 from arch.layers.attention.splitting import in_batches
 from launchers.doctor.figure import Figure
-from launchers.doctor.machine.attention import COMPILED, TOLERANCES, Attend, error
+from launchers.doctor.machine.attention import COMPILED, HEADS, TOKENS, TOLERANCES, Attend, error
 
-HEADS = (64, 72, 128)
-"""Widths of a head: Latte-S, B and L; Latte-XL (16 heads in 1152); vit (section 5) and cnn."""
+GROUP = TOKENS // 3
+"""Tokens of one of a clip's three groups."""
 MANY = 65_536
 """Sequences: one more than CUDA allows blocks along the second axis of a grid."""
 GROUPS = (5, 17)
@@ -34,12 +34,12 @@ def kernels() -> Iterator[Figure]:
     device, dtype = _here()
     for name, kernel in usable_kernels(device):
         for width in HEADS:
-            inputs = _inputs(2, 3, 12, width, device=device, dtype=dtype)
+            inputs = _inputs(2, 2, TOKENS, width, device=device, dtype=dtype)
             if kernel.obstacle(call_of(*inputs)):
                 continue
             q, k, v = inputs
-            for kind, mask in _masks(device).items():
-                asked = q[:, :, :4] if kind == CHUNK else q  # the newest group's
+            for kind, mask in masks(device).items():
+                asked = q[:, :, :GROUP] if kind == CHUNK else q  # the newest group's
                 yield Figure(
                     name=f"{name}, {width} wide, {kind}:",
                     value=error(kernel, (asked, k, v), mask),
@@ -99,20 +99,25 @@ def _here() -> tuple[str, torch.dtype]:
     return ("cuda", torch.bfloat16) if torch.cuda.is_available() else ("cpu", torch.float32)
 
 
-def _masks(device: str) -> dict[str, Mask]:
-    """What queries may see, in the ways that networks ask for, for 2 clips of 12 tokens."""
-    clips = [IntervalMask((Interval(5, 0, 5),), 5), IntervalMask((Interval(7, 0, 3),), 7)]
+def masks(device: str) -> dict[str, Mask]:
+    """What queries may see, in the ways that networks ask for, for 2 clips of ``TOKENS`` tokens."""
+    short, long = 5 * TOKENS // 12, 7 * TOKENS // 12
+    clips = [
+        IntervalMask((Interval(short, 0, short),), short),
+        IntervalMask((Interval(long, 0, GROUP),), long),
+    ]
     causal = [
-        IntervalMask.block_causal(n, size=2, window=window) for n, window in ((2, None), (4, 2))
+        IntervalMask.block_causal(n, size=GROUP // 2, window=window)
+        for n, window in ((2, None), (4, 2))
     ]
     return {
         "all": None,
-        "observed": PrefixMask.of(torch.tensor([4, 12], device=device), keys=12),
-        "block causal": IntervalMask.block_causal(3, size=4, window=None),
-        "window": IntervalMask.block_causal(3, size=4, window=2),
+        "observed": PrefixMask.of(torch.tensor([GROUP, TOKENS], device=device), keys=TOKENS),
+        "block causal": IntervalMask.block_causal(3, size=GROUP, window=None),
+        "window": IntervalMask.block_causal(3, size=GROUP, window=2),
         "packed": IntervalMask.packed(clips),
         "packed block causal": IntervalMask.packed(causal),
-        CHUNK: IntervalMask.block_causal(1, size=4, window=2, before=2),
+        CHUNK: IntervalMask.block_causal(1, size=GROUP, window=2, before=2),
     }
 
 

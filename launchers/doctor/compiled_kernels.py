@@ -20,6 +20,7 @@ from launchers.doctor.figure import Figure
 from launchers.doctor.rounding import DTYPES, within_rounding
 from launchers.doctor.shipped_networks import fresh, shipped_backbone, shipped_denoiser
 from pvvae import distributed
+from pvvae.planning.mixed_precision import cast_parameters
 
 COMPILERS = {"cuda": "inductor", "cpu": "eager"}
 """On a CPU inductor compiles C++ for minutes; where a graph breaks is found without it."""
@@ -41,7 +42,8 @@ def compiled_kernels() -> Iterator[Figure]:
         for kernel, computes in usable_kernels(device.type):
             if computes.obstacle(call) is not None:
                 continue
-            run, inputs = make(fresh(replace(config, attention_backend=kernel)).to(dtype), dtype)
+            network = fresh(replace(config, attention_backend=kernel))
+            run, inputs = make(cast_parameters(network, dtype), dtype)
             usual = _values(run, inputs)
             torch._dynamo.reset()
             counters.clear()
@@ -63,12 +65,12 @@ def _cases() -> dict[str, Case]:
 
 
 def _encoder(network: ViT, dtype: torch.dtype) -> Pass:
-    return network.encoder, (_noise(1, 3, 9, 32, 32).to(dtype),)
+    return network.encoder, (_noise(1, 3, 9, 128, 128).to(dtype),)
 
 
 def _chunk(network: ViT, dtype: torch.dtype) -> Pass:
     """The second of a stream; streams are of networks that have learned."""
-    clip = _noise(1, 3, 9, 32, 32).to(dtype)
+    clip = _noise(1, 3, 9, 128, 128).to(dtype)
     network.requires_grad_(False)
     _, past = network.encoder.stream(clip[:, :, :5])
     return network.encoder.stream, (clip[:, :, 5:], past)
@@ -78,7 +80,7 @@ def _denoiser(network: nn.Module, dtype: torch.dtype) -> Pass:
     device = distributed.device()
     label = torch.zeros(2, dtype=torch.long, device=device)
     times = torch.tensor([0.2, 0.9], device=device)
-    return network, (_noise(2, 32, 3, 2, 2).to(dtype), times, label)
+    return network, (_noise(2, 32, 3, 12, 12).to(dtype), times, label)
 
 
 def _noise(*shape: int) -> Tensor:

@@ -6,7 +6,6 @@ from launchers.doctor.gpu_check import GpuCheck
 COMPUTING: tuple[GpuCheck, ...] = (
     GpuCheck(
         name="kernels",
-        number=4,
         asks="every attention kernel gives torch's values and gradients, for all heads and masks",
         bound="error relative to the largest value: 2e-5 in fp32, 2e-2 in bf16",
         source="roundings; launchers/doctor/machine/attention.py",
@@ -15,7 +14,6 @@ COMPUTING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="many_sequences",
-        number=5,
         asks="attention over more than 65,535 sequences of a few tokens, as Latte's in time",
         bound="error relative to the largest value: 2e-5 in fp32, 2e-2 in bf16",
         source="CUDA's limit of a grid's y and z; roundings",
@@ -24,7 +22,6 @@ COMPUTING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="channels_last",
-        number=6,
         asks="the convolutional backbone with channels last in memory, and in plain order",
         bound="on a GPU, as fast at least; error at most 4 times as large",
         source="ours: else arch/cnn.py should not ask for it; launchers/doctor/rounding.py",
@@ -33,7 +30,6 @@ COMPUTING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="i3d",
-        number=7,
         asks="I3D's logits in fp32 are those of double precision on the CPU",
         bound="1e-4 of the largest logit",
         source="ours: FVD is given to a thousandth",
@@ -58,7 +54,6 @@ COMPUTING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="block_causal",
-        number=21,
         asks="each kernel's time at the groups of 17 and 65 frames, block-causal and all seen",
         bound="a figure; `auto` takes the fastest",
         source=OURS,
@@ -67,7 +62,6 @@ COMPUTING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="packed",
-        number=22,
         asks="clips of several sizes in one row, by kernel: as one by one, and faster than padded",
         bound="error at most 4 times that of one by one; no slower",
         source="ours: launchers/doctor/rounding.py; packing is there to be faster",
@@ -76,7 +70,6 @@ COMPUTING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="compiled_kernels",
-        number=23,
         asks="compiled Transformers are one graph with each kernel, and give the same numbers",
         bound="one graph; error at most 4 times that of the network as it is",
         source="ours: launchers/doctor/rounding.py",

@@ -13,8 +13,6 @@ class GpuCheck:
     """A question to a machine, and the programs that answer it; exit status 0 is a pass."""
 
     name: str
-    number: int | None = None
-    """Number in docs/cluster.md; None where that page does not list the check."""
     asks: str
     bound: str
     """What must hold."""

@@ -18,7 +18,6 @@ GENERATE = "stages/test_generate.py"
 USING: tuple[GpuCheck, ...] = (
     GpuCheck(
         name="wan_pipeline",
-        number=19,
         asks="frames of diffusers' WanPipeline with our VAE inside, in bf16",
         bound="error at most 4 times that of a decoder called by hand on the CPU",
         source="ours: launchers/doctor/rounding.py",
@@ -43,7 +42,6 @@ USING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="onnx",
-        number=20,
         asks="encoders and decoders exported to ONNX, run by onnxruntime on this device",
         bound="1e-4 relative, in fp32",
         source="tests/pvvae/autoencoder/export",
@@ -52,7 +50,6 @@ USING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="peers_of_authors",
-        number=25,
         asks="WF-VAE, IV-VAE and SSVAE from their authors' code",
         bound="317M, 242M and 315M parameters",
         source="Table 1",
@@ -60,7 +57,6 @@ USING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="table_speeds",
-        number=26,
         asks="speed and memory beside IMem 7.97 and TMem 33.34 GiB of Tables 1 and 2",
         bound=BENCHED,
         source=OURS,
@@ -69,7 +65,6 @@ USING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="latte_xl",
-        number=27,
         asks="Latte-XL/1 on 17x256x256: at least 45% of the matrix product's rate",
         bound=BENCHED,
         source=OURS,
@@ -78,7 +73,6 @@ USING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="generate",
-        number=28,
         asks="samples are made, and how much of decoding is hidden behind denoising",
         bound=EQUAL,
         source=TESTED,
@@ -95,7 +89,6 @@ USING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="metrics_cost",
-        number=29,
         asks="what it costs that I3D sees one clip at a time",
         bound=BENCHED,
         source=OURS,
@@ -104,7 +97,6 @@ USING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="study_devices",
-        number=30,
         asks="runs of a study are each given a GPU of their own: the logic alone, nothing computes",
         bound=EQUAL,
         source=TESTED,
@@ -114,7 +106,6 @@ USING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="long_prediction",
-        number=31,
         asks="whether prediction lowers gFVD where there are steps for it",
         bound="a figure with its interval",
         source="section 4",
@@ -122,7 +113,6 @@ USING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="when_prediction",
-        number=32,
         asks="which difference makes prediction help",
         bound="a figure with its interval",
         source="Figure 5b, Table 4",

@@ -1,6 +1,7 @@
 """Installing the builds of flash-attn and xformers that suit this GPU, and verifying them."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -10,19 +11,31 @@ from pathlib import Path
 from typing import cast
 
 import torch
+from packaging.version import Version
 
+from arch.interop import cuda_runtime
 from arch.layers.attention import Backend
 from arch.layers.attention.call import capability
 from arch.layers.attention.flash import FLASH2, FLASH4
 from arch.layers.attention.kernels import KERNELS
+from arch.layers.attention.optional import is_older
+from arch.layers.attention.xformers import installation_fault
 from launchers.doctor.machine.attention import computes, is_installed
 from launchers.doctor.machine.examine import line
 from launchers.doctor.machine.finding import Finding
 from pvvae.errors import ConfigError
 
 OPTION = "--install-kernels"
-VERSIONS = {"flash-attn-4": "4.0.0b36", "flash-attn": "2.8.3.post2", "xformers": "0.0.35"}
+VERSIONS = {"flash-attn-4": "4.0.0b43", "flash-attn": "2.8.3.post2", "xformers": "0.0.35"}
 """The releases whose interfaces arch/layers/attention is written for."""
+COMPANIONS = {
+    "flash-attn-4": {"nvidia-cutlass-dsl": "4.9.0", "quack-kernels": "0.6.5"},
+    "flash-attn": {},
+    "xformers": {cuda_runtime.DISTRIBUTION: "12.9.79"},
+}
+"""What is pinned with each: version 4's compiler, and the CUDA runtime that xformers links to."""
+NO_CXX17_FROM = "2.14"
+"""flash-attn 2 is built as C++17, which the headers of this torch refuse (flash-attention#2863)."""
 FLASH4_FIRST = (9, 10, 11)
 """Major compute capabilities that version 4 is tuned for: Hopper and data-centre Blackwell."""
 
@@ -76,14 +89,20 @@ def _install(name: str, *, major: int) -> Finding:
         return Finding(name=name, found=found, right=False, advice=advice)
 
     cuda, new = torch.version.cuda or "", not is_installed(name)
-    if new:
+    if new or _is_unsound(name):
         extra = "[cu13]" if name == "flash-attn-4" and cuda.startswith("13.") else ""
+        words = [f"{name}{extra}=={VERSIONS[name]}"]
+        words += [f"{other}=={release}" for other, release in COMPANIONS[name].items()]
         # Naming torch keeps pip from replacing it to satisfy a dependency.
-        words = [f"{name}{extra}=={VERSIONS[name]}", f"torch=={version('torch')}"]
+        words.append(f"torch=={version('torch')}")
         if name == "flash-attn":
-            if not _has_nvcc():
+            if Version(version("torch")).release >= Version(NO_CXX17_FROM).release:
+                advice = "use the torch of requirements.lock, or do without: torch has this kernel"
+                return failed(f"does not compile against torch {version('torch')}", advice)
+            if (found := _nvcc_major()) != cuda.partition(".")[0]:
                 advice = f"load or install the CUDA {cuda} toolkit, or set CUDA_HOME"
-                return failed("is built from source, and nvcc is missing", advice)
+                state = "missing" if found is None else f"of CUDA {found}"
+                return failed(f"is built from source, and nvcc is {state}", advice)
             words.append("--no-build-isolation")  # its setup.py imports torch
         # One architecture and few jobs: by default the build takes hours and can exhaust memory.
         if not _run("pip", "install", *words, FLASH_ATTN_CUDA_ARCHS=f"{major}0", MAX_JOBS="4"):
@@ -96,9 +115,23 @@ def _install(name: str, *, major: int) -> Finding:
     return failed("failed verification", f"run `pip uninstall {name}`, then this command again")
 
 
-def _has_nvcc() -> bool:
-    home = Path(os.environ.get("CUDA_HOME", "/usr/local/cuda"))
-    return shutil.which("nvcc") is not None or (home / "bin/nvcc").exists()
+def _is_unsound(name: str) -> bool:
+    """Whether an installed package has a known fault that installing our pins repairs."""
+    if name == FLASH4.install and FLASH4.sound_from is not None:
+        return is_older(name, FLASH4.sound_from)
+    return name == "xformers" and installation_fault() is not None
+
+
+def _nvcc_major() -> str | None:
+    """The major CUDA version of the compiler that torch builds extensions with, if there is one."""
+    home = os.environ.get("CUDA_HOME") or os.environ.get("CUDA_PATH")
+    nvcc = f"{home}/bin/nvcc" if home else shutil.which("nvcc") or "/usr/local/cuda/bin/nvcc"
+    try:
+        said = subprocess.run([nvcc, "--version"], capture_output=True, text=True).stdout
+    except OSError:
+        return None
+    found = re.search(r"release (\d+)\.", said)
+    return found[1] if found else None
 
 
 def _run(module: str, *words: str, **defaults: str) -> bool:

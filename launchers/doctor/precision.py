@@ -12,13 +12,14 @@ from launchers.doctor.figure import Figure
 from launchers.doctor.shipped_networks import shipped_backbone
 from pvvae.metrics.i3d import I3D
 from pvvae.model import PredictiveVAE
+from pvvae.planning.mixed_precision import cast_parameters
 from pvvae.vae.losses.reconstruction import kl_divergence, squared_error, temporal_difference
 
 LOGITS = 1e-4
 """Share of the largest logit. Ours: FVD is given to a thousandth."""
 LOSSES = {torch.float32: 1e-4, torch.bfloat16: 3e-2}
 """Relative error of a loss. Ours: 2**-24 and 2**-9 times the depth of the tiny networks."""
-BACKBONES = ("tiny/cnn", "tiny/vit")
+BACKBONES = ("tiny/cnn", "tiny/vit", "tiny/lapped_cnn", "tiny/lapped_vit")
 SIDES = {"cpu": 1024, "cuda": 8192}
 """Rows of a square matrix. Ours: large enough that a GPU is full, a second of a core."""
 
@@ -43,7 +44,7 @@ def precision() -> Iterator[Figure]:
         with torch.no_grad():
             exact = _losses(copy.deepcopy(vae).double(), clip.double())
             for dtype, most in LOSSES.items():
-                network = copy.deepcopy(vae).to(_device(), dtype)
+                network = cast_parameters(copy.deepcopy(vae).to(_device()), dtype)
                 what = str(dtype).removeprefix("torch.")
                 for loss, found in _losses(network, clip.to(_device(), dtype)).items():
                     far = _distance(found, exact[loss])

@@ -22,8 +22,7 @@ from pvvae.run.process_lifetime import hold_lifeline
 
 ROOT = Path(__file__).resolve().parents[2]
 CHECKS: tuple[GpuCheck, ...] = (*COMPUTING, *TRAINING, *USING)
-"""Every check, ordered by what it could break. A number is that of docs/cluster.md; without one
-a check is this command's own."""
+"""Every check, ordered by what it could break."""
 ENDED = ("pass", "fail", "not possible here")
 LEAST = 5.0
 """Seconds that must be left for another check to be begun. Ours: a program's imports."""

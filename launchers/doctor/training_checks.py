@@ -11,7 +11,6 @@ COMPILE += "test_compiled_segments_train_as_plain_ones_under_the_same_names"
 TRAINING: tuple[GpuCheck, ...] = (
     GpuCheck(
         name="zero_stages",
-        number=1,
         asks="ZeRO 0 to 3 give the same losses",
         bound=EQUAL,
         source=TESTED,
@@ -21,7 +20,6 @@ TRAINING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="paper_steps",
-        number=2,
         asks="steps of cnn, vit and Latte-XL/1: batch, time, share of a matrix product, memory",
         bound="memory within 10% of `pvvae plan`",
         source=OURS,
@@ -30,7 +28,6 @@ TRAINING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="fused_adamw",
-        number=3,
         asks="torch's fused AdamW gives the steps of plain PyTorch under each ZeRO stage",
         bound=EQUAL,
         source=TESTED,
@@ -39,7 +36,6 @@ TRAINING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="fused_resume",
-        number=8,
         asks="a checkpoint of the optimizer goes on, with its step counter",
         bound=EQUAL,
         source=TESTED,
@@ -48,7 +44,6 @@ TRAINING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="resume_equal",
-        number=9,
         asks="a run cut in two writes the lines of one that was not",
         bound=EQUAL,
         source="equal to the last bit",
@@ -58,7 +53,6 @@ TRAINING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="planned_memory",
-        number=10,
         asks="peak memory of steps with everything recomputed, against `pvvae plan`",
         bound="within 10% of the plan",
         source=OURS,
@@ -67,7 +61,6 @@ TRAINING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="masks_drop",
-        number=11,
         asks="steps with a mask for each clip (`objective.drop: sample`) and `engine.overlap`",
         bound="finite losses; on a GPU, memory within 10% of `pvvae plan`",
         source="ours: launchers/doctor/paper_steps.py",
@@ -76,7 +69,6 @@ TRAINING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="background_checkpoints",
-        number=12,
         asks="how long a step waits for a checkpoint, which is written in the background",
         bound="half of the time until it is on disk",
         source="ours: copies in memory are faster than files",
@@ -85,7 +77,6 @@ TRAINING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="slurm_gpus",
-        number=13,
         asks="processes of a node from SLURM_GPUS_ON_NODE: the logic alone, without Slurm",
         bound="one process for each GPU",
         source="launchers/job.py",
@@ -94,7 +85,6 @@ TRAINING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="recomputing",
-        number=14,
         asks="recomputed segments give the losses of kept ones",
         bound=EQUAL,
         source=TESTED,
@@ -103,7 +93,6 @@ TRAINING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="compile",
-        number=15,
         asks="compiled segments give the losses of plain ones",
         bound=EQUAL,
         source=TESTED,
@@ -112,7 +101,6 @@ TRAINING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="offload",
-        number=16,
         asks="steps with the optimizer in the CPU's memory",
         bound="finite losses; on a GPU, memory within 10% of `pvvae plan`",
         source="ours: launchers/doctor/paper_steps.py",
@@ -121,7 +109,6 @@ TRAINING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="teams",
-        number=17,
         asks="processes that share each clip give the losses of one",
         bound=EQUAL,
         source=TESTED,
@@ -131,7 +118,6 @@ TRAINING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="loop",
-        number=18,
         asks="what the loop adds to bare steps",
         bound=BENCHED,
         source=OURS,
@@ -141,7 +127,6 @@ TRAINING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="copied_ahead",
-        number=33,
         asks="how long a step waits for its clips, which are copied while the one before computes",
         bound="on a GPU, half of the copy's time; bytes arrive as they were",
         source="ours: launchers/doctor/copied_ahead.py",
@@ -150,7 +135,6 @@ TRAINING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="wan_finetune",
-        number=24,
         asks="Wan's VAE trains predictively from its checkpoint",
         bound=EQUAL,
         source=TESTED,

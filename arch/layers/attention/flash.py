@@ -7,8 +7,10 @@ import torch
 from torch import Tensor
 
 from arch.layers.attention.call import Call
-from arch.layers.attention.optional import importable, module_or_none
+from arch.layers.attention.optional import importable, is_older, loaded
 from arch.layers.attention.packed import PackedKernel
+
+WRONG = "gives wrong gradients"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -27,6 +29,12 @@ class FlashKernel(PackedKernel):
     names_longest: bool
     """Whether packed sequences need the longest length besides all of them."""
 
+    traceable: bool = True
+    """Whether it registers operators, so that torch.compile keeps it inside a graph."""
+
+    sound_from: str | None = None
+    """The first release with right gradients for heads that are no multiple of 32 channels."""
+
     def obstacle(self, call: Call) -> str | None:
         majors = self.backward_on if call.learns else self.forward_on
         if call.capability is None or call.capability[0] not in majors:
@@ -40,10 +48,23 @@ class FlashKernel(PackedKernel):
         if call.head_dim % 8 or call.head_dim > self.largest_head:
             limits = f"a multiple of 8 up to {self.largest_head}"
             return f"needs heads of {limits} channels, got {call.head_dim}"
-        return None if importable(self.module) else f"cannot be imported; install {self.install}"
+        if not importable(self.module):
+            return f"cannot be imported; install {self.install}"
+        return self.known_fault(call)
+
+    def known_fault(self, call: Call) -> str | None:
+        """Why the installed release would silently compute this call wrongly, or None."""
+        if self.sound_from is None or not call.learns or call.head_dim % 32 == 0:
+            return None
+        if not is_older(self.install, self.sound_from):
+            return None
+        return (
+            f"before {self.sound_from} {WRONG} for heads of {call.head_dim} channels; "
+            "`pvvae doctor --install-kernels` upgrades it"
+        )
 
     def plain(self, q: Tensor, k: Tensor, v: Tensor) -> Tensor:
-        return _output(self._functions().flash_attn_func(q, k, v, **_determinism()))
+        return _output(self._call(self._functions().flash_attn_func, q, k, v, _determinism()))
 
     def packed(
         self, q: Tensor, k: Tensor, v: Tensor, *, queries: list[int], keys: list[int]
@@ -51,12 +72,16 @@ class FlashKernel(PackedKernel):
         ends = {"cu_seqlens_q": _ends(queries, q), "cu_seqlens_k": _ends(keys, q)}
         longest = {"max_seqlen_q": max(queries), "max_seqlen_k": max(keys)}
         more = (longest if self.names_longest else {}) | _determinism()
-        return _output(self._functions().flash_attn_varlen_func(q, k, v, **ends, **more))
+        return _output(self._call(self._functions().flash_attn_varlen_func, q, k, v, ends | more))
 
     def _functions(self) -> Any:
-        found = module_or_none(self.module)
-        assert found is not None  # an obstacle
-        return found
+        return loaded(self.module)
+
+    def _call(self, function: Any, q: Tensor, k: Tensor, v: Tensor, options: dict[str, Any]) -> Any:
+        if torch.compiler.is_compiling() and not self.traceable:
+            # One clean break: torch.compile would otherwise trace into NVIDIA's own compiler.
+            function = torch.compiler.disable(function)  # type: ignore[no-untyped-call]
+        return function(q, k, v, **options)
 
 
 FLASH2 = FlashKernel(
@@ -79,9 +104,11 @@ FLASH4 = FlashKernel(
     module="flash_attn.cute",
     install="flash-attn-4",
     forward_on=(8, 9, 10, 11, 12),
-    backward_on=(9, 10, 11, 12),  # of 4.0.0b36
+    backward_on=(9, 10, 11, 12),
     largest_head=128,  # "hdim 64, 96, 128"; later betas take 256 on some GPUs
     names_longest=False,  # it finds it itself (transformers#42404)
+    traceable=False,  # flash-attention#2013
+    sound_from="4.0.0b43",  # flash-attention#2896: in b36, two backward kernels disagree on a tile
 )
 
 

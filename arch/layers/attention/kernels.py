@@ -8,7 +8,7 @@ from torch import Tensor
 from torch.nn.attention import SDPBackend, sdpa_kernel
 
 from arch.layers.attention.call import Call, call_of
-from arch.layers.attention.flash import FLASH2, FLASH3, FLASH4
+from arch.layers.attention.flash import FLASH2, FLASH3, FLASH4, WRONG
 from arch.layers.attention.flex import FlexKernel
 from arch.layers.attention.mask import IntervalMask, Mask, PrefixMask
 from arch.layers.attention.short import is_short, short_attention
@@ -133,6 +133,10 @@ def explained(backend: Backend, call: Call) -> str:
     name, why = choose(backend, call)
     if why and call.capability is None:
         why = "flash-attn needs an NVIDIA GPU"
+    elif backend == "auto" and name == "flash-attn-4":
+        why = "compiled blocks use another kernel"
+    elif WRONG in why:
+        why = f"flash-attn-4 {FLASH4.known_fault(call)}"
     elif name == "sdpa" and "cannot be imported" in why:
         why = "`pvvae doctor --install-kernels` installs flash-attn for this GPU"
     return f"attention: {name} on {call.device}" + (f" ({why})" if why else "")
@@ -140,6 +144,16 @@ def explained(backend: Backend, call: Call) -> str:
 
 def _order(call: Call, mask: Mask) -> tuple[Backend, ...]:
     """What "auto" tries for a call."""
+    order = _by_speed(call, mask)
+    if not torch.compiler.is_compiling():
+        return order
+    # These would break the graph: reading a mask's lengths from the device, and version 4.
+    if isinstance(mask, PrefixMask):
+        return ("sdpa",)
+    return tuple(name for name in order if name != "flash-attn-4")
+
+
+def _by_speed(call: Call, mask: Mask) -> tuple[Backend, ...]:
     if call.capability is None or call.capability[0] not in CUDNN_ON:
         return FASTEST_FIRST
     # flash-attn takes such sequences in one call, without the keys that nothing sees; sdpa cannot.

@@ -69,8 +69,10 @@ class IntervalMask:
 
     def bounds(self, device: torch.device) -> tuple[Tensor, Tensor]:
         """First key that each query sees and the first beyond them, both (1, queries)."""
-        lengths, begin, end = torch.tensor(self.runs, device=device).unbind(1)
-        return begin.repeat_interleave(lengths)[None], end.repeat_interleave(lengths)[None]
+        runs = torch.tensor(self.runs, device=device)
+        # With its size given, the device is not asked for it.
+        each = runs.repeat_interleave(runs[:, 0], dim=0, output_size=sum(self.queries))
+        return each[None, :, 1].contiguous(), each[None, :, 2].contiguous()
 
 
 @dataclass(frozen=True, eq=False)

@@ -1,15 +1,15 @@
 """xformers' memory-efficient attention, whose masks are objects of its own."""
 
-from typing import Any
-
 import torch
 from torch import Tensor
 
+from arch.interop.cuda_runtime import load_for_xformers
 from arch.layers.attention.call import Call
-from arch.layers.attention.optional import importable, module_or_none
+from arch.layers.attention.optional import constant, importable, loaded, module_or_none
 from arch.layers.attention.packed import PackedKernel
 
 OPERATORS = "xformers.ops"
+LIBRARY = "xformers._cpp_lib"
 BIASES = "xformers.ops.fmha.attn_bias"
 
 
@@ -27,22 +27,28 @@ class EfficientKernel(PackedKernel):
             return f"needs float32, bfloat16 or float16, got {call.dtype}".replace("torch.", "")
         if call.head_dim % 8:
             return f"needs heads of a multiple of 8 channels, got {call.head_dim}"
-        return None if importable(OPERATORS) else "cannot be imported; install xformers"
+        return installation_fault()
 
     def plain(self, q: Tensor, k: Tensor, v: Tensor) -> Tensor:
-        out: Tensor = _loaded(OPERATORS).memory_efficient_attention(q, k, v)
+        out: Tensor = loaded(OPERATORS).memory_efficient_attention(q, k, v)
         return out
 
     def packed(
         self, q: Tensor, k: Tensor, v: Tensor, *, queries: list[int], keys: list[int]
     ) -> Tensor:
-        bias = _loaded(BIASES).BlockDiagonalMask.from_seqlens(queries, keys)
-        attend = _loaded(OPERATORS).memory_efficient_attention
+        bias = loaded(BIASES).BlockDiagonalMask.from_seqlens(queries, keys)
+        attend = loaded(OPERATORS).memory_efficient_attention
         out: Tensor = attend(q[None], k[None], v[None], attn_bias=bias)
         return out[0]
 
 
-def _loaded(module: str) -> Any:
-    found = module_or_none(module)
-    assert found is not None  # an obstacle
-    return found
+@constant
+def installation_fault() -> str | None:
+    """Why the installed xformers can take no call at all, or None."""
+    load_for_xformers()
+    if not importable(OPERATORS):
+        return "cannot be imported; install xformers"
+    library = module_or_none(LIBRARY)
+    if library is not None and not vars(library).get("_built_with_cuda", True):
+        return "cannot load its CUDA library; run `pvvae doctor --install-kernels xformers`"
+    return None

@@ -9,6 +9,7 @@ from typing import Final
 import torch
 from torch import Tensor
 
+from arch.interop.cuda_runtime import load_for_xformers
 from arch.layers.attention import IntervalMask, Mask
 from arch.layers.attention.call import call_of
 from arch.layers.attention.flash import FlashKernel
@@ -17,8 +18,10 @@ from launchers.doctor.machine.finding import Finding, register_check
 from launchers.doctor.machine.wanted import Wanted
 
 Attend = Callable[[Tensor, Tensor, Tensor, Mask], Tensor]
-HEAD_DIM = 128
-"""Width of a head of the paper's Transformer VAE (section 5)."""
+HEADS = (24, 32, 64, 72, 128)
+"""Channels of a head in the shipped networks; 72 is Latte-XL's, 128 the paper's VAEs'."""
+TOKENS = 300
+"""More than two tiles of any kernel, and a multiple of none: some faults show only across tiles."""
 TOLERANCES = {torch.float32: 2e-5, torch.bfloat16: 2e-2}
 """Largest error relative to the largest value. Ours: a few roundings of values of size one
 (2**-24 and 2**-9), times the length of a sum here; another mask is wrong by its tens of percent."""
@@ -31,6 +34,7 @@ COMPILED = "flex"
 @register_check("attention")
 def attention(wanted: Wanted) -> Iterator[Finding]:
     """Every kernel that is here, by a small calculation against torch's own in double precision."""
+    load_for_xformers()
     for name, kernel in KERNELS.items():
         module = kernel.module if isinstance(kernel, FlashKernel) else _package(name)
         broken = None if module is None else import_trouble(module)
@@ -57,12 +61,16 @@ def computes(name: str, kernel: Kernel) -> Finding:
     device = "cuda" if torch.cuda.is_available() else "cpu"
     bf16 = device == "cuda" and torch.cuda.is_bf16_supported(including_emulation=False)
     dtype = torch.bfloat16 if bf16 else torch.float32
-    q, k, v = (each.to(device, dtype).requires_grad_() for each in _inputs())
-    if obstacle := kernel.obstacle(call_of(q, k, v)):
-        return Finding(
-            name=f"attention: {name}", found=f"not for this machine: {obstacle}", right=None
-        )
-    worst = max(error(kernel, (q, k, v), mask) for mask in _masks())
+    inputs = [_inputs(width, device, dtype) for width in HEADS]
+    for each in inputs:
+        if obstacle := kernel.obstacle(call_of(*each)):
+            faulty = "--install-kernels" in obstacle  # the package is at fault, not the machine
+            return Finding(
+                name=f"attention: {name}",
+                found=obstacle if faulty else f"not for this machine: {obstacle}",
+                right=False if faulty else None,
+            )
+    worst = max(error(kernel, each, mask) for each in inputs for mask in _masks())
     right = worst <= TOLERANCES[dtype]
     return Finding(
         name=f"attention: {name}",
@@ -97,14 +105,16 @@ def _with_gradients(
     yield from torch.autograd.grad((out.double() * weights.view_as(out)).sum(), inputs)
 
 
-def _inputs() -> list[Tensor]:
-    """Queries, keys and values (2, 3 heads, 12, D)."""
-    generator = torch.Generator().manual_seed(0)
-    return [torch.randn(2, 3, 12, HEAD_DIM, generator=generator) for _ in range(3)]
+def _inputs(width: int, device: str, dtype: torch.dtype) -> tuple[Tensor, Tensor, Tensor]:
+    """Queries, keys and values (2, 2 heads, TOKENS, width) that want gradients."""
+    values = torch.randn(3, 2, 2, TOKENS, width, generator=torch.Generator().manual_seed(0))
+    q, k, v = (each.to(device, dtype).requires_grad_() for each in values)
+    return q, k, v
 
 
 def _masks() -> tuple[IntervalMask | None, ...]:
-    return None, IntervalMask.block_causal(3, size=4, window=None)
+    """No mask, one call for each group, and sequences that are packed into one call."""
+    return None, *(IntervalMask.block_causal(2, size=TOKENS // 2, window=n) for n in (None, 1))
 
 
 def import_trouble(module: str) -> str | None:

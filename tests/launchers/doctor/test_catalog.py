@@ -11,12 +11,10 @@ from pvvae.errors import ConfigError
 from tests.processes import ROOT
 
 
-def test_each_of_the_pages_checks_has_a_name() -> None:
-    page = (ROOT / "docs/cluster.md").read_text()
-    numbers = [int(number) for number in re.findall(r"^(\d+)\. ", page, flags=re.MULTILINE)]
-    assert numbers == list(range(1, 34))
-    assert sorted(c.number for c in CHECKS if c.number is not None) == numbers
-    assert all(f"`{check.name}`" in page for check in CHECKS)
+def test_the_manual_lists_exactly_the_names_that_only_accepts() -> None:
+    table = (ROOT / "docs/cluster.md").read_text().partition("Names for `--only`")[2]
+    last_cells = "".join(re.findall(r"\|([^|]*)\|$", table, flags=re.MULTILINE))
+    assert sorted(re.findall(r"`(\w+)`", last_cells)) == sorted(check.name for check in CHECKS)
 
 
 def test_names_are_unique_and_every_program_is_there() -> None:

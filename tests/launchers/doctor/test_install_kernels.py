@@ -5,11 +5,12 @@ import torch
 
 from launchers import cli
 from launchers.doctor import install_kernels as installer
+from tests.processes import ROOT
 
 
 @pytest.fixture
 def install(monkeypatch):
-    def run(major, *names, verifies=True, nvcc=True, installed=()):
+    def run(major, *names, verifies=True, nvcc="13", installed=(), sound=True, release="2.13.0"):
         commands = []
 
         def noted(module, *words, **defaults):
@@ -19,18 +20,27 @@ def install(monkeypatch):
         monkeypatch.setattr(torch.cuda, "is_available", lambda: major is not None)
         monkeypatch.setattr(torch.version, "cuda", "13.0")
         monkeypatch.setattr(installer, "capability", lambda device: (major, 0))
-        monkeypatch.setattr(installer, "version", lambda name: "2.13.0")
+        monkeypatch.setattr(installer, "version", lambda name: release)
         monkeypatch.setattr(installer, "is_installed", lambda name: name in installed)
-        monkeypatch.setattr(installer, "_has_nvcc", lambda: nvcc)
+        monkeypatch.setattr(installer, "_nvcc_major", lambda: nvcc)
+        monkeypatch.setattr(installer, "is_older", lambda name, than: not sound)
+        monkeypatch.setattr(installer, "installation_fault", lambda: None if sound else "fault")
         monkeypatch.setattr(installer, "_run", noted)
         return cli.main(["doctor", "--install-kernels", *names]), commands
 
     return run
 
 
-FOUR = ["install flash-attn-4[cu13]==4.0.0b36 torch==2.13.0", "verify flash-attn-4"]
+FOUR = [
+    "install flash-attn-4[cu13]==4.0.0b43 nvidia-cutlass-dsl==4.9.0 quack-kernels==0.6.5 "
+    "torch==2.13.0",
+    "verify flash-attn-4",
+]
 TWO = ["install flash-attn==2.8.3.post2 torch==2.13.0 --no-build-isolation", "verify flash-attn"]
-XFORMERS = ["install xformers==0.0.35 torch==2.13.0", "verify xformers"]
+XFORMERS = [
+    "install xformers==0.0.35 nvidia-cuda-runtime-cu12==12.9.79 torch==2.13.0",
+    "verify xformers",
+]
 
 
 @pytest.mark.parametrize(
@@ -46,9 +56,38 @@ def test_a_package_that_fails_is_removed_only_if_this_command_installed_it(insta
     assert install(9, verifies=False, installed=["flash-attn-4"]) == (1, FOUR[1:])
 
 
-def test_without_a_compiler_xformers_is_still_installed(install, capsys):
-    assert install(8, nvcc=False) == (1, XFORMERS)
+def test_an_installation_with_a_known_fault_is_repaired(install):
+    assert install(9, installed=["flash-attn-4"], sound=False) == (0, FOUR)
+    assert install(7, installed=["xformers"], sound=False) == (0, XFORMERS)
+
+
+@pytest.mark.parametrize("nvcc", [None, "12"])
+def test_without_torchs_own_compiler_xformers_is_still_installed(install, nvcc, capsys):
+    assert install(8, nvcc=nvcc) == (1, XFORMERS)
     assert "CUDA 13.0 toolkit" in capsys.readouterr().out
+
+
+def test_version_2_is_not_built_against_a_torch_that_refuses_it(install, capsys):
+    assert install(8, "flash-attn", release="2.14.1+cu130") == (1, [])
+    assert "does not compile against torch 2.14.1" in capsys.readouterr().out
+
+
+def test_the_compilers_version_is_read_from_cuda_home(tmp_path, monkeypatch):
+    monkeypatch.setenv("CUDA_HOME", str(tmp_path))
+    assert installer._nvcc_major() is None
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "bin/nvcc").write_text("#!/bin/sh\necho Cuda compilation tools, release 12.4\n")
+    (tmp_path / "bin/nvcc").chmod(0o755)
+    assert installer._nvcc_major() == "12"
+
+
+def test_the_pretended_device_is_tested_with_the_versions_that_users_get():
+    locked = {
+        word for p in (ROOT / "tests/fake_gpu").glob("*.lock") for word in p.read_text().split()
+    }
+    pins = installer.VERSIONS | {k: v for c in installer.COMPANIONS.values() for k, v in c.items()}
+    ours = [w for w in (ROOT / "requirements.lock").read_text().split() if w.startswith("torch==")]
+    assert {*ours, *(f"{name}=={release}" for name, release in pins.items())} <= locked
 
 
 @pytest.mark.parametrize(

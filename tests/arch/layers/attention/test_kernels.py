@@ -173,3 +173,22 @@ def test_an_unknown_backend_lists_the_known_ones() -> None:
     known = ", ".join(["auto", *KERNELS])
     with pytest.raises(ValueError, match=f"no backend is called 'cudnn'; known: {known}"):
         choose("cudnn", CPU)  # type: ignore[arg-type]
+
+
+@pytest.mark.parametrize(
+    ("release", "sound"), [("4.0.0b36", False), ("4.0.0b43", True), ("4.0.0", True)]
+)
+def test_a_release_with_wrong_gradients_is_refused_for_those_heads(release, sound, monkeypatch):
+    monkeypatch.setattr(flash, "importable", lambda module: module == "flash_attn.cute")
+    monkeypatch.setattr(optional, "_is_older", optional._is_older.__wrapped__)
+    monkeypatch.setattr(optional.importlib.metadata, "version", lambda name: release)
+    latte = changed(H100, head_dim=72)
+    assert (
+        choose("auto", H100)[0] == choose("auto", changed(latte, learns=False))[0] == "flash-attn-4"
+    )
+    assert choose("auto", latte)[0] == ("flash-attn-4" if sound else "sdpa")
+    if not sound:
+        line = "flash-attn-4 before 4.0.0b43 gives wrong gradients for heads of 72 channels"
+        assert line in explained("auto", latte)
+        with pytest.raises(ValueError, match=f"^attention_backend: {line}.*install-kernels.*$"):
+            choose("flash-attn-4", latte)

@@ -56,7 +56,7 @@ def test_cudnn_computes_no_gradients_for_64_keys_modulo_128(monkeypatch):
 
 def test_flash_attention_follows_torchs_deterministic_switch(monkeypatch):
     package, q = mock.Mock(), torch.zeros(4, 1, 8)
-    monkeypatch.setattr(flash, "module_or_none", lambda name: package)
+    monkeypatch.setattr(flash, "loaded", lambda name: package)
     monkeypatch.setattr(torch, "are_deterministic_algorithms_enabled", lambda: True)
     flash.FLASH2.plain(q, q, q)
     flash.FLASH4.packed(q, q, q, queries=[4], keys=[4])

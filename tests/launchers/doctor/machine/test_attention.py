@@ -9,9 +9,10 @@ from torch import Tensor
 from arch.layers.attention.call import Call
 from arch.layers.attention.kernels import KERNELS
 from arch.layers.attention.mask import Mask
-from launchers.doctor.machine.attention import attention, import_trouble
+from launchers.doctor.machine.attention import HEADS, attention, computes, import_trouble
 from launchers.doctor.machine.finding import Finding
 from launchers.doctor.machine.wanted import Wanted
+from tests.shipped_training import training_files, training_runs
 
 
 class Wrong:
@@ -73,3 +74,26 @@ def test_a_kernel_that_a_config_names_must_be_there():
     found = _found(Wanted(parts=frozenset({name})))[name]
     assert (found.right, found.found) == (False, "not installed")
     assert found.advice == f"install {name}, or attention_backend: auto"
+
+
+class WrongBeyondOneTile(Wrong):
+    """As flash-attn 4.0.0b36 by report: right values, and wrong query gradients for heads of 72."""
+
+    def __call__(self, q, k, v, mask):
+        if q.shape[-1] == 72:
+            q = torch.cat([q[:, :, :128], q[:, :, 128:].detach()], dim=2)
+        return KERNELS["sdpa"](q, k, v, mask)
+
+
+def test_a_fault_at_one_head_size_beyond_the_first_tile_is_found():
+    assert computes("faulty", WrongBeyondOneTile()).right is False
+
+
+def test_every_shipped_head_size_is_verified():
+    runs = [run for name in training_files() for run in training_runs(name)]
+    networks = [
+        run.get("denoiser") or run["backbone"].get("decoder", run["backbone"]) for run in runs
+    ]
+    sizes = {net["width"] // net["heads"] for net in networks if "heads" in net}
+    sizes |= {net["head_dim"] for net in networks if "head_dim" in net}
+    assert 72 in sizes and sizes <= set(HEADS), "add the new size to HEADS"
