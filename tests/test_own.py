@@ -67,8 +67,10 @@ def test_a_config_fits_its_gpu(name: str) -> None:
     assert all(f"| {said} |" in row for row in rows)
 
 
-def test_every_row_of_the_manual_has_its_hours() -> None:
-    assert len(TIMED) == len(re.findall(r"^\| `[\w.]+\.yaml` \|", MANUAL, re.M)) > 0
+@pytest.mark.parametrize("name", re.findall(r"^\| `([\w.]+)\.yaml` \|", MANUAL, re.M))
+def test_the_manual_times_a_config_on_a_gpu_that_it_fits(name: str) -> None:
+    (gpu,) = [gpu for config, _, gpu, _ in TIMED if config == name]
+    assert usable(device_named(gpu.lower())) >= usable(DEVICES[GPUS[name]])
 
 
 @pytest.mark.matrix

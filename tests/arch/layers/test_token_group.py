@@ -5,6 +5,7 @@ import torch
 
 from arch.interface import Shareable
 from arch.layers.token_group import TokenGroup, check_heads
+from launchers.doctor.shipped_networks import fresh
 from tests.tiny import backbone_configs, denoiser_config
 
 
@@ -50,7 +51,30 @@ def test_a_network_that_says_nothing_is_computed_by_one():
         network.check_sharing(2)
 
 
-def test_any_number_of_processes_can_share_the_clips_of_latte():
-    network = denoiser_config().build()
-    network.share(three := OfThree())
-    assert network.sequence is three
+class Reversed(OfThree):
+    """Holds the tokens in the opposite order, so that a missed or misplaced call shows."""
+
+    def __init__(self):
+        self.exchanges = 0
+
+    def split(self, x, *, dim):
+        return x.flip(dim)
+
+    def gather(self, x, *, dim, length):
+        assert x.shape[dim] == length
+        return x.flip(dim)
+
+    def exchange(self, x, *, whole, length, split):
+        self.exchanges += 1
+        return self.split(self.gather(x, dim=whole, length=length), dim=split)
+
+
+@torch.no_grad()
+def test_latte_computes_the_same_from_tokens_that_its_team_rearranges():
+    config = denoiser_config()
+    network = fresh(config)
+    inputs = torch.randn(1, config.latent_channels, 3, 2, 4), torch.rand(1, 3), torch.tensor([0])
+    alone = network(*inputs)
+    network.share(team := Reversed())
+    torch.testing.assert_close(network(*inputs), alone)
+    assert team.exchanges == config.depth - 1 and alone.std() > 0.01

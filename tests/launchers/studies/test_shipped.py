@@ -179,9 +179,9 @@ def test_equal_decoders_are_table_4_s_three_ways_to_train_and_latte_is_not_train
 def test_keys_that_came_later_leave_published_runs_what_they_are() -> None:
     published = ROOT.parent / "docs/results/figure5b/outcomes"
     now = {address[:8] for address in ask("tiny/figure5b.yaml").expansion.tasks}
-    for path in published.glob("*.json"):
-        runs = json.loads(path.read_text())["runs"]
-        assert {runs[stage][-8:] for stage in ("latte", "samples")} <= now
+    outcomes = [json.loads(path.read_text())["runs"] for path in published.glob("*.json")]
+    stored = {runs[stage][-8:] for runs in outcomes for stage in ("latte", "samples")}
+    assert stored and stored <= now
 
 
 def test_where_features_of_real_clips_are_kept_tells_no_runs_apart() -> None:

@@ -1,4 +1,5 @@
 import re
+from xml.etree import ElementTree
 
 from pvvae.report.formats.grid import Grid, sideways, upright
 from pvvae.report.formats.html import html_table, printed
@@ -6,22 +7,26 @@ from pvvae.report.tables.scores import Score, plain_number
 from pvvae.report.tables.table import ScoredSubject, make_table
 
 
-def test_ranks_are_classes_and_references_grey_rows(grid: Grid) -> None:
-    html = html_table(grid, look=["upright"])
-    assert html.startswith('<div class="wide"><table class="measured upright">')
-    assert '<th class="group" colspan="2">17 × 256 × 256</th>' in html
-    assert (
-        '<tr><th><span>a_b</span></th><td class="second"><span>4.00</span><sup>a</sup></td>' in html
-    )
-    assert (
-        '<td class="best"><span>31.0</span><small class="interval">± 0.5</small></td></tr>' in html
-    )
-    assert "<tr><th><span>&lt;d&gt;</span></th><td><span>–</span></td>" in html
-    assert (
-        '<tr class="reference above"><th colspan="3">Table 2</th></tr>'
-        '<tr class="reference"><th><span>paper</span></th><td><span>1.00</span></td>' in html
-    )
-    assert '<ul class="notes"><li><sup>a</sup> 16 clips &amp; few</li></ul>' in html
+def test_a_reader_finds_each_value_rank_and_note_in_its_row(grid: Grid) -> None:
+    page = ElementTree.fromstring(f"<div>{html_table(grid).replace('&nbsp;', ' ')}</div>")
+
+    def text(element):
+        return " ".join(element.itertext())
+
+    def having(name):
+        return [e for e in page.iter() if name in e.get("class", "").split()]
+
+    assert [[text(cell) for cell in row] for row in page.find(".//tbody")] == [
+        ["a_b", "4.00 a", "30.0 ± 0.5"],
+        ["c", "3.50", "31.0 ± 0.5"],
+        ["<d>", "–", "–"],
+        ["Table 2"],
+        ["paper", "1.00", "40.0 ± 0.5"],
+    ]
+    assert [text(cell) for cell in having("best")] == ["3.50", "31.0 ± 0.5"]  # not the reference
+    assert [text(row[0]) for row in having("reference")] == ["Table 2", "paper"]
+    assert [text(note).split() for note in page.iter("li")] == [["a", "16", "clips", "&", "few"]]
+    assert "17 × 256 × 256" in text(page.find(".//thead"))
 
 
 def test_minus_signs_and_crosses_are_real_ones() -> None:
