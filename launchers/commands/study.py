@@ -84,11 +84,12 @@ def add(commands: "Commands") -> None:
 def _study(arguments: argparse.Namespace) -> int:
     from launchers.studies.request import read, taken
     from launchers.studies.show import plan_lines
+    from pvvae.config.overrides import write_override
     from pvvae.study.spec.expansion import RUNS
 
     overrides = list(arguments.overrides)
     if arguments.at_once is not None:
-        overrides.append(f"at_once={arguments.at_once}")
+        overrides.append(write_override("at_once", arguments.at_once))
     asked = read(arguments.file, overrides, seeds=arguments.seeds, only=arguments.only)
     arguments.folder = asked.folder
     if not arguments.report:

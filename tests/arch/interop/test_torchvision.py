@@ -1,3 +1,4 @@
+import importlib
 import subprocess
 import sys
 
@@ -39,6 +40,6 @@ def test_another_failure_is_one_line_with_the_remedy(monkeypatch):
     def fail(name):
         raise RuntimeError("compiled with different CUDA major versions\nand more")
 
-    monkeypatch.setattr("importlib.import_module", fail)
+    monkeypatch.setattr(importlib, "import_module", fail)
     with pytest.raises(ImportError, match=r"reinstall both .*different CUDA major versions\)$"):
         import_torchvision()
