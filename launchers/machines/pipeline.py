@@ -15,16 +15,19 @@ import os
 import shlex
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from launchers.machines.command import Command, Give, give_status, read_command, typed
+from launchers.machines.command import Command, Give, StageCommand, give_status, read_command, typed
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
+from pvvae.run.folder import is_run
+from pvvae.run.inputs import changed_inputs
 from pvvae.run.progress_bar import PLACE
+from stages import program
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -73,7 +76,8 @@ def run_pipeline(path: Path, *, give: Give = give_status) -> int:
     commands, result = pipeline.commands, pipeline.result
     done_file = pipeline.folder / "pipeline.json"
     digest = _digest(path, commands)
-    if done_file.exists() and f'"{digest}"' in done_file.read_text() and Path(result).exists():
+    done = done_file.exists() and f'"{digest}"' in done_file.read_text() and Path(result).exists()
+    if done and not any(map(_has_changed_inputs, commands)):
         print(f"Nothing left to do: every command of {path} is done. See {result}")
         return 0
     began = time.monotonic()
@@ -83,6 +87,15 @@ def run_pipeline(path: Path, *, give: Give = give_status) -> int:
     write_json(done_file, {"digest": digest})
     print(f"Done in {(time.monotonic() - began) / 60:.1f} min. See {result}")
     return 0
+
+
+def _has_changed_inputs(command: Command) -> bool:
+    """Whether a command's run was made of other weights or clips than there are now."""
+    if isinstance(command, StageCommand):
+        with suppress(ConfigError):  # its config may have gone since
+            run = program.run_folder(command.config, command.sets)
+            return is_run(run) and bool(changed_inputs(run))
+    return False
 
 
 def give_in_order(commands: Sequence[Command], *, give: Give = give_status) -> int:

@@ -15,6 +15,7 @@ from PIL import Image
 from torch import Tensor
 
 from arch.interface import Backbone, Posterior
+from arch.offline import hub_follows_offline
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import Frames
 from pvvae.denoiser.beginnings import (
@@ -69,7 +70,7 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
         rounds differently with weights that require gradients.
         """
         name, source = str(pretrained_model_name_or_path), Path(pretrained_model_name_or_path)
-        with TemporaryDirectory() as temporary:
+        with TemporaryDirectory() as temporary, hub_follows_offline():
             if is_pipeline(folder := located(source)):
                 name = str(folder)
             elif folder.exists():

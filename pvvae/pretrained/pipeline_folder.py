@@ -6,11 +6,13 @@ vae/                 as ``Autoencoder.save_pretrained`` writes it
 """
 
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 
 from safetensors.torch import save_file
 from torch import Tensor
 
+from arch.offline import hub_follows_offline, is_offline
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import read_object
@@ -62,7 +64,7 @@ def write_pipeline(
     (folder / INDEX).unlink(missing_ok=True)
     write_folder(folder / VAE, vae, vae_config)
     part = folder / DENOISER
-    write_atomic(part / WEIGHTS, lambda partial: save_file(tensors, partial, {"format": "pt"}))
+    write_atomic(part / WEIGHTS, lambda path: save_file(tensors, path, {"format": "pt"}))
     write_json(part / CONFIG, {"_class_name": DENOISER_CLASS, **codec.encode(facts)} | STAMP)
     weight_files.remove_others(part, {WEIGHTS}, variant=None)
     classes = {DENOISER: [LIBRARY, DENOISER_CLASS], VAE: [LIBRARY, CLASS]}
@@ -98,10 +100,10 @@ def fetch_pipeline(name: str, *, revision: str | None) -> Path:
     """
     from huggingface_hub import snapshot_download
 
-    with hub_errors(f"{name}: the hub does not give it"):
-        folder = Path(snapshot_download(name, revision=revision, allow_patterns=[INDEX]))
+    fetch = partial(snapshot_download, name, revision=revision, local_files_only=is_offline())
+    with hub_errors(f"{name}: the hub does not give it"), hub_follows_offline():
+        folder = Path(fetch(allow_patterns=[INDEX]))
         if is_pipeline(folder):
             files = weight_files.patterns(None)
-            wanted = [f"{part}/{file}" for part in (DENOISER, VAE) for file in files]
-            snapshot_download(name, revision=revision, allow_patterns=wanted)
+            fetch(allow_patterns=[f"{part}/{file}" for part in (DENOISER, VAE) for file in files])
     return folder

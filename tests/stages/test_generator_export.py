@@ -31,6 +31,9 @@ PUSH = """
 from launchers import cli
 assert cli.main("push runs/latte someone/flat".split()) == 0
 assert cli.main("sample --run hub:someone/flat --num 1 --steps 2 --out fetched".split()) == 0
+import os
+os.environ["PVVAE_OFFLINE"] = "1"  # the cache has it now
+assert cli.main("sample --run hub:someone/flat --num 1 --steps 2 --out fetched".split()) == 0
 """
 
 

@@ -3,17 +3,21 @@
 import re
 import shutil
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 from PIL import Image
 
 from launchers import cli
+from launchers.commands import evaluate
 from launchers.machines.command import StageCommand
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.errors import ConfigError
 from pvvae.run.folder import is_finished
 from pvvae.run.inputs import OutOfDateError
+from pvvae.run.run import Run
+from stages import program
 from tests.stages.flat_project import clips, flat, pack, sample, train
 
 pytestmark = pytest.mark.usefixtures("project")
@@ -136,3 +140,29 @@ def test_an_input_that_is_gone_has_not_changed(capsys):
     shutil.rmtree("data")
     train("latents")
     assert capsys.readouterr().out.endswith("is finished; `pvvae report` shows it\n")
+
+
+def test_a_finished_pipeline_notices_too(in_process, capsys):
+    Path("all.yaml").write_text(
+        "{folder: runs, result: runs, commands: [pvvae train latents.yaml]}"
+    )
+    for _ in range(2):
+        assert cli.main(["pipeline", "all.yaml"]) == 0
+    assert "Nothing left to do" in capsys.readouterr().out
+    pack("blue")
+    assert "runs/latents: is out of date" in refused(capsys, "pipeline all.yaml")
+
+
+def test_a_table_discards_stale_runs_and_those_made_of_them():
+    train("generate")
+    Path("shapes.yaml").write_text("{stage: evaluate_shapes, run: runs/scores, samples: runs/made}")
+    scores = Run(program.load(Path("shapes.yaml"), [])[1], stage="evaluate_shapes")
+    scores.finish({})
+    names = ("latents", "latte", "generate", "shapes")
+    plan = SimpleNamespace(
+        commands=[StageCommand(config=Path(f"{n}.yaml"), sets={}) for n in names]
+    )
+    train("latte", "steps=3")
+    evaluate._discard_stale(plan)
+    left = [is_finished(Path("runs", name)) for name in ("latents", "latte", "made", "scores")]
+    assert left == [True, True, False, False]
