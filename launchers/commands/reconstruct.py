@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 example:
-  pvvae reconstruct holiday.mp4 rebuilt.mp4 --run runs/quickstart/cnn/decoder_finetune
+  pvvae reconstruct holiday.mp4 rebuilt.mp4 --run runs/lapped/cpu/vae
 
 The result has the length, size and frame times of the original, and no sound. Memory does not grow
 with the length: cnn, and vit with block_causal attention, process the video in chunks, with the
@@ -85,10 +85,9 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
     check_output(arguments.out, sources=[arguments.video], overwrite=arguments.overwrite)
 
     from pvvae import distributed
-    from pvvae.autoencoder.long_video import Rebuilder, unit, valid_length
+    from pvvae.autoencoder.long_video import Rebuilder, valid_length
     from pvvae.data.video.timeline import read_timeline
     from pvvae.data.video.video import iterate_video, write_video
-    from pvvae.metrics.psnr import frame_psnr
     from pvvae.pretrained.runs import load_vae, trained_frames
     from pvvae.run.progress_bar import progress
 
@@ -103,10 +102,10 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
     with progress("reconstruct", facts.frames) as bar:
 
         def frames() -> "Iterator[Frames]":
-            for clip, recon in rebuilder.rebuild(iterate_video(arguments.video, squared=False)):
-                psnrs.extend(frame_psnr(unit(recon), unit(clip))[0].tolist())
-                yield from recon
-                bar.update(len(clip))
+            for recon, psnr in rebuilder.scored(iterate_video(arguments.video, squared=False)):
+                psnrs.append(psnr)
+                yield recon
+                bar.update(1)
 
         write_video(
             arguments.out,

@@ -5,7 +5,6 @@ study's ``command:``) become a command here. Nothing in between joins words or t
 """
 
 import contextlib
-import json
 import shlex
 import sys
 from collections.abc import Callable, Mapping, Sequence
@@ -13,13 +12,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 from launchers import cli
 from launchers.machines.local import check_machines, explain, run_to_end
 from launchers.machines.shipped_configs import ROOT, as_typed
 from launchers.machines.single import is_single, run_single
 from pvvae import config as codec
+from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
 from pvvae.launch import python_module
 from pvvae.run.folder import check_same_config, is_done
@@ -40,7 +38,7 @@ class StageCommand:
     @property
     def overrides(self) -> list[str]:
         """One ``key.path=value`` word for each change."""
-        return [override(key, value) for key, value in self.sets.items()]
+        return [write_override(key, value) for key, value in self.sets.items()]
 
     @property
     def words(self) -> tuple[str, ...]:
@@ -173,17 +171,6 @@ def shared_stage(
         sets={"run": str(run), **sets},
         processes=processes,
     )
-
-
-def override(key: str, value: Any) -> str:
-    """A ``key=value`` word that is read back as ``value``."""
-    if isinstance(value, str):
-        try:
-            if yaml.safe_load(value) == value:
-                return f"{key}={value}"
-        except yaml.YAMLError:
-            pass
-    return f"{key}={json.dumps(value)}"
 
 
 def give_status(command: Command) -> int:
