@@ -1,27 +1,32 @@
-"""How well Latte continues held-out videos: FVD and error of the frames that it generates."""
+"""How well a denoiser continues held-out videos: motion, FVD and error of the generated frames."""
 
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Annotated
 
 import numpy as np
 import torch
 from torch import Tensor
 
 from arch.interface import Backbone, PeerConfig
-from arch.ranges import Count, Several
+from arch.ranges import Count, Pixels, Range, Several, Share
 from pvvae import config as codec
 from pvvae import distributed
+from pvvae.data.clip_shape import latent_grid
 from pvvae.data.clips import HeldOutClips, held_out_clips, to_pixels, to_uint8
 from pvvae.data.loading.ahead import read_all
+from pvvae.data.random_crops import RandomCrops
 from pvvae.data.video.video import SAMPLE_FPS, write_video
 from pvvae.denoiser.generator import Generator, open_generator
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.rollout import check_continued, frames_of
 from pvvae.denoiser.sampling import Generation, Labels
 from pvvae.errors import ConfigError
-from pvvae.evaluation.continuation import PREFIXES, Continuer, Scorer
+from pvvae.evaluation.continuation import PREFIXES, Continuer, Scorer, is_complete
 from pvvae.evaluation.judges import Judges
 from pvvae.evaluation.stage import finish_with_results
+from pvvae.files import write_array
+from pvvae.metrics import motion_explained
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.i3d import SIDE, Side
 from pvvae.metrics.results import Results
@@ -37,7 +42,7 @@ SHOWN = 8
 
 @dataclass(frozen=True, kw_only=True)
 class Config(RunConfig):
-    """Latte gets the first frames of each clip, and no class."""
+    """The denoiser gets the first frames of each clip, and no class."""
 
     latte: str
     """Run, export or ``box:NAME`` of a denoiser that was trained with ``history``."""
@@ -53,6 +58,15 @@ class Config(RunConfig):
     """Number of clips."""
     known: Count = 2
     """Groups of frames that are given."""
+    height: Pixels | None = None
+    """Frame height in pixels; null is the training height."""
+    width: Pixels | None = None
+    """Frame width in pixels; null is the training width."""
+    camera_motion: Share = 0.0
+    """Share of the clips that get a pan and a zoom, as with ``data.camera_motion``. Above 0, all
+    clips are random crops, the same ones in every run."""
+    min_scale: Annotated[float, Range(0.0, 1.0, above=True)] = 0.7
+    """Smallest side of such a crop, relative to the largest that fits."""
     batch: Count = 16
     """Clips that are continued at once."""
     sampler: SamplerConfig = SamplerConfig()
@@ -92,16 +106,21 @@ def run(config: Config) -> None:
     scorer = Scorer(videos, judges, seen=continuer.seen, cache=cache)
     kept, numbers = ItemResults(record.folder / "measured"), range(config.num)
     blocks = [numbers[first : first + config.batch] for first in numbers[:: config.batch]]
-    for block in ResumableItems(record, blocks, kept=lambda b: all(map(kept.has, b)), clips=len):
+
+    def is_measured(block: range) -> bool:
+        return all(kept.has(number) and is_complete(kept.row(number)) for number in block)
+
+    for block in ResumableItems(record, blocks, kept=is_measured, clips=len):
         read = read_all(clips, block, workers=0)
         x = torch.cat([to_pixels(clip.frames) for clip in read]).to(device)
         made = continuer.clips(x, block)
         if predictor is not None:
             made["prediction"] = continuer.predicted(predictor, x, block, seed=config.seed)
         if block.start == 0:
-            _show(made, record.folder / "samples.mp4")
+            _show(made, record.folder)
         for number, row in zip(block, scorer.rows(made), strict=True):
             kept.keep(number, row)
+    moved = {"share": config.camera_motion, "min_scale": config.min_scale}
     results = Results(
         metrics=scorer.summary(kept.rows(numbers), seed=config.seed),
         protocol={
@@ -109,6 +128,8 @@ def run(config: Config) -> None:
             "observed": continuer.seen,
             "fvd": videos.protocol() | {"num_real": config.num, "num_generated": config.num},
             "sampling": {"sampler": codec.encode(config.sampler)},
+            "motion_explained": motion_explained.PROTOCOL,
+            **({"camera_motion": moved} if config.camera_motion else {}),
             **judges.protocol,
         },
         counts={"clips": config.num},
@@ -133,7 +154,7 @@ def _continuer(config: Config, backbone: Backbone, generator: Generator) -> Cont
         dtype=torch.float32,
         backbone=backbone,
         scale=scale,
-        shape=scale.shape,
+        shape=(scale.channels, *latent_grid(backbone, clip=_size(config, backbone, generator))),
         sampler=config.sampler,
         labels=Labels(seed=config.seed, choices=[denoiser.num_classes]),  # the null label
         seed=config.seed,
@@ -145,14 +166,21 @@ def _continuer(config: Config, backbone: Backbone, generator: Generator) -> Cont
     return Continuer(generation, untrained, known=config.known)
 
 
-def _clips(config: Config, backbone: Backbone, generator: Generator) -> HeldOutClips:
+def _size(config: Config, backbone: Backbone, generator: Generator) -> tuple[int, int, int]:
+    """Frames, height and width of the clips."""
     _, groups, rows, columns = generator.scale.shape
+    cell = backbone.stride.space
+    return frames_of(groups, backbone), config.height or rows * cell, config.width or columns * cell
+
+
+def _clips(config: Config, backbone: Backbone, generator: Generator) -> HeldOutClips:
+    frames, height, width = _size(config, backbone, generator)
     stride, fps = generator.facts.frame_stride, generator.facts.fps
     clips = held_out_clips(
         config.clips,
-        frames=frames_of(groups, backbone),
-        height=rows * backbone.stride.space,
-        width=columns * backbone.stride.space,
+        frames=frames,
+        height=height,
+        width=width,
         limit=config.num,
         stride=stride,
         fps=fps,
@@ -163,10 +191,21 @@ def _clips(config: Config, backbone: Backbone, generator: Generator) -> HeldOutC
             f"clips: {config.clips} has {len(clips)} clips, num asks for {config.num}; set "
             f"num={len(clips)} or fewer"
         )
-    return clips
+    if not config.camera_motion:
+        return clips
+    return RandomCrops(
+        clips,
+        per_clip=1,
+        min_scale=config.min_scale,
+        camera_motion=config.camera_motion,
+        flips=False,
+        seed=0,
+    )
 
 
-def _show(made: dict[str, Tensor], path: Path) -> None:
-    """A video with a column for each clip; its rows are the real clips, then ``PREFIXES``."""
+def _show(made: dict[str, Tensor], run: Path) -> None:
+    """A video with a column for each clip and a row for each kind; and clips for the report."""
     rows = [np.concatenate(to_uint8(made[kind][:SHOWN]), axis=2) for kind in ("real", *PREFIXES)]
-    write_video(path, np.concatenate(rows, axis=1), fps=SAMPLE_FPS)
+    write_video(run / "samples.mp4", np.concatenate(rows, axis=1), fps=SAMPLE_FPS)
+    for kind in ("real", "generated"):
+        write_array(run / "clips" / f"{kind}.npy", to_uint8(made[kind][:SHOWN]))

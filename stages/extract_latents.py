@@ -4,17 +4,18 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import islice
 from pathlib import Path
-from typing import Any
+from typing import Annotated, Any
 
 import torch
 
-from arch.ranges import Count, Positive, Share, Workers
+from arch.ranges import Count, Positive, Range, Share, Workers
 from pvvae import distributed
 from pvvae.data.clips import HeldOutClip, to_pixels
 from pvvae.data.latent_format import open_shard
 from pvvae.data.latent_scale import encoder_digest
 from pvvae.data.latent_shards import channel_statistics, shard_path, write_shard, write_statistics
 from pvvae.data.loading.ahead import read_ahead
+from pvvae.data.random_crops import RandomCrops
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.clip_rate import keep_rate
@@ -27,7 +28,7 @@ from pvvae.run.run import Run
 
 @dataclass(frozen=True, kw_only=True)
 class Config(EncodedClips):
-    """Every clip is centre-cropped and encoded whole; moments are kept, so Latte can sample."""
+    """Every clip is cropped and encoded whole; moments are kept, so the denoiser can sample."""
 
     train: str
     """Shards of the clips that Latte will learn."""
@@ -39,6 +40,15 @@ class Config(EncodedClips):
     flips: bool = False
     """Whether each training clip is encoded mirrored too: what a denoiser that reads cached latents
     has in place of Latte's random flips. Twice the disk."""
+    num: Count | None = None
+    """Most clips of each folder, taken evenly from its videos; null takes all."""
+    crops: Count | None = None
+    """Random crops of each training clip, half mirrored with ``flips``; a held-out clip gets one.
+    null takes the centre, or one random crop with ``camera_motion``."""
+    min_scale: Annotated[float, Range(0.0, 1.0, above=True)] = 0.7
+    """Smallest side of a random crop, relative to the largest that fits."""
+    camera_motion: Share = 0.0
+    """Share of the crops that pan and zoom at a constant speed, as with ``data.camera_motion``."""
     clips_per_shard: Count = 512
     """Clips per file of latents. Ours: 170 MB a file at paper size; a killed run repeats at most
     one of them a process."""
@@ -62,8 +72,19 @@ class _LatentSplit:
 
     def __init__(self, name: str, shards: str, config: Config) -> None:
         self.name, self.folder = name, Path(config.run) / name
-        self.clips = config.held_out_clips(shards, fps=config.fps, partly=True)
-        self.mirrored = config.flips and name == "train"
+        self.clips = config.held_out_clips(shards, limit=config.num, fps=config.fps, partly=True)
+        self.unique, training = len(self.clips), name == "train"
+        self.mirrored = config.flips and training
+        if config.crops or config.camera_motion:
+            self.clips = RandomCrops(
+                self.clips,
+                per_clip=(config.crops or 1) if training else 1,
+                min_scale=config.min_scale,
+                camera_motion=config.camera_motion,
+                flips=self.mirrored,
+                seed=config.seed if training else 0,
+            )
+            self.mirrored = False
 
     def __len__(self) -> int:
         """Latents: of the clips in their order, then of the same clips mirrored."""
@@ -118,7 +139,7 @@ def run(config: Config) -> None:
     ]
     share = MOST_UNUSABLE if config.max_unusable is None else config.max_unusable
     quarantine = Quarantine(
-        sum(len(split.clips) for split in splits),
+        sum(split.unique for split in splits),
         gone=sum(split.clips.index.clips_in(split.clips.index.cut) for split in splits),
         bound="max_unusable",
     )
@@ -199,7 +220,7 @@ def _summarise(split: _LatentSplit, encoder: str) -> dict[str, Any]:
             statistics,
             classes=split.clips.classes,
             encoder=encoder,
-            unique=-(-statistics.clips // (2 if split.mirrored else 1)),
+            unique=-(-statistics.clips * split.unique // len(split)),
         )
     return {
         "step": 0,

@@ -1,7 +1,7 @@
-"""Scores of videos that a denoiser continues from their first frames, beside three controls.
+"""Scores of videos that a denoiser continues from their first frames, beside four controls.
 
-Only the frames after the given ones are judged. The controls are an untrained denoiser (what the
-decoder makes of noise), the reconstruction (a perfect denoiser) and the last given frame, frozen.
+Only the frames after the given ones are judged. The controls are an untrained denoiser, the
+reconstruction (a perfect denoiser), and the last given frame, frozen: as it is, and decoded.
 """
 
 from collections.abc import Mapping, Sequence
@@ -14,13 +14,13 @@ from torch import Tensor
 from arch.interface import Denoiser
 from pvvae import distributed
 from pvvae.data.video.pixels import in_8_bits, to_uint8
-from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.rollout import frames_of
 from pvvae.denoiser.sampling import Generation
 from pvvae.evaluation.judges import Judges, distance
 from pvvae.metrics.cached_features import KnownFeatures
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.intervals import mean_interval
+from pvvae.metrics.motion_explained import flow_errors, future_flow, motion_explained
 from pvvae.metrics.moving_error import moving_errors
 from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.pooled_ratio import pooled_ratio
@@ -35,12 +35,15 @@ PREFIXES = {
     "untrained": "untrained_",
     "reconstruction": "reconstruction_",
     "frozen": "frozen_",
+    "decoded_frozen": "decoded_frozen_",
 }
 """What is judged, and how the names of its metrics begin."""
 JUDGED = ("generated", "frozen")
 """The kinds that the further judges see too."""
 SHARED = ("real", "frozen")
 """The kinds that are the same for all models, whose features are cached."""
+UNTRAINED_STEPS = 4
+"""Most sampling steps of the untrained denoiser, whose output layers are still zero."""
 
 
 class Continuer:
@@ -49,8 +52,8 @@ class Continuer:
     def __init__(self, trained: Generation, untrained: Denoiser, *, known: int) -> None:
         """``untrained`` is the denoiser as training would begin it; ``known`` groups are given."""
         self._trained, self._known = trained, known
-        # Latte's last layer begins at zero, so further steps would change nothing.
-        self._untrained = replace(trained, denoiser=untrained, sampler=SamplerConfig(steps=1))
+        sampler = replace(trained.sampler, steps=min(trained.sampler.steps, UNTRAINED_STEPS))
+        self._untrained = replace(trained, denoiser=untrained, sampler=sampler)
         self.seen = frames_of(known, trained.backbone)
 
     @torch.inference_mode()
@@ -64,6 +67,7 @@ class Continuer:
             z = generation.latents(block, given, 0, done=lambda _: None)
             made[kind] = backbone.decode(scale.denormalize(z))
         made["frozen"] = x[:, :, torch.arange(x.shape[2]).clamp(max=self.seen - 1)]
+        made["decoded_frozen"] = backbone.decode(backbone.encode(made["frozen"]).mean)
         return {kind: in_8_bits(clip) for kind, clip in made.items()}
 
     @torch.inference_mode()
@@ -86,10 +90,13 @@ class Scorer:
         """Measurements, named ``kind/what``, of each clip in batches (B, 3, T, H, W) by kind."""
         real = to_unit(clips["real"])
         columns = {"psnr": frame_psnr(to_unit(clips["reconstruction"]), real).mean(1)}
+        flows = {}
         for kind in ("real", *PREFIXES):
             future = torch.from_numpy(to_uint8(clips[kind][:, :, self._seen :]))
             found = self._features(future, kind)
             found["error"] = prediction_error(to_unit(clips[kind]), real, self._seen)
+            flows[kind] = future_flow(future)
+            found["flow_errors"] = flow_errors(flows[kind], flows["real"])
             columns |= {f"{kind}/{name}": values for name, values in found.items()}
         if "prediction" in clips:
             pairs = zip(to_unit(clips["prediction"]), real, strict=True)
@@ -121,6 +128,7 @@ class Scorer:
             found = {
                 "fvd": distance(real["i3d"], made["i3d"], paired=True, seed=seed),
                 "future_mse": _mean(made["error"], seed),
+                "motion_explained": motion_explained(made["flow_errors"], seed=seed),
             }
             if kind in JUDGED:
                 found |= self._judges.distances([real, made], paired=True, seed=seed)
@@ -129,6 +137,11 @@ class Scorer:
             ratio = pooled_ratio(torch.cat([row["moving"] for row in rows]), seed=seed)
             metrics |= {} if ratio is None else {"moving_error_ratio": ratio}
         return metrics
+
+
+def is_complete(row: ItemRow) -> bool:
+    """Whether a stored row has all measurements; one of an earlier release may lack some."""
+    return all(f"{kind}/flow_errors" in row for kind in PREFIXES)
 
 
 def _of_kind(rows: Sequence[ItemRow], kind: str) -> dict[str, Tensor]:

@@ -23,17 +23,26 @@ PROTOCOL = (
 
 def motion_features(clip: Tensor) -> Tensor:
     """Features (1, 64) of a clip (1, T, H, W, 3), uint8, of at least three frames."""
-    shrinks = min(clip.shape[2:4]) > SIDE
-    method = cv2.INTER_AREA if shrinks else cv2.INTER_CUBIC
-    grey = [
-        cv2.resize(cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY), (SIDE, SIDE), interpolation=method)
-        for frame in clip[0].contiguous().numpy()
-    ]
-    search = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_FAST)
-    search.setFinestScale(1)
+    grey, search = grey_frames(clip[0]), flow_search()
     flows = [search.calc(a, b, np.zeros((SIDE, SIDE, 2), np.float32)) for a, b in pairwise(grey)]
     velocity = torch.from_numpy(np.stack(flows))
     return torch.cat([_histograms(velocity), _histograms(velocity.diff(dim=0))])[None]
+
+
+def grey_frames(frames: Tensor) -> list[cv2.typing.MatLike]:
+    """Frames (T, H, W, 3), uint8, in grey at ``SIDE`` x ``SIDE`` pixels."""
+    method = cv2.INTER_AREA if min(frames.shape[1:3]) > SIDE else cv2.INTER_CUBIC
+    return [
+        cv2.resize(cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY), (SIDE, SIDE), interpolation=method)
+        for frame in frames.contiguous().numpy()
+    ]
+
+
+def flow_search() -> cv2.DISOpticalFlow:
+    """The flow estimator of the motion metrics."""
+    search = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_FAST)
+    search.setFinestScale(1)
+    return search
 
 
 def _histograms(field: Tensor) -> Tensor:
