@@ -9,7 +9,7 @@ What the method needs of ``arch`` it imports from here and from the registry, no
 
 import warnings
 from abc import ABC, abstractmethod
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Any, ClassVar
@@ -306,10 +306,15 @@ class DenoiserConfig(_AnywhereAlias, ABC):
     name: ClassVar[str]
 
     latent_channels: Channels
-    """c of the latents it denoises."""
+    """c of the latents it denoises; a stage takes it from its latents if it is left out."""
 
     num_classes: Annotated[int, Range(0, 1_000_000)]
     """Number of class labels; 0 is unconditional. The null label is ``num_classes``."""
+
+    @property
+    def fixed_groups(self) -> int | None:
+        """The only number of groups t that the network takes; None if it takes any."""
+        return None
 
     def portable(self) -> "DenoiserConfig":
         """This config with machine-specific choices, such as a kernel, reset to their defaults."""
@@ -320,10 +325,30 @@ class DenoiserConfig(_AnywhereAlias, ABC):
         """The network, with fresh weights from torch's current generator."""
 
 
+Decode = Callable[[Tensor], Tensor]
+"""Latents (B, c, t, h, w), as a denoiser sees them, to pixels (B, C, T, H, W)."""
+
+
 class Denoiser(Shareable, ABC):
     """Predicts the velocity of a noisy latent (rectified flow, section 4.1)."""
 
     num_classes: Annotated[int, Range(0, 1_000_000)]
+    starts_from_data: bool = False
+    """Whether a run without ``init`` begins with :meth:`fitted_weights`."""
+
+    def fitted_weights(self, z: Tensor, decode: Decode) -> dict[str, Tensor]:
+        """Start values of some parameters, by name, from training latents (B, c, t, h, w)."""
+        return {}
+
+    def check_label(self, label: Tensor | None) -> None:
+        """Raise ValueError for a label that is missing, or not wanted."""
+        if self.num_classes and label is None:
+            raise ValueError(
+                f"this network has {self.num_classes} classes: give a label, "
+                f"{self.num_classes} for no class"
+            )
+        if not self.num_classes and label is not None:
+            raise ValueError("this network is unconditional: give no label")
 
     @abstractmethod
     def forward(self, x: Tensor, time: Tensor, label: Tensor | None = None) -> Tensor:

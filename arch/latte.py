@@ -199,10 +199,4 @@ class Latte(Denoiser):
             raise ValueError(
                 f"latents must be (B, {self.latent_channels}, t, h, w), got {tuple(x.shape)}"
             )
-        if self.num_classes and label is None:
-            raise ValueError(
-                f"this network has {self.num_classes} classes: give a label, "
-                f"{self.num_classes} for no class"
-            )
-        if not self.num_classes and label is not None:
-            raise ValueError("this network is unconditional: give no label")
+        self.check_label(label)

@@ -74,6 +74,7 @@ class Engine:
         self._gradients = Gradients(network, self._optimizer)
         self.gradient_norm = 0.0
         """Norm of the last step's gradient, before clipping."""
+        self._updates = 0  # counted here, since reading the optimizer's count waits for the GPU
         self._average: list[Tensor] | None = None
         if config.ema_decay is not None:
             self._average = [shard.detach().clone() for shard in self._sharding.weights()]
@@ -133,9 +134,10 @@ class Engine:
         if self.config.zero_stage > 0:
             norm = self._engine.get_global_grad_norm()
         if self._average is not None and self._engine.was_step_applied():
-            assert self.config.ema_decay is not None
+            self._updates += 1
+            decay = self.config.decay_at(self._updates)
             for mean, shard in zip(self._average, self._sharding.weights(), strict=True):
-                mean.lerp_(shard.detach(), 1.0 - self.config.ema_decay)
+                mean.lerp_(shard.detach(), 1.0 - decay)
         return norm
 
     @property
@@ -218,7 +220,10 @@ class Engine:
         for kind, flats in self._kept():
             for place in self._sharding.places:
                 place.of(flats).copy_(saved.read(kind, place.name, place.start, place.length))
-        self._sharding.steps = saved.steps
+        buffers = dict(self.network.named_buffers())
+        for name, value in saved.untrained(buffers).items():
+            buffers[name].copy_(value)
+        self._sharding.steps = self._updates = saved.steps
         self._sharding.copy_to_compute_weights()
 
     def _kept(self) -> Iterator[tuple[str, list[Tensor]]]:

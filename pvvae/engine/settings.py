@@ -75,6 +75,9 @@ class EngineConfig:
     step there. Saves memory of the GPU (`pvvae plan` says how much), costs time at every step."""
     ema_decay: Decay | None = None
     """Decay of the averaged weights, None for no average. Latte: 0.9999 (its public code)."""
+    ema_warmup: bool = False
+    """Limit the average's decay to n / (n + 9) at update n, so that it covers about the last tenth
+    of the run and soon forgets the initial weights."""
     autotune: bool | None = None
     """Let cuDNN time its convolution kernels for each new shape and keep the fastest. null is true
     unless ``deterministic``. This key and the next two apply to the whole training step: where a
@@ -110,6 +113,11 @@ class EngineConfig:
                 "offload: optimizer needs zero_stage 1, 2 or 3; at 0 every process has a whole "
                 "optimizer of its own"
             )
+
+    def decay_at(self, update: int) -> float:
+        """Decay of the averaged weights at the optimizer's ``update``, counted from 1."""
+        assert self.ema_decay is not None
+        return min(self.ema_decay, update / (update + 9)) if self.ema_warmup else self.ema_decay
 
 
 def deepspeed_settings(

@@ -132,4 +132,9 @@ class FragmentReader:
             name: self.read(kind, name, 0, shape.numel()).view(shape)
             for name, shape in self.shapes.items()
         }
-        return trained | {n: part.get_tensor(key) for n, (part, key) in self._untrained.items()}
+        return trained | self.untrained(self._untrained)
+
+    def untrained(self, names: Iterable[str]) -> dict[str, Tensor]:
+        """Those of these frozen parameters and buffers that were stored."""
+        stored = {name: self._untrained[name] for name in names if name in self._untrained}
+        return {name: part.get_tensor(key) for name, (part, key) in stored.items()}

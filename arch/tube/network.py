@@ -1,0 +1,258 @@
+"""A denoiser that learns fast: one token for each latent cell, with all groups as its channels.
+
+The design is ours. It predicts the clean latent, as the change from the last given group if there
+is one, and returns the velocity that follows from it. Its weights fit any frame size, but one
+number of groups; longer videos are rolled out.
+"""
+
+import math
+from dataclasses import dataclass, replace
+from typing import Annotated
+
+import torch
+from einops import rearrange
+from torch import Tensor, nn
+
+from arch import ranges
+from arch.interface import Decode, Denoiser, DenoiserConfig
+from arch.layers.attention import Backend, Call, explained
+from arch.layers.conditioning import Linear, ZeroLinear
+from arch.layers.latte_block import Widths, plane_angles
+from arch.ranges import Channels, Depth, Range
+from arch.registry import register
+from arch.tube.blocks import Block, Memory, normalized
+from arch.tube.transport import Transport, fitted_maps
+
+FREQUENCIES = 8
+"""Of the time embedding, half an octave apart."""
+CHANGE = 0.5
+"""Expected deviation of the change from a given latent, relative to that of the latent. Ours."""
+MIN_TIME = 0.05
+"""Smallest divisor that turns a clean prediction into a velocity (JiT, arXiv 2511.13720)."""
+LOG_DEVIATION = (-5.0, 3.0)
+"""Range of the predicted deviation's logarithm, relative to the expected one."""
+
+
+@register(DenoiserConfig, "tube")
+@dataclass(frozen=True, kw_only=True)
+class TubeConfig(DenoiserConfig):
+    """Sizes and optional parts of the tube denoiser.
+
+    Raises:
+        ValueError: for sizes that do not fit together.
+    """
+
+    groups: Annotated[int, Range(1, 1_000)]
+    """t of the latents it denoises; a stage takes it from its latents if it is left out."""
+    depth: Depth
+    """Number of blocks."""
+    width: Channels
+    """Channels of a token."""
+    mlp_ratio: Annotated[float, Range(0.0, 100.0, above=True)]
+    """Hidden width of a block's gated MLP over ``width``."""
+    heads: Annotated[int, Range(0, 1_000)]
+    """Attention heads; 0 mixes cells by convolution and pooling alone, which suits a CPU."""
+    memory: Annotated[int, Range(0, 1_000_000)]
+    """Hidden width of an MLP over the whole frame, which speeds up generation from noise; 0 for
+    none."""
+    memory_terms: Annotated[int, Range(1, 64)]
+    """Cosines along each side through which that MLP sees the frame; best the cells of a side."""
+    warp: bool
+    """Move the last given latent by a predicted displacement field; it needs ``history``."""
+    gaussian: bool
+    """Also predict each element's deviation, so that samples vary where the prediction is unsure.
+    Without it, a small network gives smoother samples."""
+    attention_backend: Backend
+    """Kernel: auto, or by name one of :data:`arch.layers.attention.Backend`."""
+
+    def __post_init__(self) -> None:
+        ranges.check(self)
+        if self.heads and self.width % (4 * self.heads):
+            raise ValueError(
+                f"denoiser.width must be a multiple of 4 x heads (for rotary positions), got "
+                f"width {self.width} with {self.heads} heads"
+            )
+        if self.warp and self.groups == 1:
+            raise ValueError("denoiser.warp: latents of single images have no motion; set it false")
+
+    @property
+    def head_dim(self) -> int:
+        """Channels of one head, 0 without attention."""
+        return self.heads and self.width // self.heads
+
+    @property
+    def fixed_groups(self) -> int:
+        return self.groups
+
+    def portable(self) -> "TubeConfig":
+        return replace(self, attention_backend="auto")
+
+    def build(self) -> "Tube":
+        return Tube(self)
+
+
+class Tube(Denoiser):
+    """Velocity of a noisy latent clip, whose leading groups may be given."""
+
+    starts_from_data = True
+
+    def __init__(self, config: TubeConfig) -> None:
+        super().__init__()
+        self.config, self.num_classes = config, config.num_classes
+        channels, groups, width = config.latent_channels, config.groups, config.width
+        condition = max(width // 2, 64)
+        self.log_scale = nn.Parameter(torch.zeros(channels))
+        """Logarithm of each channel's deviation."""
+        self.time_embedding = nn.Sequential(
+            Linear(2 * FREQUENCIES + groups, condition), nn.SiLU(), Linear(condition, condition)
+        )
+        # Classes act on the tokens too, and at full scale: else a short run ignores them.
+        self.label_table = (
+            nn.Embedding(config.num_classes + 1, condition + width) if config.num_classes else None
+        )
+        self.embed = Linear((groups + 2) * channels + 1, width)
+        self.memory = None
+        if config.memory:
+            self.memory = Memory(
+                width, hidden=config.memory, terms=config.memory_terms, condition=condition
+            )
+        widths = Widths(
+            width=width,
+            heads=config.heads,
+            hidden=max(int(width * config.mlp_ratio), 1),
+            qk_norm=True,
+            mlp="swiglu",
+            backend=config.attention_backend,
+        )
+        self.blocks = nn.ModuleList(Block(widths, condition=condition) for _ in range(config.depth))
+        self.transport = Transport(channels, width=width, groups=groups) if config.warp else None
+        self.mean = ZeroLinear(width, groups * channels)
+        self.deviation = ZeroLinear(width, groups * channels) if config.gaussian else None
+
+    @property
+    def segments(self) -> tuple[nn.Module, ...]:
+        """The blocks."""
+        return tuple(self.blocks)
+
+    def fitted_weights(self, z: Tensor, decode: Decode) -> dict[str, Tensor]:
+        weights = {"log_scale": z.square().mean(dim=(0, 2, 3, 4)).clamp(min=1e-4).log() / 2}
+        if self.transport is not None:
+            weights |= {f"transport.{k}": v for k, v in fitted_maps(z, decode(z)).items()}
+        return weights
+
+    def forward(self, x: Tensor, time: Tensor, label: Tensor | None = None) -> Tensor:
+        """Velocity (B, c, t, h, w), in float32, of ``x`` of that shape.
+
+        Args:
+            x: noisy latents.
+            time: (B,) in [0, 1], 1 is pure noise; or (B, t): 0 for the leading groups that are
+                given, and one time for all others.
+            label: (B,) integers in [0, num_classes], the last being "no class"; None for an
+                unconditional network.
+
+        Raises:
+            ValueError: for a wrong shape, or a label missing or not wanted.
+        """
+        self._check(x, label)
+        x = x.movedim(1, 4).float().contiguous()  # (B, t, h, w, c)
+        times = time.float().reshape(len(x), -1).expand(-1, x.shape[1])
+        known = (times[:, :-1] == 0).sum(dim=1)
+        ahead = (torch.arange(x.shape[1], device=x.device) + 1.0 - known[:, None]).clamp(min=0)
+        given = (known > 0).view(-1, 1, 1, 1)
+        last, before = (_group(x, known - back) * given for back in (1, 2))
+        scale = self.log_scale.float().exp()
+        prior = torch.where(given, CHANGE * scale, scale)[:, None]
+        t = times[:, :, None, None, None]
+
+        spread = ((1 - t).square() * prior.square() + t.square()).rsqrt()
+        noisy = rearrange(
+            torch.addcmul(x, t - 1, last[:, None]) * spread, "b t h w c -> b h w (t c)"
+        )
+        change = (last - before) / scale
+        activity = (change.square().mean(dim=3, keepdim=True) + 1e-3).log() / 2 + 1
+        tokens = self.embed(torch.cat([noisy, last / scale, change, activity], dim=3)).float()
+        past = None if self.transport is None else self.transport.past(last, before)
+        if past is not None:
+            tokens = tokens + past.tokens
+        condition = self._condition(times[:, -1], known)
+        if self.label_table is not None:
+            of_class = self.label_table(label).float()
+            condition = condition + of_class[:, self.config.width :]
+            tokens = tokens + of_class[:, None, None, : self.config.width]
+        tokens = self._blocks(tokens, normalized(condition))
+
+        start = last[:, None]
+        if self.transport is not None:
+            start = self.transport(tokens, last, past, ahead)
+        mean = torch.addcmul(start, self._groups(self.mean(tokens)), prior)
+        if self.deviation is None:
+            velocity = (x - mean) / t.clamp(min=MIN_TIME)
+        else:
+            logarithm = (2 * self._groups(self.deviation(tokens))).clamp(*LOG_DEVIATION)
+            variance = (2 * logarithm).exp() * prior.square()
+            velocity = gaussian_velocity(x, t[:, -1:], mean, variance, known=known)
+        # Without noise the velocity's mean is -x. A solver's last evaluation may be there.
+        return torch.where(t > 0, velocity, -x).movedim(4, 1)
+
+    def _blocks(self, tokens: Tensor, condition: Tensor) -> Tensor:
+        angle = None
+        if self.config.heads:
+            h, w = tokens.shape[1:3]
+            angle = plane_angles(h, w, head_dim=self.config.head_dim, device=tokens.device)
+        if self.memory is not None:
+            tokens = self.memory(tokens, condition)
+        for block in self.blocks:
+            tokens = block(tokens, condition, angle)
+        return normalized(tokens)
+
+    def _condition(self, time: Tensor, known: Tensor) -> Tensor:
+        """(B, D) of the time and the number of given groups, each (B,)."""
+        octaves = torch.arange(FREQUENCIES, device=time.device) / 2 - 1
+        angle = math.pi * time[:, None] * octaves.exp2()
+        given = known[:, None] == torch.arange(self.config.groups, device=time.device)
+        condition: Tensor = self.time_embedding(torch.cat([angle.sin(), angle.cos(), given], dim=1))
+        return condition.float()
+
+    def _groups(self, tokens: Tensor) -> Tensor:
+        return rearrange(tokens.float(), "b h w (t c) -> b t h w c", t=self.config.groups)
+
+    def attention_used(self, device: torch.device, dtype: torch.dtype) -> str | None:
+        if not self.config.heads:
+            return None
+        call = Call.on(device, dtype, self.config.head_dim, learns=True)
+        return explained(self.config.attention_backend, call)
+
+    def _check(self, x: Tensor, label: Tensor | None) -> None:
+        channels, groups = self.config.latent_channels, self.config.groups
+        if x.ndim != 5 or x.shape[1:3] != (channels, groups):
+            raise ValueError(
+                f"latents must be (B, {channels}, {groups}, h, w), got {tuple(x.shape)}"
+            )
+        self.check_label(label)
+
+
+def gaussian_velocity(
+    x: Tensor, time: Tensor, mean: Tensor, variance: Tensor, *, known: Tensor
+) -> Tensor:
+    """The exact velocity at ``x`` if the clean latent is Gaussian.
+
+    Args:
+        x, mean: (B, t, h, w, c).
+        time: (B, 1, 1, 1, 1).
+        variance: like ``x``, of the cosines over the groups that are not given. Independent groups
+            would flicker.
+        known: (B,) given groups, whose velocity is undefined.
+    """
+    index = torch.arange(x.shape[1], device=x.device) - known[:, None]
+    frequency, place, count = index[:, :, None], index[:, None], (x.shape[1] - known).view(-1, 1, 1)
+    basis = torch.cos(math.pi * frequency * (place + 0.5) / count)
+    basis = basis * ((1 + (frequency > 0)) / count).sqrt() * ((frequency >= 0) & (place >= 0))
+    residual = basis @ torch.addcmul(x, time - 1, mean).flatten(2)
+    kept = (1 - time) * variance
+    gain = (time - kept) / torch.addcmul(time.square(), 1 - time, kept)
+    return (basis.mT @ (gain.flatten(2) * residual)).view(x.shape) - mean
+
+
+def _group(x: Tensor, index: Tensor) -> Tensor:
+    """Group ``index`` (B,) of each clip in ``x`` (B, t, h, w, c); the first for a negative one."""
+    return x[torch.arange(len(x), device=x.device), index.clamp(min=0)]
