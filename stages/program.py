@@ -136,6 +136,10 @@ def spelled_out(plain: Mapping[str, Any]) -> dict[str, Any]:
             data[key] = _network(key, Path(str(given[LIKE]))) | rest
         except ConfigError as error:
             raise ConfigError(f"{key}.{LIKE}: {error}") from None
+    if isinstance(data.get("denoiser"), Mapping) and "latents" in data:
+        from pvvae.denoiser.latent_shape import with_latent_shape  # imports torch
+
+        data["denoiser"] = with_latent_shape(data["denoiser"], data["latents"])
     return data
 
 

@@ -12,7 +12,7 @@ from torch import Tensor
 
 from pvvae import distributed
 from pvvae.denoiser.config import build_denoiser
-from pvvae.denoiser.rectified_flow import flow_loss, interpolate
+from pvvae.denoiser.loss import denoising_loss
 from pvvae.denoiser.trainer import DenoiserTrainer
 from pvvae.engine.processes import bare_engine
 from pvvae.vae.config import build_discriminator, build_vae
@@ -72,7 +72,7 @@ class BareDenoiser:
         """A network of its own, equal to the trainer's before its first step."""
         config = trainer.config
         assert len(trainer.slots) == 1
-        self._noised = trainer.noised
+        self._noised, self._weights = trainer.noised, config.loss
         self._batches = trainer.latents.iterate(0, trainer.slots)
         self._engine = bare_engine(
             build_denoiser(config), config=config.engine, optimizer=config.optimizer
@@ -80,9 +80,7 @@ class BareDenoiser:
 
     def step(self, step: int) -> Tensor:
         """One network; the flow loss ()."""
-        work = self._noised(next(self._batches))
-        x_t = interpolate(work.x, work.noise, work.time)
-        loss = flow_loss(self._engine(x_t, work.time, work.label), work.x, work.noise).mean()
+        loss = denoising_loss(self._engine, self._noised(next(self._batches)), self._weights)
         self._engine.backward(loss)
         self._engine.step()
         return loss.detach()

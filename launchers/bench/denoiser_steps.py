@@ -13,7 +13,8 @@ from arch.latte_reference import literal_block
 from arch.layers.latte_block import Block
 from arch.peers.latte import DiffusersLatte
 from arch.registry import lookup
-from pvvae.denoiser.rectified_flow import SamplerConfig, flow_loss, interpolate, sample
+from pvvae.denoiser.loss import Noised, denoising_loss
+from pvvae.denoiser.rectified_flow import SamplerConfig, sample
 from pvvae.errors import ConfigError
 from pvvae.evaluation.timing.speed import now
 from pvvae.planning.storages import LiveStorages
@@ -176,7 +177,7 @@ def _step(subject: Denoising) -> None:
     """On fresh draws, as in training."""
     x = subject.x
     noise, time = torch.randn_like(x), torch.rand(len(x), device=x.device)
-    predicted = subject.forward(interpolate(x, noise, time), time)
-    flow_loss(predicted, x, noise).mean().backward()  # type: ignore[no-untyped-call]
+    loss = denoising_loss(lambda x_t, t, _: subject.forward(x_t, t), Noised(x, noise, time))
+    loss.backward()  # type: ignore[no-untyped-call]
     subject.optimizer.step()
     subject.optimizer.zero_grad(set_to_none=True)

@@ -4,16 +4,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal
+from typing import Annotated, Literal
 
 import torch
 
 from arch.interface import Denoiser, DenoiserConfig
-from arch.ranges import Count, Share, Steps
+from arch.ranges import Count, Range, Share, Steps
 from pvvae import seeding
 from pvvae.config import check_ranges
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.denoiser.latent_source import CachedLatents, Demand, LatentSource
+from pvvae.denoiser.loss import PLAIN, LossConfig
 from pvvae.denoiser.online_latents import OnlineConfig, OnlineLatents
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.validation_fvd import SampleFVDConfig
@@ -53,12 +54,19 @@ class DenoiserTrainingConfig(RunConfig):
     """Elements of a latent for which times stay as drawn (RAE: 4,096); those of one with d are
     shifted by s = sqrt(d / ``time_shift``) towards noise. null, the paper's, shifts none. The
     sampler has a key of this name too."""
+    channel_weighting: Annotated[float, Range(0.0, 2.0)] = 0.0
+    """Scale each normalised channel by its effect on the decoded pixels, to this power, so that the
+    loss and the noise treat it by its importance. 0, the paper's, leaves all at deviation 1."""
+    loss: LossConfig = PLAIN
     history: Share = 0.0
     """How often a clip's first groups are given clean and the rest is to follow, so that videos
     can be continued. Ours; 0, the paper's, keeps comparisons of VAEs faithful."""
     sampler: SamplerConfig | None = None
     """The sampler that ``pvvae sample`` and the exported pipeline use by default; null is the
     paper's. It does not affect training, and can be set on a finished run."""
+    history_groups: tuple[Count, ...] | None = None
+    """Numbers of given groups that ``history`` draws from; 1 is an image. null is all that leave
+    something to generate."""
     optimizer: OptimizerConfig
     early: SampleFVDConfig = SampleFVDConfig()
     """FVD of some samples at every evaluation."""
@@ -183,10 +191,19 @@ def check_latents(
             f"denoiser.latent_channels: is {config.denoiser.latent_channels}, but {name} has "
             f"latents of {shape[0]} channels; set it to {shape[0]}"
         )
+    if config.denoiser.fixed_groups not in (None, shape[1]):
+        raise ConfigError(
+            f"denoiser.groups: is {config.denoiser.fixed_groups}, but {name} has latents of "
+            f"{shape[1]} groups; set it to {shape[1]}, or leave it out"
+        )
     if config.history and shape[1] == 1:
         raise ConfigError(
             f"history: {name} has latents of single images, which have no past to continue; set "
             "history=0"
+        )
+    if config.history and max(config.history_groups or [0]) >= shape[1]:
+        raise ConfigError(
+            f"history_groups: {name} has latents of {shape[1]} groups; give at most {shape[1] - 1}"
         )
     wanted = config.denoiser.num_classes
     if wanted and len(classes) != wanted:

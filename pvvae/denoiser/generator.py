@@ -5,12 +5,13 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
-from arch.interface import Denoiser, PeerConfig
+from arch.interface import Backbone, Denoiser, PeerConfig
 from pvvae import config as codec
 from pvvae.data.latent_scale import LatentScale, encoder_digest
 from pvvae.data.video.video import SAMPLE_FPS
 from pvvae.denoiser.latte_latents import check_decoder, check_guided, latte_vaes
 from pvvae.denoiser.rectified_flow import SamplerConfig
+from pvvae.denoiser.rollout import frames_of
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import located
@@ -53,6 +54,16 @@ class Sampleable:
     def check_guidance(self, *, key: str) -> None:
         """Raise ConfigError, beginning with ``key``, unless it has learned "no class"."""
         check_guided(self.facts, name=self.name, key=key)
+
+    def check_groups(self, groups: int, backbone: Backbone, *, key: str) -> None:
+        """Raise ConfigError, beginning with ``key``, unless it generates that many at once."""
+        own = self.facts.denoiser.fixed_groups
+        if own is not None and own != groups:
+            remedy = "roll it out with known=1" if self.facts.history else "train one with history"
+            raise ConfigError(
+                f"{key}: {self.name} generates {frames_of(own, backbone)} frames at once; for "
+                f"{frames_of(groups, backbone)}, {remedy}"
+            )
 
     def check_history(self, *, key: str) -> None:
         """Raise ConfigError, beginning with ``key``, unless it can continue a video."""

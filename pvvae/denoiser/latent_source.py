@@ -67,6 +67,8 @@ class LatentBatch:
     """(B,) int64 on the CPU, 0 where the data have no classes."""
     counted: bool = True
     """Whether they count: see ``SlotDraw``."""
+    pixels: Tensor | None = None
+    """The clips (B, 3, T, H, W), where they are encoded during training."""
 
 
 class LatentSource(ABC):
@@ -109,6 +111,10 @@ class LatentSource(ABC):
     @abstractmethod
     def held_out_mean(self, index: int) -> Tensor:
         """Posterior mean (c, t, h, w), float32, of a clip that is not learned."""
+
+    @abstractmethod
+    def preview(self, count: int) -> Tensor:
+        """Posterior means (N, c, t, h, w) on the CPU of up to ``count`` training clips."""
 
 
 class CachedLatents(LatentSource):
@@ -226,6 +232,12 @@ class CachedLatents(LatentSource):
     def held_out_mean(self, index: int) -> Tensor:
         assert self._held_out is not None
         return self._held_out[index].float()
+
+    def preview(self, count: int) -> Tensor:
+        total = len(self._train)
+        count = min(count, total)
+        found = [self._latent(i * total // count, i, lambda _: None) for i in range(count)]
+        return torch.stack([mean for mean, *_ in found])
 
 
 def _copied(stored: Tensor) -> Tensor:

@@ -184,11 +184,15 @@ class OnlineLatents(LatentSource):
                     batch.positions.numpy(),
                     torch.zeros(len(batch.x), dtype=torch.int64) if labels is None else labels,
                     batch.draw.counted,
+                    batch.x,
                 )
 
     def held_out_mean(self, index: int) -> Tensor:
         assert self._held_out is not None
         return self._encode(to_pixels(self._held_out[index])).mean[0].cpu()
+
+    def preview(self, count: int) -> Tensor:
+        return torch.cat([self._encode(x).mean.cpu() for x in self._clips.preview(count)])
 
     @torch.no_grad()
     def _encode(self, x: Tensor) -> Posterior:

@@ -50,6 +50,9 @@ class SamplerConfig:
     """Elements of a latent for which steps are equal (RAE: 4,096); one with more has finer steps
     near the noise, as training with this ``time_shift`` has. null, the paper's: equal for all."""
 
+    temperature: Annotated[float, Range(0.0, 10.0)] | None = None
+    """Deviation of the initial noise; null is 1. Less gives cleaner and less varied samples."""
+
     guidance: Annotated[float, Range(0.0, 1_000.0)] = 1.0
     """Classifier-free guidance (Ho and Salimans 2022); 1 is none. The paper states no value: 1 is
     ours, as the only one that adds nothing to the model."""
@@ -207,6 +210,8 @@ def sample(
     step = STEPS[config.method]
     times = grid(config.steps, shift=shift_of(noise.shape[1:], base=config.time_shift))
     x = noise.to(torch.float32, copy=True)
+    if config.temperature is not None:
+        x.mul_(config.temperature)
 
     def slope(at: Tensor, time: float) -> Tensor:
         return velocity_fn(at, at.new_full((len(at),), time)).float()

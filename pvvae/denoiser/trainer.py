@@ -1,7 +1,6 @@
 """The training step of the denoiser: rectified flow on normalised latents (section 4.1)."""
 
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -13,8 +12,11 @@ from pvvae import distributed, seeding
 from pvvae.data.data_facts import record_data
 from pvvae.data.idle_teams import say_idle
 from pvvae.denoiser.config import DenoiserTrainingConfig, build_denoiser, open_latents
+from pvvae.denoiser.data_fit import DenoiserFit
+from pvvae.denoiser.given_latents import leaking_backbone, with_encoded_prefixes
 from pvvae.denoiser.latent_source import LatentBatch
-from pvvae.denoiser.rectified_flow import drop_labels, flow_loss, interpolate, known_times
+from pvvae.denoiser.loss import Noised, denoising_loss
+from pvvae.denoiser.rectified_flow import drop_labels
 from pvvae.denoiser.steps_to_fvd import steps_to_fvd
 from pvvae.denoiser.times import TIME_LAWS, shift_of, shifted
 from pvvae.denoiser.validation_fvd import SampleFVD
@@ -54,22 +56,6 @@ def train_denoiser(config: DenoiserTrainingConfig, *, stage: str, count: CountFl
         print(steps_to_fvd(read_metrics(run.folder, "held_out"), config.early.target), flush=True)
 
 
-@dataclass(frozen=True)
-class Noised:
-    """One slot's latents with what is drawn for them."""
-
-    x: Tensor
-    """(B, c, t, h, w) normalised latents, sampled."""
-    noise: Tensor
-    """Like ``x``."""
-    time: Tensor
-    """(B,)."""
-    label: Tensor
-    """(B,) classes, the null label where one was dropped."""
-    known: Tensor
-    """(B,) leading groups that are given clean."""
-
-
 class DenoiserTrainer:
     """One engine; every draw is a function of the latent's global position."""
 
@@ -82,7 +68,12 @@ class DenoiserTrainer:
         say_idle(self.latents.schedule, team=config.sequence_parallel)
         self.slots = process_slots(config.slots, team=config.sequence_parallel)
         self.teams = teams_of(config.sequence_parallel)[1]
+        fit = DenoiserFit(self.latents, folder)
+        if config.channel_weighting:
+            self.latents.scale = fit.weighted_scale(config.channel_weighting)
         network = build_denoiser(config, classes=self.latents.scale.classes)
+        if config.init is None:
+            fit.initialise(network)
         share_clips(network, team=config.sequence_parallel)
         self.engine = Engine(
             network, config=config.engine, optimizer=config.optimizer, accumulation=len(self.slots)
@@ -93,6 +84,7 @@ class DenoiserTrainer:
             self.early = SampleFVD(
                 config.early, self.latents, seed=config.seed, team=config.sequence_parallel
             )
+        self._leaking = leaking_backbone(self.latents) if config.history else None
         self.wait = Wait()
         self.work = Work(count if peak_flops(config.watch.peak_tflops) else None)
         self._batches: Iterator[LatentBatch] = iter(())
@@ -156,18 +148,30 @@ class DenoiserTrainer:
             self._drawn_ahead.get(p) or self._draw(p, shape) for p in map(int, batch.positions)
         ]
         parts = [torch.stack(part) for part in zip(*drawn, strict=True)]
-        sampling, noise, time, uniform, known = (to_device(part, device) for part in parts)
+        sampling, noise, time, uniform = (to_device(part, device) for part in parts[:4])
         label = drop_labels(
             to_device(batch.labels, device),
             uniform,
             rate=self.config.label_dropout,
             null_label=self.config.denoiser.num_classes,
         )
-        x = self.latents.scale.normalize(posterior.sample(sampling))
-        return Noised(x=x, noise=noise, time=time, label=label, known=known)
+        x = self._normalised(posterior.sample(sampling), parts[4], pixels=batch.pixels)
+        return self._noised(x, noise, time, label, to_device(parts[4], device))
+
+    def _normalised(self, z: Tensor, known: Tensor, *, pixels: Tensor | None) -> Tensor:
+        """Latents (B, c, t, h, w) whose first ``known`` (B,) groups hold nothing of the future."""
+        if self._leaking is not None:
+            z = with_encoded_prefixes(self._leaking, z, known, pixels=pixels)
+        return self.latents.scale.normalize(z)
+
+    def _noised(
+        self, x: Tensor, noise: Tensor, time: Tensor, label: Tensor, known: Tensor
+    ) -> Noised:
+        classes, history = self.config.denoiser.num_classes, self.config.history
+        return Noised(x, noise, time, label if classes else None, known if history else None)
 
     def _draw(self, position: int, shape: torch.Size) -> tuple[Tensor, ...]:
-        """For one position: noise of the posterior and of the path, time, label's fate, history."""
+        """Posterior noise, flow noise, time, label dropout and the number of given groups."""
         generator = seeding.torch_generator(self.config.seed, "flow", position)
         sampling = torch.randn(shape, generator=generator)
         noise = torch.randn(shape, generator=generator)
@@ -175,19 +179,15 @@ class DenoiserTrainer:
         if self.config.time_shift is not None:
             time = shifted(time, shift_of(shape, base=self.config.time_shift))
         uniform = torch.rand(1, generator=generator)
-        known = draw_known(generator, self.config.history, groups=shape[1])
-        return sampling, noise, time[0], uniform[0], known
+        return sampling, noise, time[0], uniform[0], self._draw_known(generator)
+
+    def _draw_known(self, generator: torch.Generator) -> Tensor:
+        config, groups = self.config, self.latents.scale.shape[1]
+        return draw_known(generator, config.history, groups=groups, among=config.history_groups)
 
     def _loss(self, drawn: Noised) -> Tensor:
         """Mean flow loss of one slot."""
-        time, known = drawn.time, drawn.known
-        if self.config.history:
-            time = known_times(time, known, groups=drawn.x.shape[2])
-        x_t = interpolate(drawn.x, drawn.noise, time)
-        predicted = self._velocity(x_t, time, drawn.label)
-        return flow_loss(
-            predicted, drawn.x, drawn.noise, known=known if self.config.history else None
-        ).mean()
+        return denoising_loss(self.engine, drawn, self.config.loss, dtype=self.engine.dtype)
 
     def _velocity(self, x_t: Tensor, time: Tensor, label: Tensor | None) -> Tensor:
         given = label if self.config.denoiser.num_classes else None
@@ -206,7 +206,8 @@ class DenoiserTrainer:
     def evaluate(self, step: int) -> dict[str, float]:
         """Flow loss of held-out latents at fixed times and noise, without labels, averaged weights.
 
-        Held-out clips may show what no training class names, hence the null label.
+        First groups are given as often as in training. Held-out clips may show what no training
+        class names, hence the null label.
         """
         values: dict[str, float] = {}
         with self.kernels.for_metrics().applied(), self.engine.averaged():
@@ -231,14 +232,17 @@ class DenoiserTrainer:
     def _held_out_flow(self, index: int) -> float:
         """Flow loss of one clip, a mean over all validation times."""
         mean = self.latents.held_out_mean(index)
-        x = self.latents.scale.normalize(mean).expand(len(VALIDATION_TIMES), *mean.shape)
-        generator = seeding.torch_generator(0, "validation", index)
-        noise = torch.randn(mean.shape, generator=generator).expand_as(x)
-        time = torch.tensor(VALIDATION_TIMES)
-        label = torch.tensor(self.config.denoiser.num_classes).expand(len(x))
-        x, noise, time, label = (part.to(distributed.device()) for part in (x, noise, time, label))
-        predicted = self._velocity(interpolate(x, noise, time), time, label)
-        return float(flow_loss(predicted, x, noise).mean())
+        generator, device = seeding.torch_generator(0, "validation", index), distributed.device()
+        noise = torch.randn(mean.shape, generator=generator)
+        known = self._draw_known(generator)[None]
+        x = self._normalised(mean[None].to(device), known, pixels=None)
+        time = torch.tensor(VALIDATION_TIMES, device=device)
+        label = torch.tensor([self.config.denoiser.num_classes])
+        x, noise, label, known = (
+            part.to(device).expand(len(time), *part.shape[1:])
+            for part in (x, noise[None], label, known)
+        )
+        return float(self._loss(self._noised(x, noise, time, label, known)))
 
     def snapshot(self) -> checkpoints.Write:
         """Copies of this process's part of the network and its optimizer's state."""
@@ -249,7 +253,10 @@ class DenoiserTrainer:
         self.engine.load(folder / "denoiser")
 
 
-def draw_known(generator: torch.Generator, history: float, *, groups: int) -> Tensor:
-    """(): 0, or with probability ``history`` a number of groups from 1 to ``groups - 1``."""
+def draw_known(
+    generator: torch.Generator, history: float, *, groups: int, among: Sequence[int] | None = None
+) -> Tensor:
+    """(): 0, or with probability ``history`` one of ``among``, by default 1 to ``groups - 1``."""
     wanted, share = torch.rand(2, generator=generator).tolist()
-    return torch.tensor(1 + int(share * (groups - 1)) if wanted < history else 0)
+    among = among or range(1, groups)
+    return torch.tensor(among[int(share * len(among))] if wanted < history else 0)

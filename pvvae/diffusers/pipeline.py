@@ -139,6 +139,7 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
         shape = window_shape(
             backbone, model.scale, frames=frames, height=height, width=width, known=known
         )
+        model.check_groups(shape[1], backbone, key="num_frames")
         begun, num = None, num_videos or 1
         if first is not None:
             check_room(frames, given=frames_of(known, backbone))

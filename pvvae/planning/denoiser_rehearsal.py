@@ -11,8 +11,8 @@ from arch.interface import Backbone, Denoiser
 from pvvae.data.latent_shards import STATISTICS, LatentDataset
 from pvvae.data.schedule import Bucket
 from pvvae.denoiser.config import DenoiserTrainingConfig
+from pvvae.denoiser.loss import Noised, denoising_loss
 from pvvae.denoiser.online_latents import OnlineConfig
-from pvvae.denoiser.rectified_flow import flow_loss, interpolate
 from pvvae.distributed.slots import check_sharing
 from pvvae.engine import share_clips
 from pvvae.errors import ConfigError
@@ -29,7 +29,7 @@ PAPER_GRID = (5, 16, 16)
 
 @dataclass(frozen=True)
 class DenoiserRehearsal:
-    """The denoiser without its weights; ``phases`` follows ``DenoiserTrainer._loss``."""
+    """The denoiser without its weights."""
 
     config: DenoiserTrainingConfig
     denoiser: Denoiser
@@ -72,11 +72,12 @@ class DenoiserRehearsal:
         time, label = torch.empty(batch, device=META), None
         if self.config.denoiser.num_classes:
             label = torch.empty(batch, device=META, dtype=torch.int64)
-        x_t = interpolate(x, noise, time)
-        predicted = self.denoiser(x_t.to(dtype_of(self.config.engine)), time, label).float()
+        known = torch.empty(batch, device=META, dtype=torch.int64) if self.config.history else None
+        drawn = Noised(x, noise, time, label, known)
+        loss = denoising_loss(
+            self.denoiser, drawn, self.config.loss, dtype=dtype_of(self.config.engine)
+        )
         yield "forward"
-        loss = flow_loss(predicted, x, noise).mean()
-        yield "losses"
         loss.backward()  # type: ignore[no-untyped-call]
         yield "backward"
 

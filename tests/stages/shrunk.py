@@ -5,9 +5,9 @@ import copy
 STEPS = 3
 SIDE, FRAMES, LATENT_CHANNELS = 32, 5, 16
 LARGEST = {
-    **dict.fromkeys(("width", "hidden"), 32),
+    **dict.fromkeys(("width", "hidden", "memory"), 32),
     **dict.fromkeys(("encoder_width", "decoder_width", "head_dim", "shortcut_channels"), 8),
-    **dict.fromkeys(("heads", "depth", "layers", "num_classes", "mlp_ratio"), 2),
+    **dict.fromkeys(("heads", "depth", "layers", "num_classes", "mlp_ratio", "memory_terms"), 2),
     **dict.fromkeys(("blocks", "encoder_blocks", "decoder_blocks", "predictor_blocks"), 1),
     **dict.fromkeys(("encoder_attentions", "decoder_attentions", "expansion"), 1),
     **dict.fromkeys(("encoder_channels", "decoder_channels"), (8, 8, 16, 32, 32)),

@@ -14,7 +14,7 @@ import torch
 from torch import Tensor
 
 from arch.interface import Backbone, DenoiserConfig, Posterior
-from pvvae.denoiser.rectified_flow import flow_loss, interpolate
+from pvvae.denoiser.loss import Noised, denoising_loss
 from pvvae.engine import Engine, EngineConfig, step_all_or_none
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.planning.storages import LiveStorages
@@ -89,9 +89,8 @@ class LatteSteps:
         z = posterior.sample(self._normal(posterior.mean)).float()
         x = (z - self._mean) / self._deviation
         time = torch.rand(len(x), device=x.device, generator=self._generator)
-        x_t = interpolate(x, noise.float(), time)
-        predicted = self._engine(x_t.to(self._engine.dtype), time, self._label(len(x), x.device))
-        loss = flow_loss(predicted, x, noise).mean()
+        drawn = Noised(x, noise.float(), time, self._label(len(x), x.device))
+        loss = denoising_loss(self._engine, drawn, dtype=self._engine.dtype)
         self._engine.backward(loss)
         step_all_or_none({self._engine: self._rate}, losses=[loss])
 

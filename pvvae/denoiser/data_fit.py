@@ -1,0 +1,96 @@
+"""What a denoiser's run fits to its latents before step 1: the channels' scale, and its start."""
+
+from dataclasses import replace
+from functools import cached_property
+from pathlib import Path
+
+import torch
+from torch import Tensor
+
+from arch.interface import Backbone, Denoiser
+from pvvae import distributed, seeding
+from pvvae.data.latent_scale import LatentScale
+from pvvae.denoiser.latent_source import LatentSource
+from pvvae.denoiser.latte_latents import check_decoder
+from pvvae.pretrained.generator_facts import latents_of
+from pvvae.pretrained.learned_latents import latent_record
+from pvvae.pretrained.vae_source import open_vae
+from pvvae.run.folder import checkpoint_folders
+from pvvae.run.inputs import GENERATOR
+
+FIT_CELLS, EFFECT_CELLS = 20_000, 160
+"""Latent cells to which the start is fitted, and on which a channel's effect is measured. Ours."""
+NUDGE = 0.2
+"""Deviation of the noise that measures a channel's effect, relative to the channel's own."""
+LEAST_EFFECT = 1e-2
+"""Relative to the largest effect, so that a channel which the decoder ignores keeps a scale."""
+
+
+class DenoiserFit:
+    """The main process fits, and all get its result. The methods are collective calls."""
+
+    def __init__(self, latents: LatentSource, run: Path) -> None:
+        self._latents, self._run = latents, run
+        self._resumed = distributed.from_main(
+            lambda: (run / GENERATOR).is_file() and bool(checkpoint_folders(run / "checkpoints"))
+        )
+
+    def weighted_scale(self, exponent: float) -> LatentScale:
+        """The latents' scale with each channel's deviation at its effect on pixels ** ``exponent``.
+
+        The mean variance stays 1. A resumed run keeps the scale that it began with.
+        """
+        scale = self._latents.scale
+
+        def deviations() -> tuple[float, ...]:
+            if self._resumed:
+                return latent_record(self._run).latents.std
+            weights = channel_effects(self._backbone, self._clips(EFFECT_CELLS), scale) ** exponent
+            return tuple((scale.deviation * weights.square().mean().sqrt() / weights).tolist())
+
+        return replace(latents_of(scale), std=distributed.from_main(deviations)).scale
+
+    def initialise(self, denoiser: Denoiser) -> None:
+        """Give the denoiser its fitted start, unless a checkpoint will replace it."""
+        if not denoiser.starts_from_data or self._resumed:
+            return
+        scale = self._latents.scale
+
+        @torch.no_grad()
+        def start() -> dict[str, Tensor]:
+            z = scale.normalize(self._clips(FIT_CELLS))
+            return denoiser.fitted_weights(
+                z, lambda z: _decode(self._backbone, scale.denormalize(z))
+            )
+
+        denoiser.load_state_dict(distributed.from_main(start), strict=False)
+
+    def _clips(self, cells: int) -> Tensor:
+        _, t, h, w = self._latents.scale.shape
+        return self._latents.preview(-(-cells // (t * h * w)))
+
+    @cached_property
+    def _backbone(self) -> Backbone:
+        source = self._latents.vae
+        vae = open_vae(source)
+        name = source if isinstance(source, str) else source.name
+        check_decoder(vae, self._latents.scale, key="latents", name=name)
+        return vae.backbone.to(distributed.device())
+
+
+@torch.no_grad()
+def channel_effects(backbone: Backbone, z: Tensor, scale: LatentScale) -> Tensor:
+    """(c,) change of the pixels, relative to the largest, when a channel of ``z`` gets noise."""
+    noise = torch.randn(z.shape, generator=seeding.torch_generator(0, "channel effects"))
+    pixels, effects = _decode(backbone, z), []
+    for channel, deviation in enumerate(scale.deviation):
+        nudged = z.clone()
+        nudged[:, channel] += NUDGE * deviation * noise[:, channel]
+        effects.append((_decode(backbone, nudged) - pixels).square().mean().sqrt())
+    found = torch.stack(effects)
+    return (found / found.max().clamp(min=1e-12)).clamp(min=LEAST_EFFECT)
+
+
+def _decode(backbone: Backbone, z: Tensor) -> Tensor:
+    """Pixels on the CPU, decoded clip by clip."""
+    return torch.cat([backbone.decode(one[None].to(distributed.device())).cpu() for one in z])
