@@ -13,17 +13,18 @@ from arch.interface import Backbone, Denoiser, PeerConfig
 from arch.ranges import Count, Length, Number, Pixels
 from pvvae import distributed
 from pvvae.config import check_ranges
-from pvvae.data.clips import held_out_clips, to_pixels, to_uint8
+from pvvae.data.clips import HeldOutClips, held_out_clips, to_pixels, to_uint8
 from pvvae.denoiser.beginnings import Beginnings, FileBeginnings, ShardBeginnings, media_files
 from pvvae.denoiser.classes import class_choices, continued_label
 from pvvae.denoiser.generator import Generator, open_generator
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.rollout import check_room, frames_of, window_shape
-from pvvae.denoiser.samples import FIRSTS, LABELS, Shown, clip_path, show_samples
+from pvvae.denoiser.samples import FIRSTS, LABELS, Shown, clip_path, read_sample, show_samples
 from pvvae.denoiser.sampling import Done, Generation, Labels
 from pvvae.distributed.slots import check_sharing, check_teams
 from pvvae.engine import KernelFlags, compile_whole, share_clips
-from pvvae.errors import ConfigError
+from pvvae.errors import ConfigError, said_of
+from pvvae.evaluation import nearest_clips
 from pvvae.files import write_array, write_json
 from pvvae.pretrained.vae_source import check_trained
 from pvvae.run.item_results import BackgroundWorker
@@ -75,6 +76,9 @@ class Config(RunConfig):
     begins with noise. Sample i takes clip or file i, and its class if Latte has learned that."""
     from_end: bool = False
     """Continue the files in ``first`` from their last frames instead of their first."""
+    nearest: str | None = None
+    """Shards of the training clips. The report then shows the first samples beside their nearest
+    clips, and says whether they are copies."""
     sequence_parallel: Count = 1
     """Consecutive processes that denoise each batch together, each a part of the tokens: for long
     videos."""
@@ -147,6 +151,7 @@ class _Maker:
             width=config.width,
             known=config.known,
         )
+        generator.check_groups(shape[1], backbone, key="frames")
         if config.known:
             generator.check_history(key="known" if config.first is None else "first")
         if config.first is None and generator.facts.history == 1:
@@ -155,6 +160,7 @@ class _Maker:
                 "samples from noise; give it a beginning with --first, or first= in a config"
             )
         self._frames = config.frames or frames_of(scale.shape[1], backbone)
+        self.training_clips = _training_clips(config, generator, backbone, shape, self._frames)
         self.first = _beginnings(config, generator, backbone, shape, frames=self._frames)
         given = None if self.first is None else _own_labels(config, generator, self.first)
         self.labels = Labels(seed=config.seed, choices=choices, given=given)
@@ -248,6 +254,29 @@ def _beginnings(
     return ShardBeginnings(clips)
 
 
+def _training_clips(
+    config: Config,
+    generator: Generator,
+    backbone: Backbone,
+    shape: tuple[int, int, int, int],
+    frames: int,
+) -> HeldOutClips | None:
+    """The clips of ``nearest``, at the shape of the samples."""
+    if config.nearest is None:
+        return None
+    with said_of("nearest"):
+        return held_out_clips(
+            config.nearest,
+            frames=frames,
+            height=shape[2] * backbone.stride.space,
+            width=shape[3] * backbone.stride.space,
+            limit=nearest_clips.SEARCHED,
+            stride=generator.facts.frame_stride,
+            fps=generator.facts.fps,
+            partly=True,
+        )
+
+
 def _own_labels(config: Config, generator: Generator, first: Beginnings) -> list[int]:
     """The label of each sample that continues a clip."""
     return [
@@ -265,6 +294,12 @@ def _conclude(record: Run, config: Config, generator: Generator, maker: _Maker) 
             write_json(record.folder / FIRSTS, [maker.first.name(i) for i in numbers])
         out = record.folder / "samples"
         show_samples(record.folder, config.formats, out=out, fps=generator.fps)
+        if maker.training_clips is not None:
+            made = [
+                read_sample(clip_path(record.folder, i)) for i in numbers[: nearest_clips.SAMPLES]
+            ]
+            found = nearest_clips.write_nearest(record.folder, made, maker.training_clips)
+            say(f"{out}: {nearest_clips.copies_sentence(found)}")
     line = {"step": 0, "kind": "samples", "clips": config.num, "times": {}}
     record.write_metrics([line])
     record.finish({"clips": config.num})

@@ -7,13 +7,13 @@ from pathlib import Path
 from pvvae.files import write_text
 from pvvae.metrics import score_catalog
 from pvvae.report.html_shell import Section, shell
-from pvvae.report.runs import measurements, provenance
+from pvvae.report.runs import generated, measurements, provenance
 from pvvae.report.runs import sections as clips
 from pvvae.report.runs.distillation import teacher_and_student
 from pvvae.report.runs.player import controls
 from pvvae.report.runs.progress import before_and_after
 from pvvae.report.runs.run_records import RunGroup, find_groups
-from pvvae.report.runs.summary import name, results_of, summary
+from pvvae.report.runs.summary import headline_results, name, summary
 from pvvae.report.tables.run_scores import SCORES
 from pvvae.report.tables.scores import Found, Score
 
@@ -49,7 +49,21 @@ def report_page(runs: Path) -> str:
         ConfigError: if ``runs`` holds no run folder.
     """
     groups, title = find_groups(runs), runs.resolve().name
+    leading, further = generated.samples(groups)
+    videos = [
+        Section(key="samples", head="Generated videos", body=leading),
+        Section(
+            key="continued",
+            head="Continued videos",
+            lead="Held-out clips. The frames under the amber bar are generated.",
+            body=generated.continuations(groups),
+        ),
+    ]
+    lead = f'<div class="lead">{summary(groups)}</div>'
+    has_video = any(section.body for section in videos)
     sections = [
+        *videos,
+        Section(key="summary", head="Summary", body=lead if has_video else ""),
         Section(
             key="distillation",
             head="Teacher and student",
@@ -76,12 +90,7 @@ def report_page(runs: Path) -> str:
             lead="Held-out clips, seen whole by the encoder.",
             body=clips.reconstructions(groups),
         ),
-        Section(
-            key="samples",
-            head="Samples",
-            lead="Noise, turned into latents by Latte and into video by the decoder.",
-            body=clips.samples(groups),
-        ),
+        Section(key="further-samples", head="Samples of other runs", body=further),
         Section(
             key="comparison",
             head="Comparison",
@@ -101,7 +110,7 @@ def report_page(runs: Path) -> str:
         title=title,
         over=title,
         heading="Video generation with predictive latents",
-        header=f'<div class="lead">{summary(groups)}</div>{provenance.incomplete(groups)}'
+        header=f"{'' if has_video else lead}{provenance.incomplete(groups)}"
         f"{FILTER if len(groups) > 1 else ''}",
         controls=controls(),
     )
@@ -111,7 +120,7 @@ def _headlines(groups: Sequence[RunGroup]) -> str:
     chosen = [score for title in HEADLINES for score in SCORES if score.title == title]
     cards = []
     for group in groups:
-        tiles = "".join(_tile(score, results_of(group)) for score in chosen)
+        tiles = "".join(_tile(score, headline_results(group)) for score in chosen)
         if tiles:
             cards.append(
                 f'<div class="headline c{group.colour}" data-run="{escape(group.name)}">'

@@ -3,20 +3,15 @@
 import re
 from collections.abc import Sequence
 from html import escape
-from pathlib import Path
 
 import numpy as np
 
-from pvvae.config.reading import read_json
 from pvvae.data.video.video import Frames
 from pvvae.report.runs import curves, film
-from pvvae.report.runs.player import NARROWEST, Screen, alone, player
+from pvvae.report.runs.player import NARROWEST, Screen, player
 from pvvae.report.runs.run_records import RunGroup
 from pvvae.report.runs.summary import name
 from pvvae.run.stage_order import stage_order
-
-MOST_SAMPLES = 48
-"""Ours: more are no longer looked at one by one."""
 
 RunSamples = tuple[RunGroup, Frames]
 """A clip (T, H, W, 3) and the group whose VAE made it."""
@@ -99,36 +94,6 @@ def _reconstruction_card(key: str, index: int, truth: Frames, shown: Sequence[Ru
         f'<figure class="card">{player(key, input, made, observed=None, stills=())}'
         f"<figcaption>Clip {index + 1}</figcaption></figure>"
     )
-
-
-def samples(groups: Sequence[RunGroup]) -> str:
-    """Generated clips with the class each was asked for."""
-    parts = []
-    for i, group in enumerate(groups):
-        record = group.of("generate")
-        paths = sorted((record.folder / "clips").glob("[!.]*.npy")) if record else []
-        if record is None or record.damage or not paths:
-            continue
-        labels = _labels(record.folder / "labels.json")
-        cells = [
-            f"<figure>{alone(f's{i}-{path.stem}', np.load(path), words=f'Sample {path.stem}')}"
-            f"<figcaption>{escape(labels.get(path.stem, '')) or '&nbsp;'}</figcaption></figure>"
-            for path in paths[: min(16, MOST_SAMPLES // len(groups))]
-        ]
-        sampler = record.config.get("sampler") or {}
-        facts = ", ".join(f"{key} {value}" for key, value in sampler.items())
-        parts.append(
-            f'<div data-run="{escape(group.name)}"><h3>{name(group)} <small>{len(paths)} samples; '
-            f"{escape(facts)}</small></h3>"
-            f'<div class="grid samples">{"".join(cells)}</div></div>'
-        )
-    return "".join(parts)
-
-
-def _labels(path: Path) -> dict[str, str]:
-    """Class names by the clip's file name; empty while the samples are unfinished."""
-    names = read_json(path) if path.exists() else []
-    return {f"{i:06d}": str(label) for i, label in enumerate(names)}
 
 
 def plots(groups: Sequence[RunGroup]) -> str:

@@ -17,6 +17,8 @@ from pvvae.report.tables.scores import (
 
 FEW_CLIPS = 2048
 """The paper's number of clips for FVD (section 4.1); below it the page warns."""
+HANDFUL = 64
+"""Samples below which an FVD is noise: tables show it, the summary does not. Ours."""
 MANY = 5
 """Groups from which on only the best are named; the table has all of them. Ours."""
 TIE = 0.05
@@ -27,6 +29,14 @@ def results_of(group: RunGroup) -> Found:
     """Both evaluations of a group, and what was timed."""
     stages = (RECONSTRUCTION, GENERATION, REBUILDING, TRAINING)
     return {stage: group.results(stage) for stage in stages}
+
+
+def headline_results(group: RunGroup) -> Found:
+    """:func:`results_of`, without an evaluation of only a handful of generated clips."""
+    found = dict(results_of(group))
+    if found[GENERATION].get("counts", {}).get("samples", HANDFUL) < HANDFUL:
+        found[GENERATION] = {}
+    return found
 
 
 def name(group: RunGroup) -> str:
@@ -57,7 +67,7 @@ def _best(groups: Sequence[RunGroup]) -> str:
     )
     sentences = []
     for words, read, higher, form in scores:
-        found = [(value, g) for g in groups if (value := read(results_of(g))) is not None]
+        found = [(value, g) for g in groups if (value := read(headline_results(g))) is not None]
         if len(found) > 1:
             value, group = (max if higher else min)(found, key=lambda each: each[0])
             text = form.format(value).replace("-", "−")
@@ -82,7 +92,7 @@ def _trained(groups: Sequence[RunGroup]) -> str:
     data = f" on {_listed(folders)}" if (folders := _data(groups)) else ""
     trained = f", trained{data} for {_listed(done)}" if done else ""
     latte = _steps(groups, "latte")
-    then = f" Latte then learned their latents for {latte} steps." if latte else ""
+    then = f" A denoiser then learned their latents for {latte} steps." if latte else ""
     return f"{_listed(who)} {kind}{trained}.{then}"
 
 
@@ -117,6 +127,8 @@ def _folder(group: RunGroup) -> str:
 def _counted(latents: RunRecord | None, train: str) -> str:
     """``the 96 clips of``, if latents were made of this folder's clips, once each."""
     if latents is None or latents.config.get("train") != train or latents.config.get("flips"):
+        return ""
+    if latents.config.get("crops") or latents.config.get("num"):
         return ""
     counts = [x["clips"] for x in latents.metrics if x.get("split") == "train" and "clips" in x]
     return f"the {counts[0]} clips of " if counts else ""
@@ -192,9 +204,10 @@ def _predicted(groups: Sequence[RunGroup]) -> str:
 
 
 def _generated(groups: Sequence[RunGroup]) -> str:
+    groups = [group for group in groups if headline_results(group)[GENERATION]]
     parts = []
     for group in groups:
-        fvd = number(results_of(group), GENERATION, "fvd")
+        fvd = number(headline_results(group), GENERATION, "fvd")
         if fvd is not None:
             parts.append(f"{name(group)} <b>{fvd:,.0f}</b>")
     if not parts:

@@ -1,7 +1,7 @@
 import shutil
 from pathlib import Path
 
-from pvvae.report.runs import sections
+from pvvae.report.runs import generated, sections
 from pvvae.report.runs.run_records import find_groups
 
 
@@ -46,6 +46,6 @@ def test_backbones_that_saw_other_clips_do_not_share_a_card(runs: Path, tmp_path
 
 
 def test_samples_carry_the_class_they_were_asked_for(runs: Path) -> None:
-    html = sections.samples(find_groups(runs))
+    html = "".join(generated.samples(find_groups(runs)))
     assert html.count('class="player"') == 2 * 3
     assert html.count("<figcaption>up &amp; down</figcaption>") == 2

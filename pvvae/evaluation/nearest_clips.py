@@ -1,0 +1,81 @@
+"""The training clip that is nearest to each sample, and whether the sample copies it."""
+
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+import numpy as np
+import torch
+
+from pvvae.config.reading import expected_form, read_object
+from pvvae.data.held_out import HeldOutClips, say_left_out
+from pvvae.data.loading.ahead import read_ahead
+from pvvae.data.video.video import Frames
+from pvvae.errors import ConfigError
+from pvvae.files import write_array, write_json
+
+FOLDER, FILE = "nearest", "nearest.json"
+SAMPLES, SEARCHED = 16, 4096
+"""Most samples that are looked up, and most clips that are searched. Ours."""
+COPY = 0.25
+"""A sample is a copy if its squared error is below this share of the clip's variance. Ours."""
+LEAST_VARIANCE = 0.004
+"""Assumed for a flat clip, with pixels in [0, 1]: 30 dB then make a copy."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Nearest:
+    """The training clip of one sample."""
+
+    source: str
+    """The video that it is from."""
+    psnr: float
+    copy: bool
+
+
+def write_nearest(run: Path, samples: Sequence[Frames], clips: HeldOutClips) -> list[Nearest]:
+    """Store the nearest of ``clips`` for each sample (T, H, W, 3), by squared error of pixels."""
+    made = torch.from_numpy(np.stack(samples)).flatten(1) / 255
+    errors, problems = torch.full((len(clips), len(made)), torch.inf), []
+    for i, clip in enumerate(read_ahead(clips, range(len(clips)), workers=0)):
+        if isinstance(clip, ConfigError):
+            problems.append(str(clip))
+        else:
+            errors[i] = (made - torch.tensor(clip.frames).flatten() / 255).square().mean(dim=1)
+    say_left_out(problems, of=len(clips))
+    found = []
+    for number, (error, index) in enumerate(zip(*errors.min(dim=0), strict=True)):
+        best = clips[int(index)]
+        write_array(nearest_path(run, number), best.frames)
+        variance = max(float((best.frames / 255).var(axis=(0, 1, 2)).mean()), LEAST_VARIANCE)
+        psnr = float(-10 * error.clamp(min=1e-10).log10())
+        found.append(Nearest(source=best.source, psnr=psnr, copy=bool(error < COPY * variance)))
+    write_json(run / FOLDER / FILE, {"samples": [asdict(one) for one in found]})
+    return found
+
+
+def read_nearest(run: Path) -> list[Nearest]:
+    """What :func:`write_nearest` found; nothing if the run did not look.
+
+    Raises:
+        ConfigError: if the file is damaged.
+    """
+    path = run / FOLDER / FILE
+    if not path.is_file():
+        return []
+    with expected_form(path):
+        return [Nearest(**one) for one in read_object(path)["samples"]]
+
+
+def nearest_path(run: Path, number: int) -> Path:
+    """File of the clip, uint8 (T, H, W, 3), that is nearest to a sample."""
+    return run / FOLDER / f"{number:06d}.npy"
+
+
+def copies_sentence(found: Sequence[Nearest]) -> str:
+    """How many samples are copies, and what that means."""
+    copies = sum(one.copy for one in found)
+    counted = f"{copies} of {len(found)} samples are close copies of a training clip"
+    if 2 * copies >= len(found):
+        return f"{counted}: this small data set was memorised. New scenes need far more video."
+    return f"{counted}. The others are new, or have not been learned yet."

@@ -1,0 +1,114 @@
+"""The report's sections of generated video: samples from noise, and continued clips."""
+
+from collections.abc import Sequence
+from html import escape
+from pathlib import Path
+
+import numpy as np
+
+from pvvae.config.reading import read_json
+from pvvae.evaluation.nearest_clips import Nearest, copies_sentence, nearest_path, read_nearest
+from pvvae.report.runs import film
+from pvvae.report.runs.player import alone
+from pvvae.report.runs.run_records import RunGroup, RunRecord
+from pvvae.report.runs.summary import name
+from pvvae.report.tables.scores import at
+
+MOST_SAMPLES = 48
+"""Ours: more are no longer looked at one by one."""
+MOST_PAIRS = 12
+"""Of one run; they divide evenly into rows of two, three and four."""
+
+Samples = tuple[RunGroup, RunRecord, list[Path]]
+"""A run of stage generate, with its clips."""
+
+
+def samples(groups: Sequence[RunGroup]) -> tuple[str, str]:
+    """The samples that open the page, and those of all other runs."""
+    runs = [
+        (group, record, paths)
+        for group in groups
+        for record in group.records
+        if record.stage == "generate" and not record.damage
+        if (paths := sorted((record.folder / "clips").glob("[!.]*.npy")))
+    ]
+    runs.sort(key=lambda run: not read_nearest(run[1].folder))  # stable
+    most = max(min(16, MOST_SAMPLES // max(len(runs), 1)), 1)
+    parts = [_samples(f"s{i}", run, most=most) for i, run in enumerate(runs)]
+    return "".join(parts[:1]), "".join(parts[1:])
+
+
+def _samples(key: str, run: Samples, *, most: int) -> str:
+    group, record, paths = run
+    labels, nearest = _labels(record.folder), read_nearest(record.folder)
+    cells = []
+    for i, path in enumerate(paths[: min(most, len(nearest), MOST_PAIRS) or most]):
+        clip, caption = np.load(path), escape(labels.get(path.stem, ""))
+        words = f"Sample {path.stem}"
+        if nearest:
+            clip = film.beside([clip, np.load(nearest_path(record.folder, i))])
+            words, caption = f"{words} and its nearest training clip", _pair(caption, nearest[i])
+        screen = alone(f"{key}-{path.stem}", clip, words=words)
+        cells.append(f"<figure>{screen}<figcaption>{caption or '&nbsp;'}</figcaption></figure>")
+    sampler = record.config.get("sampler") or {}
+    facts = f"{len(paths)} samples, {sampler['steps']} steps" if "steps" in sampler else ""
+    memorised = f'<p class="under">{copies_sentence(nearest)}</p>' if nearest else ""
+    return (
+        f'<div data-run="{escape(group.name)}"><h3>{name(group)} <small>{escape(facts)}</small>'
+        f'</h3>{memorised}<div class="grid samples{" twos" if nearest else ""}">{"".join(cells)}'
+        "</div></div>"
+    )
+
+
+def _pair(label: str, nearest: Nearest) -> str:
+    return _captions(
+        f"generated{f': {label}' if label else ''}", f"nearest training clip, {nearest.psnr:.0f} dB"
+    )
+
+
+def _captions(left: str, right: str) -> str:
+    return f"<span>{left}</span><span>{right}</span>"
+
+
+def _labels(run: Path) -> dict[str, str]:
+    """Class names by the clip's file name; empty while the samples are unfinished."""
+    path = run / "labels.json"
+    names = read_json(path) if path.exists() else []
+    return {f"{i:06d}": str(label) for i, label in enumerate(names)}
+
+
+def continuations(groups: Sequence[RunGroup]) -> str:
+    """Held-out clips as each denoiser continues them, beside the real ones."""
+    parts: list[str] = []
+    for group in groups:
+        for record in group.records:
+            files = [record.folder / "clips" / f"{kind}.npy" for kind in ("generated", "real")]
+            if record.stage != "evaluate_continuation" or not record.results:
+                continue
+            if not all(file.exists() for file in files):
+                continue
+            seen = int(record.results["protocol"]["observed"])
+            cells = []
+            for i, pair in enumerate(zip(*map(np.load, files), strict=True)):
+                clip = film.with_bar(film.beside(pair), observed=seen)
+                screen = alone(
+                    f"c{len(parts)}-{i}", clip, words=f"Clip {i + 1}, continued and real"
+                )
+                caption = _captions("generated", "real")
+                cells.append(f"<figure>{screen}<figcaption>{caption}</figcaption></figure>")
+            parts.append(
+                f'<div data-run="{escape(group.name)}"><h3>{name(group)} <small>'
+                f"{escape(record.folder.name)}{_motion(record)}</small></h3>"
+                f'<div class="grid samples twos">{"".join(cells)}</div></div>'
+            )
+    return "".join(parts)
+
+
+def _motion(record: RunRecord) -> str:
+    ours, best = (
+        at("run", "metrics", f"{prefix}motion_explained", "value")({"run": record.results})
+        for prefix in ("", "reconstruction_")
+    )
+    if ours is None or best is None:
+        return ""
+    return f": motion explained {ours:.2f} (frozen frame 0, reconstructions {best:.2f})"
