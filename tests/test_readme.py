@@ -21,6 +21,7 @@ from arch.interop.torchvision import import_torchvision
 from launchers import cli
 from launchers.cli import parse
 from launchers.machines import local
+from launchers.machines.pipeline import read_pipeline
 from pvvae.pretrained import box as box_module
 from pvvae.pretrained.runs import vae_config
 from pvvae.vae.config import VAETrainingConfig
@@ -49,14 +50,6 @@ SMALLER = {
         "loop={log_every: 1, evaluate_every: 1, checkpoint_every: 1}",
         *("--processes", "1"),
     ],
-    # Seconds as it stands, but a stage's process sees the project's own box and this one another.
-    ("train", "configs/own/latents.yaml"): ["vae=runs/lapped/cpu/cnn/predictive"],
-    ("train", "configs/own/latte.yaml"): [  # minutes
-        "steps=1",
-        "batch=2",
-        "validation_clips=1",
-        "denoiser.latent_channels=64",
-    ],
     ("data", "scenes"): ["--clips", "16"],  # 4,096 are a minute
     ("sample",): ["--steps", "2"],  # 100 are the paper's
     ("metrics", "UCF-101"): ["--num", "2"],  # 2,048 are the paper's
@@ -73,10 +66,17 @@ SMALLER = {
     ("predict",): ["--observed", "5", "--frames", "9"],
 }
 """What is added to a command, so that its last word counts: less of the same."""
+PIPELINE = ("pipeline", "configs/lapped/cpu/pipeline.yaml")
+IN_PIPELINE = {
+    "configs/lapped/cpu/vae.yaml": SMALLER["train", "configs/lapped/cpu/cnn.yaml"],
+    "configs/tube/cpu.yaml": ["steps=2", "batch=2", "validation_clips=1", "denoiser.memory=8"],
+    "configs/lapped/cpu/samples.yaml": ["num=2", "sampler.steps=2"],
+}
+"""The same for the commands of ``PIPELINE``, which is run; the tutorial then uses its models."""
 DRY = {
     ("study",): ["--dry-run"],  # hours
     ("evaluate",): ["--dry-run"],  # minutes, and one for a cluster: its scripts
-    ("pipeline",): ["--dry-run"],  # a cluster: its scripts
+    ("pipeline",): ["--slurm", "--dry-run"],  # a cluster: its scripts
 }
 """Commands that print every run that they would start."""
 LOADED = {
@@ -186,6 +186,15 @@ def test_every_block_is_covered_below():
 )
 def test_a_command_of_the_readme_runs_as_it_stands(typed, world, empty, monkeypatch, capsys):
     words = list(typed.words[1:])
+    if tuple(words[:2]) == PIPELINE:
+        monkeypatch.chdir(world)
+        for command in read_pipeline(Path(words[1]), words[2:]).commands:
+            line = [*command.words, *IN_PIPELINE.get(command.words[1], [])]
+            assert cli.main(line) == 0, capsys.readouterr().err
+        return
+    if "box:generator" in words:  # not in this file's small box; test_models.py runs it
+        parse(words)
+        return
     monkeypatch.chdir(empty if named(FROM_NOTHING, words) else world)
     smaller, dry = named(SMALLER, words), named(DRY, words)
     if not smaller and named(LOADED, words):
@@ -198,12 +207,12 @@ def test_a_command_of_the_readme_runs_as_it_stands(typed, world, empty, monkeypa
     assert cli.main(words) == 0, capsys.readouterr().err
 
 
-def test_own_videos_end_in_a_page_with_their_reconstructions(world, monkeypatch, capsys):
+def test_own_videos_end_in_a_page_with_generated_videos(world, monkeypatch, capsys):
     """The commands have run above, in this order, on phone videos; without a GPU."""
     (block,) = [
         block
         for block in re.findall(r"```sh\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
-        if "data prepare" in block
+        if "videos=" in block
     ]
     first = block.splitlines()[0].split()
     (world / ".venv").symlink_to(sys.prefix)
@@ -215,8 +224,9 @@ def test_own_videos_end_in_a_page_with_their_reconstructions(world, monkeypatch,
         text=True,
     )
     assert found.stdout.strip().endswith("/bin/pvvae")
-    assert list(world.glob("runs/lapped/cpu/cnn/predictive/clips/*_reconstruction.npy"))
-    assert "Reconstructions" in (world / "report/index.html").read_text()
+    assert list(world.glob("runs/lapped/cpu/vae/clips/*_reconstruction.npy"))
+    page = (world / "report/lapped_cpu/index.html").read_text()
+    assert page.index("nearest training clip") < page.index('id="reconstructions"')
 
 
 def check(words: list[str]) -> None:
@@ -320,11 +330,12 @@ def test_what_the_python_blocks_import_is_there():
 def test_make_has_the_targets():
     targets = re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE)
     asked = {word for typed in of("make", COMMANDS) for word in typed.words[1:]}
-    assert asked - {"WORKERS=N"} <= set(targets)
+    assert asked - {"WORKERS=N", "VIDEOS=DIR"} <= set(targets)
 
 
 def test_the_stages_and_networks_of_the_tables_exist():
-    rows = re.findall(r"^\| `(\w+)` \|", (ROOT / "docs/training.md").read_text(), re.MULTILINE)
+    text = (ROOT / "docs/training.md").read_text().partition("## The diffusion model")[0]
+    rows = re.findall(r"^\| `(\w+)` \|", text, re.MULTILINE)
     from arch import registry
 
     known = {name for family in registry.families() for name in registry.names(family)}

@@ -26,7 +26,7 @@ examples:
   pvvae demo --pictures pictures                     animated pictures in place of the page
 
 Writes a page with reconstructions, predictions and latents, from clips that the networks have not
-seen, and generated videos if the box has a Latte. Nothing is trained.
+seen, and generated videos if the box has a denoiser. Nothing is trained.
 `python -m tools.make_box` makes a box of your own runs.
 """
 
@@ -40,7 +40,7 @@ def add(commands: "Commands") -> None:
         more=EXAMPLE,
         run=_demo,
         made="{page}",
-        then=("pvvae data prepare VIDEOS data/mine", "pvvae train configs/lapped/cpu/cnn.yaml"),
+        then=("pvvae pipeline configs/lapped/cpu/pipeline.yaml videos=DIR",),
     )
     demo.add_argument(
         "--box", type=Path, metavar="BOX", help="folder of models; default: the bundled ones"

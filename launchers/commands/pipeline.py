@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 examples:
-  pvvae pipeline configs/quickstart.yaml
+  pvvae pipeline configs/lapped/cpu/pipeline.yaml videos=DIR
   pvvae pipeline configs/cnn/pipeline.yaml --slurm slurm.partition=gpu slurm.time=1-00:00:00
   pvvae pipeline configs/cnn/pipeline.yaml --slurm --dry-run
 
@@ -42,13 +42,13 @@ def add(commands: "Commands") -> None:
         "file",
         type=config_named,
         metavar="FILE",
-        help="file that lists the commands, such as configs/quickstart.yaml",
+        help="file that lists the commands, such as configs/lapped/cpu/pipeline.yaml",
     )
     pipeline.add_argument(
         "overrides",
         nargs="*",
-        metavar="slurm.option=value",
-        help="with --slurm: options of sbatch, in place of those in the file",
+        metavar="name=value",
+        help="the file's variables, such as videos=DIR; with --slurm also slurm.option=value",
     )
     pipeline.add_argument("--slurm", action="store_true", help="submit every command as a job")
     pipeline.add_argument(
@@ -64,31 +64,39 @@ def _pipeline(arguments: argparse.Namespace) -> int:
     from pvvae.config import read_yaml
     from pvvae.run.process_lifetime import end_with_parent
 
+    _check_overrides(arguments, read_yaml(arguments.file).get("variables"))
     if arguments.slurm:
         return _submit(arguments)
-    if arguments.dry_run or arguments.overrides:
-        what = "--dry-run" if arguments.dry_run else arguments.overrides[0]
-        raise ConfigError(f"pipeline: {what} is for Slurm; add --slurm, or leave it out")
+    if arguments.dry_run:
+        raise ConfigError("pipeline: --dry-run is for Slurm; add --slurm, or leave it out")
     if arguments.with_parent:
         end_with_parent()
-    status = run_pipeline(arguments.file)
+    status = run_pipeline(arguments.file, arguments.overrides)
     if status == 0:
         plain = read_yaml(arguments.file)
         arguments.result, arguments.folder = plain["result"], Path(plain["folder"])
     return status
 
 
+def _check_overrides(arguments: argparse.Namespace, variables: object) -> None:
+    """Refuse words that are neither variables of the pipeline nor options of Slurm."""
+    names = list(variables) if isinstance(variables, dict) else []
+    for word in arguments.overrides:
+        if word.startswith("slurm.") and not arguments.slurm:
+            raise ConfigError(f"pipeline: {word} is for Slurm; add --slurm, or leave it out")
+        if not word.startswith("slurm.") and word.partition("=")[0] not in names:
+            own = "".join(f"{name}=..., " for name in names) + ("and " if names else "")
+            raise ConfigError(
+                f"{word!r}: a pipeline only takes {own}options of Slurm, such as "
+                "slurm.partition=gpu; other values are changed in the configs that "
+                f"{arguments.file} names"
+            )
+
+
 def _submit(arguments: argparse.Namespace) -> int:
     from launchers.machines import slurm
     from launchers.machines.pipeline import read_pipeline
 
-    other = [word for word in arguments.overrides if not word.startswith("slurm.")]
-    if other:
-        raise ConfigError(
-            f"{other[0]!r}: a pipeline only takes options of Slurm, such as "
-            "slurm.partition=gpu; other values are changed in the configs that "
-            f"{arguments.file} names"
-        )
     pipeline = read_pipeline(arguments.file, arguments.overrides)
     jobs = slurm.plan(pipeline)
     if arguments.dry_run:

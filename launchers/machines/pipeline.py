@@ -12,10 +12,11 @@ before anything is run.
 
 import hashlib
 import os
+import re
 import shlex
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -44,6 +45,9 @@ class PipelineFile:
     """Options of sbatch for every job."""
     without_box: str | None = None
     """A pipeline for those who lack the box; null starts from none itself."""
+    variables: dict[str, str | None] = field(default_factory=dict)
+    """Defaults for the words ``{name}`` in the commands, which ``name=value`` on the command line
+    replaces; a null one must be given."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -60,24 +64,27 @@ class Pipeline:
     """Options of sbatch for every job."""
     without_box: str | None = None
     """A pipeline for those who lack the box; None starts from none itself."""
+    variables: Mapping[str, str] = field(default_factory=dict)
 
 
-def run_pipeline(path: Path, *, give: Give = give_status) -> int:
+def run_pipeline(path: Path, overrides: Sequence[str] = (), *, give: Give = give_status) -> int:
     """Give all commands of the file; the first failing status, or 0.
 
     Args:
         path: the pipeline's YAML.
+        overrides: ``name=value`` for its variables.
         give: runs a command and says how it ended.
 
     Raises:
         ConfigError: if the file cannot be read as a pipeline; before the first command is given.
     """
-    pipeline = read_pipeline(path)
+    pipeline = read_pipeline(path, overrides)
     commands, result = pipeline.commands, pipeline.result
     done_file = pipeline.folder / "pipeline.json"
     digest = _digest(path, commands)
     done = done_file.exists() and f'"{digest}"' in done_file.read_text() and Path(result).exists()
-    if done and not any(map(_has_changed_inputs, commands)):
+    # A variable may name a folder that has new files; its commands find that out themselves.
+    if done and not pipeline.variables and not any(map(_has_changed_inputs, commands)):
         print(f"Nothing left to do: every command of {path} is done. See {result}")
         return 0
     began = time.monotonic()
@@ -91,11 +98,10 @@ def run_pipeline(path: Path, *, give: Give = give_status) -> int:
 
 def _has_changed_inputs(command: Command) -> bool:
     """Whether a command's run was made of other weights or clips than there are now."""
-    if isinstance(command, StageCommand):
-        with suppress(ConfigError):  # its config may have gone since
-            run = program.run_folder(command.config, command.sets)
-            return is_run(run) and bool(changed_inputs(run))
-    return False
+    if not isinstance(command, StageCommand):
+        return False
+    folder = program.run_folder(command.config, command.sets)
+    return is_run(folder) and bool(changed_inputs(folder))
 
 
 def give_in_order(commands: Sequence[Command], *, give: Give = give_status) -> int:
@@ -131,7 +137,13 @@ def read_pipeline(path: Path, overrides: Sequence[str] = ()) -> Pipeline:
     Raises:
         ConfigError: if the file cannot be read as a pipeline, or has words that no command has.
     """
-    data = codec.apply_overrides(codec.read_yaml(path), overrides)
+    data = codec.read_yaml(path)
+    declared = data.get("variables")
+    names = list(declared) if isinstance(declared, Mapping) else []
+    # A variable's value is text as typed, not YAML: a folder may be called "2024" or "a: b".
+    pairs = [word.partition("=") for word in overrides]
+    given = {name: value for name, _, value in pairs if name in names}
+    data = codec.apply_overrides(data, ["".join(pair) for pair in pairs if pair[0] not in names])
     del data["plugins"]
     try:
         file = codec.decode(PipelineFile, data)
@@ -141,6 +153,8 @@ def read_pipeline(path: Path, overrides: Sequence[str] = ()) -> Pipeline:
         lines = [shlex.split(line) for line in file.commands]
     except ValueError as error:
         raise ConfigError(f"{path}: a command has {str(error).lower()}") from None
+    variables = _variables(path, file.variables | given)
+    lines = [[_filled(word, variables) for word in words] for words in lines]
     for words in lines:
         if words[:1] != ["pvvae"]:
             raise ConfigError(
@@ -154,7 +168,19 @@ def read_pipeline(path: Path, overrides: Sequence[str] = ()) -> Pipeline:
         result=file.result,
         slurm=file.slurm,
         without_box=file.without_box,
+        variables=variables,
     )
+
+
+def _variables(path: Path, values: Mapping[str, str | None]) -> dict[str, str]:
+    for name, value in values.items():
+        if not value:
+            raise ConfigError(f"{path}: needs a value for {name}; add {name}=... to the command")
+    return {name: os.path.expanduser(value) for name, value in values.items() if value}
+
+
+def _filled(word: str, variables: Mapping[str, str]) -> str:
+    return re.sub(r"\{(\w+)\}", lambda found: variables.get(found[1], found[0]), word)
 
 
 def _check_box(without: str | None) -> None:

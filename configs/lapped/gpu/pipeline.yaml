@@ -1,0 +1,12 @@
+# Your videos on the GPUs of one machine: from a folder to generated videos of 256 pixels. It has never run on a GPU.
+# Run: pvvae pipeline configs/lapped/gpu/pipeline.yaml videos=DIR
+folder: runs/lapped/gpu_pipeline
+result: report/lapped_gpu/index.html
+variables: {videos: null}
+commands:
+  - pvvae data prepare {videos} data/mine --short-side 256 --store video
+  - pvvae train configs/lapped/gpu.yaml run=runs/lapped/gpu_pipeline/vae
+  - pvvae train configs/lapped/gpu/latents.yaml
+  - pvvae train configs/tube/gpu.yaml
+  - pvvae train configs/lapped/gpu/samples.yaml
+  - pvvae report runs/lapped/gpu_pipeline --out report/lapped_gpu

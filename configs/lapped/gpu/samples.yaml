@@ -1,0 +1,6 @@
+# The samples of pipeline.yaml, each beside its nearest training clip.
+extends: ../cpu/samples.yaml
+run: runs/lapped/gpu_pipeline/samples
+latte: runs/lapped/gpu_pipeline/denoiser
+sampler: {steps: 30, time_shift: 1280}
+nearest: data/mine/train

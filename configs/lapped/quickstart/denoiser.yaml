@@ -1,0 +1,7 @@
+# Quickstart: a tube denoiser, which has time to memorise the clips of the three videos.
+extends: ../../tube/cpu.yaml
+run: runs/lapped_quickstart/cnn/denoiser
+latents: runs/lapped_quickstart/cnn/denoiser_latents
+denoiser: {memory: 96}
+steps: 900
+batch: 12

@@ -1,0 +1,5 @@
+# Time to quality: the recipe of box:generator, for less than a tenth of latte.yaml's time.
+extends: ../continuation.yaml
+run: runs/quality/tube
+latents: runs/box/generator/latents
+steps: 700
