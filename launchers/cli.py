@@ -8,7 +8,7 @@ import shlex
 import signal
 import sys
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from types import FrameType
@@ -18,42 +18,20 @@ from pvvae import __version__
 from pvvae.accelerator import kernel_line, settle_accelerator
 from pvvae.errors import ConfigError, memory_line, one_line, system_line
 
-COMMANDS = (
-    "demo",
-    "data",
-    "train",
-    "status",
-    "report",
-    "reconstruct",
-    "predict",
-    "sample",
-    "export",
-    "configs",
-    "plan",
-    "doctor",
-    "pipeline",
-    "study",
-    "watch",
-    "evaluate",
-    "metrics",
-    "compare",
-    "analyze",
-    "probe",
-    "push",
-    "weights",
-    "dry_run",
-    "bench",
-    "completion",
-)
-"""Modules of ``launchers.commands``, everyday commands first."""
+GROUPS = {
+    "train": ("pipeline", "data", "train", "configs", "status", "watch", "report"),
+    "use a model": ("demo", "sample", "reconstruct", "predict", "export", "push"),
+    "compare": ("study", "evaluate", "metrics", "compare", "analyze", "probe"),
+    "check a machine": ("plan", "dry_run", "doctor", "bench", "weights", "completion"),
+}
+"""Modules of ``launchers.commands``, under the headings of the help."""
+COMMANDS = tuple(name for names in GROUPS.values() for name in names)
 
 START = """\
-start with:
-  pvvae demo                                see what small trained networks can do
-  pvvae data prepare VIDEOS data/mine       prepare your own videos ...
-  pvvae train configs/lapped/cpu/cnn.yaml   ... and train on them, without a GPU
-  pvvae configs                             list everything that can be trained
-  pvvae COMMAND --help                      options and examples of a command
+three ways in:
+  your videos          pvvae pipeline configs/lapped/cpu/pipeline.yaml videos=DIR
+  the paper on Slurm   pvvae pipeline configs/cnn/pipeline.yaml --slurm
+  a comparison         pvvae study configs/studies/tiny/table4.yaml
 """
 
 
@@ -136,16 +114,29 @@ def parser() -> Parser:
     """All commands; made once, since a study reads a line of words for each of its runs."""
     whole = Parser(
         prog="pvvae",
-        description=f"Train and use predictive video VAEs, and Latte on their latents.\n\n{START}",
+        description=f"Train and use predictive video VAEs, and denoisers for them.\n\n{START}",
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
     )
     whole.add_argument("--version", action="version", version=f"pvvae {__version__}")
-    commands = whole.add_subparsers(required=True, metavar="COMMAND", parser_class=Parser)
+    commands = whole.add_subparsers(
+        required=True, metavar="COMMAND", parser_class=Parser, prog="pvvae"
+    )
     for name in COMMANDS:
         # By name: some commands give others, and must be able to import this file.
         importlib.import_module(f"launchers.commands.{name}").add(commands)
+    # argparse lists commands in one block, so the grouped list is the epilog instead.
+    commands.help = argparse.SUPPRESS
+    summaries = {choice.dest: choice.help for choice in commands._choices_actions}
+    whole.usage = "pvvae [-h] [--version] COMMAND ..."
+    whole.epilog = "".join(_listed(group, summaries) for group in GROUPS)
+    whole.epilog += "`pvvae COMMAND --help` has the options and examples of a command."
     return whole
+
+
+def _listed(group: str, summaries: Mapping[str, str | None]) -> str:
+    names = [name.replace("_", "-") for name in GROUPS[group]]
+    return f"{group}:\n" + "".join(f"  {name:<13}{summaries[name]}\n" for name in names) + "\n"
 
 
 def parse(words: Sequence[str] | None) -> argparse.Namespace:

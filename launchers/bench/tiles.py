@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 HELP = "what cutting pictures into tiles costs, in dB and time"
 EXAMPLE = """\
 example:
-  pvvae bench tiles --run runs/quickstart/cnn/decoder_finetune --video in.mp4 --tile 256
+  pvvae bench tiles --run runs/lapped/cpu/vae --video in.mp4 --tile 256
 
 The first clip of a video goes through a trained VAE whole, and in tiles with each overlap. PSNR is
 taken against the whole picture's reconstruction (what the seams are) and against the video (what

@@ -18,10 +18,23 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 examples:
-  pvvae configs              all of them
+  pvvae configs              those to start with; all of them if the output is piped
+  pvvae configs --all
   pvvae configs tiny/vit     those with this in their path or description
 """
 
+FEATURED = {
+    "your videos": (
+        "lapped/cpu/pipeline.yaml",
+        "lapped/gpu/pipeline.yaml",
+        "lapped/cpu/cnn.yaml",
+        "tube/continuation.yaml",
+        "own/wan2.2.yaml",
+    ),
+    "the paper on Slurm": ("cnn/pipeline.yaml", "vit/pipeline.yaml"),
+    "a comparison": ("studies/tiny/table4.yaml", "studies/real_video.yaml", "studies/table4.yaml"),
+}
+"""What a terminal shows by default, for each of the three ways in."""
 GIVEN_TO = {
     "run": "train",
     "commands": "pipeline",
@@ -51,6 +64,7 @@ def add(commands: "Commands") -> None:
         metavar="WORD",
         help="only those with this in their path or description",
     )
+    configs.add_argument("--all", action="store_true", help="list all of them at a terminal too")
     configs.add_argument(
         "--sbatch", action="store_true", help="print the path of the Slurm batch script instead"
     )
@@ -79,6 +93,14 @@ def _configs(arguments: argparse.Namespace) -> int:
     if arguments.sbatch:
         print(Path(__file__).resolve().parents[1] / "slurm.sbatch")
         arguments.made = ""
+        return 0
+    if sys.stdout.isatty() and not arguments.word and not arguments.all:
+        for way, names in FEATURED.items():
+            print(f"{way}:")
+            for path in (ROOT / name for name in names):
+                name = short_name(path)
+                print(fitted(f"  {name:<36} {_title(path)}", state=name, look=BOLD))
+        arguments.made, arguments.then = "configs to start with", ("pvvae configs --all",)
         return 0
     rows = [(path, _title(path)) for path in runnable_configs()]
     word = re.compile(rf"\b{re.escape(arguments.word)}", re.IGNORECASE)

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 example:
-  pvvae predict holiday.mp4 predicted.mp4 --run runs/quickstart/cnn/predictive --observed 9
+  pvvae predict holiday.mp4 predicted.mp4 --run runs/lapped/cpu/vae --observed 9
 
 Shows the beginning of the video on the left, and what the network makes of its first N frames on
 the right. The bar above turns from grey to orange when the prediction begins.

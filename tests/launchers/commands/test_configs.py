@@ -36,3 +36,17 @@ def test_configs_for_own_videos_are_listed_from_the_smallest_gpu_on_and_latte_la
 def test_a_word_is_looked_for_from_its_beginning(capsys: pytest.CaptureFixture[str]) -> None:
     assert cli.main(["configs", "wn"]) == 2
     assert "no config has 'wn' in its name or description" in capsys.readouterr().err
+
+
+def test_a_terminal_shows_a_few_runnable_configs_and_all_on_request(monkeypatch, capsys):
+    def listed(text):
+        return set(re.findall(r"^(?: *\x1b\[1m)?configs/(\S+\.yaml)", text, re.MULTILINE))
+
+    assert cli.main(["configs"]) == 0
+    piped = listed(capsys.readouterr().out)
+    terminal = at_terminal(monkeypatch, columns=200)
+    assert cli.main(["configs"]) == 0
+    few = listed(terminal.getvalue())
+    assert 5 <= len(few) <= 12 and few < piped
+    assert cli.main(["configs", "--all"]) == 0
+    assert listed(terminal.getvalue()) == piped
