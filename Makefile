@@ -1,43 +1,59 @@
-# make quickstart   every stage on real video, then the page (minutes on two cores)
-# make demo         what the networks of the box do, on a page (a minute; where there is a box)
-# make test         the tests, two at a time (WORKERS=N)   make check   format, lint, types, import law
-# make matrix       ZeRO stages and numbers of processes             make setup   .venv alone
-# make soak         fifty kills of a run (long; goes on where it was stopped)
-# make fuzz         broken inputs of every kind, for an hour
-# make docs         the site of docs/, in site/; dead links are errors
-# make browser      the report in headless Chromium                  (installs it, as root, where there is none)
-# make remote       shards in a bucket, of a server started for them
-# make slurm        jobs on a Slurm of two nodes, started for them   (root; installs slurm-wlm, munge)
+# make quickstart              train small VAEs on the bundled videos and write a report
+# make quickstart VIDEOS=DIR   train a VAE and a generator on your own videos
+# make demo                    show what the bundled models do
+# make setup                   create .venv; the other targets do this when they need it
+# make check                   formatting, lint, types and import order
+# make test                    the short tests, in two processes (WORKERS=N)
+# make test-all                every test
+# make fake-gpu                the CUDA builds of torch and its kernels, on a pretended H800
+# make docs                    build the manual into site/
+# CONTRIBUTING.md describes the other targets.
 PYTHON ?= python3
 BIN := .venv/bin
 READY := .venv/.ready
 WORKERS ?= 2
 
-.PHONY: demo quickstart test matrix matrix-core remote slurm browser soak fuzz check docs format setup clean
+.PHONY: demo quickstart test test-all matrix matrix-core remote slurm slurm-core browser
+.PHONY: fake-gpu fake-gpu-setup fake-gpu-compiled fake-gpu-kernels
+.PHONY: soak fuzz check docs format setup clean
 .DELETE_ON_ERROR:
 
 demo: $(READY)
 	@$(BIN)/pvvae demo
 
+# The folder reaches the command through the environment, so neither make nor the shell expands it.
+unexport VIDEOS
+quickstart: export QUICKSTART_VIDEOS := $(value VIDEOS)
 quickstart: $(READY)
+ifeq ($(value VIDEOS),)
 	@$(BIN)/pvvae pipeline configs/lapped/quickstart/pipeline.yaml --with-parent
+else
+	@$(BIN)/pvvae pipeline configs/lapped/cpu/pipeline.yaml "videos=$$QUICKSTART_VIDEOS" --with-parent
+endif
 
-# One thread each, on as many cores: a file's tests stay together, so that they share what is trained.
-# What Python compiles it keeps, whatever the environment says: the next run begins sooner.
+# Each worker has one thread and takes whole files, whose tests share their trained fixtures.
+# Bytecode is always written, so that the next run starts sooner.
 test: $(READY)
 	@env -u PYTHONDONTWRITEBYTECODE OMP_NUM_THREADS=1 $(BIN)/pytest -n $(WORKERS) --dist loadfile
 
-# Its files start processes of their own, and have all the minutes they need beside one another.
+test-all: test matrix slurm remote browser fake-gpu
+
+# The long tests. Many start several processes, hence the generous timeout.
 matrix: $(READY)
 	@OMP_NUM_THREADS=1 $(BIN)/pytest -m matrix -n $(WORKERS) --dist loadfile --timeout 1500
 
-# For slow machines: the wheel, the paper's pipelines, and equal results under every ZeRO stage.
+# The long tests that CI runs: every shipped config, the wheel, the paper's pipelines, the quickstart,
+# ZeRO stages, process counts, gradient order, sequence parallelism and rollback.
 matrix-core: $(READY)
 	@OMP_NUM_THREADS=1 $(BIN)/pytest -m matrix -n $(WORKERS) --dist loadfile --timeout 1500 \
 		tests/stages/test_curves.py tests/stages/test_distillation.py tests/stages/test_lapped_recipe.py \
-		tests/stages/test_paper.py tests/stages/test_resume.py tests/pvvae/engine/test_engine.py tests/test_packages.py
+		tests/stages/test_paper.py tests/stages/test_resume.py tests/pvvae/engine/test_engine.py tests/test_packages.py \
+		tests/stages/test_shipped_training.py tests/stages/test_rollback.py \
+		tests/pvvae/engine/test_gradient_order.py::test_processes_may_compute_in_another_order \
+		'tests/pvvae/engine/test_sequence_parallel.py::test_a_team_computes_what_one_transformer_does[2of2-causal]' \
+		'tests/pvvae/engine/test_sequence_parallel.py::test_a_team_computes_what_one_latte_does[2of2-latte-5]'
 
-# What reads buckets wants an older python-dateutil than training has: it lies apart, and comes first here.
+# The S3 client needs an older python-dateutil than .venv has, so it is installed into its own folder.
 remote: .remote/.ready
 	@PYTHONPATH=$(CURDIR)/.remote $(BIN)/pytest -m remote tests/pvvae/data/shards/test_remote.py
 
@@ -46,18 +62,42 @@ remote: .remote/.ready
 	@$(BIN)/pip install -q --disable-pip-version-check --no-deps --target .remote -r requirements-remote.lock
 	@touch $@
 
+# Starts a Slurm of two nodes on this machine. Needs root, and installs slurm-wlm and munge.
 slurm: $(READY)
 	@$(BIN)/pytest -m slurm -rs
 
-# Playwright drives the system's Chromium; it is no part of what trains, so it is installed here.
+# The Slurm test that CI runs. Where Slurm cannot be started, it fails instead of being skipped.
+slurm-core: $(READY)
+	@$(BIN)/pytest -m slurm -rs --timeout 600 \
+		tests/launchers/test_slurm_jobs.py::test_a_job_at_its_time_limit_saves_queues_itself_again_and_finishes
+	@[ "$$(id -u)" = 0 ] && command -v slurmctld >/dev/null || { echo "make $@: needs root and Slurm" >&2; exit 1; }
+
+# Two halves of about equal length. flash-attn 4 cannot share a process with version 2 and xformers.
+ON_FAKE_GPU := env -u PYTHONDONTWRITEBYTECODE OMP_NUM_THREADS=1 $(BIN)/python -m tests.fake_gpu
+fake-gpu: fake-gpu-setup
+	@$(MAKE) --no-print-directory --output-sync -j $(WORKERS) fake-gpu-compiled fake-gpu-kernels
+
+fake-gpu-compiled:
+	@$(ON_FAKE_GPU) flash4 tests/fake_gpu/check_compiled.py
+
+fake-gpu-kernels:
+	@$(ON_FAKE_GPU) flash4 tests/fake_gpu/check_networks.py tests/fake_gpu/check_attention.py
+	@$(ON_FAKE_GPU) flash2 tests/fake_gpu/check_attention.py tests/fake_gpu/check_compiled.py
+
+fake-gpu-setup: $(READY)
+	@bash tests/fake_gpu/install.sh
+
+# Installs Playwright and, as root, Chromium if they are missing. Training needs neither.
 browser: $(READY)
 	@command -v chromium google-chrome >/dev/null || apt-get install -y -qq chromium >/dev/null
 	@$(BIN)/python -c "import playwright" 2>/dev/null || $(BIN)/pip install -q playwright==1.66.1
 	@$(BIN)/pytest -m browser tests/pvvae/report/test_in_browser.py
 
+# Kills a run fifty times. It takes long, and continues where it was stopped.
 soak: $(READY)
 	@$(BIN)/python -m tools.soak
 
+# Feeds the commands broken input files for an hour.
 fuzz: $(READY)
 	@$(BIN)/python -m tools.fuzz
 
@@ -67,7 +107,7 @@ check: $(READY)
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports --no-cache
 
-# In an environment of its own: what builds pages is no part of what trains.
+# The site generator has its own environment, since training does not need it.
 docs: .venv-docs/.ready
 	@.venv-docs/bin/zensical build --strict --clean
 
@@ -82,7 +122,7 @@ format: $(READY)
 
 setup: $(READY)
 
-# The stamp comes last: an environment without it was interrupted, and is made anew.
+# The stamp is written last, so an interrupted setup starts again.
 $(READY): setup.py requirements.lock requirements-weights.lock tools/setup.sh
 	@PYTHON=$(PYTHON) bash tools/setup.sh
 

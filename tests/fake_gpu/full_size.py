@@ -1,0 +1,53 @@
+"""The shipped networks that train in bf16, each with the first config that has it."""
+
+import functools
+import json
+
+from launchers.machines.shipped_configs import ROOT
+from pvvae.planning.stage import stage_of
+from stages import program
+from tests.shipped_training import training_files, training_runs
+
+SAME_CODE = ("latent_channels", "num_classes", "shortcut_channels")
+
+
+@functools.cache
+def _configs():
+    plains = {name: training_runs(name)[0] for name in training_files()}
+    plains = {name: p for name, p in plains.items() if p["engine"]["precision"] == "bf16"}
+    # Predictive stages first: they run the most code.
+    return dict(sorted(plains.items(), key=lambda item: item[1]["stage"] != "predictive"))
+
+
+def _network(plain):
+    return plain.get("denoiser") or plain["backbone"]
+
+
+def _first_of_each(key):
+    found = {}
+    for name, plain in _configs().items():
+        found.setdefault(json.dumps(key(plain), sort_keys=True), name)
+    return list(found.values())
+
+
+def one_for_each_network():
+    """A config for each distinct network, teacher and way of dropping groups."""
+
+    def key(plain):
+        sizes = {k: v for k, v in _network(plain).items() if k not in SAME_CODE}
+        return sizes, plain.get("teacher"), plain.get("objective", {}).get("drop") == "sample"
+
+    return _first_of_each(key)
+
+
+def one_for_each_architecture():
+    """A config for each registered name of a network; a paired one has no blocks of its own."""
+    names = _first_of_each(lambda plain: _network(plain)["name"])
+    return [name for name in names if _network(_configs()[name])["name"] != "paired"]
+
+
+def planned(name):
+    """The stage as `pvvae plan` builds it: on the meta device, with the engine's precision."""
+    config = program.load(ROOT / name, [])[1]
+    frozen = _configs()[name]["stage"] == "decoder_finetune"
+    return stage_of(config, freeze_encoder=frozen, processes=1)

@@ -1,0 +1,28 @@
+"""`make quickstart` hands a folder's name to the command unchanged."""
+
+import subprocess
+
+import pytest
+
+from tests.processes import ROOT
+
+
+def quickstart(tmp_path, *variables):
+    """The words that `pvvae` would get."""
+    program = tmp_path / "pvvae"
+    program.write_text('#!/bin/sh\nprintf "%s\\n" "$@"\n')
+    program.chmod(0o755)
+    words = ["make", "-s", "-f", ROOT / "Makefile", "quickstart", f"BIN={tmp_path}", "READY="]
+    done = subprocess.run([*words, *variables], cwd=tmp_path, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+    return done.stdout.splitlines()
+
+
+@pytest.mark.parametrize("folder", ["clips", 'Ann\'s "best" clips; $HOME `date` $(shell date) *'])
+def test_your_own_videos_go_to_the_cpu_pipeline(folder, tmp_path):
+    expected = ["pipeline", "configs/lapped/cpu/pipeline.yaml", f"videos={folder}", "--with-parent"]
+    assert quickstart(tmp_path, f"VIDEOS={folder}") == expected
+
+
+def test_without_videos_the_bundled_ones_are_used(tmp_path):
+    assert quickstart(tmp_path)[1:] == ["configs/lapped/quickstart/pipeline.yaml", "--with-parent"]
