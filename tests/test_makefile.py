@@ -12,7 +12,8 @@ def quickstart(tmp_path, *variables):
     program = tmp_path / "pvvae"
     program.write_text('#!/bin/sh\nprintf "%s\\n" "$@"\n')
     program.chmod(0o755)
-    words = ["make", "-s", "-f", ROOT / "Makefile", "quickstart", f"BIN={tmp_path}", "READY="]
+    words = ["make", "-s", "--no-print-directory", "-f", ROOT / "Makefile", "quickstart"]
+    words += [f"BIN={tmp_path}", "READY="]
     done = subprocess.run([*words, *variables], cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     return done.stdout.splitlines()

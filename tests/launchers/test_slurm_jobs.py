@@ -97,7 +97,9 @@ def test_a_job_at_its_time_limit_saves_queues_itself_again_and_finishes(
 ) -> None:
     job, run = submit(cluster, tmp_path, str(paced)), tmp_path / "run"
     until(lambda: len(lines(run)) > 1, "the run to begin")
-    cluster.tell("scontrol", "update", f"jobid={job}", "TimeLimit=2")
+    # However long the start took, the limit is now one to two minutes away.
+    minutes = int(cluster.job(job)["RunTime"].split(":")[1])
+    cluster.tell("scontrol", "update", f"jobid={job}", f"TimeLimit={minutes + 2}")
     until(lambda: "queued again" in (tmp_path / "log").read_text(), "the signal")
     slow.unlink()
     cluster.start_again(job, "TimeLimit=10")
