@@ -213,7 +213,7 @@ class Wan(Backbone):
             out: Tensor = coder(x)
             return out
         cache: Cache = defaultdict(lambda: None)
-        chunks = x[:, :, :1], *x[:, :, 1:].split(stride, dim=2)
+        chunks = x[:, :, :1], *torch.split(x[:, :, 1:], stride, dim=2)
         return torch.cat([coder(chunk, cache) for chunk in chunks], dim=2)
 
 

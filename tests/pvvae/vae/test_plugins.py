@@ -237,7 +237,7 @@ def plain_features(model):
     mean, std = torch.tensor([[0.485, 0.456, 0.406], [0.229, 0.224, 0.225]])[..., None, None]
 
     def features(frame):
-        image = F.interpolate(frame[None] / 2 + 0.5, (28, 42), mode="bilinear")
+        image = F.interpolate(frame[None] / 2 + 0.5, (28, 42), mode="bilinear", antialias=True)
         return network((image - mean) / std, output_hidden_states=True)
 
     return features
