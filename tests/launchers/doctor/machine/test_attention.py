@@ -94,6 +94,6 @@ def test_every_shipped_head_size_is_verified():
     networks = [
         run.get("denoiser") or run["backbone"].get("decoder", run["backbone"]) for run in runs
     ]
-    sizes = {net["width"] // net["heads"] for net in networks if "heads" in net}
+    sizes = {net["width"] // net["heads"] for net in networks if net.get("heads")}
     sizes |= {net["head_dim"] for net in networks if "head_dim" in net}
     assert 72 in sizes and sizes <= set(HEADS), "add the new size to HEADS"
