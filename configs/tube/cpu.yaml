@@ -15,18 +15,16 @@ denoiser:
   warp: false
   gaussian: false
   attention_backend: auto
-steps: 3000
+steps: 2400
 batch: 16
 slots: 1
 label_dropout: 0.1
 validation_clips: 8
-history: 0.15
-history_groups: [1, 2]                       # an image, or five frames
 channel_weighting: 0.5
 loss: {min_time: 0.5, weight_motion: 4.0}
 times: logit_normal
-time_shift: 80                               # a shift of 16 at 17 x 128 x 128: the scene is decided at high noise
-sampler: {steps: 20, time_shift: 80}
+time_shift: 1280                             # a shift of 4 at 17 x 128 x 128; at 16, samples are the mean of a scene
+sampler: {steps: 20, time_shift: 1280}
 optimizer: {lr: 4e-3, betas: [0.9, 0.99], weight_decay: 0.01, schedule: cosine, final_ratio: 0.02, warmup: 40}
 engine: {zero_stage: 0, precision: fp32}
 loop: {log_every: 100, evaluate_every: 1000, checkpoint_every: 1000}

@@ -9,9 +9,9 @@ batch: 64
 slots: 8
 validation_clips: 64
 history: 0.5
+history_groups: [1, 2]                       # an image, or five frames
 loss: {min_time: 0.0, weight_motion: 1.0}
-time_shift: 1280                             # a shift of 8 at 17 x 256 x 256
-sampler: {steps: 30, time_shift: 1280}
+sampler: {steps: 30}
 optimizer: {lr: 5e-4, warmup: 500}
 engine: {zero_stage: 1, precision: bf16, ema_decay: 0.9999, ema_warmup: true}
 loop: {evaluate_every: 2500, checkpoint_every: 2500, checkpoint_minutes: 30}

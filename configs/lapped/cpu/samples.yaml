@@ -3,6 +3,6 @@ stage: generate
 run: runs/lapped/cpu/samples
 latte: runs/lapped/cpu/denoiser
 num: 12
-sampler: {steps: 20, time_shift: 80}
+sampler: {steps: 20, time_shift: 1280}
 formats: [mp4, sheet]
 nearest: data/lapped_cpu/train

@@ -2,5 +2,5 @@
 extends: ../cpu/samples.yaml
 run: runs/lapped/gpu_pipeline/samples
 latte: runs/lapped/gpu_pipeline/denoiser
-sampler: {steps: 30, time_shift: 1280}
+sampler: {steps: 30}
 nearest: data/mine/train

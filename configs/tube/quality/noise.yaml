@@ -3,6 +3,7 @@ extends: ../cpu.yaml
 run: runs/quality/noise
 latents: runs/quality/latents
 denoiser: {memory: 384, memory_terms: 4}
-steps: 4000
+steps: 3000
 batch: 32
-history: 0.0
+time_shift: 640                              # a shift of 2.8
+sampler: {time_shift: 640}
