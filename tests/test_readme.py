@@ -192,9 +192,6 @@ def test_a_command_of_the_readme_runs_as_it_stands(typed, world, empty, monkeypa
             line = [*command.words, *IN_PIPELINE.get(command.words[1], [])]
             assert cli.main(line) == 0, capsys.readouterr().err
         return
-    if "box:generator" in words:  # not in this file's small box; test_models.py runs it
-        parse(words)
-        return
     monkeypatch.chdir(empty if named(FROM_NOTHING, words) else world)
     smaller, dry = named(SMALLER, words), named(DRY, words)
     if not smaller and named(LOADED, words):

@@ -2,18 +2,21 @@
 
 import re
 from hashlib import sha256
-from io import BytesIO
 from pathlib import Path
 from typing import Literal
 
 import numpy as np
-from PIL import Image
 
 from pvvae.config.reading import expected_form, read_json
 from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
-from pvvae.data.video.writers import CONTACT_SHEET, contact_sheet, write_frames
+from pvvae.data.video.writers import (
+    CONTACT_SHEET,
+    contact_sheet,
+    write_frames,
+    write_gif,
+    write_mp4,
+)
 from pvvae.errors import ConfigError
-from pvvae.files import write_bytes
 
 Shown = Literal["mp4", "gif", "frames", "sheet"]
 """What a run can show of its samples: each of them, or a contact sheet of the first ones."""
@@ -25,8 +28,6 @@ FIRSTS = "first.json"
 """File of a run with the file that each sample continues, if it continues files."""
 WORD_BYTES = 96
 """Ours: a file name has 255 bytes at most, and may hold two such words and a temporary ending."""
-FASTEST_GIF = 50
-"""Frames a second; browsers slow down GIFs that ask for more."""
 
 
 def clip_path(run: Path, index: int) -> Path:
@@ -50,9 +51,9 @@ def show_samples(
     stems = sample_stems(run)
     for i, stem in enumerate(stems):
         if "mp4" in formats:
-            write_video(out / f"{stem}.mp4", read_sample(clip_path(run, i)), fps=fps)
+            write_mp4(out / stem, read_sample(clip_path(run, i)), fps=fps)
         if "gif" in formats:
-            write_bytes(out / f"{stem}.gif", _gif(read_sample(clip_path(run, i)), fps=fps))
+            write_gif(out / stem, read_sample(clip_path(run, i)), fps=fps)
         if "frames" in formats:
             write_frames(out / stem, read_sample(clip_path(run, i)))
     if "sheet" in formats:
@@ -78,16 +79,6 @@ def file_word(text: str) -> str:
     if len(whole) <= WORD_BYTES:
         return whole.decode()
     return f"{whole[: WORD_BYTES - 9].decode(errors='ignore')}-{sha256(whole).hexdigest()[:8]}"
-
-
-def _gif(clip: Frames, *, fps: float) -> bytes:
-    """A looping GIF. Durations are whole hundredths of a second, and vary to keep the rate."""
-    ends = np.round(np.arange(len(clip) + 1) * 100 / min(fps, FASTEST_GIF))
-    first, *others = (Image.fromarray(frame) for frame in clip)
-    durations, held = (10 * np.diff(ends)).astype(int).tolist(), BytesIO()
-    duration = durations if others else durations[0]
-    first.save(held, "gif", save_all=True, append_images=others, duration=duration, loop=0)
-    return held.getvalue()
 
 
 def find_samples(run: Path, *, num: int) -> tuple[list[Path], tuple[int, int, int]]:

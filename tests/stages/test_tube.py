@@ -28,7 +28,9 @@ def train_tube(config, *words):
 
 def test_it_learns_its_classes_and_the_page_opens_with_the_copies(capsys):
     sizes = ("denoiser.memory=16", "denoiser.memory_terms=2", "denoiser.num_classes=2")
-    train_tube("cpu", *sizes, "steps=120", "history=0.15", "optimizer.lr=0.02", "optimizer.warmup=5")
+    train_tube(
+        "cpu", *sizes, "steps=120", "history=0.15", "optimizer.lr=0.02", "optimizer.warmup=5"
+    )
     denoiser = read_config(Path("runs/tube"))["denoiser"]
     assert (denoiser["latent_channels"], denoiser["groups"]) == (64, 3)
     red = sample("--classes", "red", "--guidance", 1.2, "--num", 2, run="runs/tube")

@@ -1,4 +1,4 @@
-# The figures of box:generator: it continues one clip of each held-out video. See generator_pipeline.yaml.
+# The figures of generator.yaml: it continues one clip of each held-out video. See generator_pipeline.yaml.
 stage: evaluate_continuation
 run: runs/box/generator/fixed
 latte: runs/box/generator/denoiser
@@ -7,4 +7,4 @@ real_features: runs/box/features
 num: 172
 fvd_side: 64
 judges: []
-sampler: {steps: 10, time_shift: 320, temperature: 0.6}
+sampler: {steps: 10, time_shift: 320, temperature: 0.3}

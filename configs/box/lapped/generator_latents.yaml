@@ -1,4 +1,4 @@
-# Latents for box:generator: random crops, most of them with camera motion.
+# Latents for generator.yaml: random crops, most of them with camera motion.
 stage: extract_latents
 run: runs/box/generator/latents
 vae: box:lapped_cnn

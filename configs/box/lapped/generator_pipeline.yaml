@@ -1,4 +1,4 @@
-# Trains and measures box:generator, in a little over an hour of one core.
+# Trains and measures a tube denoiser that continues DROID, in about an hour of one core.
 # Run: pvvae pipeline configs/box/lapped/generator_pipeline.yaml
 # It reads the two tables of DROID's previews that the model card describes. Any other videos work too.
 folder: runs/box/generator

@@ -1,4 +1,4 @@
-# Time to quality: the recipe of box:generator, for less than a tenth of latte.yaml's time.
+# Time to quality: the continuation recipe, for less than a tenth of latte.yaml's time.
 extends: ../continuation.yaml
 run: runs/quality/tube
 latents: runs/box/generator/latents

@@ -1,6 +1,5 @@
 """Clips (T, H, W, 3), uint8, as files to look at: STEM.mp4, STEM.gif, STEM/0000.png and so on."""
 
-from collections.abc import Callable
 from functools import partial
 from io import BytesIO
 from pathlib import Path
@@ -26,19 +25,22 @@ def contact_sheet(clips: list[Frames]) -> Frames:
     return np.concatenate([np.concatenate(row, axis=2) for row in full], axis=1)
 
 
-MILLISECONDS = 1000 // SAMPLE_FPS
+FASTEST_GIF = 50
+"""Frames a second; browsers slow down GIFs that ask for more."""
 
 
-def write_mp4(stem: Path, clip: Frames) -> None:
+def write_mp4(stem: Path, clip: Frames, *, fps: float = SAMPLE_FPS) -> None:
     """H.264, which loses a little."""
-    write_video(stem.with_name(f"{stem.name}.mp4"), clip, fps=SAMPLE_FPS)
+    write_video(stem.with_name(f"{stem.name}.mp4"), clip, fps=fps)
 
 
-def write_gif(stem: Path, clip: Frames) -> None:
-    """An endless animation; each frame has 256 colours of its own."""
+def write_gif(stem: Path, clip: Frames, *, fps: float = SAMPLE_FPS) -> None:
+    """A looping GIF. Durations are whole hundredths of a second, and vary to keep the rate."""
+    ends = np.round(np.arange(len(clip) + 1) * 100 / min(fps, FASTEST_GIF))
     first, *others = (Image.fromarray(frame) for frame in clip)
-    held = BytesIO()
-    first.save(held, "gif", save_all=True, append_images=others, duration=MILLISECONDS, loop=0)
+    durations, held = (10 * np.diff(ends)).astype(int).tolist(), BytesIO()
+    duration = durations if others else durations[0]
+    first.save(held, "gif", save_all=True, append_images=others, duration=duration, loop=0)
     write_atomic(stem.with_name(f"{stem.name}.gif"), partial(_put, held.getvalue()))
 
 
@@ -52,11 +54,3 @@ def write_frames(stem: Path, clip: Frames) -> None:
 
 def _put(content: bytes, path: Path) -> None:
     path.write_bytes(content)
-
-
-WRITERS: dict[str, Callable[[Path, Frames], None]] = {
-    "mp4": write_mp4,
-    "gif": write_gif,
-    "frames": write_frames,
-}
-"""By the name of the format; each raises a ConfigError where it cannot write."""

@@ -9,6 +9,7 @@ from typing import Any
 from pvvae import config as codec
 from pvvae.config.defaults import restricted
 from pvvae.run.folder import bound, is_run, read_config
+from pvvae.run.inputs import changed_inputs, in_words
 from pvvae.run.migrations import MIGRATED, migrate
 from pvvae.run.provenance_file import read_provenance
 from pvvae.study.outcomes import Outcome
@@ -18,7 +19,7 @@ from pvvae.study.spec.study import Study
 
 
 def why_another(cell: Trial) -> str:
-    """The first run of a cell that was made with another config, and in what; nothing if none."""
+    """The first run of a cell that has another config or changed inputs, and how; else nothing."""
     for stage, task in cell.runs.items():
         if "command" in task.plain or not is_run(task.folder):
             continue
@@ -28,6 +29,12 @@ def why_another(cell: Trial) -> str:
             return (
                 f"stage {stage}: {task.folder} was made with another config: {lines[0]}; move "
                 "it aside and give the study again"
+            )
+        # Runs of the study itself are known by their addresses.
+        if changes := [one for one in changed_inputs(task.folder) if not A_RUN.match(one.name)]:
+            return (
+                f"stage {stage}: since {task.folder} was made, {in_words(changes)}; give the "
+                "study another folder=..., or restore them"
             )
     return ""
 

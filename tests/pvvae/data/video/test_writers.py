@@ -5,10 +5,11 @@ import pytest
 from PIL import Image, ImageSequence
 
 from pvvae.data.video.video import read_video
-from pvvae.data.video.writers import WRITERS
+from pvvae.data.video.writers import write_frames, write_gif, write_mp4
 from pvvae.errors import ConfigError
 from tests.toy_clips import moving_pattern
 
+WRITERS = {"mp4": write_mp4, "gif": write_gif, "frames": write_frames}
 CLIP = moving_pattern(0, frames=5, size=50)[:, :32, :48]
 
 
@@ -25,7 +26,8 @@ def test_an_animation_shows_every_frame_without_end(tmp_path: Path) -> None:
     with Image.open(tmp_path / "a.b.gif") as image:
         assert image.info["loop"] == 0
         frames = [np.asarray(f.convert("RGB")).astype(int) for f in ImageSequence.Iterator(image)]
-        assert image.info["duration"] == 120  # 8 a second, in the hundredths that a GIF counts
+        lasts = sum(frame.info["duration"] for frame in ImageSequence.Iterator(image))
+        assert lasts == 620  # 8 frames a second, in the hundredths that a GIF counts
     assert len(frames) == 5
     assert np.abs(np.stack(frames) - CLIP).mean() < 4  # of 256
 

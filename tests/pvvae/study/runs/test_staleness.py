@@ -7,6 +7,8 @@ from typing import Any
 import pytest
 import yaml
 
+from pvvae.run.folder import read_config
+from pvvae.run.inputs import keep_inputs
 from pvvae.study.runs.staleness import why_another
 from pvvae.study.spec.entries import MeasureEntry, StageEntry
 from pvvae.study.spec.expansion import Trial, expand
@@ -63,6 +65,17 @@ def test_what_differs_is_named(cell: Trial, changes: dict[str, Any], said: str) 
         f"stage rebuilt: {cell.runs['rebuilt'].folder} was made with another config: {said}; "
         "move it aside and give the study again"
     )
+
+
+def test_a_run_on_clips_that_have_changed_is_named(cell: Trial, tmp_path: Path) -> None:
+    clips, task = tmp_path / "real" / "clip.npy", cell.runs["rebuilt"]
+    clips.parent.mkdir()
+    clips.write_bytes(b"one")
+    write(cell, real=str(clips.parent))
+    keep_inputs(task.folder, read_config(task.folder))
+    assert why_another(cell) == ""
+    clips.write_bytes(b"another")
+    assert f"the clips in {clips.parent} have changed" in why_another(cell)
 
 
 def test_a_run_on_another_run_is_named(cell: Trial) -> None:
