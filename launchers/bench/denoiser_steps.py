@@ -17,6 +17,7 @@ from pvvae.denoiser.loss import Noised, denoising_loss
 from pvvae.denoiser.rectified_flow import SamplerConfig, sample
 from pvvae.errors import ConfigError
 from pvvae.evaluation.timing.speed import now
+from pvvae.planning.mixed_precision import cast_parameters
 from pvvae.planning.storages import LiveStorages
 
 GROUPS = 5
@@ -82,7 +83,7 @@ def denoisings(
         return torch.randn(shape, generator=torch.Generator().manual_seed(0)).to(device)
 
     def denoising(network: nn.Module, x: Tensor, forward: Callable[..., Tensor]) -> Denoising:
-        network.to(device, dtype)
+        cast_parameters(network.to(device), dtype)
         return Denoising(
             network, forward, x, torch.optim.AdamW(network.parameters(), lr=RATE, fused=True)
         )

@@ -16,6 +16,7 @@ from pvvae.denoiser.online_latents import OnlineConfig
 from pvvae.distributed.slots import check_sharing
 from pvvae.engine import share_clips
 from pvvae.errors import ConfigError
+from pvvae.planning.mixed_precision import cast_parameters
 from pvvae.planning.vae_rehearsal import META, dtype_of, rehearse_recomputing
 from pvvae.pretrained.box import located
 from pvvae.pretrained.vae_folder import is_published
@@ -46,7 +47,7 @@ class DenoiserRehearsal:
             ConfigError: for a network without segments that shall be recomputed.
         """
         with META:
-            denoiser = config.denoiser.build().to(dtype_of(config.engine))
+            denoiser = cast_parameters(config.denoiser.build(), dtype_of(config.engine))
         check_sharing(denoiser, team=config.sequence_parallel)
         share_clips(denoiser, team=config.sequence_parallel, absent=True)
         rehearse_recomputing(denoiser, config.engine)
@@ -78,6 +79,7 @@ class DenoiserRehearsal:
             self.denoiser, drawn, self.config.loss, dtype=dtype_of(self.config.engine)
         )
         yield "forward"
+        yield "losses"  # a few elementwise operations, counted with the forward pass
         loss.backward()  # type: ignore[no-untyped-call]
         yield "backward"
 
