@@ -271,7 +271,9 @@ def _graphs(arguments: argparse.Namespace) -> int:
     if arguments.stream is None:
         graphs = whole_clip(backbone, config, size)
     else:
-        graphs = stream(backbone, config, size, later=arguments.stream)
+        graphs = stream(
+            backbone, config, size, later=arguments.stream, look_back=vae.config.trained_frames
+        )
     write_graphs(
         arguments.out,
         graphs,

@@ -65,7 +65,14 @@ def whole_clip(backbone: Backbone, config: BackboneConfig, size: Size) -> list[G
     ]
 
 
-def stream(backbone: Backbone, config: BackboneConfig, first: Size, *, later: int) -> list[Graph]:
+def stream(
+    backbone: Backbone,
+    config: BackboneConfig,
+    first: Size,
+    *,
+    later: int,
+    look_back: int | None = None,
+) -> list[Graph]:
     """Four graphs: encoder and decoder, each of the first chunk and of every later one.
 
     What a chunk must know of those before it goes out as ``kept_0`` ... and in, with the next
@@ -76,11 +83,14 @@ def stream(backbone: Backbone, config: BackboneConfig, first: Size, *, later: in
         config: that builds it, to find shapes without computing.
         first: size of the first chunk.
         later: frames of each later one.
+        look_back: the frames that ``backbone`` was limited to, if it was.
 
     Raises:
         ConfigError: if the backbone cannot stream, or never stops remembering more.
     """
     shapes = _shapes(config, first)
+    if look_back is not None:
+        shapes.look_back(look_back)
     encoder, decoder = backbone.encoder, backbone.decoder
     if not isinstance(encoder, Stream) or not isinstance(decoder, Stream) or not backbone.streams:
         raise ConfigError(f"--stream: {config.name} as configured cannot stream; leave it out")
