@@ -109,13 +109,21 @@ def _unwinding_at_sigterm() -> Iterator[None]:
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
 
+class _WithoutCommands(argparse.RawDescriptionHelpFormatter):
+    """Leaves out argparse's flat list of commands; the epilog has them in groups."""
+
+    def add_argument(self, action: argparse.Action) -> None:
+        if not isinstance(action, argparse._SubParsersAction):
+            super().add_argument(action)
+
+
 @functools.cache
 def parser() -> Parser:
     """All commands; made once, since a study reads a line of words for each of its runs."""
     whole = Parser(
         prog="pvvae",
         description=f"Train and use predictive video VAEs, and denoisers for them.\n\n{START}",
-        formatter_class=argparse.RawDescriptionHelpFormatter,
+        formatter_class=_WithoutCommands,
         allow_abbrev=False,
     )
     whole.add_argument("--version", action="version", version=f"pvvae {__version__}")
@@ -125,8 +133,6 @@ def parser() -> Parser:
     for name in COMMANDS:
         # By name: some commands give others, and must be able to import this file.
         importlib.import_module(f"launchers.commands.{name}").add(commands)
-    # argparse lists commands in one block, so the grouped list is the epilog instead.
-    commands.help = argparse.SUPPRESS
     summaries = {choice.dest: choice.help for choice in commands._choices_actions}
     whole.usage = "pvvae [-h] [--version] COMMAND ..."
     whole.epilog = "".join(_listed(group, summaries) for group in GROUPS)

@@ -112,10 +112,17 @@ def test_no_number_is_without_a_declared_range():
     assert len({(config, key) for config, key, _ in keys()}) > 150
 
 
+OFF_AT_ZERO = {"TubeConfig.heads", "TubeConfig.memory", "SamplerConfig.temperature"}
+OFF_AT_ZERO |= {"LossConfig.min_time", "LossConfig.weight_motion", "Config.channel_weighting"}
+"""Keys whose 0 turns a part, a weighting or the initial noise off."""
+
+
 def meaningful(config: type[Any], key: str, value: float) -> bool:
     if value in LOOSE.get(key, ()):
         return True
     name = f"{config.__name__}.{key}"
+    if value == 0 and name in OFF_AT_ZERO:
+        return True
     needed = NEEDED & {name, f"{config.__module__}.{name}"}
     return value == 0 and ((key in ZERO and not needed) or name in FIRST)
 

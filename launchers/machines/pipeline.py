@@ -98,7 +98,7 @@ def run_pipeline(path: Path, overrides: Sequence[str] = (), *, give: Give = give
 
 def _has_changed_inputs(command: Command) -> bool:
     """Whether a command's run was made of other weights or clips than there are now."""
-    if not isinstance(command, StageCommand):
+    if not isinstance(command, StageCommand) or not command.config.is_file():
         return False
     folder = program.run_folder(command.config, command.sets)
     return is_run(folder) and bool(changed_inputs(folder))

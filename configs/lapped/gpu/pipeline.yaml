@@ -5,7 +5,7 @@ result: report/lapped_gpu/index.html
 variables: {videos: null}
 commands:
   - pvvae data prepare {videos} data/mine --short-side 256 --store video
-  - pvvae train configs/lapped/gpu.yaml run=runs/lapped/gpu_pipeline/vae
+  - pvvae train configs/lapped/gpu/vae.yaml
   - pvvae train configs/lapped/gpu/latents.yaml
   - pvvae train configs/tube/gpu.yaml
   - pvvae train configs/lapped/gpu/samples.yaml

@@ -7,7 +7,8 @@ from html import escape
 import numpy as np
 
 from pvvae.data.video.video import Frames
-from pvvae.report.runs import curves, film
+from pvvae.report.runs import curves, film, generated
+from pvvae.report.runs.generated import MOST_SAMPLES as MOST_SAMPLES
 from pvvae.report.runs.player import NARROWEST, Screen, player
 from pvvae.report.runs.run_records import RunGroup
 from pvvae.report.runs.summary import name
@@ -94,6 +95,11 @@ def _reconstruction_card(key: str, index: int, truth: Frames, shown: Sequence[Ru
         f'<figure class="card">{player(key, input, made, observed=None, stills=())}'
         f"<figcaption>Clip {index + 1}</figcaption></figure>"
     )
+
+
+def samples(groups: Sequence[RunGroup]) -> str:
+    """The generated clips of all runs."""
+    return "".join(generated.samples(groups))
 
 
 def plots(groups: Sequence[RunGroup]) -> str:

@@ -34,9 +34,10 @@ class Balance(HTMLParser):
 def test_the_page_has_every_section_and_both_backbones(page: str) -> None:
     found = re.findall(r'<section id="(\w+)">', page)
     assert found == [
+        "samples",
+        "summary",
         "predictions",
         "reconstructions",
-        "samples",
         "comparison",
         "paper",
         "curves",
