@@ -1,5 +1,6 @@
 """Clips (T, H, W, 3), uint8, as files to look at: STEM.mp4, STEM.gif, STEM/0000.png and so on."""
 
+from collections.abc import Callable
 from functools import partial
 from io import BytesIO
 from pathlib import Path
@@ -25,6 +26,8 @@ def contact_sheet(clips: list[Frames]) -> Frames:
     return np.concatenate([np.concatenate(row, axis=2) for row in full], axis=1)
 
 
+MILLISECONDS = 1000 // SAMPLE_FPS
+"""Of a frame at the default rate."""
 FASTEST_GIF = 50
 """Frames a second; browsers slow down GIFs that ask for more."""
 
@@ -54,3 +57,11 @@ def write_frames(stem: Path, clip: Frames) -> None:
 
 def _put(content: bytes, path: Path) -> None:
     path.write_bytes(content)
+
+
+WRITERS: dict[str, Callable[[Path, Frames], None]] = {
+    "mp4": write_mp4,
+    "gif": write_gif,
+    "frames": write_frames,
+}
+"""By the name of the format; each raises a ConfigError where it cannot write."""

@@ -5,11 +5,10 @@ import pytest
 from PIL import Image, ImageSequence
 
 from pvvae.data.video.video import read_video
-from pvvae.data.video.writers import write_frames, write_gif, write_mp4
+from pvvae.data.video.writers import WRITERS
 from pvvae.errors import ConfigError
 from tests.toy_clips import moving_pattern
 
-WRITERS = {"mp4": write_mp4, "gif": write_gif, "frames": write_frames}
 CLIP = moving_pattern(0, frames=5, size=50)[:, :32, :48]
 
 

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from pvvae.report.runs import summary as summary_module
 from pvvae.report.runs.run_records import find_groups
 from pvvae.report.runs.summary import summary
 
@@ -15,7 +16,7 @@ def words(runs: Path) -> str:
 
 def test_the_first_words_say_what_was_trained_on_what_and_how_it_went(runs, monkeypatch):
     assert "FVD" not in words(runs)  # of 16 samples
-    monkeypatch.setattr("pvvae.report.runs.summary.HANDFUL", 16)
+    monkeypatch.setattr(summary_module, "HANDFUL", 16)
     text = words(runs)
     assert "cnn (0.41 million parameters) and vit (0.41 million parameters) are" in text
     assert "trained on the 96 clips of data/toy/train for 40 steps of images" in text
@@ -77,7 +78,7 @@ def test_clips_are_counted_by_latents_of_the_same_folder_alone(runs: Path, tmp_p
 
 
 def test_of_many_networks_only_the_best_are_named(runs, tmp_path, monkeypatch):
-    monkeypatch.setattr("pvvae.report.runs.summary.HANDFUL", 16)
+    monkeypatch.setattr(summary_module, "HANDFUL", 16)
     for i in range(4):
         shutil.copytree(runs / "vit", tmp_path / f"vit{i}")
     shutil.copytree(runs / "cnn", tmp_path / "cnn")
