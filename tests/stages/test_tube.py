@@ -28,6 +28,7 @@ def train_tube(config, *words):
 
 def test_it_learns_its_classes_and_the_page_opens_with_the_copies(capsys):
     sizes = ("denoiser.memory=16", "denoiser.memory_terms=2", "denoiser.num_classes=2")
+    sizes += ("time_shift=48", "sampler.time_shift=48")  # the recipe's shift of 4, at this size
     train_tube(
         "cpu", *sizes, "steps=120", "history=0.15", "optimizer.lr=0.02", "optimizer.warmup=5"
     )
