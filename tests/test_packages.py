@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from launchers import cli
+from launchers.machines.pipeline import read_pipeline
 from launchers.commands.configs import runnable_configs
 from pvvae import __version__
 from pvvae.data.video.video import write_video
@@ -83,15 +84,22 @@ def test_what_the_demonstration_suggests_runs_where_there_is_no_project(elsewher
     (elsewhere / "VIDEOS").mkdir()
     for i in range(3):
         write_video(elsewhere / f"VIDEOS/{i}.mp4", moving_squares(17 + i, 256, 320), fps=30)
-    fewer = [
-        "steps=1",
-        "data.buckets=[{frames: 17, height: 64, width: 64, batch: 1}]",
-        "held_out={clips: 1, frames: 17, height: 64, width: 64}",
-    ]
-    for line in cli.parse(["demo"]).then:
-        _, *words = line.split()
-        give(elsewhere, "fresh/bin/pvvae", *words, *(fewer if words[0] == "train" else ()))
-    assert (elsewhere / "runs/lapped/cpu/cnn/predictive/finished.json").is_file()
+    fewer = {
+        "vae.yaml": [
+            "steps=1",
+            "data.buckets=[{frames: 17, height: 64, width: 64, batch: 1}]",
+            "held_out={clips: 1, frames: 17, height: 64, width: 64}",
+            *("--processes", "1"),
+        ],
+        "cpu.yaml": ["steps=1", "batch=2", "validation_clips=1", "denoiser.memory=8"],
+        "samples.yaml": ["num=1", "sampler.steps=2"],
+    }
+    (line,) = cli.parse(["demo"]).then
+    _, _, pipeline, videos = line.replace("DIR", "VIDEOS").split()
+    for command in read_pipeline(ROOT / pipeline, [videos]).commands:
+        words = [word.removeprefix(f"{ROOT}/") for word in command.words]
+        give(elsewhere, "fresh/bin/pvvae", *words, *fewer.get(Path(words[1]).name, []))
+    assert "nearest training clip" in (elsewhere / "report/lapped_cpu/index.html").read_text()
 
 
 def namesakes(folder: Path) -> Path:
