@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from launchers import cli
-from launchers.machines.pipeline import read_pipeline
 from launchers.commands.configs import runnable_configs
+from launchers.machines.pipeline import read_pipeline
 from pvvae import __version__
 from pvvae.data.video.video import write_video
 from pvvae.run.folder import read_metrics
