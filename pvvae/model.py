@@ -1,4 +1,4 @@
-"""PV-VAE: a backbone whose encoder sees the past and whose decoder rebuilds past and future."""
+"""PV-VAE: the encoder sees only the past, and the decoder reconstructs past and future."""
 
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
@@ -12,8 +12,9 @@ from pvvae import seeding
 
 Pad = Literal["learnable", "gaussian", "repeat"]
 MARK = 5.0
-"""Last channel of a fresh vector that is added to repeated latents, so that a decoder can tell
-them from observed ones. Ours: five deviations of the prior, where hardly a latent lies."""
+"""Initial last channel of the vector that the ``repeat`` pad adds, so that the decoder can tell
+repeated latents from observed ones. We chose five standard deviations of the prior, which real
+latents hardly reach."""
 
 
 class LatentMask(NamedTuple):
@@ -28,7 +29,7 @@ class LatentMask(NamedTuple):
 
     @classmethod
     def of(cls, dropped: "int | Tensor | LatentMask") -> "LatentMask":
-        """A mask as it is, or the mask that drops so many groups."""
+        """Return a mask unchanged, or turn a number of dropped groups into a mask."""
         return dropped if isinstance(dropped, LatentMask) else cls(dropped)
 
     @property
@@ -42,7 +43,7 @@ class LatentMask(NamedTuple):
         return self.visible is not None or self.kept is not None
 
     def cells(self, shape: Sequence[int], device: torch.device) -> tuple[Tensor, Tensor]:
-        """Floats (B, 1, t, h, w) for ``shape`` (B, t, h, w): kept, and both kept and visible."""
+        """Two float masks (B, 1, t, h, w) for ``shape`` (B, t, h, w): kept; kept and visible."""
         observed = shape[1] - torch.as_tensor(self.dropped).view(-1, 1, 1, 1)
         kept = (torch.arange(shape[1]).view(-1, 1, 1) < observed).expand(*shape)
         chosen = self.visible if self.kept is None else self.kept
@@ -85,9 +86,10 @@ class PredictiveVAE(Network):
     """
 
     def __init__(self, backbone: Backbone, *, pad: Pad = "learnable") -> None:
-        """``pad`` stands in for a dropped group.
+        """``pad`` selects what replaces the latents of dropped groups.
 
-        One learnable vector, or noise, or the last observed group with such a vector added.
+        That is one learnable vector, Gaussian noise, or the last observed group plus a learnable
+        vector.
         """
         super().__init__()
         self.backbone = backbone
@@ -102,11 +104,11 @@ class PredictiveVAE(Network):
 
     @property
     def segments(self) -> tuple[nn.Module, ...]:
-        """The backbone's."""
+        """The backbone's segments, for activation checkpointing and compilation."""
         return self.backbone.segments
 
     def freeze_encoder(self) -> None:
-        """Train the decoder alone from here on (section 3.2, decoder fine-tuning)."""
+        """Freeze the encoder and the pad (section 3.2, decoder fine-tuning)."""
         self.encoder_frozen = True
         self.backbone.encoder.requires_grad_(False)
         if self.pad is not None:
@@ -124,17 +126,17 @@ class PredictiveVAE(Network):
 
         Args:
             x: pixels (B, C, T, H, W) in [-1, 1], T = 1 + n * stride.time.
-            dropped: number k of trailing groups to withhold, 0 <= k < t: one for the batch, which
-                saves the encoder's work on them, or (B,) one for each clip, which masks latents.
-                Or any :class:`LatentMask`.
+            dropped: number k of trailing groups to withhold, 0 <= k < t. An int applies to the
+                whole batch, and those groups are not encoded. With a tensor (B,), all groups are
+                encoded and the latents are masked. Any :class:`LatentMask` is accepted too.
             noise: standard normal (B, c, t, h, w), for the posterior and for a Gaussian pad; None
                 decodes the posterior mean.
-            pad_noise: the same for a Gaussian pad alone, where the posterior mean is decoded: see
+            pad_noise: noise for a Gaussian pad only, to use with the posterior mean: see
                 :meth:`draw_pad`.
 
         Returns:
-            Reconstruction (B, C, T, H, W), posterior mean and log-variance (B, c, t - k, h, w);
-            with one k for each clip they have all t groups, those beyond ``t - k`` undefined.
+            Reconstruction (B, C, T, H, W), posterior mean and log-variance (B, c, t - k, h, w).
+            With a k per clip these have all t groups, and those beyond ``t - k`` are undefined.
 
         Raises:
             ValueError: if ``dropped`` would leave nothing to encode, or a Gaussian pad lacks noise.
@@ -172,28 +174,28 @@ class PredictiveVAE(Network):
         return posterior, z, observed
 
     def latter_half(self, frames: int) -> tuple[int, int]:
-        """Groups to drop and frames left to see when the latter half is withheld (Figure 6).
+        """Dropped groups and observed frames when the second half is withheld (Figure 6).
 
         Raises:
-            ValueError: if ``frames`` is no valid length.
+            ValueError: if ``frames`` is not a valid clip length.
         """
         groups = self.backbone.latent_frames(frames)
         dropped = groups // 2
         return dropped, 1 + (groups - dropped - 1) * self.backbone.stride.time
 
     def draw_pad(self, x: Tensor, *, seed: int, clips: Sequence[int]) -> Tensor | None:
-        """Noise (B, c, t, h, w) for the Gaussian pad of clips that are looked at after training.
+        """Draw noise (B, c, t, h, w) for the Gaussian pad, for evaluation.
 
-        A decoder that learned with noise in place of the future has never seen zeros there
-        (section 4.4, Table 6), so what it predicts is measured with noise too.
+        A decoder trained with noise in place of the future has never seen zeros there (section 4.4,
+        Table 6), so its predictions are evaluated with noise too.
 
         Args:
             x: (B, C, T, H, W).
-            seed: of the evaluation.
-            clips: number of each clip, which with the seed decides its noise.
+            seed: the evaluation's seed.
+            clips: index of each clip. Its noise depends only on this and the seed.
 
         Returns:
-            None where the pad is learnable, and nothing is drawn.
+            The noise, or None if the pad is not Gaussian.
         """
         if self.pad is not None:
             return None
@@ -261,9 +263,10 @@ class PredictiveVAE(Network):
 
 
 def _last(latents: Tensor, observed: int | Tensor) -> Tensor:
-    """The last observed group (B, c, 1, h, w) of latents (B, c, t, h, w), without its gradient.
+    """The last observed group (B, c, 1, h, w) of latents (B, c, t, h, w), detached.
 
-    With it the encoder would learn latents that change little, and lose what moves.
+    With a gradient here, the encoder would learn latents that change little over time, and lose the
+    motion.
     """
     if isinstance(observed, int):
         return latents[:, :, observed - 1 : observed].detach()
@@ -272,7 +275,7 @@ def _last(latents: Tensor, observed: int | Tensor) -> Tensor:
 
 
 def _last_kept(latents: Tensor, kept: Tensor) -> Tensor:
-    """For each cell, the latest kept latent at its position, or zero; without its gradient."""
+    """For each cell, the latest kept latent at its position, or zero; detached."""
     group = torch.arange(kept.shape[2], device=kept.device)[:, None, None]
     last = torch.where(kept, group, -1).cummax(2).values.expand(-1, latents.shape[1], -1, -1, -1)
     return torch.where(last >= 0, latents.detach().gather(2, last.clamp(min=0)), 0.0)

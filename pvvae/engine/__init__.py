@@ -1,4 +1,4 @@
-"""The only part of the project that knows DeepSpeed."""
+"""The wrapper around DeepSpeed. No other package imports DeepSpeed."""
 
 from pvvae.engine.activation_checkpointing import LEVELS, Recomputed, recompute
 from pvvae.engine.compile import compile_static, compile_whole

@@ -1,4 +1,4 @@
-"""Activation checkpointing: what is inside a segment is computed twice, and never kept."""
+"""Activation checkpointing: recompute a segment's activations instead of storing them."""
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
@@ -13,10 +13,10 @@ from pvvae.errors import ConfigError
 
 
 def segments_of(network: nn.Module, *, why: str) -> tuple[nn.Module, ...]:
-    """The segments that ``network`` names.
+    """The modules that ``network`` lists as its segments.
 
     Raises:
-        ConfigError: if it names none; ``why`` is the key of the engine that needs them.
+        ConfigError: if it lists none. ``why`` is the engine setting to name in the message.
     """
     found = network.segments if isinstance(network, Network) else ()
     if not found:
@@ -31,22 +31,22 @@ Recomputed = Literal["none", "half", "all"]
 """Which segments are recomputed: none, every second one, or all."""
 
 LEVELS: tuple[Recomputed, ...] = ("none", "half", "all")
-"""From most memory and least work to the opposite."""
+"""In order of decreasing memory and increasing compute."""
 
 
 Around = Callable[[], AbstractContextManager[Any]]
 
 
 def recompute(network: nn.Module, level: Recomputed, *, again: Around = nullcontext) -> None:
-    """Keep only the inputs of ``network``'s segments until the backward pass.
+    """Store only the inputs of ``network``'s segments for the backward pass.
 
-    Changes ``forward`` of the modules in place, so that their names and hooks stay: ZeRO 3 gathers
-    the weights inside a segment for the first pass and again for the second.
+    Replaces each module's ``forward`` in place, which preserves names and hooks. ZeRO 3 gathers a
+    segment's weights for the forward pass, and again for the recomputation.
 
     Args:
-        network: that names its segments.
-        level: which of them.
-        again: makes what to run the second pass in.
+        network: must list its segments.
+        level: which segments to recompute.
+        again: returns a context manager for the recomputation to run in.
 
     Raises:
         ConfigError: if the network names no segments.
@@ -62,8 +62,8 @@ def _twice(forward: Callable[..., Any], again: Around) -> Callable[..., Any]:
     def run(*inputs: Any, **named: Any) -> Any:
         if not torch.is_grad_enabled():
             return forward(*inputs, **named)
-        # The reentrant form would silently freeze a network whose input has no gradient. Segments
-        # draw no random numbers, so there is no generator to keep.
+        # Reentrant checkpointing would silently give no gradients if the input needs none. Segments
+        # draw no random numbers, so the RNG state need not be saved.
         return checkpoint(
             forward,
             *inputs,

@@ -9,21 +9,20 @@ from torch import nn
 from pvvae.engine.activation_checkpointing import segments_of
 
 GRAPHS = 1024
-"""Graphs that torch may keep of one piece of code: one for each class of segment, size of its
-input, and training or not. Sizes are few (buckets x observed groups), but torch's own limit of 8 is
-fewer, and beyond it torch stops compiling with a warning and runs slowly from then on. Ours is out
-of reach."""
+"""Recompilation limit per function. We need one graph for each segment class, input shape and
+training mode. Shapes are few (buckets x observed groups), but exceed torch's default of 8, after
+which it warns and falls back to eager mode. This limit should never be reached."""
 
 
 def compile_segments(network: nn.Module) -> None:
     """Compile the forward pass of each of ``network``'s segments.
 
-    A whole network would be compiled anew for every resolution and number of dropped groups, and
-    ZeRO 3 would break its graph at every module. Segments are small, and equal ones share graphs.
-    Names of parameters stay: only ``forward`` changes.
+    A whole network would be recompiled for every resolution and number of dropped groups, and ZeRO
+    3 would break its graph at every module. Segments are small, and identical ones share graphs.
+    Only ``forward`` is replaced, so parameter names do not change.
 
-    Sizes are constants in a graph: with variables, torch 2.13 fails in the backward pass of a
-    convolution ("ValueRangeError: Invalid ranges [0:-1]").
+    Shapes are static: with dynamic shapes, torch 2.13 fails in the backward pass of a convolution
+    ("ValueRangeError: Invalid ranges [0:-1]").
 
     Raises:
         ConfigError: if the network names no segments.
@@ -40,10 +39,10 @@ def compile_static(function: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def compile_whole(network: nn.Module) -> None:
-    """Compile the forward pass of a network that only runs forward, at sizes that stay.
+    """Compile a network for inference at fixed input shapes.
 
-    On a GPU its kernels are recorded as a CUDA graph and started all at once; a pass then writes
-    its result where the last one did, so a result that is kept must be copied.
+    On a GPU this uses CUDA graphs. Each call then overwrites the previous output, so copy any
+    output that you keep.
     """
     network.forward = torch.compile(  # type: ignore[method-assign]
         network.forward, dynamic=False, mode="reduce-overhead"
@@ -51,10 +50,10 @@ def compile_whole(network: nn.Module) -> None:
 
 
 def leave_hooks_out(network: nn.Module) -> None:
-    """Run the hooks by which ZeRO 3 gathers weights as they are, once an engine has added them.
+    """Exclude ZeRO 3's weight-gathering hooks from compilation, after DeepSpeed has added them.
 
-    Else torch compiles them as well, down to DeepSpeed's counters, and does so again when those
-    change, or fails (torch 2.13, DeepSpeed 0.19.8).
+    Otherwise torch traces them, including DeepSpeed's counters, and either recompiles whenever
+    those change or fails (torch 2.13, DeepSpeed 0.19.8).
     """
     for module in network.modules():
         for hooks in (module._forward_pre_hooks, module._forward_hooks):

@@ -1,4 +1,4 @@
-"""One network with its optimizer and moving average, sharded by ZeRO."""
+"""One network with its optimizer and exponential moving average (EMA), sharded by ZeRO."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
@@ -23,10 +23,10 @@ from pvvae.run.fragments import AVERAGE, WEIGHT, Fragment, FragmentReader, write
 
 
 class Engine:
-    """Forward, backward and step of one network.
+    """Forward pass, backward pass and optimizer step of one network.
 
-    Two networks are two engines. Never backpropagate through one engine's output into another's
-    graph: cut the graph and use the other network itself (see ``objective.frozen``).
+    Each network has its own engine. Never backpropagate through two engines at once: detach the
+    tensor between them, and call the second network directly (see ``objective.frozen``).
     """
 
     def __init__(
@@ -42,11 +42,11 @@ class Engine:
         Args:
             network: with its initial weights, equal on all processes.
             config: sharding and precision.
-            optimizer: AdamW's constants.
-            accumulation: backward passes of this process in one step.
+            optimizer: AdamW's hyperparameters.
+            accumulation: backward passes per step on this process.
 
         Raises:
-            ConfigError: for a precision that this GPU has not.
+            ConfigError: if the GPU does not support the precision.
         """
         check_precision(config)
         trainable = [p for p in network.parameters() if p.requires_grad]
@@ -59,7 +59,7 @@ class Engine:
         )
         self.config = config
         self.trained = sum(p.numel() for p in trainable)
-        """Elements that are trained, over all processes."""
+        """Number of trainable parameters, before sharding."""
         if config.compile:
             compile_segments(network)
         recompute(network, config.activation_checkpointing)
@@ -81,16 +81,16 @@ class Engine:
 
     @property
     def network(self) -> nn.Module:
-        """The network itself, without the engine's hooks on its output."""
+        """The underlying module, without the hooks that the engine puts on its output."""
         return self._engine.module  # type: ignore[no-any-return]
 
     @property
     def dtype(self) -> torch.dtype:
-        """What the network computes in."""
+        """The compute precision."""
         return torch.bfloat16 if self.config.precision == "bf16" else torch.float32
 
     def __call__(self, *inputs: Any) -> Any:
-        """Run the network on what its ``forward`` takes."""
+        """Run the network's forward pass through DeepSpeed."""
         return self._engine(*inputs)
 
     def backward(self, loss: Tensor) -> None:
@@ -102,16 +102,17 @@ class Engine:
         self._engine.backward(loss)
 
     def step(self, *, lr: float) -> None:
-        """Count one backward pass; after the last one of the step, update the weights."""
+        """Call after each backward pass. Updates the weights after the step's last one."""
         norm = self._step(lr)
         if norm is not None:
             self.gradient_norm = float(norm)
 
     def step_finite(self, *, lr: float) -> Tensor:
-        """Update the weights with a gradient that is known to be finite; returns its norm ().
+        """Update the weights with a gradient known to be finite, and return its norm (a scalar).
 
-        This does not wait for the GPU. The caller must read the norm before the next forward pass:
-        with overlap, ZeRO 3 gathers the new weights on a stream that waits for no other.
+        This does not synchronize with the GPU. The caller must do so, by reading the norm, before
+        the next forward pass: with overlap, ZeRO 3 gathers the new weights on a CUDA stream that
+        does not wait for the update.
         """
         with self._gradients.known_finite():
             norm = self._step(lr)
@@ -119,13 +120,13 @@ class Engine:
         return torch.as_tensor(norm).to(distributed.device(), torch.float64).reshape(())
 
     def _step(self, lr: float) -> Tensor | float | None:
-        """Count one backward pass; the gradient's norm if it was the last of the step."""
+        """Advance gradient accumulation. At its end, update and return the gradient norm."""
         for group in self._optimizer.param_groups:
             group["lr"] = lr
         boundary = self._engine.is_gradient_accumulation_boundary()
         norm: Tensor | float | None = None
         if boundary and self.config.zero_stage == 0:
-            # DeepSpeed knows no norm here: plain AdamW, gradients whole on every process.
+            # DeepSpeed computes no norm under ZeRO 0, but every process has the full gradient.
             grads = [p.grad for p in self.network.parameters() if p.grad is not None]
             norm = torch.nn.utils.get_total_norm(grads)
         self._engine.step()
@@ -142,35 +143,35 @@ class Engine:
 
     @property
     def at_boundary(self) -> bool:
-        """Whether the last backward pass of a step is done or going on."""
+        """Whether the current backward pass is the last one of the step."""
         return bool(self._engine.is_gradient_accumulation_boundary())
 
     def gradient_square(self) -> Tensor:
-        """This process's part () of the squared norm of the step's whole gradient.
+        """This process's share of the squared gradient norm, a scalar.
 
-        Once the last backward pass is done; the sum over processes is the square itself.
+        Valid after the step's last backward pass. The shares sum to the full squared norm.
         """
         return self._gradients.square()
 
     def skip(self) -> None:
-        """Count the last backward pass of a step and forget its gradient; nothing else changes."""
+        """End the step and discard its gradient, without updating anything."""
         if self.config.zero_stage == 0 and self.config.precision == "fp32":
-            self._optimizer.step = lambda: None  # plain AdamW would take whatever there is
+            self._optimizer.step = lambda: None  # plain AdamW would apply a non-finite gradient
             self._engine.step()
             del self._optimizer.step
             return
-        # Every other optimizer refuses a gradient that is not finite, and cleans up after itself.
+        # All other optimizers skip a non-finite gradient and reset their own state.
         with self._gradients.forced_overflow():
             self._engine.step()
         assert not self._engine.was_step_applied()
 
     def elements(self) -> dict[str, int]:
-        """How many elements this process holds, padding included, by what they are."""
+        """Elements that this process holds of each kind of state, including padding."""
         state = {kind: sum(flat.numel() for flat in flats) for kind, flats in self._kept()}
         return {"network": self._sharding.network_elements(), **state}
 
     def weights(self, *, averaged: bool = False) -> dict[str, Tensor]:
-        """Whole fp32 weights on the CPU of the main process, empty elsewhere; a collective call."""
+        """Gather full fp32 weights on the main process's CPU; empty elsewhere. Collective."""
         if not averaged:
             return self._gather()
         with self.averaged():
@@ -178,7 +179,7 @@ class Engine:
 
     @contextmanager
     def averaged(self) -> Iterator[None]:
-        """Let the network have the averaged weights meanwhile, if any are kept; collective."""
+        """Temporarily swap in the EMA weights, if there are any; a collective call."""
         if self._average is None:
             yield
             return
@@ -189,11 +190,11 @@ class Engine:
             self._swap_average()
 
     def snapshot(self) -> Callable[[Path], list[Path]]:
-        """Copy this process's part; what is returned writes the copy into a folder, at any time.
+        """Copy this process's shard, and return a function that writes the copy to a folder.
 
-        The folder then holds the network, the optimizer's state and the average, to be taken up by
-        any number of processes under any ZeRO stage, see :mod:`pvvae.run.fragments`. The main
-        process has what is not trained; nothing else is gathered. A collective call.
+        Together the shards hold the weights, optimizer state and EMA, and can be loaded by any
+        number of processes under any ZeRO stage (see :mod:`pvvae.run.fragments`). The main process
+        adds frozen parameters and buffers. Nothing is gathered. A collective call.
         """
         kept = dict(self._kept())
         fragments = [
@@ -227,7 +228,7 @@ class Engine:
         self._sharding.copy_to_compute_weights()
 
     def _kept(self) -> Iterator[tuple[str, list[Tensor]]]:
-        """Kinds of values that make up the engine's state, each in its flat tensors."""
+        """Yield each kind of state (weights, AdamW's moments, EMA) with its flat tensors."""
         yield WEIGHT, self._sharding.weights()
         for kind in MOMENTS:
             yield kind, self._sharding.moments(kind)
@@ -272,32 +273,31 @@ class Engine:
 
 
 def _frozen_weights(network: nn.Module) -> dict[str, Tensor]:
-    """The frozen parameters as they are before an engine rounds them to bf16.
+    """Copy the frozen parameters before DeepSpeed casts them to bf16.
 
-    A decoder may draw a denoiser's latents if a digest of its encoder's bits says that this one
-    made them, and training the decoder alone must not change that.
+    A VAE may decode a denoiser's latents only if a hash of its encoder's weights matches the
+    encoder that made them. Fine-tuning the decoder must therefore preserve those weights exactly.
     """
     named = network.named_parameters()
     return {name: p.detach().float().cpu().clone() for name, p in named if not p.requires_grad}
 
 
 def step_all_or_none(rates: Mapping[Engine, float], *, losses: Iterable[Tensor]) -> bool:
-    """Count one backward pass of each engine; after the last one of a step, update all or none.
+    """Call after each backward pass. After the step's last one, update all engines or none.
 
-    They are updated if every process's losses and every engine's gradient are finite. One
-    all-reduce of a few numbers makes that one answer for all processes: ZeRO has summed gradients
-    over processes by then, so that what spoils one process's has spoilt all, but a loss can be
-    infinite where its gradient is not. Left to itself ZeRO 0 in fp32 takes any gradient, and the
-    others skip one engine without a word to the other.
+    The update happens only if all losses and gradients are finite on every process, which one small
+    all-reduce decides. Losses are checked too, because a loss can be infinite while its gradient is
+    finite. DeepSpeed's own handling is not enough: ZeRO 0 in fp32 applies any gradient, and the
+    other stages would skip one engine but update the other.
 
     A gradient whose squared norm overflows float32 counts as not finite.
 
     Args:
         rates: learning rate of each engine that has just done a backward pass.
-        losses: of the whole step on this process.
+        losses: this process's losses, accumulated over the step.
 
     Returns:
-        False if the step was skipped: no weight, moment or average has changed.
+        False if the step was skipped, leaving weights, optimizer state and EMA unchanged.
     """
     if not all(engine.at_boundary for engine in rates):
         for engine, rate in rates.items():

@@ -1,4 +1,4 @@
-"""Gradients handed to ZeRO complete and in one order, whatever each process's graph looks like."""
+"""Passing gradients to ZeRO in the same order on every process, even if their graphs differ."""
 
 from collections.abc import Callable
 from typing import Any
@@ -9,18 +9,18 @@ Reduce = Callable[..., None]
 
 
 class OrderedReduction:
-    """Between autograd and ZeRO: sorts what arrives, and names what does not.
+    """Reorders gradients between autograd and ZeRO, and reports parameters that got none.
 
-    ZeRO 2 and 3 (and 1 with overlap) put gradients into a bucket as autograd delivers them and sum
-    buckets over processes element by element, so they silently add up gradients of *different*
-    parameters when two processes' graphs differ (seen on DeepSpeed 0.19.8; reading it, 3 sorts
-    within a bucket only). Ours do differ: with one drop per batch a process may encode a single
-    group, whose convolutions run in 2D, while its neighbour encodes five. So each gradient waits
-    until those before it, in reversed order of definition, have gone.
+    ZeRO 2 and 3 (and 1 with overlap) fill buckets in the order in which autograd delivers
+    gradients, then sum the buckets elementwise over processes. If the processes' graphs differ,
+    this silently adds gradients of *different* parameters (seen on DeepSpeed 0.19.8; by its source,
+    ZeRO 3 sorts only within a bucket). Our graphs do differ: one process may encode a single group,
+    with 2D convolutions, while another encodes five. So gradients are held back and released in
+    reverse order of parameter definition.
     """
 
     def __init__(self, network: nn.Module) -> None:
-        """Watch the parameters of ``network`` that are trained; before DeepSpeed adds its hooks."""
+        """Hook ``network``'s trainable parameters. Must run before DeepSpeed adds its hooks."""
         trained = [(name, p) for name, p in network.named_parameters() if p.requires_grad]
         self._names = [name for name, _ in reversed(trained)]
         self._parameters = [p for _, p in reversed(trained)]
@@ -33,8 +33,8 @@ class OrderedReduction:
             )
 
     def attach(self, engine: Any, optimizer: Any) -> None:
-        """Stand between a DeepSpeed engine's hooks and its optimizer's buckets."""
-        # The hooks of ZeRO 1 and 2 end in the first of these, those of ZeRO 3 in the second.
+        """Intercept the calls by which DeepSpeed's hooks put gradients into buckets."""
+        # ZeRO 1 and 2 call the first of these methods, ZeRO 3 the second.
         for name in ("process_gradients", "reduce_ready_partitions_and_remove_grads"):
             if hasattr(optimizer, name):
                 setattr(optimizer, name, self._sorted(getattr(optimizer, name)))

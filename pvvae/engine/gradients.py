@@ -13,14 +13,14 @@ from pvvae.engine.overriding import overridden
 
 
 class Gradients:
-    """The reduced gradient of one network, as one process holds it."""
+    """This process's shard of one network's reduced gradient."""
 
     def __init__(self, network: nn.Module, optimizer: Any) -> None:
         """Find the gradient of ``network`` in DeepSpeed's ``optimizer``."""
         self._network, self._optimizer = network, optimizer
 
     def square(self) -> Tensor:
-        """This process's part () of the squared norm; the sum over processes is the square."""
+        """This process's share of the squared norm, a scalar. The shares sum to the total."""
         norms, holders = self._norms()
         if not norms:  # a process that holds no part of a small network
             return torch.zeros((), device=distributed.device())
@@ -28,24 +28,24 @@ class Gradients:
 
     @contextmanager
     def forced_overflow(self) -> Iterator[None]:
-        """Make ZeRO find something that is not finite, and nothing left of it afterwards."""
+        """Fill the gradients with NaN so that ZeRO skips the step, and zero them afterwards."""
         gradients, _ = self._held()
         for gradient in gradients:
             gradient.fill_(torch.nan)
         if self._offloaded:
-            norms = self._optimizer.norm_for_param_grads  # what it looks at instead
+            norms = self._optimizer.norm_for_param_grads  # checked instead when offloading
             for key, norm in norms.items():
                 norms[key] = torch.full_like(norm, torch.nan)
         yield
-        for gradient in gradients:  # used again: ZeRO 3 never writes to their padding
+        for gradient in gradients:  # the buffers are reused, and ZeRO 3 never clears their padding
             gradient.zero_()
 
     @contextmanager
     def known_finite(self) -> Iterator[None]:
         """Turn off ZeRO's own overflow checks, for a gradient that has been checked already.
 
-        Each of them waits for the GPU, and DeepSpeed has a setting for only the first. A version
-        that renames them just keeps checking.
+        Each check synchronizes with the GPU, and DeepSpeed has a setting for only the first. If a
+        later version renames them, they simply stay on.
         """
         checks = {
             "is_invalid_grad_norm": lambda norm: False,
@@ -62,7 +62,8 @@ class Gradients:
 
     @property
     def _offloaded(self) -> bool:
-        """ZeRO 1 and 2 say it by the first name, 3 by the second."""
+        """Whether the optimizer is offloaded. ZeRO 1 and 2 use the first attribute, 3 the
+        second."""
         optimizer = self._optimizer
         return bool(
             getattr(optimizer, "cpu_offload", False)
@@ -70,15 +71,15 @@ class Gradients:
         )
 
     def _norms(self) -> tuple[list[Tensor], int]:
-        """Norms of the parts held, and how many processes hold the same."""
-        if self._offloaded:  # the gradient is on its way to the CPU; its norms were taken before
+        """Norms of this process's gradient shards, and the number of processes with a copy."""
+        if self._offloaded:  # the gradient is being copied to the CPU; use the norms from before
             found = self._optimizer.norm_for_param_grads.values()
             return [norm.float() for norm in found], 1
         gradients, holders = self._held()
         return [torch.linalg.vector_norm(g, dtype=torch.float32) for g in gradients], holders
 
     def _held(self) -> tuple[list[Tensor], int]:
-        """Reduced gradients held by this process, and how many processes hold the same."""
+        """This process's reduced gradients, and the number of processes with a copy."""
         parts = getattr(self._optimizer, "averaged_gradients", None)
         if parts is not None:  # ZeRO 1 to 3
             return [g for group in parts.values() if group is not None for g in group], 1

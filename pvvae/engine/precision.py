@@ -1,4 +1,4 @@
-"""What a GPU computes in."""
+"""Checking that the GPU supports the chosen precision."""
 
 import torch
 
@@ -7,13 +7,13 @@ from pvvae.errors import ConfigError
 
 
 def check_precision(config: EngineConfig) -> None:
-    """Refuse bf16 on a GPU that only imitates it.
+    """Reject bf16 on a GPU that only emulates it.
 
-    Such a GPU (before Ampere) stores bf16, but cuDNN has no convolutions for it there: torch's own
-    take many times as long, and more memory.
+    GPUs before Ampere can store bf16, but cuDNN has no bf16 convolutions for them. torch's fallback
+    is many times slower and needs more memory.
 
     Raises:
-        ConfigError: saying what to train in.
+        ConfigError: with the settings for training in fp32.
     """
     if config.precision != "bf16" or not torch.cuda.is_available():
         return

@@ -25,9 +25,9 @@ from pvvae.run.process_lifetime import follow_lifeline
 
 
 def bare_engine(network: nn.Module, *, config: EngineConfig, optimizer: OptimizerConfig) -> Any:
-    """DeepSpeed's own engine of ``network``, one backward pass a step: what benches compare with.
+    """A plain DeepSpeed engine without gradient accumulation, as a baseline for benchmarks.
 
-    It has no average, no order of gradients and no check of what is finite.
+    It has no EMA, no gradient ordering and no ``step_all_or_none``.
     """
     trained = [p for p in network.parameters() if p.requires_grad]
     settings = deepspeed_settings(
@@ -44,8 +44,8 @@ TIMEOUT = datetime.timedelta(minutes=30)
 """How long a collective may wait. DeepSpeed's was 30 minutes until 0.19.6 made it 10, which a
 checkpoint of a large model on a busy file system can exceed."""
 TIMEOUT_STEPS = 3
-"""A collective may also wait this many longest steps, so that the hang watches, which write stack
-traces after one and two, come first."""
+"""The timeout is at least this many times the longest allowed step, so that the hang watchdogs,
+which write stack traces after one and two, fire first."""
 _timeout = TIMEOUT
 
 
@@ -55,11 +55,11 @@ def collective_timeout() -> datetime.timedelta:
 
 
 NO_GPU = ("", "-1", "NoDevFiles")
-"""What CUDA_VISIBLE_DEVICES is where no GPU is wanted; the last is Slurm's word."""
+"""Values of CUDA_VISIBLE_DEVICES that select no GPU. Slurm sets the last one."""
 
 
 def start(*, longest_step: float | None = None) -> None:
-    """Join the process group that a launcher described in the environment; alone without one.
+    """Join the process group that the launcher set up, or form a group of one without a launcher.
 
     Args:
         longest_step: seconds that a step may take; a long one extends the timeout of collectives.
@@ -86,7 +86,7 @@ def start(*, longest_step: float | None = None) -> None:
     if "RANK" in os.environ:
         dist.init_process_group(backend, timeout=_timeout)
     else:
-        os.environ["LOCAL_RANK"] = "0"  # DeepSpeed insists on a launcher's word
+        os.environ["LOCAL_RANK"] = "0"  # DeepSpeed requires it even without a launcher
         dist.init_process_group(backend, store=HashStore(), rank=0, world_size=1)
     deepspeed.init_distributed(dist_backend=backend, timeout=_timeout, verbose=False)
     # ZeRO communicates in a copy of the world group, which DeepSpeed would create with the
@@ -95,11 +95,11 @@ def start(*, longest_step: float | None = None) -> None:
 
 
 def _check_gpus() -> None:
-    """Refuse a CPU in the place of GPUs: most often the driver is too old for torch's CUDA."""
+    """Fail instead of silently using the CPU. Usually the driver is too old for torch's CUDA."""
     given = os.environ.get(VISIBLE)
     if given in NO_GPU or on_cpu() or torch.cuda.is_available():
         return
-    if given is None and not torch.cuda.device_count():  # by the driver, however old it is
+    if given is None and not torch.cuda.device_count():  # counted by the driver, even an old one
         return
     where, whose = ("", "this machine's") if given is None else (f"{VISIBLE}={given}: ", "these")
     raise ConfigError(
@@ -109,12 +109,13 @@ def _check_gpus() -> None:
 
 
 def pretend(processes: int) -> None:
-    """Be process 0 of a group of ``processes``, of which the others do not exist.
+    """Act as rank 0 of a fake group of ``processes``, for dry runs.
 
-    Collectives return at once, with this process's own values where the others' belong. So sizes
-    are right and numbers mean nothing; a collective that only some processes call goes unnoticed.
+    Collectives return immediately, with this process's values in place of the others'. Shapes are
+    therefore right but values are meaningless, and a collective that only some processes call goes
+    unnoticed.
     """
-    # Shipped with torch for such rehearsals (torchtitan uses it too), if under "testing".
+    # torch ships this for dry runs, although under "testing"; torchtitan uses it too.
     from torch.testing._internal.distributed.fake_pg import FakeStore
 
     logging.getLogger("DeepSpeed").setLevel(logging.ERROR)
@@ -126,13 +127,13 @@ def pretend(processes: int) -> None:
 
 
 def _compile_nothing_unused() -> None:
-    """Keep DeepSpeed from preparing to compile what no training here calls."""
-    # A C++ operator for inference_all_reduce alone: half a minute, and a lock file that a killed
-    # build leaves behind. Left to itself DeepSpeed asks compilers, once a process, what of all its
-    # operators they could build, and on a GPU without CUDA's says so of each.
+    """Stop DeepSpeed from building or importing features that we never use."""
+    # This C++ operator serves only inference_all_reduce. Building it takes half a minute, and a
+    # killed build leaves a lock file. Setting the table also stops every process from probing the
+    # compilers for all operators, with a warning for each on a GPU machine without nvcc.
     deepspeed.ops.__compatible_ops__ = {"deepspeed_shm_comm": False}
-    # Its engines ask whether the optimizer is Muon, and importing that decorates functions with
-    # torch.compile, for which all of inductor is imported: seconds of every process.
+    # DeepSpeed imports its Muon optimizer for a type check. That module uses torch.compile as a
+    # decorator, which imports inductor and costs every process several seconds.
     decorator, compiler.compile = compiler.compile, lambda: lambda function: function
     try:
         importlib.import_module("deepspeed.runtime.zero.muon.original_muon")
@@ -141,7 +142,7 @@ def _compile_nothing_unused() -> None:
 
 
 def stop() -> None:
-    """Leave the process group, when all processes do; a collective call."""
+    """Destroy the process group; a collective call."""
     if dist.is_initialized():
         distributed.barrier()  # a process that exits first closes the others' connections
         dist.destroy_process_group()

@@ -1,4 +1,4 @@
-"""DeepSpeed's engine, made to send each gradient to the process that keeps it alone."""
+"""A DeepSpeed engine that sends each gradient shard only to the process that owns it."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -11,13 +11,13 @@ from torch import nn
 
 
 class ReducingEngine(DeepSpeedEngine):  # type: ignore[misc]
-    """ZeRO 1 and 2 as their paper has them, in every precision (seen on DeepSpeed 0.19.8)."""
+    """Reduces gradients as the ZeRO paper does, also for ZeRO 1 in bf16 (DeepSpeed 0.19.8)."""
 
     def _do_optimizer_sanity_check(self, basic_optimizer: Any) -> str | None:
-        # For ZeRO 1 in bf16 DeepSpeed has an optimizer of its own, which sends the sum of all
-        # gradients to every process, though each needs its own part alone: twice the bytes. It
-        # ignores `overlap_comm`. The one of ZeRO 2, which ZeRO 1 has in any other precision and
-        # wherever it is offloaded, sums in fp32 too: losses are the same to the last bit.
+        # For ZeRO 1 in bf16, DeepSpeed picks a separate optimizer that all-reduces the full
+        # gradient, which doubles the traffic, and that ignores `overlap_comm`. Use the common ZeRO
+        # 1/2 optimizer instead, as DeepSpeed does in other precisions and with offloading. It also
+        # sums in fp32, and the losses are bitwise identical.
         chosen: str | None = super()._do_optimizer_sanity_check(basic_optimizer)
         return ZERO_OPTIMIZATION if chosen == BFLOAT16 else chosen
 
@@ -25,11 +25,11 @@ class ReducingEngine(DeepSpeedEngine):  # type: ignore[misc]
 def deepspeed_engine(
     network: nn.Module, trained: Sequence[nn.Parameter], settings: dict[str, Any]
 ) -> ReducingEngine:
-    """What ``deepspeed.initialize`` would make, but for how it reduces; the group must exist.
+    """Like ``deepspeed.initialize``, but with :class:`ReducingEngine`. Needs a process group.
 
     Args:
         network: with its initial weights.
-        trained: those of its parameters that are optimized.
+        trained: the parameters to optimize.
         settings: DeepSpeed's configuration.
     """
     return ReducingEngine(

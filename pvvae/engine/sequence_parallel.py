@@ -1,9 +1,9 @@
-"""Sequence parallelism: neighbouring processes share the tokens of one clip.
+"""Sequence parallelism: a team of consecutive processes splits the tokens of each clip.
 
-What all of a team hold whole has the same gradient on each of them: the true one. What a process
-computes with its own tokens has a part of a gradient, times the size of the team; the mean over
-processes, which ZeRO takes of all gradients, is then the true one, for parameters on either side.
-Hence the factors in the backward passes of :class:`_Split` and :class:`_Gather`.
+Outside the split blocks, every process of a team computes the same, full gradient. Inside them,
+each computes the gradient of its own tokens, multiplied by the team size. ZeRO's mean over
+processes then gives the right gradient for both kinds of parameters. This is the reason for the
+factors in the backward passes of :class:`_Split` and :class:`_Gather`.
 """
 
 from typing import Any, Protocol
@@ -18,24 +18,24 @@ from pvvae.engine.processes import collective_timeout
 
 
 class Team(Protocol):
-    """What one process can ask of those that it shares clips with; collective calls."""
+    """Collective operations among the processes that share a clip."""
 
     size: int
     rank: int
     """Rank of this process within its team."""
 
     def gather(self, x: Tensor) -> list[Tensor]:
-        """The ``x`` of every process of the team, by rank."""
+        """All-gather: the ``x`` of every process of the team, by rank."""
 
     def deal(self, parts: Tensor) -> Tensor:
-        """The part that each process has for this one, by rank; ``parts`` (P, ...) are for all."""
+        """All-to-all: send ``parts[i]`` of (P, ...) to rank i, and return the parts received."""
 
 
 class ProcessTeam:
     """Consecutive processes of the process group."""
 
     def __init__(self, size: int) -> None:
-        """Form all teams, for that is what torch asks of every process; a collective call."""
+        """Create all teams, which torch requires of every process; a collective call."""
         teams = dist.new_subgroups(size, timeout=collective_timeout())  # type: ignore[no-untyped-call]
         self._group: dist.ProcessGroup = teams[0]
         self.size, self.rank = size, self._group.rank()
@@ -53,7 +53,7 @@ class ProcessTeam:
 
 
 class AbsentTeam:
-    """Others that are not there, to count one process's work and memory: shapes are right."""
+    """A fake team for estimating one process's FLOPs and memory. Only the shapes are right."""
 
     rank = 0
 
@@ -68,15 +68,15 @@ class AbsentTeam:
 
 
 def share_clips(network: Shareable, *, team: int, absent: bool = False) -> None:
-    """Let each ``team`` consecutive processes compute clips together; a collective call.
+    """Turn on sequence parallelism in teams of ``team`` consecutive processes; a collective call.
 
     Args:
         network: before an engine shards it.
-        team: 1 changes nothing.
-        absent: this process is one of such a team, but alone: a rehearsal.
+        team: processes per team; 1 changes nothing.
+        absent: use a fake team, for planning.
 
     Raises:
-        ValueError: if the network cannot.
+        ValueError: if the network does not support it.
     """
     if team > 1:
         network.share(TeamTokens(AbsentTeam(team) if absent else ProcessTeam(team)))
@@ -101,13 +101,13 @@ class TeamTokens(TokenGroup):
         return moved.narrow(whole, 0, length)
 
     def _padded(self, x: Tensor, dim: int) -> Tensor:
-        """``x`` with zeros at the end of ``dim``, so that it divides."""
+        """``x`` zero-padded along ``dim`` to a multiple of the team size."""
         missing = -x.shape[dim] % self.processes
         return F.pad(x, [0, 0] * (x.ndim - 1 - dim) + [0, missing]) if missing else x
 
 
 class _Split(torch.autograd.Function):
-    """Own part forth, the whole gradient back."""
+    """Forward: take this process's chunk. Backward: all-gather the gradient."""
 
     @staticmethod
     def forward(ctx: Any, x: Tensor, dim: int, team: Team) -> Tensor:
@@ -120,7 +120,7 @@ class _Split(torch.autograd.Function):
 
 
 class _Gather(torch.autograd.Function):
-    """The whole forth, own part of the gradient back."""
+    """Forward: all-gather. Backward: take this process's chunk of the gradient."""
 
     @staticmethod
     def forward(ctx: Any, x: Tensor, dim: int, team: Team) -> Tensor:
@@ -133,7 +133,7 @@ class _Gather(torch.autograd.Function):
 
 
 class _Exchange(torch.autograd.Function):
-    """Parts along ``whole`` become parts along ``split``; gradients go the way back."""
+    """All-to-all from chunks along ``whole`` to chunks along ``split``; backward reverses it."""
 
     @staticmethod
     def forward(ctx: Any, x: Tensor, whole: int, split: int, team: Team) -> Tensor:
@@ -146,10 +146,10 @@ class _Exchange(torch.autograd.Function):
 
 
 def _own(x: Tensor, dim: int, team: Team) -> Tensor:
-    """A copy, so that the whole may be freed."""
+    """This process's chunk, copied so that the full tensor can be freed."""
     return x.chunk(team.size, dim)[team.rank].clone()
 
 
 def _exchange(x: Tensor, whole: int, split: int, team: Team) -> Tensor:
-    parts = torch.stack(x.chunk(team.size, split))  # (P, ...), the first for the first process
+    parts = torch.stack(x.chunk(team.size, split))  # (P, ...), by destination rank
     return torch.cat(team.deal(parts).unbind(), whole)

@@ -1,4 +1,4 @@
-"""DeepSpeed's config: every setting that matters, stated, because defaults have changed."""
+"""Optimizer and ZeRO settings, all explicit because DeepSpeed's defaults change."""
 
 import math
 from dataclasses import dataclass
@@ -20,14 +20,14 @@ class OptimizerConfig:
     eps: Annotated[float, Range(0.0, 1.0, above=True)] = 1e-8
     """Term added to AdamW's denominator; with 0, a zero gradient gives NaN."""
     weight_decay: Annotated[float, Range(0.0, 100.0)] = 0.0
-    """Decoupled weight decay of AdamW. The paper names none; 0 in Latte's public code and in
-    SSVAE's spirit of no extra pull."""
+    """Decoupled weight decay of AdamW. The paper gives none, and Latte's public code uses 0."""
     warmup: Step = 1_000
-    """Steps of linear warm-up: SSVAE's 1,000; the paper says only that there is one."""
+    """Steps of linear warm-up. The paper gives no length, so this is SSVAE's."""
     schedule: Literal["cosine", "constant"] = "cosine"
-    """What the learning rate does after the warm-up."""
+    """Learning rate schedule after the warm-up."""
     final_ratio: Share = 0.1
-    """Cosine ends at this part of ``lr``: "decayed by a factor of 10" (section 4.1)."""
+    """Final learning rate of the cosine schedule, as a fraction of ``lr``: "decayed by a factor of
+    10" (section 4.1)."""
 
     def __post_init__(self) -> None:
         check_ranges(self)
@@ -46,38 +46,39 @@ class OptimizerConfig:
 
 @dataclass(frozen=True, kw_only=True)
 class EngineConfig:
-    """How one network is sharded over the processes."""
+    """Sharding, precision and speed settings for training one network."""
 
     zero_stage: Literal[0, 1, 2, 3] = 2
     """What is sharded: 1 optimizer state, 2 also gradients, 3 also parameters."""
     precision: Literal["fp32", "bf16"] = "bf16"
     """Compute precision; bf16 keeps fp32 master weights in the optimizer."""
     gradient_clipping: Weight = 1.0
-    """Largest gradient norm, 0 for none. Open-Sora and LeanVAE clip their VAEs at 1."""
+    """Maximum gradient norm; 0 turns clipping off. Open-Sora and LeanVAE clip their VAEs at 1."""
     bucket_elements: Annotated[int, Range(1, 10**15)] = 200_000_000
-    """Elements reduced at once; a buffer of this size is held. Ours: 0.4 GB in bf16."""
+    """Size of the buffer in which gradients are reduced. Our default takes 0.4 GB in bf16."""
     persistent_elements: Annotated[int, Range(0, 10**15)] = 100_000
-    """ZeRO 3 leaves parameters below this size whole on every process: DeepSpeed's own default."""
+    """ZeRO 3 does not shard parameters smaller than this. The default is DeepSpeed's."""
     overlap: bool = False
-    """Send gradients while the backward pass goes on, which takes a second bucket; with zero_stage
-    1 during the last one of a step. Losses stay the same on CPUs; GPUs have not been tried. Off by
-    default: with zero_stage 1 and 2 DeepSpeed 0.19.8 hides little of it, since a GPU finishes all
-    its work before each part is sent; and older versions lost gradients in this way."""
+    """Overlap gradient reduction with the backward pass, at the cost of a second bucket. With
+    zero_stage 1 this applies only to a step's last backward pass. Losses are unchanged on CPUs; it
+    is untested on GPUs. Off by default: with zero_stage 1 and 2, DeepSpeed 0.19.8 synchronizes the
+    GPU before each bucket, so it gains little, and older versions lost gradients with it."""
     activation_checkpointing: Recomputed = "none"
-    """Segments of the network whose inside is computed again for the backward pass instead of kept:
-    none, half (every second) or all. `pvvae plan` shows what each costs and saves."""
+    """Segments whose activations are recomputed in the backward pass instead of stored: none, half
+    (every second one) or all. `pvvae plan` shows what each costs and saves."""
     compile: bool = False
-    """Compile each segment with torch.compile, once for each size of its input. Off by default: the
-    first steps take minutes, and what it gains on a GPU has not been measured. Under ZeRO 3 a graph
-    ends wherever weights are gathered. On a GPU, a VAE's LPIPS loss is compiled too."""
+    """Compile each segment with torch.compile, once per input shape. Off by default: the first
+    steps take minutes, and the gain on a GPU has not been measured. ZeRO 3 causes a graph break
+    wherever it gathers weights. On a GPU, a VAE's LPIPS loss is compiled too."""
     offload: Literal["none", "optimizer"] = "none"
-    """Keep fp32 weights, moments and average in the memory of the CPU, and take the optimizer's
-    step there. Saves memory of the GPU (`pvvae plan` says how much), costs time at every step."""
+    """Keep fp32 weights, optimizer state and EMA in CPU memory, and run the optimizer there. This
+    saves GPU memory (`pvvae plan` says how much), but slows every step."""
     ema_decay: Decay | None = None
-    """Decay of the averaged weights, None for no average. Latte: 0.9999 (its public code)."""
+    """Decay of the exponential moving average (EMA) of the weights; null keeps none. Latte's public
+    code uses 0.9999."""
     ema_warmup: bool = False
-    """Limit the average's decay to n / (n + 9) at update n, so that it covers about the last tenth
-    of the run and soon forgets the initial weights."""
+    """Limit the EMA's decay to n / (n + 9) at update n, so that it covers about the last tenth of
+    the run and soon forgets the initial weights."""
     autotune: bool | None = None
     """Let cuDNN time its convolution kernels for each new shape and keep the fastest. null is true
     unless ``deterministic``. This key and the next two apply to the whole training step: where a
@@ -115,7 +116,7 @@ class EngineConfig:
             )
 
     def decay_at(self, update: int) -> float:
-        """Decay of the averaged weights at the optimizer's ``update``, counted from 1."""
+        """EMA decay at the optimizer's ``update``, counted from 1."""
         assert self.ema_decay is not None
         return min(self.ema_decay, update / (update + 9)) if self.ema_warmup else self.ema_decay
 
@@ -128,28 +129,29 @@ def deepspeed_settings(
     accumulation: int,
     on_cpu: bool,
 ) -> dict[str, Any]:
-    """DeepSpeed's configuration.
+    """Translate our settings into DeepSpeed's config dictionary.
 
     Args:
-        config: ours.
-        optimizer: AdamW's constants; the learning rate is set at every step by us.
+        config: sharding and precision.
+        optimizer: AdamW's hyperparameters. ``Engine`` sets the learning rate at every step.
         elements: number of trainable parameters, an upper bound for buckets.
         accumulation: backward passes in a step.
-        on_cpu: pin no memory, which is for copies to a GPU.
+        on_cpu: turns off pinned memory, which only helps copies to a GPU.
     """
     bucket = min(config.bucket_elements, elements)
     bucket += bucket % 2  # ZeRO asserts an even size
     return {
-        # The batch size means nothing to the engine itself; our slots differ in theirs.
+        # A placeholder: the engine does not use it, and our micro-batches vary in size.
         "train_micro_batch_size_per_gpu": 1,
         "gradient_accumulation_steps": accumulation,
         "gradient_clipping": config.gradient_clipping,
         "steps_per_print": 10**9,
         "wall_clock_breakdown": False,
-        # Else it waits for the whole device around every pass, and for the next step's clips.
+        # This timer synchronizes the GPU around every pass, which also waits for prefetched clips.
         "timers": {"throughput": {"enabled": False}},
-        # torch's fused AdamW, on GPUs too: DeepSpeed's is compiled at first use, by all nodes at
-        # once and a compiler that many have not; and it counts steps at one parameter of many.
+        # Use torch's fused AdamW, also on GPUs. DeepSpeed's is compiled at first use, on all nodes
+        # at once, with a compiler that many lack. It also keeps its step count on only one of the
+        # parameters.
         "optimizer": {
             "type": "AdamW",
             "params": {
@@ -168,8 +170,8 @@ def deepspeed_settings(
             "stage": config.zero_stage,
             "contiguous_gradients": True,
             "reduce_scatter": True,
-            # DeepSpeed's default sends the sum of all gradients to every process, though each keeps
-            # its own part alone: twice the bytes.
+            # DeepSpeed's default sends all reduced gradients to every process, although each keeps
+            # only its shard. That doubles the traffic.
             "use_multi_rank_bucket_allreduce": False,
             "overlap_comm": config.overlap,
             "reduce_bucket_size": bucket,
@@ -182,5 +184,5 @@ def deepspeed_settings(
                 "pin_memory": not on_cpu,
             },
         },
-        "zero_force_ds_cpu_optimizer": False,  # torch's AdamW may be offloaded as well
+        "zero_force_ds_cpu_optimizer": False,  # allows offloading with torch's AdamW
     }

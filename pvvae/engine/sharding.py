@@ -10,24 +10,24 @@ from torch import Tensor, nn
 from pvvae import distributed
 
 MOMENTS = ("exp_avg", "exp_avg_sq")
-"""AdamW's state of an element, as torch names it."""
+"""torch's names for AdamW's first and second moments."""
 
 
 @dataclass(frozen=True)
 class Place:
-    """A stretch of one flattened parameter, and where this process optimizes it."""
+    """A slice of one flattened parameter, and its location in this process's flat tensors."""
 
     name: str
     start: int
-    """First element of the stretch in the flattened parameter."""
+    """Start of the slice in the flattened parameter."""
     length: int
     flat: int
     """Which of the process's flat tensors holds it."""
     offset: int
-    """First element of the stretch in that tensor."""
+    """Start of the slice in that tensor."""
 
     def of(self, flats: list[Tensor]) -> Tensor:
-        """The stretch, (length,), as a view into one of ``flats``."""
+        """The slice, (length,), as a view into one of ``flats``."""
         return flats[self.flat].detach().view(-1).narrow(0, self.offset, self.length)
 
 
@@ -39,16 +39,16 @@ class Sharding:
         self._trained = {n: p for n, p in network.named_parameters() if p.requires_grad}
         self._optimizer, self._stage = optimizer, zero_stage
         self.places = list(self._places())
-        """What this process holds; with ZeRO 0 everything, on every process."""
+        """The slices that this process holds. Under ZeRO 0, every process holds everything."""
 
     @property
     def shapes(self) -> dict[str, torch.Size]:
-        """Shapes of the whole trained parameters."""
+        """Shapes of the trainable parameters before sharding."""
         sized = self._trained.items()
         return {n: p.ds_shape if self._stage == 3 else p.shape for n, p in sized}  # type: ignore[attr-defined]
 
     def network_elements(self) -> int:
-        """Trained elements that the network itself keeps between two passes."""
+        """Trainable elements that the module holds on this process between passes."""
         if self._stage < 3:
             return sum(p.numel() for p in self._trained.values())
         kept = self._trained.values()
@@ -77,7 +77,7 @@ class Sharding:
             self._state(flat)["step"].fill_(steps)
 
     def copy_to_compute_weights(self) -> None:
-        """Make the network compute with the weights that :meth:`weights` holds; collective."""
+        """Copy the fp32 master weights into the module's parameters; a collective call."""
         if self._stage == 3:
             self._spread_partitioned()
         elif self._stage > 0:
@@ -85,8 +85,8 @@ class Sharding:
 
     def _spread_partitioned(self) -> None:
         optimizer = self._optimizer
-        # A pass without a backward one leaves parameters gathered that the backward one would have
-        # used (within stage3_max_reuse_distance): the next step would use these old values.
+        # After a forward pass without a backward pass, some parameters are still gathered (those
+        # within stage3_max_reuse_distance), and the next step would use their old values.
         optimizer.parameter_offload.partition_all_parameters()
         for flat, half, group in zip(
             optimizer.fp32_partitioned_groups_flat,
@@ -97,20 +97,20 @@ class Sharding:
             half.data.copy_(flat.data)
             for partition, value in zip(group, optimizer.unflatten(half, group), strict=True):
                 partition.data = value.data
-        # Some have to be whole on every process between steps too.
+        # Persistent parameters must stay gathered between steps.
         whole = list(optimizer.persistent_parameters)
         if whole:
             whole[0].all_gather(whole)
-        # With overlap DeepSpeed gathers them on a stream of its own, which waits for no other.
+        # With overlap, DeepSpeed gathers on a separate CUDA stream that does not wait for this one.
         if torch.cuda.is_available():
             torch.cuda.current_stream().synchronize()
 
     def _state(self, flat: Tensor) -> dict[str, Any]:
-        # Its optimizer knows a flat tensor as the parameter that it updates.
+        # The inner optimizer's parameters are the flat tensors.
         inner = self._optimizer if self._stage == 0 else self._optimizer.optimizer
         state: dict[str, Any] = inner.state[flat]
-        if not state:  # AdamW makes it at its first step
-            state["step"] = torch.zeros((), device=flat.device)  # its fused kernel reads it there
+        if not state:  # AdamW creates it at its first step
+            state["step"] = torch.zeros((), device=flat.device)  # the fused kernel reads it there
             state |= {kind: torch.zeros_like(flat.detach()) for kind in MOMENTS}
         return state
 

@@ -30,27 +30,27 @@ from pvvae.training.monitoring.throughput import Wait, memory
 
 @dataclass(frozen=True, kw_only=True)
 class LoopConfig:
-    """How often things happen, in steps."""
+    """Intervals for logging, validation and checkpoints, and limits for non-finite steps."""
 
     log_every: Steps = 50
-    """Steps between log lines. Ours: a line a minute at the paper's size."""
+    """Steps between log lines. Our default gives about a line a minute at the paper's scale."""
     evaluate_every: Steps = 1_000
-    """Steps between validations. Ours: 50 points on the curve of a 50K-step stage."""
+    """Steps between validations. Our default gives 50 points on the curve of a 50K-step stage."""
     checkpoint_every: Steps = 1_000
-    """Steps between checkpoints. Ours: what a crash may cost, about a quarter of an hour at the
-    paper's size."""
+    """Steps between checkpoints. With our default, a crash loses at most about 15 minutes at the
+    paper's scale."""
     checkpoint_minutes: Positive | None = None
-    """Minutes after which the next line of the log brings a checkpoint too; null goes by steps
-    alone."""
+    """Also save a checkpoint at the first log line after this many minutes; null saves by steps
+    only."""
     keep_last: Count = 2
-    """Newest checkpoints that stay; the best on the held-out set stays as well."""
+    """Number of recent checkpoints to keep. The one with the best validation score is kept too."""
     max_skips: Count = 10
-    """Steps skipped in a row, as losses or gradients were not finite, after which the run goes back
-    to its newest checkpoint and on with other data. Ours: a bad clip or an overflow spoils one step
-    or two of different clips; ten in a row are the weights' fault."""
+    """Consecutive steps with non-finite losses or gradients after which the run rolls back to its
+    latest checkpoint and continues with different data. Our default: a bad clip or an overflow
+    affects one or two steps, while ten in a row point to the weights."""
     max_rollbacks: Number = 3
-    """Times a run may go back to one checkpoint before it gives up. Ours: when three different
-    streams of data fail from the same weights, something else is wrong."""
+    """Rollbacks to the same checkpoint before the run fails. Our default: if three different data
+    orders fail from the same weights, the data is not the cause."""
 
     def __post_init__(self) -> None:
         periods = {
@@ -66,48 +66,51 @@ class LoopConfig:
 
 
 class Trainer(Protocol):
-    """What the loop drives."""
+    """The interface that the loop needs from a VAE or denoiser trainer."""
 
     wait: Wait
-    """What the trainer has waited for data."""
+    """Time spent waiting for data."""
     work: Work
-    """What it has computed."""
+    """Record of the computation done, for FLOP/s."""
     quarantine: Quarantine
-    """Clips that it could not use."""
+    """Clips that could not be used."""
 
     def start(self, step: int, *, rollbacks: int) -> None:
-        """Get ready to take ``step`` next, with the data of a run after ``rollbacks`` rollbacks."""
+        """Position the data at ``step``. The data order depends on the number of ``rollbacks``."""
 
     def step(self, step: int) -> dict[str, Tensor] | None:
-        """Take one step; returns this process's part of each value, to be summed over processes.
+        """Take one step, and return this process's share of each logged value.
 
-        None, on all processes, if the step was skipped: something was not finite, nothing changed.
+        The loop sums the shares over processes. If a loss or gradient was not finite, the step
+        changes nothing and every process returns None.
         """
 
     def rates(self, step: int) -> dict[str, Any]:
-        """Values of ``step``, the last one, that are not means: learning rate, gradient norms."""
+        """Logged values that are not averaged over steps, such as the learning rate at ``step``."""
 
     def norms(self, step: int) -> dict[str, float]:
-        """Gradient norms of ``step``, the last one, equal on all processes; no collective call."""
+        """Gradient norms of the latest ``step``, equal on all processes. Not a collective call."""
 
     def evaluate(self, step: int) -> dict[str, float]:
-        """Held-out values after ``step`` steps; ``score`` ranks checkpoints (higher is better)."""
+        """Validation metrics after ``step`` steps; ``score`` ranks checkpoints (higher is
+        better)."""
 
     def snapshot(self) -> checkpoints.Write:
-        """Copy this process's part of a checkpoint; what is returned writes the copy."""
+        """Copy this process's part of a checkpoint, and return a function that writes the copy."""
 
     def load(self, folder: Path) -> None:
-        """Take up a checkpoint."""
+        """Restore the state from the checkpoint in ``folder``."""
 
 
 def run_loop(
     trainer: Trainer, run: Run, *, steps: int, config: LoopConfig, watch: MonitorConfig
 ) -> None:
-    """Train to ``steps`` from wherever the run folder stands.
+    """Train up to ``steps``, resuming from the run's latest checkpoint if it has one.
 
     Raises:
-        ConfigError: if steps are skipped again and again, a network is dead, or the disk is full.
-        Stopped: if it was asked to leave, and has saved.
+        ConfigError: if rollbacks do not cure non-finite steps, a network has stopped learning, or
+            the disk is full.
+        Stopped: after a stop request, once a checkpoint has been saved.
     """
     watching = Monitor(watch, folder=run.folder)
     window = watching.window(trainer.wait, trainer.work)
@@ -148,31 +151,31 @@ def run_loop(
             if done % config.log_every == 0 or done == steps:
                 writer.check()
                 means = window.close(replaced=_replaced(trainer, run, done, watch))
-                # A skipped step has no norms, and a resumed run knows none of those before.
+                # A skipped step has no norms, and earlier ones are not available after a resume.
                 rates = trainer.rates(done - 1) if skips == 0 else {}
                 times = window.times | memory() | note_ranks(run.folder, done, window.own)
                 run.log(done, "train", means | rates, times=times)
                 say(summary(done, steps, means, times))
                 end_if(dead.line(means, steps=config.log_every, done=done), run.folder)
                 bar.set_postfix(first(means, 4), refresh=False)
-            score = None  # of these weights, or none: a resumed run knows none of those before
+            score = None  # never reuse an earlier score: a resumed run would not have it
             if done % config.evaluate_every == 0 or done == steps:
                 score = _evaluate(trainer, run, done)
                 watching.alive(f"the evaluation after step {done}")
-            # None between skipped steps: there is nothing new, and a run that goes on from it would
-            # count those steps again.
+            # Do not save right after a skipped step: the weights have not changed, and resuming
+            # there would reset the count of consecutive skips.
             at_line = done % config.log_every == 0 and skips == 0
             saves = done % config.checkpoint_every == 0 and skips == 0
             if saves := saves or done == steps or (at_line and clock.due()):
                 clock.saved()
                 writer.save(done, write=_state(trainer, watching), facts={"score": score})
                 watching.alive(f"the checkpoint of step {done}")
-            # After every step: the next log line may be further away than a job's grace time.
+            # Check after every step: the next log line may come after the job's grace period.
             if skips == 0 and done < steps and stop_asked():
                 if not saves:
                     unlogged = window.snapshot(replaced=_replaced(trainer, run, done, watch))
                     state = _state(trainer, watching, unlogged)
-                    # No score: it must not become the best by that of an evaluation long ago.
+                    # No score, so that an old validation cannot make this the best checkpoint.
                     writer.save(done, write=state, facts={"score": None})
                 _leave(run, writer, done)
             window.begin()
@@ -181,7 +184,7 @@ def run_loop(
 
 
 def _replaced(trainer: Trainer, run: Run, done: int, watch: MonitorConfig) -> int:
-    """How many clips others stood in for, if any, since the last line of the log."""
+    """Number of unusable clips that were replaced since the last log line."""
     return trainer.quarantine.settle(run.folder, done, share=watch.max_unusable)
 
 
@@ -203,14 +206,14 @@ def _roll_back(
     *,
     config: LoopConfig,
 ) -> tuple[int, int]:
-    """Take up the newest checkpoint; the step to go on from, and how often the run went back.
+    """Load the latest checkpoint, and return its step and the total number of rollbacks.
 
-    The line that says so in metrics.jsonl is also what a resumed run counts.
+    The rollback is logged to metrics.jsonl, where a resumed run counts it.
 
     Raises:
-        ConfigError: if there is no checkpoint, or its weights have had their chances.
+        ConfigError: if there is no checkpoint, or it has been tried ``max_rollbacks`` times.
     """
-    # Reading all of a checkpoint to check it is enough work for one process.
+    # Verifying a checkpoint reads all of it, so only the main process does.
     found = distributed.from_main(lambda: checkpoints.newest(run.checkpoints, warn=say))
     skipped = f"{run.folder}: {config.max_skips} steps in a row up to step {done} were not finite"
     advice = (
@@ -234,9 +237,9 @@ def _roll_back(
 
 
 def _rollbacks(run: Run, step: int) -> tuple[int, int]:
-    """How often the run went back to ``step`` or before it, and to ``step``, on all processes."""
+    """Count rollbacks to ``step`` or earlier, and to exactly ``step``; a collective call."""
     steps = []
-    if distributed.is_main():  # the one that writes them
+    if distributed.is_main():  # only the main process writes the log
         steps = [line["step"] for line in read_metrics(run.folder, "rollback")]
     counts = (sum(at <= step for at in steps), steps.count(step))
     total, here = distributed.sum_(torch.tensor(counts, device=distributed.device())).tolist()
@@ -244,13 +247,13 @@ def _rollbacks(run: Run, step: int) -> tuple[int, int]:
 
 
 def _state(trainer: Trainer, watching: Monitor, *more: checkpoints.Write) -> checkpoints.Write:
-    """Copies of everything a checkpoint holds."""
+    """Copy all checkpoint state, and return a function that writes it."""
     parts = (trainer.snapshot(), watching.snapshot(), *more)
     return lambda folder: [path for write in parts for path in write(folder)]
 
 
 def _leave(run: Run, writer: checkpoints.Writer, done: int) -> NoReturn:
-    """End once the checkpoint is on disk and the trackers have sent their logs."""
+    """Raise ``Stopped`` once the checkpoint is on disk and the trackers have sent their logs."""
     writer.wait()
     distributed.barrier()  # the run folder stays locked until every process has written
     run.close()
@@ -259,8 +262,8 @@ def _leave(run: Run, writer: checkpoints.Writer, done: int) -> NoReturn:
 
 
 def _resume(trainer: Trainer, run: Run, watching: Monitor, window: LogInterval) -> tuple[int, int]:
-    """The step to go on from, and how often the run went back before it."""
-    # Reading all of a checkpoint to check it is enough work for one process.
+    """Load the latest checkpoint, if any; return its step and the number of rollbacks so far."""
+    # Verifying a checkpoint reads all of it, so only the main process does.
     found = distributed.from_main(lambda: checkpoints.newest(run.checkpoints, warn=say))
     if found is None:
         run.rewind(-1)
@@ -280,12 +283,12 @@ def write_snapshot(
     small: Mapping[str, Any],
     folder: Path,
 ) -> list[Path]:
-    """Write one process's files into ``folder``; the files.
+    """Write this process's part of a checkpoint, and return the paths of the files.
 
     Args:
-        engines: by name, what writes an engine's part into a folder.
-        small: plain data by file name, equal on all processes; the main one writes it.
-        folder: of the checkpoint.
+        engines: for each subfolder, the function that writes an engine's state into it.
+        small: JSON data by file name. It is equal on all processes, so only the main one writes it.
+        folder: the checkpoint's folder.
     """
     written = [path for name, write in engines.items() for path in write(folder / name)]
     for name, data in small.items() if distributed.is_main() else ():

@@ -45,22 +45,22 @@ class VAETrainingConfig(RunConfig):
     backbone: BackboneConfig
     """The network: encoder and decoder."""
     pad: Pad = "learnable"
-    """What stands in for a dropped group (Table 6: learnable 146.37, Gaussian 150.68 gFVD), in
-    training and wherever prediction is looked at. ``repeat`` is ours, for short trainings: the last
-    observed latent and a learnable vector, so that a fresh network repeats instead of guessing."""
+    """What replaces the latents of dropped groups, in training and when predicting (Table 6: gFVD
+    146.37 for learnable, 150.68 for gaussian). ``repeat`` is our addition for short runs: the last
+    observed latent plus a learnable vector, so that an untrained network starts by repeating."""
     init: str | None = None
-    """Run folder of the stage before, whose weights this one starts from; null is from scratch.
+    """Initial weights, usually the run folder of the previous stage; null trains from scratch.
 
-    Or a .safetensors file, of a VAE like this one or of an image VAE with its layout and 2D
-    kernels; or a folder that `pvvae export --format pretrained` wrote; or ``box:NAME``, of the
-    project's own box; or ``hub:OWNER/NAME``, which `pvvae push` sent; or a folder of others'
-    weights, where the backbone reads such, or Wan's single file. Fewer latent channels are
-    widened."""
+    Also accepts a .safetensors file of the same VAE, or of an image VAE with the same layout and 2D
+    kernels; a folder from `pvvae export --format pretrained`; ``box:NAME`` for a bundled model;
+    ``hub:OWNER/NAME`` for one uploaded with `pvvae push`; another project's weights folder, if the
+    backbone can read it; or Wan's single file. A VAE with fewer latent channels is widened.
+    """
     teacher: str | PeerConfig | None = None
     """A frozen VAE to distil into the backbone, named as ``vae`` is. Stage decoder_finetune keeps
     its encoder; the other stages train the backbone's encoder to match its latents."""
     weight_teacher: Weight | None = None
-    """Weight of the squared error to the teacher's latents; null is 1. Ours, not tuned."""
+    """Weight of the squared error to the teacher's latents; null is 1, which is not tuned."""
     data: DataConfig
     held_out: HeldOutConfig
     objective: ObjectiveConfig
@@ -68,8 +68,8 @@ class VAETrainingConfig(RunConfig):
     """The discriminator network; null trains without a GAN."""
     optimizer: OptimizerConfig = OptimizerConfig()
     discriminator_optimizer: OptimizerConfig = OptimizerConfig()
-    """Optimizer of the discriminator. The paper names none of its own; the generator's. Its warm-up
-    and decay are over the steps in which the discriminator learns: see
+    """Optimizer of the discriminator. The paper gives no separate settings, so the default is the
+    generator's. Warm-up and decay span only the steps in which the discriminator is trained: see
     :meth:`discriminator_rate`."""
     sequence_parallel: Count = 1
     """How many consecutive processes share a slot; the backbone divides each clip's tokens among
@@ -84,11 +84,11 @@ class VAETrainingConfig(RunConfig):
         check_ranges(self)
 
     def with_teacher_loss(self, *, freeze_encoder: bool) -> "VAETrainingConfig":
-        """This config with the loss on the teacher's latents, if there is an encoder to teach."""
+        """This config plus a loss on the teacher's latents, if the encoder is being distilled."""
         if self.teacher is None or freeze_encoder:
             return self
         weight = 1.0 if self.weight_teacher is None else self.weight_teacher
-        # The capital sorts it before transforms that change the size of the latents.
+        # The capital letter sorts it before transforms that change the size of the latents.
         loss = {"Teacher": TeacherLatentsConfig(teacher=self.teacher, weight=weight)}
         regularizers = {**(self.objective.regularizers or {}), **loss}
         return replace(self, objective=replace(self.objective, regularizers=dict(regularizers)))
@@ -100,17 +100,17 @@ class VAETrainingConfig(RunConfig):
         return path if path is not None and is_narrower(path, self.backbone) else None
 
     def discriminator_rate(self, step: int) -> float:
-        """Learning rate of the discriminator at ``step`` of the stage, once it learns.
+        """Learning rate of the discriminator at ``step`` of the stage.
 
-        Its schedule begins where it does: counted from the stage's own start, a discriminator that
-        joins at step 5,000 would take its first step at nearly the full rate, unwarmed.
+        Its schedule starts at its own first step. Otherwise a discriminator that joins at step
+        5,000 would start at nearly the full rate, without a warm-up.
         """
         start = self.objective.discriminator_start
         return self.discriminator_optimizer.rate(step - start, self.steps - start)
 
     @property
     def init_run(self) -> Path | None:
-        """The stage before, if weights come from one."""
+        """The run folder that ``init`` names; None if it names other weights or none."""
         if (
             self.init is None
             or self.init.partition("@")[0].endswith(ENDINGS)
@@ -130,10 +130,10 @@ class VAETrainingConfig(RunConfig):
         self.open(processes)
 
     def open(self, processes: int) -> "OpenedData":
-        """The data to train on, once everything has been checked.
+        """Check the config, and open the training and validation data.
 
         Raises:
-            ConfigError: naming the key or the folder that this many processes cannot use.
+            ConfigError: naming the key or folder that cannot be used with this many processes.
         """
         self.check_processes(processes)
         self.check_shapes()
@@ -150,7 +150,7 @@ class VAETrainingConfig(RunConfig):
         )
 
     def check_processes(self, processes: int) -> None:
-        """Refuse a number of processes that a step has no work for.
+        """Check that a step has enough clips for this many processes.
 
         Raises:
             ConfigError: naming the key.
@@ -159,9 +159,9 @@ class VAETrainingConfig(RunConfig):
         check_clips(most, processes, key="data.slots", team=self.sequence_parallel)
 
     def check_shapes(self) -> None:
-        """Refuse clips that do not fit a network, and processes that cannot share them.
+        """Check the clip shapes against the networks, the objective and sequence parallelism.
 
-        The discriminator is asked too: it may join hours after the start.
+        This includes the discriminator, which might otherwise fail hours into the run.
 
         Raises:
             ConfigError: naming the bucket, the network or ``sequence_parallel``.
@@ -187,7 +187,7 @@ class VAETrainingConfig(RunConfig):
                 discriminator.check_size(*size)
 
     def _check_objective(self, backbone: Backbone) -> dict[str, tuple[int, int]]:
-        """Refuse plugins that cannot work; return the smallest decoded frame of each bucket."""
+        """Check the plugins, and return the smallest decoded frame size of each bucket."""
         objective, decoded = self.objective, {}
         for i, bucket in enumerate(self.data.buckets):
             where = f"data.buckets[{i}]"
@@ -209,17 +209,17 @@ class VAETrainingConfig(RunConfig):
 
 @dataclass(frozen=True, kw_only=True)
 class OpenedData:
-    """What a stage trains on, and what it is measured on."""
+    """A stage's training and validation clips."""
 
     train: TrainingClips
     held_out: HeldOutClips | None
 
 
 def _check_before(run: Path, backbone: BackboneConfig) -> None:
-    """Refuse a stage before that is not there, and say how to do without, or has no such VAE.
+    """Check that the previous stage's run exists and trained this backbone.
 
     Raises:
-        ConfigError: if ``run`` is no run folder, or trained another backbone or none.
+        ConfigError: if ``run`` is not a run folder, or trained another backbone or none.
     """
     if not is_run(run):
         raise ConfigError(
@@ -230,7 +230,7 @@ def _check_before(run: Path, backbone: BackboneConfig) -> None:
 
 
 def build_vae(config: VAETrainingConfig) -> PredictiveVAE:
-    """The VAE with the weights a stage starts from."""
+    """Build the VAE, and load the weights that ``init`` names."""
     with torch.random.fork_rng(devices=[]):
         torch.manual_seed(seeding.key(config.seed, "weights", "vae"))
         vae = PredictiveVAE(config.backbone.build(), pad=config.pad)
@@ -244,7 +244,7 @@ def build_vae(config: VAETrainingConfig) -> PredictiveVAE:
 
 
 def build_discriminator(config: VAETrainingConfig) -> torch.nn.Module:
-    """The discriminator, taken over from the stage before if that had one of the same config."""
+    """Build the discriminator, with the previous stage's weights if its config is the same."""
     assert config.discriminator is not None
     with torch.random.fork_rng(devices=[]):
         torch.manual_seed(seeding.key(config.seed, "weights", "discriminator"))

@@ -1,4 +1,4 @@
-"""What a run fits to its training clips before step 1: its start and its baseline."""
+"""Fitting to the training clips before step 1: the initial weights and the PCA baseline."""
 
 from functools import cached_property
 from pathlib import Path
@@ -15,13 +15,14 @@ from pvvae.run.progress_bar import say
 
 
 class DataFit:
-    """The main process reads and fits, and all get its result. The methods are collective calls."""
+    """Fits on the main process and broadcasts the result. The methods are collective calls."""
 
     def __init__(self, backbone: Backbone, data: TrainingClips) -> None:
         self._backbone, self._data = backbone, data
 
     def initialise(self, saved: Path | None = None) -> None:
-        """Give the backbone its fitted start, unless a checkpoint in ``saved`` will replace it."""
+        """Fit the backbone's initial weights, unless a checkpoint in ``saved`` will replace
+        them."""
 
         def start() -> dict[str, Tensor]:
             # The training loop reports damaged checkpoints.

@@ -14,11 +14,11 @@ from pvvae.vae.losses.adversarial import Anchors, discriminator_loss, lecam
 from pvvae.vae.objective import ObjectiveConfig
 
 ANCHORS = "lecam.json"
-"""File of a checkpoint with LeCAM's averages, if it has any."""
+"""The checkpoint file that holds LeCAM's moving averages, if LeCAM is on."""
 
 
 class DiscriminatorTrainer:
-    """A discriminator, its engine and LeCAM's averages of what it has said."""
+    """A discriminator with its engine and LeCAM's moving averages of its logits."""
 
     def __init__(self, engine: Engine, objective: ObjectiveConfig) -> None:
         self.engine = engine
@@ -27,7 +27,7 @@ class DiscriminatorTrainer:
 
     @property
     def network(self) -> nn.Module:
-        """The network itself: the generator's losses run through it, and not through its engine."""
+        """The underlying module. The generator's loss must call this, not the engine."""
         return self.engine.network
 
     def backward(self, x: Tensor, recon: Tensor, *, weight: float) -> dict[str, Tensor]:
@@ -52,7 +52,7 @@ class DiscriminatorTrainer:
         return {name: value.detach() for name, value in values.items()}
 
     def update_anchors(self, values: dict[str, Tensor]) -> None:
-        """Average a step's logits in, if LeCAM is on; a collective call.
+        """Update LeCAM's moving averages, if LeCAM is on; a collective call.
 
         Args:
             values: this process's part of the step's mean ``logit_real`` and ``logit_fake``.
@@ -69,12 +69,12 @@ class DiscriminatorTrainer:
         return {} if self._anchors is None else {ANCHORS: asdict(self._anchors)}
 
     def load(self, folder: Path) -> None:
-        """Go on from a checkpoint: the engine's state, and the averages of LeCAM."""
+        """Restore the engine's state and LeCAM's averages from a checkpoint."""
         self.engine.load(folder / "discriminator")
         self.load_anchors(folder)
 
     def load_anchors(self, folder: Path) -> None:
-        """Go on from a checkpoint's averages of LeCAM alone; another stage's may have none."""
+        """Restore only LeCAM's averages. A checkpoint of another stage may have none."""
         path = folder / ANCHORS
         with expected_form(path):
             self._anchors = Anchors(**read_object(path)) if path.exists() else None

@@ -22,7 +22,7 @@ from pvvae.metrics.latent_spectrum import (
 
 @dataclass(frozen=True)
 class _Look:
-    """What one clip's normalised latents add."""
+    """One clip's contribution to the statistics of the normalised latents."""
 
     scatter: Tensor
     beyond: float
@@ -32,16 +32,16 @@ class _Look:
 
 @dataclass
 class HeldOutLatents:
-    """Latents of the clips that this process has looked at."""
+    """Latents of the clips that this process has validated."""
 
     _mine: dict[int, Posterior] = field(default_factory=dict)
 
     def keep(self, index: int, mean: Tensor, logvar: Tensor) -> None:
-        """Take the moments (1, c, t, h, w) of one clip."""
+        """Store the posterior mean and log-variance (1, c, t, h, w) of one clip."""
         self._mine[index] = Posterior(mean.float().cpu(), logvar.float().cpu())
 
     def numbers(self, count: int, *, team: int) -> dict[str, float]:
-        """Numbers of all ``count`` clips; a collective call.
+        """Statistics over all ``count`` clips; a collective call.
 
         Every channel of the posterior means is brought to the scale that Latte would see.
         ``latent_rank``: effective rank over channels; ``latent_sec``: SEC at rho = 0.25;
@@ -56,7 +56,7 @@ class HeldOutLatents:
         total = parts[0]
         for part in parts[1:]:
             total = total + part
-        # A space that has gone to NaN or to nothing still has numbers: NaN, or those of zeros.
+        # Collapsed or NaN latents must still give statistics: those of zeros, or NaN.
         deviation = torch.where(total.deviation > 0, total.deviation, 1.0)
         scale = LatentScale(
             mean=total.mean.tolist(),

@@ -1,7 +1,7 @@
-"""The objective (Eq. 1 and its plugins), for training, validation, plans and benchmarks.
+"""The VAE's loss (Eq. 1 and plugins), shared by training, validation, plans and benchmarks.
 
-A slot passes through ``draw_slot``, ``reconstruct``, ``Objective.slot_gradients`` and
-``Objective.backward_loss``, in that order.
+A slot (one micro-batch of a step) passes through ``draw_slot``, ``reconstruct``,
+``Objective.slot_gradients`` and ``Objective.backward_loss``, in that order.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -42,65 +42,68 @@ from pvvae.vae.plugins.masking import most_dropped as most_dropped
 
 @dataclass(frozen=True, kw_only=True)
 class ObjectiveConfig:
-    """Every weight of Eq. 1. The paper prints none of them; each default says where it is from."""
+    """The weights of Eq. 1. The paper gives no values, so each field names its default's source."""
 
     max_drop_ratio: Share = 1.0
     """Largest fraction of the groups after the first that is withheld; 0 trains a plain VAE. With
     ratio r, at most floor((G - 1) * r) groups are dropped. 1.0 is the paper's (section 4.1)."""
     drop: Literal["batch", "slot", "sample"] = "batch"
-    """Whether the number k of withheld groups is drawn per step (batch), slot or clip (sample). One
-    k for all clips of a step or of a slot, which saves encoding them, or one for each clip. Ours:
-    batch, since with r = 1 it saves 2 of 5 groups of encoder work on average, and processes with
-    slots of their own would wait for the one that drops least."""
+    """Whether the number k of withheld groups is drawn per step (batch), slot or clip (sample).
+    With a shared k, the dropped groups need not be encoded. Our default is batch: with r = 1 it
+    saves the encoder 2 of 5 groups on average, whereas with slot all processes would wait for the
+    one that drops least."""
     weight_rec: Weight = 10.0
-    """Weight of the reconstruction loss (lambda_rec). Ours: MSE is about 15 times smaller than the
-    L1 that peers pair with LPIPS at weight 1 (0.0024 against 0.035 at 32 dB), so 10 restores their
-    balance."""
+    """Weight of the reconstruction loss (lambda_rec). Our default: other VAEs pair an L1 loss with
+    LPIPS at weight 1, and the MSE is about 15 times smaller (0.0024 against 0.035 at 32 dB), so 10
+    roughly restores that balance."""
     weight_diff: Weight = 1.0
     """Weight of the temporal-difference loss relative to the MSE; 1 in Eq. 1."""
     weight_predicted: Weight | None = None
     """Weight of withheld pixels in all pixel losses; null is 1, as in Eq. 1. Their errors are many
-    times larger, and in a short run they drown the observed frames. Less than 1 also weakens how
-    much prediction shapes the latents. Logged losses are not weighted."""
+    times larger, and in a short run they dominate those of the observed frames. Less than 1 also
+    weakens how much prediction shapes the latents. Logged losses are not weighted."""
     weight_lpips: Weight = 1.0
     """Weight of the LPIPS loss (lambda_lpips), as in SSVAE, VidTok and WF-VAE."""
     lpips_net: Literal["vgg", "alex"] = "vgg"
     """Feature network of the LPIPS loss. VGG16 is what video VAEs train with (SSVAE, VidTok,
     CogVideoX)."""
     lpips_frames: Length | None = None
-    """Frames of each clip that LPIPS looks at, drawn anew each time; None is all of them."""
+    """Number of randomly chosen frames per clip on which LPIPS is computed; null uses all."""
     lpips_precision: Literal["fp32", "bf16"] | None = None
     """Precision of the LPIPS trunk in training steps; null is fp32. Validation and evaluation
     always use fp32."""
     weight_gan: Weight = 0.1
-    """Weight of the GAN loss (lambda_gan), before adaptive scaling. Ours, between Open-Sora's 0.05
-    and VidTok's 0.2."""
+    """Weight of the GAN loss (lambda_gan), before adaptive scaling. Our default lies between
+    Open-Sora's 0.05 and VidTok's 0.2."""
     gan_weighting: Literal["adaptive", "fixed"] = "adaptive"
-    """Scale the GAN gradient to the reconstruction's at the head (SSVAE, WF-VAE), or not.
+    """Adaptive matches the GAN's gradient norm at the last layer to the pixel losses'.
 
-    Public code takes norms process by process. A norm of parts is not the norm of their sum, so the
-    weight then depends on how a step is cut up. Ours sums the gradients over all slots of the step,
-    on all processes, and takes norms then. It needs every slot's reconstruction before the first
-    backward pass: free with one slot a process, one more forward pass of each with several."""
+    SSVAE and WF-VAE do this too, but public code takes the norms per process, so the weight depends
+    on how the batch is split. We first sum the gradients over all slots and processes. That needs
+    every slot's reconstruction before the first backward pass, which is free with one slot per
+    process, and costs an extra forward pass per slot otherwise.
+    """
     gan_loss: GanLoss = "hinge"
-    """What the two networks minimise: hinge in SSVAE, WF-VAE and Open-Sora."""
+    """Form of the adversarial loss. SSVAE, WF-VAE and Open-Sora use hinge."""
     weight_lecam: Weight = 0.0
-    """LeCAM on the discriminator's loss; 0 is off, as the paper names none. MAGVIT-v2: 0.001."""
+    """Weight of LeCAM regularization of the discriminator; 0 is off, as the paper mentions none.
+    MAGVIT-v2 uses 0.001."""
     lecam_decay: Decay = 0.999
-    """Decay of the average logits that LeCAM holds to; Open-Sora's for MAGVIT-v2."""
+    """Decay of LeCAM's moving averages of the logits, as in Open-Sora's MAGVIT-v2."""
     gan_start: Step = 5_000
     """Step of this stage from which the GAN loss applies (section 3.2)."""
     discriminator_warmup: Step = 0
-    """Steps before gan_start in which the discriminator already learns. Ours: 0."""
+    """Steps before gan_start in which the discriminator is already trained."""
     weight_kl: Weight = 1e-5
     """Weight of the mean KL per latent element (lambda_kl); matches SSVAE's 5e-4 on the sum over a
     clip."""
     mean_over: MeanOver | None = None
-    """Whether clips or pixels have equal weight in a step with several shapes; null is clips. Ours,
-    so that one video is learned as well as another; with pixels, clips of 512 x 512 count four
-    times as much as those of 256 x 256."""
+    """Whether clips or pixels have equal weight in a step with several shapes; null is clips, so
+    that every video counts the same. With pixels, clips of 512 x 512 count four times as much as
+    those of 256 x 256."""
     masking: MaskingConfig | None = None
-    """What is withheld. Null is the future, by max_drop_ratio and drop, which apply only then."""
+    """What to withhold from the encoder. Null withholds future groups, as in the paper;
+    max_drop_ratio and drop apply only then."""
     regularizers: dict[str, RegularizerConfig | None] | None = None
     """Latent losses and transforms, under labels of your choice, applied in the labels' sorted
     order. A null entry removes an inherited one."""
@@ -129,12 +132,12 @@ class ObjectiveConfig:
 
     @property
     def active_regularizers(self) -> dict[str, RegularizerConfig]:
-        """Sorted by label, since configs that differ only in the order of keys are one run."""
+        """The regularizers that are not null, sorted so that the order of keys does not matter."""
         return {label: one for label, one in sorted((self.regularizers or {}).items()) if one}
 
     @property
     def active_pixel_losses(self) -> dict[str, PixelLossConfig]:
-        """Sorted by label."""
+        """The pixel losses that are not null, sorted by label."""
         return {label: one for label, one in sorted((self.pixel_losses or {}).items()) if one}
 
     @property
@@ -152,17 +155,17 @@ class ObjectiveConfig:
         return weights
 
     def check_size(self, height: int, width: int, *, where: str) -> None:
-        """Refuse frames that LPIPS cannot see, if it has a weight.
+        """Check that frames are large enough for LPIPS, if it is used.
 
         Raises:
-            ConfigError: that begins with ``where``.
+            ConfigError: with ``where`` at the start of its message.
         """
         if self.weight_lpips:
             check_side(self.lpips_net, height=height, width=width, where=where)
 
     @property
     def by_slot(self) -> bool:
-        """Whether clips of one slot have draws in common that those of others have not."""
+        """Whether a random draw is shared within a slot but differs between slots."""
         some_frames = self.lpips_frames is not None and self.weight_lpips > 0
         return self.active_masking.by_slot or some_frames
 
@@ -182,12 +185,14 @@ def sample_dropped(
 ) -> int | Tensor:
     """Draw k ~ U{0, ..., floor((G - 1) * r)}; the first group is never dropped (section 3.1).
 
+    A shortcut to ``FutureConfig.draw``, which training calls through :func:`draw_mask`.
+
     Args:
         groups: G of the clip.
-        config: ratio, and which clips have one k.
-        seed: of the run.
-        positions: global sample position of each clip, which alone decides a k of its own.
-        draw: has the positions that decide a common k.
+        config: gives the ratio r, and which clips share a k.
+        seed: the run's seed.
+        positions: global sample index of each clip, which seeds a per-clip k.
+        draw: the slot's and step's positions, which seed a shared k.
 
     Returns:
         One k, or (B,) one for each clip.
@@ -199,23 +204,23 @@ def sample_dropped(
 
 @dataclass(frozen=True)
 class SlotInputs:
-    """A slot's clips and all that is drawn for them."""
+    """A slot's clips and their random draws."""
 
     x: Tensor
     """(B, 3, T, H, W)."""
     groups: int
     """Number of groups of each clip."""
     dropped: int | Tensor
-    """k of all clips, or (B,) of each."""
+    """Number k of dropped groups: one for all clips, or (B,)."""
     noise: Tensor | None
-    """(B, c, t, h, w) of the posterior's sample; None decodes the mean."""
+    """Posterior noise (B, c, t, h, w); None decodes the posterior mean."""
     lpips_frames: Tensor | None
-    """Indices of the frames that LPIPS looks at; None is all."""
+    """Indices of the frames for LPIPS; None means all."""
     visible: Tensor | None = None
     kept: Tensor | None = None
     """With ``dropped`` and ``visible``, the fields of a :class:`LatentMask`."""
     draws: Draws | None = None
-    """For regularizers and pixel losses."""
+    """Source of random numbers for regularizers and pixel losses."""
 
 
 @dataclass(frozen=True)
@@ -228,19 +233,20 @@ class SlotOutput:
     """Reconstruction of :attr:`target`, in its shape."""
     posterior: Posterior
     dropped: int | Tensor
-    """k of all clips, or (B,) one of each."""
+    """Number k of dropped groups: one for all clips, or (B,)."""
     observed: Tensor | None
-    """(B,) groups seen of each clip; None if of all clips the same."""
+    """Observed groups of each clip (B,); None if all clips share one k."""
     lpips_frames: Tensor | None
-    """Indices of the frames that LPIPS looks at; None is all."""
+    """Indices of the frames for LPIPS; None means all."""
     kept: Tensor | None = None
-    """(B, 1, t, h, w), 1 at the posterior's cells that were decoded; None if only groups drop."""
+    """(B, 1, t, h, w), 1 where the latent was not padded; None if only trailing groups are
+    dropped."""
     known: Tensor | None = None
     """(B, 1, t, h, w), 0 at the cells of ``recon`` that are predicted; for ``weight_predicted``."""
     transformed: Tensor | None = None
     """``x`` after the regularizers' transforms."""
     latent_losses: dict[str, Tensor] = field(default_factory=dict)
-    """The regularizers' losses (), by label."""
+    """The regularizers' scalar losses, by label."""
     draws: Draws | None = None
 
     @property
@@ -250,7 +256,7 @@ class SlotOutput:
 
 
 def draw_mask(config: ObjectiveConfig, grid: Grid, draws: Draws) -> LatentMask:
-    """The mask of a batch.
+    """Draw the mask for a batch.
 
     Raises:
         ConfigError: if it does not fit the grid, or hides a whole clip.
@@ -283,7 +289,7 @@ def reconstruct(
     dtype: torch.dtype,
     transform: bool = True,
 ) -> SlotOutput:
-    """Pass a slot through the VAE or its engine; ``transform`` lets regularizers change it."""
+    """Run a slot through the VAE or its engine. ``transform=False`` skips latent transforms."""
     x, dropped = inputs.x, inputs.dropped
     mask = LatentMask(dropped, inputs.visible, inputs.kept)
     losses, decoded, kept, known = {}, None, None, None
@@ -312,7 +318,7 @@ def reconstruct(
 
 
 def build_pixel_losses(config: ObjectiveConfig, device: torch.device) -> dict[str, nn.Module]:
-    """The plugins' modules by label, frozen and equal on all processes."""
+    """Build the pixel loss plugins by label, frozen and identical on all processes."""
     modules = {}
     for label, one in config.active_pixel_losses.items():
         with torch.random.fork_rng(devices=[]), said_of(f"objective.pixel_losses.{label}"):
@@ -324,18 +330,19 @@ def build_pixel_losses(config: ObjectiveConfig, device: torch.device) -> dict[st
 
 @dataclass(frozen=True)
 class PixelGradients:
-    """The losses at a reconstruction and their gradients there, where the graph is cut."""
+    """The pixel losses and their gradients with respect to the detached reconstruction."""
 
     gradients: dict[str, Tensor]
-    """(B, C, T, H, W) of each weighted loss: ``rec``, ``lpips`` and ``gan``, the last before any
-    adaptive scale."""
+    """Gradient (B, C, T, H, W) of each weighted loss: ``rec``, ``lpips``, plugins and ``gan``. The
+    GAN's lacks the adaptive weight until :meth:`scaled` applies it."""
     losses: dict[str, Tensor]
     """Unweighted losses, one scalar each, as means over the clips."""
     at_head: Tensor | None = None
-    """(2, P) gradients at the head's weights of pixel losses and GAN, for the adaptive scale."""
+    """(2, P): gradients of the pixel losses and of the GAN loss at the last layer's weights, for
+    the adaptive weight."""
 
     def scaled(self, scale: Tensor) -> "PixelGradients":
-        """These gradients, the GAN's times ``scale`` (), which stands among the losses."""
+        """A copy with the GAN's gradient multiplied by ``scale``, which is logged as a loss."""
         gradients = self.gradients | {"gan": scale * self.gradients["gan"]}
         return PixelGradients(gradients, self.losses | {"gan_scale": scale}, self.at_head)
 
@@ -346,21 +353,21 @@ class PixelGradients:
         return sum(rest, start=first)
 
     def squares(self) -> dict[str, Tensor]:
-        """Squared norm () of each gradient; over the parts of a batch they add up."""
+        """Squared norm of each gradient. Unlike norms, these can be summed over slots."""
         norms = {name: torch.linalg.vector_norm(g) for name, g in self.gradients.items()}
         return {name: norm.square() for name, norm in norms.items()}
 
 
 class Objective:
-    """The loss. Its pixel terms are differentiated down to the reconstruction and no further.
+    """The loss. Its pixel terms are differentiated only as far as the reconstruction.
 
-    Cutting the graph there keeps the discriminator's and the perceptual network's graphs out of
-    the engine's backward pass (which ZeRO instruments), frees their memory before the decoder's
-    backward pass begins, and gives each loss's gradient for nothing.
+    Cutting the graph there keeps the discriminator and the LPIPS network out of the backward pass
+    that ZeRO hooks into, frees their activations before the decoder's backward pass, and gives each
+    loss's gradient at no extra cost.
     """
 
     def __init__(self, config: ObjectiveConfig, *, head: nn.Module, device: torch.device) -> None:
-        """``head`` is the backbone's, before an engine shards it; on "meta", LPIPS is empty too."""
+        """``head`` is the backbone's last layer, unsharded. On "meta", LPIPS loads no weights."""
         self.config = config
         self.perceptual: Perceptual | None = None
         if config.weight_lpips:
@@ -398,7 +405,10 @@ class Objective:
     def backward_loss(
         self, slot: SlotOutput, gradients: PixelGradients
     ) -> tuple[Tensor, dict[str, Tensor]]:
-        """A scalar with the gradient, but not the value, of the whole loss; and all its terms."""
+        """Return a surrogate loss for the backward pass, and all unweighted terms for the log.
+
+        The surrogate has the gradient of the total loss, but not its value.
+        """
         latent, weights = self._latent_terms(slot), self.config.weights
         loss = (slot.recon * gradients.total.to(slot.recon.dtype)).sum()
         for name, term in latent.items():
@@ -406,14 +416,14 @@ class Objective:
         return loss, gradients.losses | {name: term.detach() for name, term in latent.items()}
 
     def terms(self, slot: SlotOutput) -> dict[str, Tensor]:
-        """Every unweighted term () but the GAN's, where no gradient is needed."""
+        """All unweighted scalar terms except the GAN's, for validation."""
         pixels = self.pixel_losses(
             slot.recon.float(), slot.target.float(), frames=slot.lpips_frames, draws=slot.draws
         )
         return pixels | self._latent_terms(slot)
 
     def total(self, terms: Mapping[str, Tensor]) -> Tensor:
-        """The weighted sum () of :meth:`terms`."""
+        """The weighted sum of :meth:`terms`, a scalar."""
         weights = self.config.weights
         return torch.stack([weights[name] * term for name, term in terms.items()]).sum()
 
@@ -431,7 +441,7 @@ class Objective:
         draws: Draws | None = None,
         pixel_weights: Tensor | None = None,
     ) -> PixelGradients:
-        """Losses at a reconstruction and their gradients, the GAN's not scaled yet.
+        """Compute the pixel losses and their gradients, without the adaptive GAN weight.
 
         Args:
             recon: (B, C, T, H, W), of any float type; it is detached here.
@@ -472,11 +482,11 @@ class Objective:
 
     @property
     def adaptive(self) -> bool:
-        """Whether the GAN's gradient waits for :meth:`scale`."""
+        """Whether the GAN's gradient must still be multiplied by :meth:`scale`."""
         return self._adaptive is not None
 
     def scale(self, at_head: Tensor) -> Tensor:
-        """Scale () of the GAN's gradient, from a batch's ``at_head`` or their sum."""
+        """The adaptive GAN weight, from one slot's ``at_head`` or the sum over several."""
         assert self._adaptive is not None, "the GAN's weight is fixed"
         return self._adaptive.ratio(at_head)
 
@@ -517,9 +527,9 @@ class Objective:
 def frozen(network: nn.Module) -> Iterator[None]:
     """Use a network without training it.
 
-    The generator's losses run through the discriminator. Unless that is frozen, ZeRO-1 silently
-    adds the generator's gradient to the discriminator's, and ZeRO-2 and 3 stop (seen on DeepSpeed
-    0.19.8). Call the network itself, not its engine, while it is frozen.
+    The generator's loss backpropagates through the discriminator. Unless that is frozen, ZeRO 1
+    silently adds this gradient to the discriminator's own, and ZeRO 2 and 3 fail (seen on DeepSpeed
+    0.19.8). While a network is frozen, call it directly, not through its engine.
     """
     trained = [p for p in network.parameters() if p.requires_grad]
     for parameter in trained:

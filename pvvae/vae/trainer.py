@@ -53,16 +53,16 @@ from pvvae.vae.validation import HeldOut
 def train(
     config: VAETrainingConfig, *, stage: str, count: CountFlops, freeze_encoder: bool = False
 ) -> None:
-    """Run one VAE stage to its end; the process group must have been started.
+    """Run one VAE stage to completion. The process group must have been started.
 
     Args:
-        config: of the stage.
-        stage: its name.
-        count: FLOPs of a slot.
-        freeze_encoder: whether only pad and decoder learn.
+        config: the stage's config.
+        stage: the stage's name.
+        count: returns the FLOPs of a slot.
+        freeze_encoder: train only the decoder; the pad is frozen with the encoder.
 
     Raises:
-        ConfigError: for anything about config, data or run folder that cannot work.
+        ConfigError: if the config, data or run folder cannot be used.
     """
     run = Run(config, stage=stage)
     if not run.finished:
@@ -77,7 +77,7 @@ def train(
 
 
 class Forward:
-    """Passes slots through the VAE under training."""
+    """The training forward pass: draws a slot's mask and noise, and runs the VAE."""
 
     def __init__(
         self, engine: Engine, backbone: Backbone, *, objective: ObjectiveConfig, seed: int
@@ -86,13 +86,13 @@ class Forward:
         self._objective, self._seed = objective, seed
 
     def __call__(self, batch: ClipBatch, *, graph: bool = True) -> SlotOutput:
-        """Reconstruct one slot, for a backward pass or (without ``graph``) to look at only."""
+        """Reconstruct one slot. With ``graph=False``, no autograd graph is recorded."""
         inputs = self.draw(batch)
         with torch.set_grad_enabled(graph):
             return reconstruct(self._engine, inputs, self._objective, dtype=self._engine.dtype)
 
     def draw(self, batch: ClipBatch) -> SlotInputs:
-        """Whatever is random about a slot."""
+        """Move a slot to the device, and draw its mask, posterior noise and LPIPS frames."""
         positions = tuple(batch.positions.tolist())
         draws = Draws(self._seed, positions, batch.draw.slot_position, batch.draw.step_position)
         return draw_slot(batch.x.to(distributed.device()), self._backbone, self._objective, draws)
@@ -100,7 +100,7 @@ class Forward:
 
 @dataclass(frozen=True)
 class Look:
-    """A slot of which the adaptive weight has already seen the gradients."""
+    """A slot's results from the first pass, which computes the adaptive GAN weight."""
 
     slot: SlotOutput | None
     """The slot's forward pass, if the graph was kept."""
@@ -108,11 +108,11 @@ class Look:
 
 
 class StepSums:
-    """What is added up over the slots of a step; this process's part of it."""
+    """This process's running sums over the slots of a step."""
 
     def __init__(self) -> None:
         self.losses: dict[str, Tensor] = {}
-        """Means over the step's clips, and numbers of clips and pixels."""
+        """Losses weighted by each slot's share of the step, and counts of clips and pixels."""
         self.squares: dict[str, Tensor] = {}
         """Squared norm of each weighted loss's gradient at the reconstructions."""
         self.moments: list[Tensor] = []
@@ -140,7 +140,7 @@ class StepSums:
 
 
 class VAETrainer:
-    """Two engines, one pass through the VAE for both, the graph cut at the reconstruction."""
+    """Trains VAE and discriminator, each with its own engine, on the same reconstructions."""
 
     def __init__(
         self, config: VAETrainingConfig, run: Run, *, count: CountFlops, freeze_encoder: bool
@@ -215,15 +215,15 @@ class VAETrainer:
         return trainer
 
     def start(self, step: int, *, rollbacks: int) -> None:
-        """Point the data at ``step``."""
+        """Position the data at ``step``."""
         self._batches = self.data.iterate(step, self.slots, rollbacks=rollbacks, teams=self.teams)
 
     def step(self, step: int) -> dict[str, Tensor] | None:
-        """One step of both networks over this process's slots, which all processes take or none.
+        """Train both networks on this process's slots. All processes update, or none does.
 
         Returns:
-            This process's part of each loss's mean over the clips of the step; None if the step
-            was not taken.
+            This process's share of each loss's mean over the step's clips; None if the step was
+            skipped.
         """
         with self.kernels.applied():
             return self._step(step)
@@ -231,15 +231,15 @@ class VAETrainer:
     def _step(self, step: int) -> dict[str, Tensor] | None:
         with self.wait.measured():
             batches = next(self._batches)
-        # DeepSpeed averages over all batches; with these shares that is the mean over clips,
-        # exactly, however many clips a batch holds.
+        # DeepSpeed averages over micro-batches. Weighting each by its share gives the exact mean
+        # over clips (or pixels), even if their sizes differ.
         over = self.config.objective.mean_over or "clips"
         shares = [self.data.schedule.share(batch.draw, step, over=over) for batch in batches]
         looks = self._look(batches, shares, step) if self._adapts(step) else [None] * len(batches)
         sums, taken = StepSums(), False
         for batch, share, look in zip(batches, shares, looks, strict=True):
-            # Only one slot's graph is alive: this forward pass comes after the backward passes of
-            # the slot before it.
+            # Each slot's backward pass ends before the next forward pass, so only one graph is in
+            # memory at a time.
             slot = look.slot if look and look.slot else self._forward(batch)
             gradients = look.gradients if look else self._pixel_gradients(slot, step)
             weight = share * len(self.slots) * self.teams
@@ -249,7 +249,7 @@ class VAETrainer:
                 losses |= self.discriminator.backward(slot.target, slot.recon, weight=weight)
             sums.add(slot, losses, gradients, share=share)
             self.work.add(self._work(slot, step))
-            # DeepSpeed counts slots; at the last one the step is taken, by all or by none.
+            # DeepSpeed counts the slots, and updates the weights after the last one.
             taken = step_all_or_none(self._rates(step), losses=sums.losses.values())
         return self._conclude(sums) if taken else None
 
@@ -258,18 +258,18 @@ class VAETrainer:
             return self.forward(batch, graph=graph)
 
     def _look(self, batches: Sequence[ClipBatch], shares: Sequence[float], step: int) -> list[Look]:
-        """Every slot's pixel gradients with the GAN's scaled, before anything is sent backward.
+        """Compute every slot's pixel gradients with the adaptive GAN weight, before any backward.
 
-        The adaptive scale is one for the whole step, so that it does not depend on how a step is
-        cut up: it needs the gradients at the head of all slots on all processes. One slot alone
-        keeps its graph; of several the graphs would not fit, so each is passed through again when
-        its turn has come.
+        The weight is shared by the whole step, so that it does not depend on how the batch is
+        split. It therefore needs the last layer's gradients from all slots on all processes. A
+        single slot keeps its graph. Several graphs would not fit in memory, so with several slots
+        the forward passes are repeated later.
         """
         alone = len(batches) == 1
         looks = []
         for batch in batches:
             slot = self._forward(batch, graph=alone)
-            # At once: the adaptive weight reads what the head was given in the last forward pass.
+            # Must follow directly: the adaptive weight uses the last layer's most recent input.
             gradients = self._pixel_gradients(slot, step)
             looks.append(Look(slot if alone else None, gradients))
         parts = zip(shares, looks, strict=True)
@@ -279,14 +279,14 @@ class VAETrainer:
         return [Look(look.slot, look.gradients.scaled(scale)) for look in looks]
 
     def _pixel_gradients(self, slot: SlotOutput, step: int) -> PixelGradients:
-        """The losses at a slot's reconstruction, and their gradients there."""
+        """The pixel losses of a slot, and their gradients at the reconstruction."""
         network = None
         if self.discriminator is not None and self._gan_is_on(step):
             network = self.discriminator.network
         return self.objective.slot_gradients(slot, network)
 
     def _conclude(self, sums: StepSums) -> dict[str, Tensor]:
-        """What a step that was taken leaves for the log; the losses."""
+        """After an update, record statistics, update LeCAM's averages and return the losses."""
         team = self.config.sequence_parallel
         losses, self._squares = once(sums.losses, team=team), once(sums.squares, team=team)
         self._moments = torch.stack(sums.moments).sum(0) / team + (
@@ -307,7 +307,7 @@ class VAETrainer:
         )
 
     def _adapts(self, step: int) -> bool:
-        """Whether the GAN's weight is fitted to the gradients of this step."""
+        """Whether ``step`` uses the adaptive GAN weight."""
         return self._gan_is_on(step) and self.objective.adaptive
 
     def _gan_is_on(self, step: int) -> bool:
@@ -324,12 +324,11 @@ class VAETrainer:
         return rates
 
     def rates(self, step: int) -> dict[str, Any]:
-        """Learning rate and gradient norms of the last step, latents since the last call.
+        """Learning rate and gradient norms of ``step``, and latent statistics since the last call.
 
-        A collective call.
-
-        ``grad_rec``, ``grad_lpips`` and ``grad_gan`` are norms of the weighted losses' gradients at
-        the reconstructions of the whole step: which loss wins, and whether one runs away.
+        ``grad_rec``, ``grad_lpips`` and ``grad_gan`` are the norms of the weighted losses'
+        gradients at the step's reconstructions. They show which loss dominates, and whether one
+        diverges. A collective call.
         """
         squares = distributed.sum_(torch.stack(list(self._squares.values()))).sqrt().tolist()
         values = {"lr": self.config.optimizer.rate(step, self.config.steps), **self.norms(step)}
@@ -340,14 +339,14 @@ class VAETrainer:
         return values | health
 
     def norms(self, step: int) -> dict[str, float]:
-        """Gradient norm of each network that learned at ``step``, the last step that was taken."""
+        """Gradient norm of each network that was updated at ``step``, the latest step."""
         norms = {"gradient_norm": self.generator.gradient_norm}
         if self.discriminator is not None and self._discriminator_learns(step):
             norms["discriminator_gradient_norm"] = self.discriminator.engine.gradient_norm
         return norms
 
     def evaluate(self, step: int) -> dict[str, float]:
-        """Held-out quality of the current weights, and a sample video."""
+        """Validate the current weights, and log a sample video."""
         with self.kernels.for_metrics().applied():
             values, sample = self.held_out.measure(
                 self.generator, folder=self.run.folder, step=step
@@ -357,7 +356,7 @@ class VAETrainer:
         return values
 
     def snapshot(self) -> checkpoints.Write:
-        """Copies of this process's parts of both networks and their optimizers' states."""
+        """Copy this process's shards of both networks and their optimizer states."""
         engines = {"generator": self.generator.snapshot()}
         small = moments_state(self._moments)
         if self.discriminator is not None:
@@ -366,7 +365,7 @@ class VAETrainer:
         return partial(write_snapshot, engines, small)
 
     def load(self, folder: Path) -> None:
-        """Go on from :meth:`snapshot`."""
+        """Restore the state that :meth:`snapshot` saved."""
         self.generator.load(folder / "generator")
         self._moments = load_moments(folder)
         if self.discriminator is not None:

@@ -28,21 +28,21 @@ from pvvae.vae.objective import Objective, SlotInputs, reconstruct
 from pvvae.vae.plugins import Draws
 
 SHOWN = 4
-"""Clips whose pictures are kept for the report. Ours: enough to judge by, 40 MB at 256 x 256."""
+"""Number of clips saved for the report: enough to judge by eye, and 40 MB at 256 x 256."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class HeldOutConfig(ClipShape):
-    """Which clips, and how much of them is shown for prediction."""
+    """Number and shape of the validation clips."""
 
     clips: Count = 32
-    """Number of validation clips. Ours: seconds on a GPU, and a stable curve."""
+    """Number of validation clips. Our default takes seconds on a GPU, and gives a stable curve."""
 
     def __post_init__(self) -> None:
         check_ranges(self)
 
     def open(self, data: DataConfig) -> HeldOutClips | None:
-        """The clips, at the rate that training has; None if no folder holds any.
+        """Open the clips at the training frame rate; None if ``data.held_out`` is null.
 
         Raises:
             ConfigError: if there are no shards, or all samples are too short or too small.
@@ -72,10 +72,10 @@ class HeldOut:
         workers: int = 0,
         baseline: PredictiveVAE | None = None,
     ) -> None:
-        """Read the clips, with ``workers``; None measures nothing. A team shares each; a collective
-        call.
+        """Read the clips with ``workers`` processes; a collective call.
 
-        ``seed`` and a clip's number decide a Gaussian pad's noise, the same at every look.
+        ``clips=None`` turns validation off. ``team`` processes share each clip. A Gaussian pad's
+        noise depends only on ``seed`` and the clip's index, so it is the same in every validation.
         """
         self.config, self.objective, self.team, self.seed = config, objective, team, seed
         self.baseline = None if baseline is None else baseline.to(distributed.device())
@@ -87,16 +87,17 @@ class HeldOut:
     def measure(
         self, engine: Engine, *, folder: Path, step: int
     ) -> tuple[dict[str, float], Path | None]:
-        """Means over the clips, and a video of the first one (main process); a collective call.
+        """Average the metrics over the clips, and write a video of the first; a collective call.
 
-        Of the averaged weights, if the engine averages: those are what everyone else will load.
-        The pictures of the first clips replace those of the last look, for the report.
+        Uses the EMA weights if there are any, since those are the ones that users load. The first
+        few clips are also saved for the report, replacing those of the previous validation.
 
         Returns:
-            ``mse diff lpips psnr kl score``, those of :meth:`HeldOutLatents.numbers` and, for
-            video, ``prediction_mse`` and ``repeated_mse`` (on [0, 1], over the frames of the
-            dropped half; of the last frame seen, repeated) with ``prediction_ratio``, the one over
-            the other; the baseline's ``pca_psnr``; the sample's path.
+            The metrics, and on the main process the video's path. The metrics are ``mse diff lpips
+            psnr kl score``, those of :meth:`HeldOutLatents.numbers`, and the baseline's
+            ``pca_psnr``. Videos add ``prediction_mse`` (of the withheld half, with pixels in [0,
+            1]), ``repeated_mse`` (the same for repeating the last observed frame) and their
+            quotient ``prediction_ratio``.
         """
         if self.clips is None:
             return {}, None
@@ -140,19 +141,19 @@ class HeldOut:
 
     @property
     def _predicts(self) -> bool:
-        """Whether this VAE is taught to predict; what another one predicts is not shown."""
+        """Whether the objective trains prediction. If not, the report shows no predictions."""
         return self.objective.config.active_masking.predicts_future
 
     def _keep(self, pictures: dict[str, Tensor], folder: Path, index: int) -> None:
         for name, clip in pictures.items():
             if name != "prediction" or self._predicts:
-                # Processes with nothing left to do look at the last clip again, all alike.
+                # Idle processes repeat the last clip, so several may write the same file.
                 write_array(folder / f"{index:06d}_{name}.npy", to_uint8(clip)[0], shared=True)
 
     def _clip(
         self, vae: PredictiveVAE, x: Tensor, number: int
     ) -> tuple[dict[str, float], dict[str, Tensor], Posterior]:
-        """Values of one clip (1, C, T, H, W), the pictures to show, and its latents' moments."""
+        """Metrics, videos to show and posterior of one clip (1, C, T, H, W)."""
         groups = vae.backbone.latent_frames(x.shape[2])
         whole = SlotInputs(x, groups, 0, None, None, draws=Draws.of(self.seed, 1, first=number))
         slot = reconstruct(vae, whole, self.objective.config, dtype=x.dtype, transform=False)
@@ -177,10 +178,10 @@ class HeldOut:
 
 
 def _unit(recon: Tensor) -> Tensor:
-    """Pixels in [0, 1], of 8 bits, as every evaluation has them.
+    """Pixels in [0, 1], rounded to 8 bits as in every evaluation.
 
-    NaN pixels count as grey, since metrics refuse what is not finite and validation must not end a
-    run; the losses still say NaN.
+    NaN pixels become grey, since metrics reject non-finite input and validation must not end a run.
+    The losses still show NaN.
     """
     return to_unit(in_8_bits(recon.nan_to_num(nan=0.0)))
 
