@@ -1,10 +1,11 @@
-"""The interface of every network, and the letters that docstrings use for shapes.
+"""The base classes of all networks, and the letters that docstrings use for shapes.
 
-Capitals are pixels, small letters latents: ``B`` batch, ``C`` pixel channels, ``T = 1 + n * p_t``
-frames, ``H W`` pixels; ``c`` latent channels, ``t = 1 + n`` groups, ``h w`` latent cells. The paper
-(section 3) writes ``1 + T`` for our ``T``. Pixels are in [-1, 1].
+Capitals refer to pixels, lower case to latents: ``B`` batch, ``C`` pixel channels, ``T = 1 + n *
+p_t`` frames, ``H W`` pixels; ``c`` latent channels, ``t = 1 + n`` groups, ``h w`` latent cells. A
+group is the frames that one latent frame encodes. The paper (section 3) writes ``1 + T`` for our
+``T``. Pixels are in [-1, 1].
 
-What the method needs of ``arch`` it imports from here and from the registry, nothing else.
+``pvvae`` uses networks only through this module and the registry.
 """
 
 import warnings
@@ -34,37 +35,37 @@ from arch.ranges import Channels, Range
 
 
 class Network(nn.Module):
-    """What networks of all families promise."""
+    """Base class of backbones, denoisers and discriminators."""
 
     @property
     def segments(self) -> tuple[nn.Module, ...]:
-        """Modules that do most of the work between them, in the order of the forward pass.
+        """The units of activation checkpointing and compilation, in forward order.
 
-        An engine may forget what is inside one and compute it again for the backward pass, or
-        compile it by itself. So a segment is called as a whole, holds no other segment and not the
-        head, and draws no random numbers. None unless a network says otherwise.
+        Together they should do most of the network's work. Each must be called through its
+        ``forward``, contain neither another segment nor the head, and draw no random numbers. Empty
+        by default.
         """
         return ()
 
     def attention_used(self, device: torch.device, dtype: torch.dtype) -> str | None:
-        """A line for the log: which kernel computes attention in training there, and why.
+        """A log line that says which attention kernel training uses on ``device``, and why.
 
-        None unless a network lets its user choose.
+        None if the network offers no choice of kernel.
 
         Raises:
-            ValueError: if the kernel that was asked for cannot.
+            ValueError: if the requested kernel cannot run there.
         """
         return None
 
 
 class Shareable(Network):
-    """A network that may let several processes compute a clip together."""
+    """A network that may support sequence parallelism: several processes compute one clip."""
 
     def check_sharing(self, processes: int) -> None:
-        """Refuse a number of processes that cannot share a clip.
+        """Check that ``processes`` can share a clip.
 
         Raises:
-            ValueError: unless overridden, for any but one.
+            ValueError: by default, for more than one process.
         """
         if processes > 1:
             raise ValueError(
@@ -72,10 +73,10 @@ class Shareable(Network):
             )
 
     def share(self, sequence: TokenGroup) -> None:
-        """Compute with the part of the tokens that ``sequence`` leaves here, from now on.
+        """Turn on sequence parallelism; ``sequence`` splits the tokens between processes.
 
-        Inputs and outputs stay whole and are the same on all processes that share a clip. An
-        override calls this method too.
+        Inputs and outputs remain full tensors, equal on all processes that share a clip. An
+        override must call this method too.
 
         Raises:
             ValueError: as :meth:`check_sharing`.
@@ -117,14 +118,14 @@ class BackboneConfig(_AnywhereAlias, ABC):
 
     @abstractmethod
     def build(self) -> "Backbone":
-        """The network, with fresh weights from torch's current generator."""
+        """Build the network, with random weights from torch's global generator."""
 
     def narrowed(self, source: "BackboneConfig") -> "BackboneConfig":
-        """What ``source`` must be to be widened to this config; ValueError if it cannot be."""
+        """The config that ``source`` must equal to be widened to this one; or raise ValueError."""
         return replace(self, latent_channels=source.latent_channels)
 
     def from_single_file(self, tensors: Mapping[str, Tensor], *, where: Path) -> dict[str, Tensor]:
-        """Weights for :meth:`build`'s network out of Wan's single file; else ValueError."""
+        """Convert tensors of Wan's single file to this network's weights, or raise ValueError."""
         raise ValueError(f"{where}: holds Wan's VAE, not a {self.name}; name it as teacher instead")
 
     def to_single_file(self, weights: Mapping[str, Tensor]) -> dict[str, Tensor]:
@@ -132,27 +133,27 @@ class BackboneConfig(_AnywhereAlias, ABC):
         raise ValueError(f"Wan's file cannot hold backbone {self.name}; use --format pretrained")
 
     def check_pretrained(self, folder: Path) -> None:
-        """Refuse a folder whose weights could not be :meth:`pretrained`, before reading those.
+        """Check that :meth:`pretrained` can read ``folder``, without loading the weights.
 
         Raises:
-            ValueError: unless overridden, and where the folder does not fit.
+            ValueError: by default, and if the folder does not match this config.
         """
         raise ValueError(
             f"{folder}: not a run folder, and {self.name} reads no weights of other projects"
         )
 
     def pretrained(self, folder: Path) -> dict[str, Tensor]:
-        """Weights for :meth:`build`'s network, under its names, out of a folder that others wrote.
+        """Read another project's weights from ``folder``, renamed for this network.
 
         Raises:
-            ValueError: unless overridden, and where folder or weights do not fit.
+            ValueError: by default, and if the folder or weights do not match this config.
         """
         raise ValueError(
             f"{folder}: not a run folder, and {self.name} reads no weights of other projects"
         )
 
     def export(self, folder: Path, weights: Mapping[str, Tensor]) -> None:
-        """Write ``weights`` of :meth:`build`'s network as others read them.
+        """Write this network's ``weights`` in the other project's format.
 
         Raises:
             ValueError: unless overridden.
@@ -166,61 +167,61 @@ class Backbone(Shareable, ABC):
     stride: Stride
     latent_channels: Channels
     causal: bool
-    """Whether a prefix of the clip encodes to the prefix of its latent, exactly."""
+    """Whether encoding a prefix of a clip gives exactly the prefix of its latents."""
     encoder: nn.Module
     decoder: nn.Module
     """Every parameter of the backbone is in one of the two."""
     head: nn.Module
-    """Last module of the decoder: linear in its own parameters, and in training mode its output
-    *is* the reconstruction. The adaptive GAN weight differentiates through it alone."""
+    """The decoder's last layer. It must be linear in its parameters, and in training mode its
+    output must *be* the reconstruction: the adaptive GAN weight differentiates only this layer."""
     starts_from_data: bool = False
-    """Whether a run without ``init`` begins with :meth:`fitted_weights`."""
+    """Whether a run without ``init`` is initialised with :meth:`fitted_weights`."""
 
     def fitted_weights(self, clips: list[Tensor]) -> dict[str, Tensor]:
-        """Start values of some parameters, by name, from batches (B, 3, T, H, W) on the CPU."""
+        """Initial values of some parameters, fitted to batches (B, 3, T, H, W) on the CPU."""
         return {}
 
     def start_from(self, teacher: "Backbone") -> None:
-        """Take the layers of a teacher of the same kind, if the two differ in depth alone."""
+        """Copy the shared layers from a teacher of the same class that differs only in depth."""
         own = self.state_dict()
         shared = {name: value for name, value in teacher.state_dict().items() if name in own}
         if type(teacher) is type(self) and all(v.shape == own[k].shape for k, v in shared.items()):
             self.load_state_dict(shared, strict=False)
 
     def keep_encoder(self, teacher: "Backbone") -> None:
-        """Take the weights of the teacher's encoder, which is the same network as this one's."""
+        """Copy the teacher's encoder, which must have the same architecture as this one's."""
         self.encoder.load_state_dict(teacher.encoder.state_dict())
 
     def discard(self, half: nn.Module) -> None:
-        """Free the encoder or the decoder, where only the other is used."""
+        """Free the encoder or the decoder when only the other is needed."""
         for module in list(self.modules()):
             for name, child in list(module.named_children()):
                 if child is half:
                     module.add_module(name, nn.Identity())
 
     def decode_padded(self, z: Tensor, observed: int | Tensor) -> Tensor:
-        """:meth:`decode`, knowing that groups from ``observed`` on are pads; a number, or (B,).
+        """:meth:`decode`, given that groups from ``observed`` (an int, or (B,)) on are padding.
 
-        Training decodes through this method. With no group padded it equals :meth:`decode`.
+        Training decodes through this method. Without padding it equals :meth:`decode`.
         """
         return self.decode(z)
 
     @property
     def streams(self) -> bool:
-        """Whether a clip may come in chunks, whose parts are then exactly those of the whole.
+        """Whether a clip can be processed in chunks, with exactly the same result.
 
-        ``encoder.stream`` takes pixels to moments (for :meth:`Posterior.from_moments`) and
+        ``encoder.stream`` maps pixels to moments (for :meth:`Posterior.from_moments`), and
         ``decoder.stream`` latents to pixels; see :class:`arch.layers.streaming.Stream`.
         """
         coders = (self.encoder, self.decoder)
         return self.causal and all(isinstance(coder, Stream) for coder in coders)
 
     def look_back(self, frames: int) -> None:
-        """See no farther back, from now on, than a clip of ``frames`` frames is long.
+        """Limit the temporal context to that of a clip of ``frames`` frames.
 
-        What is promised of prefixes and chunks stays true.
+        The guarantees of :attr:`causal` and :attr:`streams` still hold.
         """
-        return  # convolutions reach as far as their kernels do
+        return  # a convolution's context is already limited by its kernel
 
     @abstractmethod
     def encode(self, x: Tensor, observed: Tensor | None = None) -> Posterior:
@@ -228,9 +229,8 @@ class Backbone(Shareable, ABC):
 
         Args:
             x: pixels (B, C, T, H, W) in [-1, 1].
-            observed: (B,) number of leading groups of each clip that may be looked at. Groups
-                beyond it come out undefined; the groups within it must not depend on them.
-                None means all.
+            observed: (B,) number of leading groups that the encoder may use; None means all. Their
+                latents must not depend on later groups, whose latents are undefined.
         """
 
     @abstractmethod
@@ -239,7 +239,7 @@ class Backbone(Shareable, ABC):
 
     @property
     def latent_config(self) -> str:
-        """``tTsScC``, as Table 1 has it: strides in time and space, latent channels."""
+        """``tTsScC`` as in Table 1: temporal stride, spatial stride and latent channels."""
         return f"t{self.stride.time}s{self.stride.space}c{self.latent_channels}"
 
     def latent_frames(self, frames: int) -> int:
@@ -248,7 +248,7 @@ class Backbone(Shareable, ABC):
         Raises:
             ValueError: if ``frames`` is not 1 + n * stride.time.
         """
-        # torch.compile follows these for a length that varies, and not divmod.
+        # torch.compile can trace // and % of a dynamic length, but not divmod.
         n, rest = (frames - 1) // self.stride.time, (frames - 1) % self.stride.time
         if frames < 1 or rest:
             low = 1 + max(n, 0) * self.stride.time
@@ -259,10 +259,10 @@ class Backbone(Shareable, ABC):
         return 1 + n
 
     def check_size(self, height: int, width: int) -> None:
-        """Refuse sizes that do not divide into latent cells.
+        """Check that height and width are multiples of the spatial stride.
 
         Raises:
-            ValueError: naming the nearest sizes that do.
+            ValueError: naming the nearest valid sizes.
         """
         for what, size in (("height", height), ("width", width)):
             if size % self.stride.space or size < self.stride.space:
@@ -275,27 +275,27 @@ class Backbone(Shareable, ABC):
 
 @dataclass(frozen=True, kw_only=True)
 class PeerConfig(ABC):
-    """Base of all peers: other people's VAEs, to compare ours with."""
+    """Base of the configs of peers: other projects' VAEs, used for comparison."""
 
     name: ClassVar[str]
 
     weights: str | None = None
-    """Where its trained weights are; null is random, for speed alone."""
+    """Location of the trained weights; null means random weights, for measuring speed only."""
 
     def untrained(self) -> "PeerConfig":
         """The same network with random weights."""
         return replace(self, weights=None)
 
     def latents(self) -> LatentFacts | None:
-        """Channels and stride of its latents before it is built; None where they are not known."""
+        """Latent channels and stride, if they are known without building the network."""
         return None
 
     @abstractmethod
     def build(self) -> Backbone:
-        """The network; ``encode`` and ``decode`` are all that is promised of it.
+        """Build the network. Only ``encode`` and ``decode`` are guaranteed to work.
 
         Raises:
-            ValueError: in one line, if network or weights cannot be had.
+            ValueError: with a one-line message, if the network or its weights are unavailable.
         """
 
 
@@ -306,14 +306,14 @@ class DenoiserConfig(_AnywhereAlias, ABC):
     name: ClassVar[str]
 
     latent_channels: Channels
-    """c of the latents it denoises; a stage takes it from its latents if it is left out."""
+    """Channels c of the latents; if omitted, the stage reads it from its latents."""
 
     num_classes: Annotated[int, Range(0, 1_000_000)]
     """Number of class labels; 0 is unconditional. The null label is ``num_classes``."""
 
     @property
     def fixed_groups(self) -> int | None:
-        """The only number of groups t that the network takes; None if it takes any."""
+        """The number of groups t that the network requires; None if it accepts any."""
         return None
 
     def portable(self) -> "DenoiserConfig":
@@ -322,11 +322,11 @@ class DenoiserConfig(_AnywhereAlias, ABC):
 
     @abstractmethod
     def build(self) -> "Denoiser":
-        """The network, with fresh weights from torch's current generator."""
+        """Build the network, with random weights from torch's global generator."""
 
 
 Decode = Callable[[Tensor], Tensor]
-"""Latents (B, c, t, h, w), as a denoiser sees them, to pixels (B, C, T, H, W)."""
+"""Maps normalised latents (B, c, t, h, w) to pixels (B, C, T, H, W)."""
 
 
 class Denoiser(Shareable, ABC):
@@ -334,14 +334,14 @@ class Denoiser(Shareable, ABC):
 
     num_classes: Annotated[int, Range(0, 1_000_000)]
     starts_from_data: bool = False
-    """Whether a run without ``init`` begins with :meth:`fitted_weights`."""
+    """Whether a run without ``init`` is initialised with :meth:`fitted_weights`."""
 
     def fitted_weights(self, z: Tensor, decode: Decode) -> dict[str, Tensor]:
-        """Start values of some parameters, by name, from training latents (B, c, t, h, w)."""
+        """Initial values of some parameters, fitted to training latents (B, c, t, h, w)."""
         return {}
 
     def check_label(self, label: Tensor | None) -> None:
-        """Raise ValueError for a label that is missing, or not wanted."""
+        """Raise ValueError unless a label is given exactly when the network has classes."""
         if self.num_classes and label is None:
             raise ValueError(
                 f"this network has {self.num_classes} classes: give a label, "
@@ -356,9 +356,9 @@ class Denoiser(Shareable, ABC):
 
         Args:
             x: noisy latents.
-            time: (B,) in [0, 1], 1 is pure noise; or (B, t), of each latent frame.
-            label: (B,) class indices in [0, num_classes], the last one being "no class";
-                None for an unconditional network.
+            time: (B,) in [0, 1], where 1 is pure noise; or (B, t), one time per group.
+            label: (B,) class indices in [0, num_classes], where the last is the null label; None
+                for an unconditional network.
         """
 
 
@@ -370,20 +370,20 @@ class DiscriminatorConfig(ABC):
 
     @abstractmethod
     def build(self) -> "Discriminator":
-        """The network, with fresh weights from torch's current generator."""
+        """Build the network, with random weights from torch's global generator."""
 
 
 class Discriminator(Network, ABC):
     """Tells real clips from reconstructed ones, patch by patch."""
 
     def check_size(self, height: int, width: int) -> None:
-        """Refuse frames that are too small to be judged.
+        """Check that frames are large enough. By default, any size is.
 
         Raises:
-            ValueError: only where overridden, naming the smallest.
+            ValueError: naming the smallest valid size.
         """
-        return  # one that judges pixels has no smallest size
+        return  # a per-pixel discriminator has no minimum size
 
     @abstractmethod
     def forward(self, x: Tensor) -> Tensor:
-        """Logits, one row per clip: pixels (B, C, T, H, W) -> (B, patches); larger is realer."""
+        """Map pixels (B, C, T, H, W) to logits (B, patches); higher means more likely real."""

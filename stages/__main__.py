@@ -20,19 +20,20 @@ from pvvae.config.shipped import find_config
 from pvvae.errors import ConfigError, memory_line, one_line, system_line
 
 HEAD_START = 4.0
-"""Seconds that a process waits before it says what may be the echo of another's trouble. A mistake
-is mostly found by all processes, and one that ends breaks the connections of the others; but once
-one has ended the launcher, which looks every second, ends the others. Ours: a few of its looks."""
+"""Seconds that a process waits before reporting an error that may be a duplicate or a side effect.
+Most config errors are raised by all processes, and one that exits breaks the others' connections.
+The launcher polls every second and kills the rest once one has exited, so a few seconds leave only
+the first report."""
 UNREADABLE = (PermissionError, IsADirectoryError, NotADirectoryError)
-"""What the system says of a file that the user named wrongly, or has to open to others. Whatever
-else it says may be another next time, so a job tries again."""
+"""OS errors that the user must fix, by correcting a path or its permissions. Other OS errors may be
+temporary, so a job retries after them."""
 
 
 def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> int:
-    """Exit status: 0 done, 2 a mistake of the user's, said in one line by one process.
+    """Run a stage, and return the exit status.
 
-    75 is a run that was asked to leave, and has saved. ``check_first`` makes the checks of
-    ``pvvae train`` here, for a single process.
+    0 means done; 2 a user error, which one process reports in one line; 75 that the run saved and
+    stopped on request. ``check_first`` runs the checks of ``pvvae train`` here, for one process.
     """
     parser = argparse.ArgumentParser(prog="stages", description=__doc__)
     parser.add_argument("config", type=find_config, help="a YAML file that names a stage")
@@ -69,10 +70,10 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
         if (trouble := wanting or kernel_line(error)) is None:
             raise
         print(f"pvvae: {trouble}", file=sys.stderr, flush=True)
-        # Others may have had the memory: there is sense in another try.
+        # Another program may have held the memory, so a retry can succeed.
         status = 2 if wanting is None else 1
     if distributed.world_size() > 1:
-        # After a mistake an orderly end would also wait for processes that wait for this one.
+        # After an error, a clean shutdown would deadlock with processes that wait for this one.
         distributed.leave(status)
     return status
 
@@ -103,18 +104,18 @@ def _run(path: Path, overrides: Sequence[str], *, check_first: bool) -> None:
 
 
 def run_as_process(*, check_first: bool = False) -> NoReturn:
-    """Run :func:`main` in a process that does nothing else, and end the process."""
+    """Run :func:`main` as the whole work of this process, then exit."""
     from pvvae.run.process_lifetime import follow_lifeline
 
     follow_lifeline()
-    # Imports create many long-lived objects and little garbage, and DeepSpeed asks for several full
-    # collections. So nothing is collected while importing, and those objects are frozen afterwards.
+    # Imports create many long-lived objects and little garbage, and DeepSpeed triggers several full
+    # collections. So disable the collector during imports, and freeze those objects afterwards.
     gc.disable()
     status = main(check_first=check_first)
 
     from pvvae.distributed import leave
 
-    # A single process has gloo's threads too, which can abort Python's own shutdown: see leave.
+    # Even a single process has gloo threads, which can abort Python's shutdown: see leave.
     atexit._run_exitfuncs()
     leave(status)
 

@@ -1,7 +1,7 @@
-"""Stage 3: the decoder alone learns on, its encoder frozen (section 3.2).
+"""Stage 3: fine-tune the decoder with the encoder frozen (section 3.2).
 
-The paper drops nothing here. A decoder tuned so forgets to predict: with ``max_drop_ratio`` above 0
-it goes on practising, and latents are the same either way.
+The paper drops no frames here, so the decoder forgets how to predict. With ``max_drop_ratio`` above
+0 it keeps training prediction. The latents are the same either way.
 """
 
 from dataclasses import dataclass
@@ -21,7 +21,7 @@ from pvvae.vae.trainer import train
 
 @dataclass(frozen=True, kw_only=True)
 class Config(VAETrainingConfig):
-    """The encoder is frozen, the GAN is on throughout, and nothing is dropped unless asked for."""
+    """The encoder is frozen. By default the GAN is on from step 0 and nothing is dropped."""
 
     steps: Steps = 50_000
     """Number of training steps (section 3.2)."""
@@ -49,7 +49,7 @@ class Config(VAETrainingConfig):
 
 
 def run(config: Config) -> None:
-    """Train to the end, from wherever the run folder stands."""
+    """Train to the last step, resuming from the latest checkpoint if there is one."""
     train(
         config,
         stage="decoder_finetune",

@@ -34,27 +34,26 @@ from pvvae.run.run import Run
 
 @dataclass(frozen=True, kw_only=True)
 class Config(EvaluationConfig):
-    """Samples against as many real clips, drawn by ``seed`` (how they are drawn is ours)."""
+    """Compare samples with as many real clips, drawn by ``seed`` (the paper does not say how)."""
 
     samples: str
     """Run folder of stage generate."""
     real: str
-    """Real clips, a folder of shards, of videos or of frames, or a list of them: those that Latte
-    was trained on, as StyleGAN-V and Latte do."""
+    """Real clips: a folder of shards, of videos or of frames, or a list of them. Use the denoiser's
+    training set, as StyleGAN-V and Latte do."""
     frame_stride: Count = 1
     """Keep every n-th frame of the real clips, as Latte's training did."""
     random_start: bool = False
-    """Whether real clips are from anywhere in their videos, drawn by seed, as those that Latte
-    learned; else each video's first frames."""
+    """Start each real clip at a random frame of its video, as in Latte's training; false takes the
+    first frames."""
     c3d: str | None = None
-    """Weights of C3D for the paper's Inception Score (``pvvae weights`` says where they are from).
-    None counts I3D's classes alone, which is another metric and has another name."""
+    """Weights of C3D for the paper's Inception Score (``pvvae weights`` names their source). With
+    null, the score is computed only over I3D's classes, and reported under another name."""
     c3d_mean: str | None = None
     """C3D's mean cube, if it is not where ``pvvae weights`` puts it."""
     controls: bool = False
-    """Also measure ``untrained_fvd``, with the denoiser as training begins it, and
-    ``reconstruction_fvd``, of the real clips decoded by the samples' VAE. I3D then sees twice as
-    many clips."""
+    """Also measure ``untrained_fvd``, of the denoiser before training, and ``reconstruction_fvd``,
+    of the real clips passed through the samples' VAE. I3D then processes twice as many clips."""
 
 
 def run(config: Config) -> None:
@@ -87,7 +86,7 @@ def run(config: Config) -> None:
     _measure(paths, real, c3d, judges, controls, config, record, kept)
     rows = kept.rows(range(config.num))
     classifiers = [I3D_K400] if c3d is None else [I3D_K400, c3d.classifier]
-    classes = _classes(Path(config.samples))  # unconditional samples are of none
+    classes = _classes(Path(config.samples))  # empty for unconditional samples
     counted = classifiers if classes else []
     _conclude(record, config, rows, real, judges, classifiers=counted, frames=frames)
     kept.discard()
@@ -103,7 +102,7 @@ def _measure(
     record: Run,
     kept: ItemResults,
 ) -> None:
-    """Keep the features of this process's samples, and of as many real clips as there are."""
+    """Store the features of this process's samples and real clips in ``kept``."""
     videos = FVD(device=str(distributed.device()), frames=config.fvd_frames)
     known = KnownFeatures(videos, folder=config.features_folder, device=distributed.device())
 
@@ -129,7 +128,7 @@ def _measure(
 
 
 def _c3d(config: Config) -> C3D | None:
-    """The network of the paper's Inception Score, if there is any use for it."""
+    """The network of the paper's Inception Score; None without weights or classes."""
     if config.c3d is None or not _classes(Path(config.samples)):
         return None
     mean = None if config.c3d_mean is None else Path(config.c3d_mean)
@@ -198,7 +197,7 @@ def _control_distances(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value
 
 
 def _sampling(samples: Path) -> dict[str, Any]:
-    """How the samples were made, if a run says so: steps and guidance move every number."""
+    """The sampling settings, if the samples come from a run. They affect every metric."""
     if not is_run(samples):
         return {}
     plain = read_config(samples)
@@ -206,5 +205,5 @@ def _sampling(samples: Path) -> dict[str, Any]:
 
 
 def _classes(samples: Path) -> list[str]:
-    """The classes that were asked for; none if the samples are unconditional."""
+    """The classes of the samples; empty if they are unconditional."""
     return sorted({label for label in read_labels(samples) if label})

@@ -39,26 +39,28 @@ from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run
 
 ROUNDS = Rounds(warmup=2, timed=5)
-"""Ours: a glance at one clip; Table 2's ISpeed is stage measure_reconstruction's."""
+"""A rough timing of one clip. Table 2's ISpeed comes from stage measure_reconstruction."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Config(EncodedClips, EvaluationConfig):
-    """What is measured of a VAE's reconstructions, and on which clips: the first frames of each
-    video. Table 2 also has 512 x 512."""
+    """Evaluate a VAE's reconstructions of the first frames of each video. Table 2 also has 512 x
+    512."""
 
     predictor: str | None = None
-    """Run folder whose VAE predicts withheld frames: predictive training's, since fine-tuning the
-    decoder no longer practises that. None asks ``vae``; of a peer, which never learned it, none."""
+    """Run folder of the VAE that predicts withheld frames; null uses ``vae``. Name the predictive
+    run, since decoder fine-tuning no longer trains prediction. If ``vae`` is a peer, null skips
+    prediction."""
     clips: str
-    """What to measure on: a folder of shards, of videos or of frames, or a list of them."""
+    """Evaluation clips: a folder of shards, of videos or of frames, or a list of them."""
     train: str | None = None
     """Shards of the training set, for two baselines: its mean frame, and a PCA of its patches at
     the evaluated size. With null, the PCA is the one in the run folder of ``vae``, if any."""
     latent_clips: Number = 1000
-    """Clips whose latents are compared for Figure 5c and d (section 4.3), the first ones drawn."""
+    """Number of clips, from the first, for the latent distances of Figure 5c and d (section
+    4.3)."""
     shown: Number = 6
-    """Clips kept for the report."""
+    """Number of clips saved for the report."""
     tfvd: bool | None = None
     """Whether to measure tFVD, of clips decoded from interpolated latents; null is false."""
 
@@ -98,10 +100,10 @@ def run(config: Config) -> None:
 
 
 def _predictor(config: Config, vae: PredictiveVAE) -> PredictiveVAE | None:
-    """What predicts withheld frames, if anything does.
+    """The VAE that predicts withheld frames, if any.
 
     Raises:
-        ConfigError: if it is no VAE, or withholds other frames than ``vae`` would.
+        ConfigError: if ``predictor`` is not a VAE, or has another temporal stride than ``vae``.
     """
     if config.predictor is None:
         return None if isinstance(config.vae, PeerConfig) else vae
@@ -137,7 +139,7 @@ def _measure(
     record: Run,
     kept: ItemResults,
 ) -> None:
-    """Keep the rows of this process's clips; write those to show."""
+    """Measure this process's clips into ``kept``, and save the first ones for the report."""
     device = distributed.device()
     examiner = Examiner(
         vae,
@@ -165,7 +167,7 @@ def _measure(
 def _conclude(
     record: Run, config: Config, vae: PredictiveVAE, clips: EvaluationClips, found: Summary
 ) -> None:
-    """Write what was found; ``times`` holds the seconds that one clip takes."""
+    """Add the mean-frame baseline, size and seconds per clip, and write the results."""
     metrics = dict(found.metrics)
     if config.train is not None:
         metrics["mean_frame_psnr"] = Value(value=_mean_frame_psnr(clips, config))
@@ -189,7 +191,7 @@ def _conclude(
 
 
 def _mean_frame_psnr(clips: EvaluationClips, config: Config) -> float:
-    """PSNR of showing the training set's mean frame, whatever the clip."""
+    """PSNR of a baseline that outputs the training set's mean frame for every clip."""
     assert config.train is not None
     known = config.held_out_clips(config.train)
     total = np.zeros((config.height, config.width, 3))

@@ -1,4 +1,4 @@
-"""Motion of generated clips of one moving shape: a judge beside FVD that sees nothing else."""
+"""Measure the motion in generated clips of one moving shape, as a complement to FVD."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -20,16 +20,16 @@ from pvvae.run.run import Run, RunConfig
 
 @dataclass(frozen=True, kw_only=True)
 class Config(RunConfig):
-    """Samples of a Latte that learned clips of ``pvvae data shapes``."""
+    """Samples of a denoiser that was trained on clips of ``pvvae data shapes``."""
 
     samples: str
     """Run folder of stage generate."""
     num: Several = 1024
-    """Samples to follow: half of section 4.1's, with which a share of 90% is known within 2%."""
+    """Number of samples to track: half of section 4.1's, which estimates a 90% rate within 2%."""
 
 
 def run(config: Config) -> None:
-    """Follow the shape of every sample, and write RUN/results.json."""
+    """Track the shape in every sample, and write RUN/results.json."""
     record = Run(config, stage="evaluate_shapes")
     if record.finished:
         return
@@ -48,10 +48,10 @@ def run(config: Config) -> None:
 
 
 def _asked(folder: Path) -> Sequence[str]:
-    """The way that each sample was asked to go.
+    """The direction that each sample was conditioned on.
 
     Raises:
-        ConfigError: if they are not ways.
+        ConfigError: if the labels are not directions.
     """
     labels = [label or "" for label in read_labels(folder)]
     if not labels or not set(labels) <= set(CLASSES):
@@ -65,7 +65,7 @@ def _asked(folder: Path) -> Sequence[str]:
 def _metrics(
     courses: Sequence[Course | None], asked: Sequence[str], *, seed: int
 ) -> Mapping[str, Value]:
-    """Means over samples; of direction and speed over those whose shape can be followed."""
+    """Means over samples. Direction and speed use only those whose shape can be tracked."""
     pairs = [(course, way) for course, way in zip(courses, asked, strict=False)]
     seen = [(course, way) for course, way in pairs if course is not None]
     angles = [course.off(way) for course, way in seen]

@@ -1,4 +1,4 @@
-"""Caching latents for Latte: posterior moments of every clip, and the channels' statistics."""
+"""Cache latents for a denoiser: every clip's posterior, and per-channel statistics."""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -28,20 +28,20 @@ from pvvae.run.run import Run
 
 @dataclass(frozen=True, kw_only=True)
 class Config(EncodedClips):
-    """Every clip is cropped and encoded whole; moments are kept, so the denoiser can sample."""
+    """Each clip is cropped and encoded. Mean and log-variance are stored, for sampling later."""
 
     train: str
-    """Shards of the clips that Latte will learn."""
+    """Shards of the denoiser's training clips."""
     held_out: str | None = None
-    """Shards of the clips that its validation loss is measured on."""
+    """Shards of its validation clips."""
     fps: Positive | None = None
-    """Frames a second, by the times at which a video shows them; null takes all frames. Clips that
-    are too short or too slow for it are left out."""
+    """Frame rate to resample to, by the videos' timestamps; null takes all frames. Clips that are
+    too short, or have a lower frame rate, are left out."""
     flips: bool = False
-    """Whether each training clip is encoded mirrored too: what a denoiser that reads cached latents
-    has in place of Latte's random flips. Twice the disk."""
+    """Also encode a mirrored copy of each training clip. This replaces Latte's random flips, which
+    cannot be applied to cached latents, and doubles the disk space."""
     num: Count | None = None
-    """Most clips of each folder, taken evenly from its videos; null takes all."""
+    """Maximum number of clips per folder, taken evenly from its videos; null takes all."""
     crops: Count | None = None
     """Random crops of each training clip, half mirrored with ``flips``; a held-out clip gets one.
     null takes the centre, or one random crop with ``camera_motion``."""
@@ -50,15 +50,15 @@ class Config(EncodedClips):
     camera_motion: Share = 0.0
     """Share of the crops that pan and zoom at a constant speed, as with ``data.camera_motion``."""
     clips_per_shard: Count = 512
-    """Clips per file of latents. Ours: 170 MB a file at paper size; a killed run repeats at most
-    one of them a process."""
+    """Clips per file of latents. The default gives 170 MB a file at the paper's size. A killed run
+    repeats at most one file per process."""
     batch: Count = 4
     """Clips encoded at once."""
     workers: Workers | None = None
-    """Processes that decode ahead, for each that encodes; null decodes in that process."""
+    """Video decoding workers per process; null decodes in the process itself."""
     max_unusable: Share | None = None
-    """Part of the clips that may be damaged or gone before the run ends; a single one always may.
-    They have no latents. null is the part that training allows, a hundredth."""
+    """Fraction of the clips that may be damaged or missing before the run fails; one clip is always
+    allowed. Such clips get no latents. null is 1%, as in training."""
 
     def check(self, processes: int) -> None:
         super().check(processes)
@@ -68,7 +68,7 @@ class Config(EncodedClips):
 
 
 class _LatentSplit:
-    """Clips of one folder of shards, and where their latents go."""
+    """The clips of one split, and the folder for their latents."""
 
     def __init__(self, name: str, shards: str, config: Config) -> None:
         self.name, self.folder = name, Path(config.run) / name
@@ -87,13 +87,13 @@ class _LatentSplit:
             self.mirrored = False
 
     def __len__(self) -> int:
-        """Latents: of the clips in their order, then of the same clips mirrored."""
+        """Number of latents. Mirrored copies come after all the originals."""
         return len(self.clips) * (2 if self.mirrored else 1)
 
     def read(
         self, indices: range, *, workers: int, quarantine: Quarantine
     ) -> Iterator[HeldOutClip]:
-        """What the latents ``indices`` are of, without those that cannot be read."""
+        """Yield the clips for the latents ``indices``, skipping those that cannot be read."""
         turns, places = zip(*(divmod(i, len(self.clips)) for i in indices), strict=True)
         found = read_ahead(self.clips, places, workers=workers)
         for latent, turn, place, clip in zip(indices, turns, places, found, strict=True):
@@ -108,7 +108,7 @@ class _LatentSplit:
         return Unusable(key=sample.key, shard=shard, reason=reason, position=latent, instead="")
 
     def shards(self, size: int) -> list["_Shard"]:
-        """All of it, ``size`` clips each."""
+        """Divide the split into shards of ``size`` clips."""
         starts = range(0, len(self), size)
         return [
             _Shard(self, number, range(start, min(start + size, len(self))))
@@ -128,7 +128,7 @@ class _Shard:
 
 
 def run(config: Config) -> None:
-    """Encode what is not encoded yet; results are in RUN/train, RUN/held_out."""
+    """Encode the shards that are still missing, into RUN/train and RUN/held_out."""
     record = Run(config, stage="extract_latents")
     if record.finished:
         return
@@ -164,18 +164,20 @@ def run(config: Config) -> None:
 
 
 def _look_again(quarantine: Quarantine, record: Run, parts: Sequence[_Shard], share: float) -> None:
-    """Forget shards that lack clips if the last start ended because too many did: the data may have
-    been mended since."""
+    """Delete incomplete shards if the last attempt failed with too many unusable clips.
+
+    The data may have been repaired since.
+    """
     if not quarantine.is_overrun(record.folder, share=share):
         return
     for part in parts:
         if part.path.exists() and len(open_shard(part.path)[1]) < len(part.indices):
             part.path.unlink()
-    record.rewind(-1)  # empties the list; last, so that a start that is killed repeats this
+    record.rewind(-1)  # clears the quarantine; last, so that a killed run repeats all this
 
 
 def _settle(quarantine: Quarantine, record: Run, share: float) -> None:
-    """Write down clips without latents; ends the run where there are too many."""
+    """Record the unusable clips, and fail if there are too many."""
     quarantine.settle(record.folder, 0, share=share)
 
 
@@ -187,8 +189,8 @@ def _encode_shard(
     quarantine: Quarantine,
     part: Callable[[float], None],
 ) -> None:
-    """Write one shard, whole; ``part`` is told how much of it is encoded."""
-    # What a shard has of which no clip can be read.
+    """Encode and write one shard; ``part`` is called with the fraction done."""
+    # Keeps the shapes right if none of the shard's clips can be read.
     nothing = torch.empty(0, vae.backbone.latent_channels, *config.grid(vae.backbone))
     means, logvars = [nothing], [nothing]
     labels: list[int] = []
@@ -210,7 +212,7 @@ def _encode_shard(
 
 
 def _summarise(split: _LatentSplit, encoder: str) -> dict[str, Any]:
-    """Write the split's statistics; its line for metrics.jsonl."""
+    """Write the split's channel statistics, and return its line for metrics.jsonl."""
     statistics = distributed.from_main(lambda: channel_statistics(split.folder))
     if not statistics.clips:
         raise ConfigError(f"{split.clips.index.where}: none of its clips can be read")

@@ -1,4 +1,4 @@
-"""Sampling: noise to latents by the denoiser, latents to video by the decoder."""
+"""Generate videos: the denoiser turns noise into latents, and the VAE decodes them."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -35,53 +35,51 @@ from pvvae.run.run import Run, RunConfig
 
 @dataclass(frozen=True, kw_only=True)
 class Config(RunConfig):
-    """Sample i depends on (seed, i) alone, so any number of processes makes the same videos."""
+    """Sample i depends only on (seed, i), so any number of processes makes the same videos."""
 
     latte: str
     """The generator: a run of stage latte, its export, or ``box:NAME``."""
     vae: str | PeerConfig | None = None
     """The VAE that decodes, such as a decoder_finetune; null is the one that made the latents."""
     average: bool = True
-    """Use the moving average of a run's weights, if it kept one; false uses those of its last
-    step."""
+    """Use the EMA weights, if the run kept them; false uses the weights of its last step."""
     num: Count = 2048
     """Number of videos to generate (section 4.1)."""
     batch: Count = 16
-    """Samples made at once, always the same ones together."""
+    """Samples per batch. Batches do not depend on the number of processes."""
     sampler: SamplerConfig = SamplerConfig()
     precision: Literal["fp32", "bf16"] = "fp32"
-    """What the denoiser computes in; steps are summed up in fp32 either way."""
+    """The denoiser's compute precision; the sampler's state is always fp32."""
     tf32: bool | None = None
     """On a GPU, run float32 products and convolutions in TF32; null is true."""
     compile: bool = False
-    """Compile the denoiser, and on a GPU record it as a CUDA graph: a minute at the start, and once
-    more for a last batch that is smaller. Results differ in the last bits."""
+    """Compile the denoiser, with CUDA graphs on a GPU. This takes a minute at the start, and again
+    if the last batch is smaller. Results differ in the last bits."""
     classes: tuple[str, ...] = ()
     """Class names to draw from; none means all."""
     formats: tuple[Shown, ...] = ("sheet",)
-    """What to look at, in samples/: each sample as mp4, gif or a folder of PNG, and a contact sheet
-    of the first ones. What is measured is in clips/ whatever is asked for here."""
+    """Formats to write to samples/: mp4, gif or a folder of PNG frames for each sample, and a
+    contact sheet of the first ones. The arrays for evaluation are always written to clips/."""
     frames: Length | None = None
-    """Length of the videos; null is that of the clips that Latte learned."""
+    """Length of the videos; null is the training length."""
     height: Pixels | None = None
     """Frame height in pixels; null is the training height."""
     width: Pixels | None = None
     """Frame width in pixels; null is the training width."""
     known: Number = 0
-    """Groups that each window takes over from the one before. 0 generates a video at once, however
-    long; from 1 on it is rolled out in windows as long as clips in training, which Latte must have
-    learned (``history``)."""
+    """Groups that each window is given from the previous one. 0 generates the whole video at once.
+    1 or more rolls it out in windows of the training length, which needs a denoiser trained with
+    ``history``."""
     first: str | None = None
     """What the samples continue: shards, a video, an image, or a folder of videos and images; null
-    begins with noise. Sample i takes clip or file i, and its class if Latte has learned that."""
+    starts from noise. Sample i takes clip or file i, and its class if the denoiser knows it."""
     from_end: bool = False
     """Continue the files in ``first`` from their last frames instead of their first."""
     nearest: str | None = None
     """Shards of the training clips. The report then shows the first samples beside their nearest
     clips, and says whether they are copies."""
     sequence_parallel: Count = 1
-    """Consecutive processes that denoise each batch together, each a part of the tokens: for long
-    videos."""
+    """Number of consecutive processes that split the tokens of each batch, for long videos."""
 
     def __post_init__(self) -> None:
         if self.vae is not None:
@@ -102,7 +100,7 @@ class Config(RunConfig):
 
 
 def run(config: Config) -> None:
-    """Make the samples that do not exist yet: RUN/clips/000000.npy, uint8 (T, H, W, C)."""
+    """Generate the samples that are still missing: RUN/clips/000000.npy, uint8 (T, H, W, C)."""
     config.check(distributed.world_size())
     generator = open_generator(config.latte)
     choices = class_choices(generator, config.classes)
@@ -125,7 +123,7 @@ def run(config: Config) -> None:
     with KernelFlags(tf32=config.tf32 is not False).applied():
         for block in left:
             decode = maker.begin(block, done=left.part)
-            if distributed.rank() % config.sequence_parallel == 0:  # all of a team hold the same
+            if distributed.rank() % config.sequence_parallel == 0:  # a team's results are equal
                 background.submit(partial(_write, decode, record.folder, block))
     _conclude(record, config, generator, maker)
 
@@ -138,7 +136,7 @@ def _write(decode: Callable[[], Tensor], run: Path, block: range) -> None:
 
 
 class _Maker:
-    """Opens what the samples are made with, and makes them at once or window by window."""
+    """Loads the networks and the given frames, and generates batches of samples."""
 
     def __init__(self, config: Config, generator: Generator, choices: list[int]) -> None:
         self._config, device = config, distributed.device()
@@ -178,9 +176,9 @@ class _Maker:
         )
 
     def begin(self, block: range, *, done: Done) -> Callable[[], Tensor]:
-        """Generate latents; what is returned makes pixels (B, 3, T, H, W) of them.
+        """Generate latents, and return a function that decodes them to (B, 3, T, H, W).
 
-        A video that is rolled out goes through the decoder window by window, so is whole by then.
+        A rollout decodes window by window, so its function only returns the finished video.
         """
         first, known = self.first, self._config.known
         firsts = None if first is None else [to_pixels(first.frames(i)) for i in block]
@@ -188,10 +186,10 @@ class _Maker:
 
 
 def _denoiser(config: Config, generator: Generator) -> Denoiser:
-    """Latte, perhaps shared by a team, perhaps compiled.
+    """Load the denoiser, with sequence parallelism or compilation if configured.
 
     Raises:
-        ConfigError: if it cannot be shared, or guided.
+        ConfigError: if it does not support the sequence parallelism or the guidance.
     """
     denoiser = generator.denoiser(average=config.average)
     if config.sampler.guidance != 1:
@@ -211,7 +209,7 @@ def _beginnings(
     *,
     frames: int,
 ) -> Beginnings | None:
-    """Beginnings of the samples, if they are given.
+    """The frames that the samples continue, if ``first`` is set.
 
     Raises:
         ConfigError: if a file cannot be read, or clips are too few, too short or too small.
@@ -286,7 +284,7 @@ def _own_labels(config: Config, generator: Generator, first: Beginnings) -> list
 
 
 def _conclude(record: Run, config: Config, generator: Generator, maker: _Maker) -> None:
-    """Labels, contact sheet and the run's one line of metrics."""
+    """Write the labels, the exported videos and metrics.jsonl, and finish the run."""
     if distributed.is_main():
         names, numbers = (*generator.classes, ""), range(config.num)  # the null label is last
         write_json(record.folder / LABELS, [names[maker.labels.of(i)] for i in numbers])

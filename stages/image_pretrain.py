@@ -1,4 +1,4 @@
-"""Stage 1: the VAE learns images at several resolutions (section 3.2)."""
+"""Stage 1: pretrain the VAE on images at several resolutions (section 3.2)."""
 
 from dataclasses import dataclass
 from typing import Any
@@ -15,16 +15,16 @@ from pvvae.vae.trainer import train
 
 @dataclass(frozen=True, kw_only=True)
 class Config(VAETrainingConfig):
-    """Images are clips of one frame: nothing to drop, no change to match."""
+    """Images are one-frame clips, so nothing is dropped and the temporal-difference loss is 0."""
 
     steps: Steps = 300_000
     """Number of training steps (section 3.2)."""
     objective: ObjectiveConfig = ObjectiveConfig(max_drop_ratio=0.0)
     discriminator: DiscriminatorConfig | None = None
-    """The discriminator network; by default, image training has no GAN. Section 3.2 starts it at
-    step 5,000 "during training" without saying of which stage; ours: of the video stage, since
-    5,000 steps from scratch are too early for every peer (they wait for 20,000 to 50,000) and right
-    after a long image pretraining."""
+    """The discriminator network; by default, image training has no GAN. Section 3.2 starts the GAN
+    at step 5,000 "during training", without naming the stage. We assume the video stage: from
+    scratch, other VAEs wait 20,000 to 50,000 steps, while 5,000 is plausible after a long image
+    pretraining."""
 
     def inherited(self) -> dict[str, Any] | None:
         return inherited_from(self.init, frozen_encoder=False)
@@ -34,5 +34,5 @@ class Config(VAETrainingConfig):
 
 
 def run(config: Config) -> None:
-    """Train to the end, from wherever the run folder stands."""
+    """Train to the last step, resuming from the latest checkpoint if there is one."""
     train(config, stage="image_pretrain", count=slot_counter(config))

@@ -1,4 +1,4 @@
-"""Generation: Latte learns the latents by rectified flow (section 4.1)."""
+"""Train a denoiser, such as Latte, on the latents with rectified flow (section 4.1)."""
 
 from dataclasses import dataclass
 
@@ -13,21 +13,21 @@ from pvvae.pretrained.trained_clips import say_if_validated_on_training
 
 @dataclass(frozen=True, kw_only=True)
 class Config(DenoiserTrainingConfig):
-    """The paper's numbers, Latte's public code where it has none."""
+    """The defaults are the paper's, or those of Latte's public code where the paper gives none."""
 
     steps: Steps = 250_000
     """Number of training steps (section 4.1)."""
     batch: Count = 64
     """Global batch size (section 4.1)."""
     slots: Count = 16
-    """Micro-batches per step; ours, one for each of the paper's 16 processes."""
+    """Micro-batches per step; by default one for each of the paper's 16 processes."""
     label_dropout: Share = 0.1
     """Probability of dropping the class label, for guidance; as in Latte's public code."""
     validation_clips: Count = 64
-    """Held-out latents that the loss is measured on. Ours."""
+    """Number of held-out latents for the validation loss."""
     optimizer: OptimizerConfig = OptimizerConfig(lr=1e-4, schedule="constant", warmup=0)
-    """AdamW and its schedule; lr is from section 4.1. Its warm-up and cosine are read as the VAE's:
-    Latte's code has none."""
+    """AdamW and its schedule; lr is from section 4.1. We take that section's warm-up and cosine
+    decay to apply only to the VAE, since Latte's code has neither."""
     engine: EngineConfig = EngineConfig(zero_stage=1, ema_decay=0.9999)
     """DeepSpeed settings; ema_decay is from Latte's public code."""
 
@@ -36,5 +36,5 @@ class Config(DenoiserTrainingConfig):
 
 
 def run(config: Config) -> None:
-    """Train to the end, from wherever the run folder stands."""
+    """Train to the last step, resuming from the latest checkpoint if there is one."""
     train_denoiser(config, stage="latte", count=slot_counter(config))

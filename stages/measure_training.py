@@ -1,7 +1,7 @@
 """TSpeed and TMem of Table 1: speed and memory of Latte's training step, frozen encoder included.
 
-That the paper's step has it is inferred (:mod:`pvvae.evaluation.timing.latte_steps`), so the step
-without it is measured too.
+We infer that the paper's step includes the encoder (:mod:`pvvae.evaluation.timing.latte_steps`), so
+the step without it is measured too.
 """
 
 from collections.abc import Callable, Mapping
@@ -32,19 +32,19 @@ from pvvae.run.progress_bar import progress
 from pvvae.run.run import Run
 
 FIRST_STEPS = 2
-"""Before memory is looked at: the first step makes the optimizer's moments."""
+"""Steps before memory is measured, since the first one allocates the optimizer's state."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Config(SpeedConfig):
-    """The denoiser and what trains it, beside the VAE whose latents it learns."""
+    """A denoiser with its optimizer and engine, and the VAE whose latents it is trained on."""
 
     denoiser: DenoiserConfig
     """Sizes of the denoiser; its channels are replaced by those of the VAE's latents."""
     optimizer: OptimizerConfig = OptimizerConfig(lr=1e-4, schedule="constant", warmup=0)
-    """Optimizer of stage latte; none of its numbers matters for speed."""
+    """Optimizer, as in stage latte; its values do not affect speed."""
     engine: EngineConfig = EngineConfig(zero_stage=1, ema_decay=0.9999)
-    """Engine of stage latte; its precision is that of this config."""
+    """Engine, as in stage latte; its precision is replaced by this config's."""
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -53,16 +53,16 @@ class Config(SpeedConfig):
 
     @property
     def whole_engine(self) -> EngineConfig:
-        """The engine with the precision that everything here has."""
+        """The engine's settings with this config's precision."""
         return replace(self.engine, precision=self.precision)
 
 
 def run(config: Config) -> None:
     """Measure, and write RUN/results.json: speed and memory (bytes) under ``times``.
 
-    ``tspeed`` and ``tmem`` are of the whole step, ``tspeed_cached`` and ``tmem_cached``
-    of the same step on latents that lie ready. The VAE is held whole, as code that encodes online
-    does. Both steps are timed in turn.
+    ``tspeed`` and ``tmem`` include encoding; ``tspeed_cached`` and ``tmem_cached`` use cached
+    latents. The whole VAE is kept in memory, as in code that encodes during training. The two kinds
+    of step are timed alternately.
     """
     config.check(distributed.world_size())
     record = Run(config, stage="measure_training")
@@ -114,7 +114,7 @@ def _peak(memory: PeakMemory, work: Callable[[], None]) -> int:
 
 
 def _in_turn(ways: Mapping[str, Callable[[], None]], rounds: Rounds) -> dict[str, list[float]]:
-    """Seconds of each step of each way, one after the other in every round."""
+    """Seconds of every step of each variant. Each round runs every variant once."""
     timers = {name: timed(step, clock=now) for name, step in ways.items()}
     with progress("steps", rounds.warmup + rounds.timed) as bar:
         return interleaved(

@@ -15,7 +15,7 @@ from pvvae.vae.trainer import train
 
 @dataclass(frozen=True, kw_only=True)
 class Config(VAETrainingConfig):
-    """Future groups are withheld from the encoder, and the decoder rebuilds the whole clip."""
+    """Future groups are withheld from the encoder, and the decoder reconstructs the whole clip."""
 
     steps: Steps = 50_000
     """Number of training steps (section 3.2)."""
@@ -31,5 +31,5 @@ class Config(VAETrainingConfig):
 
 
 def run(config: Config) -> None:
-    """Train to the end, from wherever the run folder stands."""
+    """Train to the last step, resuming from the latest checkpoint if there is one."""
     train(config, stage="predictive", count=slot_counter(config))

@@ -20,7 +20,7 @@ from pvvae.run.stored_settings import stored_settings
 
 _NOT_STAGES = ("program", "__main__")
 LIKE = "like"
-"""Key of a network that is another's."""
+"""The key that copies a network's config from a run or a saved model."""
 
 
 def names() -> tuple[str, ...]:
@@ -30,7 +30,7 @@ def names() -> tuple[str, ...]:
 
 
 def load(path: Path, overrides: Sequence[str]) -> tuple[Callable[[Any], None], Any]:
-    """The program and the config of a YAML file.
+    """Read a YAML file, and return its stage's ``run`` function and config.
 
     Raises:
         ConfigError: for anything wrong with the file or the overrides.
@@ -40,16 +40,16 @@ def load(path: Path, overrides: Sequence[str]) -> tuple[Callable[[Any], None], A
 
 @dataclass(frozen=True, kw_only=True)
 class Start:
-    """A stage that is ready to begin or to continue."""
+    """A stage that is ready to start or resume."""
 
     run: Callable[[Any], None]
     config: Any
     request: Request
     note: str = ""
-    """A line for the user if the run keeps settings that its config no longer gives."""
+    """A message for the user if the run keeps stored settings that differ from its config file."""
 
     def already_finished(self) -> bool:
-        """Whether nothing is left to do, which is then printed.
+        """Whether the run is already finished. If so, tell the user.
 
         Raises:
             ConfigError: if the folder holds a run with other settings.
@@ -67,7 +67,7 @@ class Start:
 
 
 def resume(path: Path, sets: Mapping[str, Any]) -> Start:
-    """Like :func:`load`, but a begun run keeps its settings where the release has changed them.
+    """Like :func:`load`, but an existing run keeps settings that a later release has changed.
 
     Raises:
         ConfigError: for anything wrong with the file or the overrides.
@@ -79,7 +79,7 @@ def resume(path: Path, sets: Mapping[str, Any]) -> Start:
         return Start(run=run, config=config, request=request)
     try:
         current = resolved(decode(data, path)[1])
-    except ConfigError:  # the user's keys may fit only the settings that the run began with
+    except ConfigError:  # the overrides may be valid only with the run's stored settings
         current = data
     settings = stored_settings(folder, current, path, request)
     run, config = decode(migrate(folder, read_config(folder), settings), path)
@@ -101,7 +101,7 @@ def _read(path: Path, sets: Mapping[str, Any]) -> tuple[dict[str, Any], Request]
 
 
 def decode(plain: Mapping[str, Any], path: Path) -> tuple[Callable[[Any], None], Any]:
-    """The program and the config of plain data, which was read from ``path`` and changed since.
+    """Like :func:`load`, for data that was read from ``path`` and may have been modified.
 
     Raises:
         ConfigError: for anything wrong with it.
@@ -118,10 +118,10 @@ def decode(plain: Mapping[str, Any], path: Path) -> tuple[Callable[[Any], None],
 
 
 def spelled_out(plain: Mapping[str, Any]) -> dict[str, Any]:
-    """A stage's config as plain data, each network with all its own keys.
+    """Expand ``like:`` in a stage's config, so that each network lists all its keys.
 
-    A network may be named in place of its keys, as that of a run, of a published folder, or of
-    ``box:NAME``; what stands beside changes it: ``denoiser: {like: runs/latte, num_classes: 3}``.
+    ``like`` copies the network of a run, a published folder or ``box:NAME``. Keys beside it
+    override the copy: ``denoiser: {like: runs/latte, num_classes: 3}``.
 
     Raises:
         ConfigError: if there is no such network.
@@ -145,7 +145,7 @@ def spelled_out(plain: Mapping[str, Any]) -> dict[str, Any]:
 
 def _network(key: str, source: Path) -> dict[str, Any]:
     """Keys of the network in ``source``."""
-    # They come with torch, which listing stages does without.
+    # Imported here because they import torch, which listing the stages does not need.
     if key == "backbone":
         from pvvae.pretrained.runs import vae_config
 

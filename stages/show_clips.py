@@ -24,12 +24,12 @@ from pvvae.run.run import Run
 
 @dataclass(frozen=True, kw_only=True)
 class Config(EncodedClips, DrawingConfig):
-    """Clips by their number in the draw of an evaluation with the same keys."""
+    """Clips are chosen by their index in an evaluation that has the same settings."""
 
     clips: str
-    """What clips are drawn from: a folder of shards, of videos or of frames, or a list of them."""
+    """Source of the clips: a folder of shards, of videos or of frames, or a list of them."""
     num: Count = 2048
-    """Number of clips in the draw; no metric is of them, so one will do."""
+    """Number of clips to draw; no metric is computed, so one is enough."""
     chosen: tuple[Number, ...]
     """Clips to show."""
     pages: Number = 0

@@ -1,4 +1,4 @@
-"""Config of stage latte, and loading what it starts from."""
+"""Config of stage latte, and loading its initial weights and latents."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -30,48 +30,49 @@ from pvvae.training.monitoring.monitor import MonitorConfig
 
 @dataclass(frozen=True, kw_only=True)
 class DenoiserTrainingConfig(RunConfig):
-    """A denoiser on latents, cached or encoded on the way."""
+    """Training a denoiser on latents that are cached, or encoded during training."""
 
     denoiser: DenoiserConfig
     """The network that learns to generate latents."""
     init: str | None = None
-    """Run, export or ``box:NAME`` of a denoiser whose weights this one starts from; null is from
-    scratch. Classes are matched by name, and a new one begins as "no class"."""
+    """Run, export or ``box:NAME`` of a denoiser to take the initial weights from; null trains from
+    scratch. Classes are matched by name, and a new one starts from the null label's embedding."""
     latents: str | OnlineConfig
-    """Run folder of extract_latents; or clips and a VAE, to encode them when a step needs them."""
+    """Run folder of extract_latents; or clips and a VAE, to encode them during training."""
     batch: Count
-    """Latents in one step, over all processes."""
+    """Global batch size."""
     slots: Count
-    """Parts the batch is shared out in; a multiple of the number of processes."""
+    """Micro-batches per step; must divide ``batch``."""
     label_dropout: Share
-    """How often a label is replaced by the null label, for guidance."""
+    """Probability of replacing a label by the null label, for classifier-free guidance."""
     validation_clips: Count
-    """Held-out latents of the validation loss."""
+    """Number of held-out latents for the validation loss."""
     times: Literal["uniform", "logit_normal"] = "uniform"
     """Distribution of training times: uniform as in rectified flow, or logit_normal (SD3), which
     favours the middle of the path."""
     time_shift: Count | None = None
-    """Elements of a latent for which times stay as drawn (RAE: 4,096); those of one with d are
-    shifted by s = sqrt(d / ``time_shift``) towards noise. null, the paper's, shifts none. The
-    sampler has a key of this name too."""
+    """Base dimension of the time shift (RAE: 4,096); null means no shift, as in the paper. For
+    latents of d elements, training times are shifted towards noise by s = sqrt(d / ``time_shift``).
+    The sampler has a key of the same name."""
     channel_weighting: Annotated[float, Range(0.0, 2.0)] = 0.0
-    """Scale each normalised channel by its effect on the decoded pixels, to this power, so that the
-    loss and the noise treat it by its importance. 0, the paper's, leaves all at deviation 1."""
+    """Scale each normalised channel by its effect on the decoded pixels, raised to this power, so
+    that important channels get more of the loss and less of the noise. 0, as in the paper, leaves
+    every channel at standard deviation 1."""
     loss: LossConfig = PLAIN
     history: Share = 0.0
-    """How often a clip's first groups are given clean and the rest is to follow, so that videos
-    can be continued. Ours; 0, the paper's, keeps comparisons of VAEs faithful."""
+    """Probability that a clip's first groups are given without noise, which teaches the denoiser to
+    continue videos. This is our addition; keep the paper's 0 when comparing VAEs."""
     sampler: SamplerConfig | None = None
     """The sampler that ``pvvae sample`` and the exported pipeline use by default; null is the
     paper's. It does not affect training, and can be set on a finished run."""
     history_groups: tuple[Count, ...] | None = None
-    """Numbers of given groups that ``history`` draws from; 1 is an image. null is all that leave
-    something to generate."""
+    """Numbers of given groups that ``history`` draws from; 1 is an image. null allows every number
+    that leaves at least one group to generate."""
     optimizer: OptimizerConfig
     early: SampleFVDConfig = SampleFVDConfig()
-    """FVD of some samples at every evaluation."""
+    """FVD of a few samples at every validation."""
     sequence_parallel: Count = 1
-    """Consecutive processes that share each slot, and in the denoiser each latent's tokens."""
+    """Number of consecutive processes that share a slot and split each latent's tokens."""
     engine: EngineConfig
     steps: Steps
     loop: LoopConfig = LoopConfig()
@@ -95,7 +96,7 @@ class DenoiserTrainingConfig(RunConfig):
             self.latents.check(self.demand)
 
     def check_settings(self, processes: int) -> None:
-        """Check all but the latents, which :func:`open_latents` refuses by itself.
+        """Check everything except the latents, which :func:`open_latents` checks.
 
         Raises:
             ConfigError: naming the key.
@@ -112,7 +113,7 @@ class DenoiserTrainingConfig(RunConfig):
             )
 
     def check_processes(self, processes: int) -> None:
-        """Refuse a number of processes that a step has no work for.
+        """Check that a step has enough latents for this many processes.
 
         Raises:
             ConfigError: naming the key.
@@ -121,7 +122,7 @@ class DenoiserTrainingConfig(RunConfig):
 
     @property
     def demand(self) -> Demand:
-        """What is asked of the source of latents."""
+        """The settings that the source of latents needs."""
         return Demand(
             batch=self.batch // self.slots,
             slots=self.slots,
@@ -133,7 +134,7 @@ class DenoiserTrainingConfig(RunConfig):
 
 
 def build_denoiser(config: DenoiserTrainingConfig, *, classes: tuple[str, ...] = ()) -> Denoiser:
-    """The denoiser with the weights it starts from; ``classes`` are the names of its labels."""
+    """Build the denoiser and load ``init``, if any. ``classes`` are the names of its labels."""
     with torch.random.fork_rng(devices=[]):
         torch.manual_seed(seeding.key(config.seed, "weights", "denoiser"))
         denoiser = config.denoiser.build()
@@ -145,7 +146,7 @@ def build_denoiser(config: DenoiserTrainingConfig, *, classes: tuple[str, ...] =
 
 @contextmanager
 def _at_init() -> Iterator[None]:
-    """Let an error begin with ``init:``, the key that it is about."""
+    """Prefix a ConfigError's message with the key ``init``."""
     try:
         yield
     except ConfigError as error:
@@ -153,7 +154,7 @@ def _at_init() -> Iterator[None]:
 
 
 def open_latents(config: DenoiserTrainingConfig, *, run: Path) -> LatentSource:
-    """What ``config.latents`` names; a collective call.
+    """Open the source that ``config.latents`` names; a collective call.
 
     Raises:
         ConfigError: for latents, clips or a VAE that are missing or do not fit the denoiser.
@@ -175,13 +176,13 @@ def check_latents(
     *,
     name: str,
 ) -> None:
-    """Refuse latents that the denoiser cannot learn.
+    """Check that the latents match the denoiser's config.
 
     Args:
-        config: of the stage.
+        config: the stage's config.
         shape: (c, t, h, w) of the latents.
-        classes: that they are of.
-        name: of their folder.
+        classes: the names of their classes.
+        name: their folder, for messages.
 
     Raises:
         ConfigError: naming the key.

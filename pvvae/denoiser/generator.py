@@ -1,4 +1,4 @@
-"""A generator: a trained denoiser with its facts and its VAE, from a run, an export or the box."""
+"""A generator: a trained denoiser with its metadata and VAE, from a run, export or the box."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -25,10 +25,10 @@ from pvvae.run.progress_bar import say
 
 @dataclass(frozen=True, kw_only=True)
 class Sampleable:
-    """What can be asked of a generator, as its facts tell."""
+    """A generator's metadata, and checks of what it can sample."""
 
     name: str
-    """What messages call it."""
+    """Its name in messages."""
     facts: GeneratorFacts
 
     @cached_property
@@ -43,7 +43,7 @@ class Sampleable:
 
     @property
     def fps(self) -> float:
-        """Frames a second at which its samples play."""
+        """Playback frame rate of its samples."""
         return self.facts.playback_fps or SAMPLE_FPS
 
     @property
@@ -52,11 +52,11 @@ class Sampleable:
         return codec.decode(SamplerConfig, self.facts.sampler, f"{self.name}: sampler")
 
     def check_guidance(self, *, key: str) -> None:
-        """Raise ConfigError, beginning with ``key``, unless it has learned "no class"."""
+        """Raise ConfigError, prefixed with ``key``, unless it was trained with the null label."""
         check_guided(self.facts, name=self.name, key=key)
 
     def check_groups(self, groups: int, backbone: Backbone, *, key: str) -> None:
-        """Raise ConfigError, beginning with ``key``, unless it generates that many at once."""
+        """Raise ConfigError, prefixed with ``key``, unless it can generate ``groups`` at once."""
         own = self.facts.denoiser.fixed_groups
         if own is not None and own != groups:
             remedy = "roll it out with known=1" if self.facts.history else "train one with history"
@@ -66,7 +66,7 @@ class Sampleable:
             )
 
     def check_history(self, *, key: str) -> None:
-        """Raise ConfigError, beginning with ``key``, unless it can continue a video."""
+        """Raise ConfigError, prefixed with ``key``, unless it can continue a video."""
         if not self.facts.history:
             raise ConfigError(
                 f"{key}: {self.name} was trained with history: 0, so it cannot continue a video; "
@@ -76,7 +76,7 @@ class Sampleable:
 
 @dataclass(frozen=True, kw_only=True)
 class Generator(Sampleable):
-    """A stored generator, whose weights are read when they are asked for."""
+    """A stored generator, whose weights are loaded on demand."""
 
     def denoiser(self, *, step: int | None = None, average: bool = True) -> Denoiser:
         """Its network; see :func:`load_denoiser`."""
@@ -97,9 +97,9 @@ class Generator(Sampleable):
         return vae
 
     def own_vae(self, *, key: str = "vae") -> tuple[str | PeerConfig, PredictiveVAE]:
-        """Where the VAE that made its latents is, and that VAE.
+        """The source of the VAE that made its latents, and that VAE.
 
-        If the VAE's run has trained on, this is the checkpoint that made the latents.
+        If the VAE has been trained further since, this loads the checkpoint that made the latents.
 
         Raises:
             ConfigError: beginning with ``key``, if that VAE is gone.
@@ -140,7 +140,7 @@ def open_generator(source: str | Path) -> Generator:
 
 
 def _versions(source: str | PeerConfig) -> Iterator[tuple[int | None, PredictiveVAE]]:
-    """A VAE as it is now, then at each earlier checkpoint that its run has kept."""
+    """Yield a VAE's latest weights, then each earlier checkpoint that its run has kept."""
     yield None, open_vae(source)
     if isinstance(source, str):
         for folder in checkpoint_folders(Path(source) / "checkpoints")[-2::-1]:

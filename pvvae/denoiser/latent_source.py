@@ -1,6 +1,6 @@
-"""Sources of training latents: the interface, and cached latents behind it.
+"""Sources of training latents: the interface, and its implementation for cached latents.
 
-The other implementation encodes clips on the way: ``pvvae/denoiser/online_latents.py``.
+``pvvae/denoiser/online_latents.py`` implements it by encoding clips during training.
 """
 
 from abc import ABC, abstractmethod
@@ -32,16 +32,15 @@ from pvvae.run.folder import is_run, read_config
 from pvvae.run.quarantine import Quarantine, Unusable
 
 OTHERS = 64
-"""Latents that are tried in the place of one whose shard cannot be read. Ours: with half of them
-lost, as one of two shards, all fail for one position in 10^19."""
+"""Random substitutes to try for a latent whose shard cannot be read. Even if half of all latents
+are lost, all 64 fail for only one position in 10^19."""
 AHEAD = 2
-"""Batches of cached latents that are read while others are learned. Ours: one is enough unless the
-disk is slow now and then."""
+"""Batches of cached latents to prefetch. One is enough unless the disk is occasionally slow."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Demand:
-    """What a run asks of a source of latents."""
+    """The settings of a run that its source of latents needs."""
 
     batch: int
     """Latents in one slot."""
@@ -50,9 +49,9 @@ class Demand:
     steps: int
     seed: int
     validated: int
-    """Held-out latents that are looked at, from the first."""
+    """Number of held-out latents to validate on, counted from the first."""
     team: int
-    """Processes that look at each of them together."""
+    """Number of processes that share each of them (sequence parallelism)."""
 
 
 @dataclass(frozen=True)
@@ -62,25 +61,25 @@ class LatentBatch:
     posterior: Posterior
     """(B, c, t, h, w), float32."""
     positions: NDArray[np.int64]
-    """(B,) places among all latents of the run; each seeds what is drawn for its latent."""
+    """(B,) global sample indices in the run. Each seeds the random draws for its latent."""
     labels: Tensor
-    """(B,) int64 on the CPU, 0 where the data have no classes."""
+    """(B,) int64 on the CPU; 0 if the data have no classes."""
     counted: bool = True
-    """Whether they count: see ``SlotDraw``."""
+    """Whether they count in the loss: see ``SlotDraw``."""
     pixels: Tensor | None = None
-    """The clips (B, 3, T, H, W), where they are encoded during training."""
+    """The clips (B, 3, T, H, W), if they are encoded during training."""
 
 
 class LatentSource(ABC):
-    """Latents to learn, and others to measure the loss on; every process gets equal ones."""
+    """Training and validation latents. Every process sees the same data set."""
 
     scale: LatentScale
     schedule: Schedule
     """Which latents a slot gets."""
     unique: int
-    """Different clips that are learned."""
+    """Number of distinct training clips."""
     held_out: int
-    """How many there are that are not learned."""
+    """Number of validation clips."""
     quarantine: Quarantine
     """Clips, or shards of cached latents, that could not be used."""
 
@@ -96,21 +95,21 @@ class LatentSource(ABC):
     @property
     @abstractmethod
     def rate(self) -> tuple[int, float | None]:
-        """``stride`` and ``fps`` by which frames were taken of the clips (``read_clip``)."""
+        """The ``stride`` and ``fps`` at which the clips' frames were sampled (``read_clip``)."""
 
     @abstractmethod
     def iterate(
         self, start_step: int, slots: Sequence[int], *, rollbacks: int = 0, teams: int = 1
     ) -> Iterator[LatentBatch]:
-        """Batches of ``slots`` in their order, step by step from ``start_step`` to the last.
+        """Yield a batch for each of ``slots`` in order, for every step from ``start_step`` on.
 
-        After ``rollbacks`` the run has other data, and ``slots`` may be numbers of the batches that
-        ``teams`` are dealt: see ``Schedule.draw``.
+        The data order depends on ``rollbacks``. ``slots`` may also index batches that were
+        redistributed over ``teams``: see ``Schedule.draw``.
         """
 
     @abstractmethod
     def held_out_mean(self, index: int) -> Tensor:
-        """Posterior mean (c, t, h, w), float32, of a clip that is not learned."""
+        """Posterior mean (c, t, h, w) of a validation clip, in float32."""
 
     @abstractmethod
     def preview(self, count: int) -> Tensor:
@@ -121,10 +120,10 @@ class CachedLatents(LatentSource):
     """A run folder of extract_latents."""
 
     def __init__(self, run: Path, demand: Demand) -> None:
-        """Open it.
+        """Open the latents in ``run``.
 
         Raises:
-            ConfigError: if it is unfinished, or most of what the loss is measured on is damaged.
+            ConfigError: if the run is unfinished, or most validation latents are damaged.
         """
         self._run, self._train = run, LatentDataset(run / "train")
         self._held_out: ValidationClips[Tensor] | None = None
@@ -132,7 +131,7 @@ class CachedLatents(LatentSource):
             held_out = LatentDataset(run / "held_out")
             self._held_out = ValidationClips(
                 lambda order: look_ahead(
-                    lambda i, _: held_out[i][0].clone(),  # out of the map
+                    lambda i, _: held_out[i][0].clone(),  # copy out of the memory map
                     order,
                     workers=0,
                     name=lambda i: str(held_out.path_of(i)),
@@ -142,7 +141,7 @@ class CachedLatents(LatentSource):
             )
         self.scale, self.unique = self._train, self._train.unique
         self.held_out = 0 if self._held_out is None else len(self._held_out)
-        # What is damaged is a file: of few large ones, too, a single one may be.
+        # Damage affects whole files, so count shards. One may be damaged even if there are few.
         self.quarantine = Quarantine(
             self._train.shards, gone=self._train.missing(), unit="shards of latents"
         )
@@ -170,19 +169,19 @@ class CachedLatents(LatentSource):
             for step in range(start_step, self.schedule.steps)
             for slot in slots
         )
-        # A thread reads while the step before computes: copies out of a map, which wait for the
-        # disk, let others run.
+        # A thread prefetches during the previous step. Copying from a memory map releases the GIL
+        # while it waits for the disk.
         reads = OwnReads(lambda i: str(self._train.path_of(i)))
         with reads.watched() as note, ThreadPoolExecutor(1, "latents") as thread:
             ahead = deque(thread.submit(self._batch, draw, note) for draw in islice(draws, AHEAD))
             while ahead:
                 batch, unusable = ahead.popleft().result()
                 ahead.extend(thread.submit(self._batch, draw, note) for draw in islice(draws, 1))
-                self.quarantine.add(unusable)  # only now is it the batch's turn
+                self.quarantine.add(unusable)  # recorded when used, not when read
                 yield replace(batch, posterior=_on_device(batch.posterior))
 
     def _batch(self, draw: SlotDraw, note: Note) -> tuple[LatentBatch, list[Unusable]]:
-        """A slot's latents, and the shards whose latents others stand in for."""
+        """A slot's latents, and the damaged shards for which substitutes were used."""
         ids = self.schedule.sample_ids(draw.positions).tolist()
         places = zip(ids, draw.positions.tolist(), strict=True)
         found = [self._latent(*place, note) for place in places]
@@ -196,10 +195,10 @@ class CachedLatents(LatentSource):
     def _latent(
         self, index: int, position: int, note: Note
     ) -> tuple[Tensor, Tensor, int, Unusable | None]:
-        """Latent ``index``, or another, which follows from seed and position, if that is damaged.
+        """Read latent ``index``, or if it is damaged, a substitute chosen by seed and position.
 
         Raises:
-            ConfigError: if ``OTHERS`` others cannot be read either; about the first.
+            ConfigError: the first error, if ``OTHERS`` substitutes cannot be read either.
         """
         problem: ConfigError | None = None
         for i in chain([index], self._others(position)):
@@ -219,7 +218,7 @@ class CachedLatents(LatentSource):
         yield from generator.integers(len(self._train), size=OTHERS).tolist()
 
     def _unusable(self, index: int, why: ConfigError, position: int, *, instead: int) -> Unusable:
-        """The shard of latent ``index``."""
+        """The quarantine record for the shard of latent ``index``."""
         path = self._train.path_of(index)
         return Unusable(
             key=path.stem,
@@ -241,7 +240,7 @@ class CachedLatents(LatentSource):
 
 
 def _copied(stored: Tensor) -> Tensor:
-    """Out of the map: only now is it read."""
+    """Copy out of the memory map, which is when the disk is read."""
     return stored.to(torch.float32, copy=True)
 
 

@@ -27,14 +27,14 @@ LabelledVelocity = Callable[[Tensor, Tensor, Tensor | None], Tensor]
 Slope = Callable[[Tensor, float], Tensor]
 """(x (B, ...), time) -> velocity (B, ...), float32: at one time for the whole batch."""
 SolverStep = Callable[[Slope, Tensor, float, float], None]
-"""(slope, x, time now, time next): takes x to the time next, in place."""
+"""(slope, x, current time, next time): advances x to the next time, in place."""
 OnStep = Callable[[int, Tensor], None]
-"""Told the number of finished steps and x after them, which the next step overwrites."""
+"""Called with the number of finished steps and the current x, which the next step overwrites."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class SamplerConfig:
-    """How noise becomes latents.
+    """Settings of the ODE sampler.
 
     Raises:
         ConfigError: for a value that cannot be used.
@@ -47,22 +47,24 @@ class SamplerConfig:
     """ODE solver; section 4.1 uses Euler. Heun and midpoint evaluate the network twice a step."""
 
     time_shift: Count | None = None
-    """Elements of a latent for which steps are equal (RAE: 4,096); one with more has finer steps
-    near the noise, as training with this ``time_shift`` has. null, the paper's: equal for all."""
+    """Base dimension of the time shift (RAE: 4,096); null means uniform steps, as in the paper.
+    Latents with more elements get finer steps near the noise, to match training with the same
+    value."""
 
     temperature: Annotated[float, Range(0.0, 10.0)] | None = None
-    """Deviation of the initial noise; null is 1. Less gives cleaner and less varied samples."""
+    """Standard deviation of the initial noise; null is 1. Lower values give cleaner but less varied
+    samples."""
 
     guidance: Annotated[float, Range(0.0, 1_000.0)] = 1.0
-    """Classifier-free guidance (Ho and Salimans 2022); 1 is none. The paper states no value: 1 is
-    ours, as the only one that adds nothing to the model."""
+    """Classifier-free guidance scale (Ho and Salimans 2022); 1 is no guidance. The paper states no
+    value, so the default leaves the model unguided."""
 
     guidance_interval: tuple[Share, Share] = (0.0, 1.0)
-    """Times, ends included, at which to guide (Kynkaanniemi et al. 2024)."""
+    """Range of times, inclusive, in which guidance applies (Kynkaanniemi et al. 2024)."""
 
     guidance_channels: Literal["all", "first4"] = "all"
-    """``first4`` guides latent channels 0 to 3 alone, as Latte's public code does whatever the
-    number of channels; published numbers of 16-channel VAEs (LeanVAE) carry that."""
+    """``first4`` guides only latent channels 0 to 3, as Latte's public code does for any number of
+    channels. Published results of 16-channel VAEs (LeanVAE) were made that way."""
 
     def __post_init__(self) -> None:
         check_ranges(self)
@@ -90,13 +92,13 @@ def interpolate(x: Tensor, noise: Tensor, t: Tensor) -> Tensor:
 
 
 def known_times(time: Tensor, known: Tensor, *, groups: int) -> Tensor:
-    """(B, groups): ``time`` (B,), but 0, where nothing is noise, for the first ``known`` (B,)."""
+    """Per-group times (B, groups): 0 (clean) for the first ``known`` (B,), else ``time`` (B,)."""
     later = torch.arange(groups, device=time.device) >= known[:, None]
     return time[:, None] * later
 
 
 def velocity(x: Tensor, noise: Tensor) -> Tensor:
-    """What the network learns to predict, the path's slope: noise - x."""
+    """The regression target, the derivative of the path: noise - x."""
     return noise - x
 
 
@@ -105,11 +107,11 @@ def flow_loss(
 ) -> Tensor:
     """Squared error of the predicted velocity, averaged within each sample: (B, ...) -> (B,).
 
-    In float32 whatever comes in. Per sample, so that the caller can weigh, and log by time.
+    Always computed in float32. It is per sample so that the caller can weight it by time.
 
     Args:
-        predicted, x, noise: (B, ...); (B, c, t, h, w) where some groups are known.
-        known: (B,) leading groups that were given clean, which leave nothing to predict.
+        predicted, x, noise: (B, ...); (B, c, t, h, w) if ``known`` is given.
+        known: (B,) number of leading groups that were given clean. They are left out of the loss.
     """
     error = (predicted.float() - velocity(x.float(), noise.float())).square()
     if known is None:
@@ -122,7 +124,7 @@ def flow_loss(
 def drop_labels(label: Tensor, uniform: Tensor, *, rate: float, null_label: int) -> Tensor:
     """Replace labels by the null label where ``uniform``, (B,) draws from U[0, 1), is below rate.
 
-    Guidance needs a network that was trained so; Latte and DiT use a rate of 0.1.
+    Classifier-free guidance requires this label dropout. Latte and DiT use a rate of 0.1.
     """
     return torch.where(uniform.to(label.device) < rate, null_label, label)
 
@@ -158,7 +160,7 @@ def guided(
 
     def velocity_with_guidance(x: Tensor, time: Tensor) -> Tensor:
         inside = (low <= time) & (time <= high)  # (B,)
-        if not always and not inside.any():  # the one look that waits for a device
+        if not always and not inside.any():  # the only synchronization with the GPU
             return denoiser(x, time, label)
         both = denoiser(x.repeat(2, *[1] * (x.ndim - 1)), time.repeat(2), both_labels)
         conditional, null = both.float().chunk(2)
@@ -170,10 +172,10 @@ def guided(
 
 
 def continuing(denoiser: LabelledVelocity, known: Tensor) -> LabelledVelocity:
-    """A denoiser of clips whose first groups are known: it sees them clean, at time 0.
+    """Condition a denoiser on the first groups of a clip, which it sees clean, at time 0.
 
-    What the sampler makes of those groups is not looked at; put ``known`` in their place at the
-    end. The denoiser must have been trained with ``history``.
+    The sampler's output for those groups is meaningless, so replace it by ``known`` afterwards. The
+    denoiser must have been trained with ``history``.
 
     Args:
         denoiser: takes a time for each group.
@@ -182,7 +184,7 @@ def continuing(denoiser: LabelledVelocity, known: Tensor) -> LabelledVelocity:
     groups = known.shape[2]
 
     def velocity_after(x: Tensor, time: Tensor, label: Tensor | None) -> Tensor:
-        copies = known.repeat(len(x) // len(known), 1, 1, 1, 1)  # two where guidance asks for both
+        copies = known.repeat(len(x) // len(known), 1, 1, 1, 1)  # guidance doubles the batch
         seen = torch.cat([copies, x[:, :, groups:]], dim=2)
         given = torch.full((len(x),), groups, device=x.device)
         return denoiser(seen, known_times(time, given, groups=x.shape[2]), label)
@@ -193,19 +195,18 @@ def continuing(denoiser: LabelledVelocity, known: Tensor) -> LabelledVelocity:
 def sample(
     velocity_fn: Velocity, noise: Tensor, config: SamplerConfig, *, on_step: OnStep | None = None
 ) -> Tensor:
-    """Follow the velocity from noise (B, ...) at time 1 to data at time 0, without gradients.
+    """Integrate the velocity from noise (B, ...) at time 1 to data at time 0, without gradients.
 
-    ``config.steps`` equal steps (finer near the noise with ``time_shift``) between ``steps + 1``
-    times: Euler evaluates the velocity exactly ``steps`` times (several public samplers do one
-    less). The state is float32 throughout and
-    updated in place, and no step waits for the device. Apply ``guided`` beforehand: this function
-    does not read the guidance.
+    Takes ``config.steps`` uniform steps, or finer ones near the noise with ``time_shift``. Euler
+    evaluates the velocity exactly ``steps`` times, where several public samplers do one fewer. The
+    state is float32 and updated in place, and no step synchronizes with the GPU. This function
+    ignores ``config.guidance``: apply ``guided`` first.
 
     Args:
         velocity_fn: called with x (B, ...) and time (B,), both float32 on the noise's device.
         noise: standard normal, (B, ...).
-        config: number and kind of steps.
-        on_step: told of every finished step.
+        config: number of steps and solver.
+        on_step: called after every step.
     """
     step = STEPS[config.method]
     times = grid(config.steps, shift=shift_of(noise.shape[1:], base=config.time_shift))

@@ -1,8 +1,8 @@
-"""Sampling long videos window by window, each conditioned on the end of the last.
+"""Sampling long videos window by window, each conditioned on the end of the previous one.
 
-A window is generated given its first groups (``rectified_flow.continuing``). They are the last
-frames of what there is, encoded anew: so every window begins as clips in training did, with a group
-of one frame, whatever the length of the video. The paper generates single clips; this is ours.
+A window is generated given its first groups (``rectified_flow.continuing``). These come from
+encoding the last frames of the video so far, so every window starts with a one-frame group, like
+the training clips. The paper generates only single clips; rollouts are our addition.
 """
 
 from collections.abc import Callable
@@ -18,14 +18,14 @@ from pvvae.metrics.i3d import MIN_FRAMES
 from pvvae.pretrained.generator_facts import GeneratorFacts
 
 Denoise = Callable[[Tensor | None, int], Tensor]
-"""(known (B, c, k, h, w) or None, number of the window) -> (B, c, t, h, w), both normalised."""
+"""(known (B, c, k, h, w) or None, window index) -> (B, c, t, h, w), both normalised."""
 
 
 def check_window(known: int, *, groups: int) -> None:
-    """Refuse a window that takes over nothing, or leaves nothing to generate.
+    """Check that a window has at least one given group and one to generate.
 
     Raises:
-        ConfigError: in one line.
+        ConfigError: naming the valid range.
     """
     if not 0 < known < groups:
         raise ConfigError(
@@ -57,10 +57,10 @@ def window_shape(
     width: int | None,
     known: int,
 ) -> tuple[int, int, int, int]:
-    """(c, t, h, w) of what is generated at once; None stands for the size of the training clips.
+    """Latent shape (c, t, h, w) of one window. Sizes that are None default to the training clips'.
 
     Raises:
-        ConfigError: for a length or a size that the backbone does not have, or a wrong ``known``.
+        ConfigError: for a length or size that the backbone cannot encode, or an invalid ``known``.
     """
     c, t, h, w = latents.shape
     size = height or h * backbone.stride.space, width or w * backbone.stride.space
@@ -81,9 +81,9 @@ def check_room(frames: int, *, given: int) -> None:
 
 
 def default_known(facts: GeneratorFacts, *, first: bool, frames: int | None) -> int:
-    """Groups to condition on unless the user says. Ours: two are the fewest that show motion.
+    """Default number of given groups: two, the fewest that show motion, if the window has room.
 
-    0 without a ``first`` to continue, unless a length is asked of a generator that can roll out.
+    0 if there is no ``first`` to continue, unless ``frames`` is set and the generator can roll out.
     """
     rolls_out = first or (frames is not None and facts.history > 0)
     return max(1, min(2, facts.shape[1] - 1)) if rolls_out else 0
@@ -101,12 +101,12 @@ def roll_out(
     """A video (B, 3, frames, H, W), generated window by window.
 
     Args:
-        backbone: decodes, and encodes what a window goes on from.
-        latents: whose scale the denoiser knows.
+        backbone: decodes each window, and encodes the frames that the next one is given.
+        latents: the normalisation that the denoiser was trained with.
         denoise: generates a window.
-        frames: of the whole video.
-        known: groups that a window takes over.
-        first: frames (B, 3, T, H, W) that the video begins with, of ``known`` groups or fewer.
+        frames: length of the whole video.
+        known: number of groups that each window is given.
+        first: initial frames (B, 3, T, H, W), of at most ``known`` groups.
     """
     seen = frames_of(known, backbone)
     video = first

@@ -1,4 +1,4 @@
-"""The samples of a run of stage generate: where each lies, and all of them as files to look at."""
+"""The files of a generate run: the stored samples, and their export as videos and images."""
 
 import re
 from hashlib import sha256
@@ -19,15 +19,15 @@ from pvvae.data.video.writers import (
 from pvvae.errors import ConfigError
 
 Shown = Literal["mp4", "gif", "frames", "sheet"]
-"""What a run can show of its samples: each of them, or a contact sheet of the first ones."""
+"""Output formats: one file or folder per sample, or a contact sheet of the first ones."""
 SHEET = 16
 """Clips on the contact sheet, four by four."""
 LABELS = "labels.json"
-"""File of a run with the class of each sample, "" where Latte has none."""
+"""The file that lists each sample's class; "" for no class."""
 FIRSTS = "first.json"
-"""File of a run with the file that each sample continues, if it continues files."""
+"""The file that lists the video or image that each sample continues, if any."""
 WORD_BYTES = 96
-"""Ours: a file name has 255 bytes at most, and may hold two such words and a temporary ending."""
+"""Maximum bytes per part of a file name: two parts and a temporary suffix must fit in 255."""
 
 
 def clip_path(run: Path, index: int) -> Path:
@@ -38,12 +38,12 @@ def clip_path(run: Path, index: int) -> Path:
 def show_samples(
     run: Path, formats: tuple[Shown, ...], *, out: Path, fps: float = SAMPLE_FPS
 ) -> None:
-    """Write the samples of a run as files to look at, into ``out``.
+    """Export the samples of a run to ``out``.
 
     Args:
-        run: whose samples and labels are there.
-        formats: each sample in these; and a contact sheet of the first ones.
-        fps: frames a second.
+        run: the folder with the samples and their labels.
+        formats: the output formats.
+        fps: playback frame rate.
 
     Raises:
         ConfigError: for a damaged file.
@@ -107,7 +107,7 @@ def find_samples(run: Path, *, num: int) -> tuple[list[Path], tuple[int, int, in
 
 
 def read_sample(path: Path) -> Frames:
-    """A sample (T, H, W, 3), uint8, whose pixels are read when they are looked at.
+    """A sample (T, H, W, 3), uint8, as a memory map.
 
     Raises:
         ConfigError: if the file is damaged, or holds something else.
@@ -120,7 +120,7 @@ def read_sample(path: Path) -> Frames:
 
 
 def read_labels(run: Path) -> list[str | None]:
-    """The class of each sample, "" or None where Latte has none; nothing where there is no list.
+    """The class of each sample, "" or None for no class; empty if the run has no list.
 
     Raises:
         ConfigError: if the file is damaged.

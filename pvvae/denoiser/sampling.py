@@ -1,7 +1,7 @@
-"""Sampling videos: noise and class of each sample, denoiser, decoder.
+"""Sampling videos: draw each sample's noise and class, run the denoiser, and decode.
 
-Sample i depends on (seed, i) alone: noise and class are drawn for it by number, so any number of
-processes makes the same samples. Batches of another size round differently in the last bits.
+Sample i depends only on (seed, i), so any number of processes makes the same samples. A different
+batch size changes only the rounding.
 """
 
 from collections.abc import Callable, Sequence
@@ -18,7 +18,7 @@ from pvvae.denoiser.rectified_flow import OnStep, SamplerConfig, continuing, gui
 from pvvae.denoiser.rollout import roll_out
 
 Done = Callable[[float], None]
-"""Called with the share of a batch that is done, from 0 to 1."""
+"""Called with the fraction of a batch that is done, from 0 to 1."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -27,12 +27,12 @@ class Labels:
 
     seed: int
     choices: Sequence[int]
-    """Classes to draw from; none where the data have no classes."""
+    """Classes to draw from; empty if the data have none."""
     given: Sequence[int] | None = None
-    """The class of each sample, where none is drawn."""
+    """The class of each sample, if they are fixed instead of drawn."""
 
     def of(self, index: int) -> int:
-        """The class of sample ``index``, 0 where there are none."""
+        """The class of sample ``index``; 0 if there are no classes."""
         if self.given is not None:
             return self.given[index]
         generator = seeding.numpy_generator(self.seed, "label", index)
@@ -42,23 +42,23 @@ class Labels:
 
 @dataclass(frozen=True, kw_only=True)
 class Generation:
-    """Denoiser and decoder, on one device, and what is the same for all samples."""
+    """A denoiser and a VAE on one device, with the settings that all samples share."""
 
     denoiser: Denoiser
     dtype: torch.dtype
-    """What the denoiser computes in; the sampler's state is float32."""
+    """The denoiser's compute precision; the sampler's state is float32."""
     backbone: Backbone
     scale: LatentScale
-    """Scale of the latents that the denoiser was trained on."""
+    """Normalisation of the latents that the denoiser was trained on."""
     shape: tuple[int, int, int, int]
-    """(c, t, h, w) of what is generated at once."""
+    """(c, t, h, w) of one window of latents."""
     sampler: SamplerConfig
     labels: Labels
     seed: int
     device: torch.device
 
     def begin(self, block: range, *, done: Done) -> Callable[[], Tensor]:
-        """Denoise the samples in ``block``; what is returned decodes them to (B, 3, T, H, W)."""
+        """Denoise ``block``, and return a function that decodes it to (B, 3, T, H, W)."""
         z = self.latents(block, None, 0, done=done)
         return lambda: self.backbone.decode(self.scale.denormalize(z))
 
@@ -79,10 +79,11 @@ class Generation:
     def videos(
         self, block: range, firsts: Sequence[Tensor] | None, *, frames: int, known: int, done: Done
     ) -> Callable[[], Tensor]:
-        """Generate at once or, from ``known`` 1 on, window by window.
+        """Generate in one window if ``known`` is 0, else window by window.
 
-        What is returned gives the pixels (B, 3, T, H, W); a rollout has decoded them by then.
-        ``firsts`` has a beginning (1, 3, T, H, W) for each sample, where T may differ.
+        Returns a function that gives the pixels (B, 3, T, H, W); a rollout has already decoded
+        them. ``firsts`` holds the given frames (1, 3, T, H, W) of each sample, and their T may
+        differ.
         """
         if not known:
             return self.begin(block, done=done)
@@ -102,10 +103,10 @@ class Generation:
         """Normalised latents (B, c, t, h, w) of a window of the samples in ``block``.
 
         Args:
-            block: numbers of samples.
-            known: (B, c, k, h, w) groups that they begin with.
-            window: number of the window, which has noise of its own.
-            done: told of every step.
+            block: indices of the samples.
+            known: (B, c, k, h, w) given leading groups.
+            window: index of the window; each has its own noise.
+            done: called after every step.
         """
         noise = torch.stack([self._noise(i, window) for i in block]).to(self.device)
         label = None
@@ -129,4 +130,4 @@ class Generation:
 
     def _velocity(self, x: Tensor, time: Tensor, label: Tensor | None) -> Tensor:
         velocity: Tensor = self.denoiser(x.to(self.dtype), time, label)
-        return velocity.clone()  # the next pass of a compiled one may write to the same place
+        return velocity.clone()  # a compiled denoiser may reuse its output buffer

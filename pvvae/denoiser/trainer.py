@@ -31,19 +31,19 @@ from pvvae.training.monitoring.flops import CountFlops, SlotWork, Work, peak_flo
 from pvvae.training.monitoring.throughput import Wait
 
 VALIDATION_TIMES = (0.1, 0.3, 0.5, 0.7, 0.9)
-"""Where the validation loss is measured. Ours: evenly over the path, its two ends left out."""
+"""Times at which the validation loss is measured: evenly spaced, without the two ends."""
 
 
 def train_denoiser(config: DenoiserTrainingConfig, *, stage: str, count: CountFlops) -> None:
-    """Run the stage to its end; the process group must have been started.
+    """Run the stage to completion. The process group must have been started.
 
     Args:
-        config: of the stage.
-        stage: its name.
-        count: FLOPs of a slot.
+        config: the stage's config.
+        stage: the stage's name.
+        count: returns the FLOPs of a slot.
 
     Raises:
-        ConfigError: for anything about config, latents or run folder that cannot work.
+        ConfigError: if the config, latents or run folder cannot be used.
     """
     run = Run(config, stage=stage)
     if not run.finished:
@@ -57,10 +57,10 @@ def train_denoiser(config: DenoiserTrainingConfig, *, stage: str, count: CountFl
 
 
 class DenoiserTrainer:
-    """One engine; every draw is a function of the latent's global position."""
+    """Trains a denoiser. A latent's random draws depend only on the seed and its global index."""
 
     def __init__(self, config: DenoiserTrainingConfig, *, count: CountFlops, folder: Path) -> None:
-        """Build network, engine and data; samples are written in ``folder``."""
+        """Build the network, engine and data. Validation samples are written to ``folder``."""
         self.config, self.folder = config, folder
         config.check_settings(distributed.world_size())
         self.latents = open_latents(config, run=folder)
@@ -93,7 +93,7 @@ class DenoiserTrainer:
         self._drawn_ahead: dict[int, tuple[Tensor, ...]] = {}
 
     def start(self, step: int, *, rollbacks: int) -> None:
-        """Point the latents at ``step``."""
+        """Position the data at ``step``."""
         self._rollbacks = rollbacks
         self._batches = self.latents.iterate(
             step, self.slots, rollbacks=rollbacks, teams=self.teams
@@ -108,13 +108,13 @@ class DenoiserTrainer:
         applied = True
         rate = self.config.optimizer.rate(step, self.config.steps)
         total = torch.zeros((), device=distributed.device())
-        passes, clips = len(self.slots) * self.teams, 0  # passes of all teams
+        passes, clips = len(self.slots) * self.teams, 0  # forward passes of all teams
         for _ in self.slots:
             with self.wait.measured():
                 batch = next(self._batches)
                 drawn = self.noised(batch)
             with self.work.forward.measured():
-                # DeepSpeed takes the mean over passes, which may hold more and fewer latents.
+                # DeepSpeed averages over micro-batches, so weight each by its size.
                 counted = len(drawn.x) * batch.counted
                 loss = self._loss(drawn) * (counted * passes / self.config.batch)
             self.engine.backward(loss)
@@ -141,7 +141,7 @@ class DenoiserTrainer:
         self._drawn_ahead = {p: self._draw(p, shape) for p in map(int, draw.positions)}
 
     def noised(self, batch: LatentBatch) -> Noised:
-        """A slot's latents, sampled and normalised, and all that is drawn for them."""
+        """Sample and normalise a slot's latents, and add their noise, times and labels."""
         posterior, device = batch.posterior, batch.posterior.mean.device
         shape = posterior.mean.shape[1:]
         drawn = [
@@ -159,7 +159,7 @@ class DenoiserTrainer:
         return self._noised(x, noise, time, label, to_device(parts[4], device))
 
     def _normalised(self, z: Tensor, known: Tensor, *, pixels: Tensor | None) -> Tensor:
-        """Latents (B, c, t, h, w) whose first ``known`` (B,) groups hold nothing of the future."""
+        """Normalise latents (B, c, t, h, w), with no future frames in the ``known`` (B,) groups."""
         if self._leaking is not None:
             z = with_encoded_prefixes(self._leaking, z, known, pixels=pixels)
         return self.latents.scale.normalize(z)
@@ -195,19 +195,19 @@ class DenoiserTrainer:
         return velocity.float()
 
     def rates(self, step: int) -> dict[str, float]:
-        """Learning rate and gradient norm of the last step."""
+        """Learning rate and gradient norm of the latest step."""
         return {"lr": self.config.optimizer.rate(step, self.config.steps), **self.norms(step)}
 
     def norms(self, step: int) -> dict[str, float]:
-        """Gradient norm of ``step``, the last one."""
+        """Gradient norm of ``step``, the latest step."""
         return {"gradient_norm": self.engine.gradient_norm}
 
     @torch.no_grad()
     def evaluate(self, step: int) -> dict[str, float]:
-        """Flow loss of held-out latents at fixed times and noise, without labels, averaged weights.
+        """Validate the EMA weights: flow loss at fixed times and noise, and optionally FVD.
 
-        First groups are given as often as in training. Held-out clips may show what no training
-        class names, hence the null label.
+        Leading groups are given as often as in training. The loss uses the null label, because
+        held-out clips may belong to none of the training classes.
         """
         values: dict[str, float] = {}
         with self.kernels.for_metrics().applied(), self.engine.averaged():
@@ -224,13 +224,13 @@ class DenoiserTrainer:
         return values
 
     def _validation(self) -> float:
-        """Mean over held-out clips, which the processes share out; a collective call."""
+        """Mean loss of the held-out clips, which are split over processes; a collective call."""
         count = min(self.config.validation_clips, self.latents.held_out)
         losses = map_over_teams(count, self._held_out_flow, team=self.config.sequence_parallel)
         return sum(losses) / count
 
     def _held_out_flow(self, index: int) -> float:
-        """Flow loss of one clip, a mean over all validation times."""
+        """Flow loss of one clip, averaged over the validation times."""
         mean = self.latents.held_out_mean(index)
         generator, device = seeding.torch_generator(0, "validation", index), distributed.device()
         noise = torch.randn(mean.shape, generator=generator)
@@ -245,18 +245,21 @@ class DenoiserTrainer:
         return float(self._loss(self._noised(x, noise, time, label, known)))
 
     def snapshot(self) -> checkpoints.Write:
-        """Copies of this process's part of the network and its optimizer's state."""
+        """Copy this process's shard of the network and its optimizer state."""
         return partial(write_snapshot, {"denoiser": self.engine.snapshot()}, {})
 
     def load(self, folder: Path) -> None:
-        """Go on from :meth:`snapshot`."""
+        """Restore the state that :meth:`snapshot` saved."""
         self.engine.load(folder / "denoiser")
 
 
 def draw_known(
     generator: torch.Generator, history: float, *, groups: int, among: Sequence[int] | None = None
 ) -> Tensor:
-    """(): 0, or with probability ``history`` one of ``among``, by default 1 to ``groups - 1``."""
+    """Draw the number of given groups, as a scalar tensor.
+
+    With probability ``history`` it is one of ``among`` (by default 1 to ``groups - 1``), else 0.
+    """
     wanted, share = torch.rand(2, generator=generator).tolist()
     among = among or range(1, groups)
     return torch.tensor(among[int(share * len(among))] if wanted < history else 0)
