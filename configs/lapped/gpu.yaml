@@ -1,4 +1,4 @@
-# Your videos on one GPU: a lapped CNN at 256 pixels. Never trained: sizes and rate lie between the CPU's and the paper's.
+# Your videos on one GPU: a lapped CNN at 256 pixels. Never trained: its size and learning rate lie between the CPU recipe's and the paper-size one's.
 # Run: pvvae data prepare VIDEOS data/mine; pvvae train configs/lapped/gpu.yaml
 extends: [cnn/predictive.yaml, ../own/data.yaml]
 run: runs/lapped/gpu
@@ -10,5 +10,7 @@ data:
     - {frames: 17, height: 256, width: 144, batch: 2}
   min_scale: 0.5
   camera_motion: 0.2
+# drop: sample draws the number of withheld groups per clip, so every step mixes reconstruction and prediction.
+# It is untested for this recipe. The one comparison, on a toy network, gave an 18% higher gFVD than drop: batch (docs/results.md).
 objective: {drop: sample, lpips_frames: 4, gan_start: 15000}
 optimizer: {lr: 6e-4, warmup: 500}

@@ -1,4 +1,4 @@
-# After cnn.yaml: trains the decoder alone, with a perceptual loss. The latents stay the same.
+# After cnn.yaml: fine-tunes only the decoder, with a perceptual loss. The latents stay the same.
 # Run: pvvae train configs/lapped/cpu/decoder_finetune.yaml --processes 2
 # For another run, add: init=RUN 'backbone={like: RUN}' run=NEW
 extends: cnn.yaml

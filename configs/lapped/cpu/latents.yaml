@@ -1,4 +1,4 @@
-# Latents for the denoiser of pipeline.yaml: as many clips as a CPU learns in minutes.
+# Latents for the denoiser of pipeline.yaml: only as many clips as a CPU can train on in minutes.
 stage: extract_latents
 run: runs/lapped/cpu/latents
 vae: runs/lapped/cpu/vae

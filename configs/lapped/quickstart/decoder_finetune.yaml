@@ -1,4 +1,4 @@
-# Quickstart: the decoder alone.
+# Quickstart: fine-tunes the decoder, with the encoder frozen.
 extends: predictive.yaml
 stage: decoder_finetune
 run: runs/lapped_quickstart/cnn/decoder_finetune

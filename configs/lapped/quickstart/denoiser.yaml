@@ -1,4 +1,4 @@
-# Quickstart: a tube denoiser, which has time to memorise the clips of the three videos.
+# Quickstart: a tube denoiser, trained long enough to memorise the clips of the three videos.
 extends: ../../tube/cpu.yaml
 run: runs/lapped_quickstart/cnn/denoiser
 latents: runs/lapped_quickstart/cnn/denoiser_latents

@@ -1,4 +1,4 @@
-# Quickstart: fits the start and takes a few steps on single frames.
+# Quickstart: fits the initial weights to the data, then takes a few steps on single frames.
 extends: predictive.yaml
 stage: image_pretrain
 run: runs/lapped_quickstart/cnn/image_pretrain

@@ -1,4 +1,4 @@
-# Quickstart: a small Latte, which has time to learn the colours of the three videos.
+# Quickstart: a small Latte, trained long enough to learn the colours of the three videos.
 extends: ../../box/stages/latte.yaml
 run: runs/lapped_quickstart/cnn/latte
 latents: runs/lapped_quickstart/cnn/latents

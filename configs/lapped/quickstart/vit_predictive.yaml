@@ -1,4 +1,4 @@
-# Quickstart: predictive.yaml with the Transformer, in one process, which starts sooner.
+# Quickstart: predictive.yaml with the Transformer, in one process, which starts faster.
 extends: [predictive.yaml, ../cpu/vit_backbone.yaml]
 run: runs/lapped_quickstart/vit/predictive
 init: runs/lapped_quickstart/vit/image_pretrain
