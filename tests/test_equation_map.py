@@ -8,7 +8,8 @@ import pytest
 
 from tests.documented import ROOT
 
-TEXT = (ROOT / "docs/architecture.md").read_text().split("## Equation map")[1]
+PAGE = (ROOT / "docs/architecture.md").read_text()
+TEXT = PAGE.split("## Equation map")[1]
 SYMBOLS = sorted(set(re.findall(r"`([a-z_][\w.]*:[A-Za-z_][\w.]*)`", TEXT)))
 FILES = sorted(set(re.findall(r"`((?:configs|tests|docs)/[\w./-]+)`", TEXT)))
 PLACES = {
@@ -34,6 +35,17 @@ def test_a_symbol_is_there(symbol: str) -> None:
 @pytest.mark.parametrize("file", FILES)
 def test_a_file_is_there(file: str) -> None:
     assert (ROOT / file).is_file()
+
+
+def test_the_files_of_the_reading_path_are_there() -> None:
+    """A path is relative to the repository, or to the folder of the last such path in its line."""
+    for line in PAGE.split("## Reading path")[1].split("## Invariants")[0].splitlines():
+        folder = ROOT
+        for name in re.findall(r"`([\w/.]+(?:\.py|\.yaml|\.sbatch|/))`", line):
+            if (ROOT / name).exists():
+                folder = (ROOT / name).parent
+            else:
+                assert (folder / name).exists(), line
 
 
 def test_every_place_of_the_paper_has_a_row() -> None:
