@@ -80,7 +80,18 @@ class Spikes:
         return self._series.setdefault(name, deque(maxlen=self._window))
 
 
-_NUMBERS = 5  # losses that fit in a line
+_NUMBERS = 6  # losses that fit in a line
+LABELS = {
+    "flow": "flow loss",
+    "mse": "MSE",
+    "diff": "temporal MSE",
+    "lpips": "LPIPS",
+    "loss_log": "log error",  # the recipes' label for the plugin log_error
+    "kl": "KL",
+    "gan": "GAN loss",
+    "discriminator": "discriminator loss",
+}
+"""How progress lines name the keys of metrics.jsonl, most important first."""
 SLOW = 1.1
 """Time of the slowest process, by the median, above which a line names it. Ours: less is noise."""
 
@@ -94,9 +105,10 @@ def summary(done: int, steps: int, values: Mapping[str, Any], times: Mapping[str
     if values.get("replaced"):
         parts.append(f"{values['replaced']} unusable clips replaced")
     if values.get("spikes"):
-        parts.append(f"{values['spikes']} spikes ({values['spiked']})")
+        spiked = ", ".join(map(_label, values["spiked"].split()))
+        parts.append(f"{values['spikes']} spike{'s' * (values['spikes'] > 1)} ({spiked})")
     units = {
-        "seconds_per_step": "{:.3g} s a step",
+        "seconds_per_step": "{:.3g} s/step",
         "clips_per_second": "{:.3g} clips/s",
         "peak_share": "{:.1%} of peak",
         "data_wait_share": "{:.0%} waiting for data",
@@ -111,9 +123,18 @@ def summary(done: int, steps: int, values: Mapping[str, Any], times: Mapping[str
 
 
 def first(values: Mapping[str, Any], count: int) -> dict[str, str]:
-    """The first losses, in few digits."""
-    losses = [(k, v) for k, v in values.items() if isinstance(v, float) and k != "lr"]
-    return {name: f"{value:.3g}" for name, value in losses[:count]}
+    """The ``count`` most important losses by their labels, rounded to three digits."""
+    ordered = {name: values[name] for name in LABELS if name in values} | dict(values)
+    losses = [(k, v) for k, v in ordered.items() if isinstance(v, float) and k != "lr"]
+    return {_label(name): f"{value:.3g}" for name, value in losses[:count]}
+
+
+def _label(name: str) -> str:
+    if name in LABELS:
+        return LABELS[name]
+    if name.startswith("loss_"):  # a plugin's
+        return f"{name.removeprefix('loss_')} loss"
+    return name.replace("_", " ")
 
 
 COUNTS = ("clips", "pixels")

@@ -29,7 +29,7 @@ def test_a_target_that_is_not_reached_is_said_with_the_lowest() -> None:
         "gFVD 100: not reached in 4,000 steps; the lowest is 240.0 [200.0, 280.0], after 4,000"
     )
     assert steps_to_fvd(FALLING, 210) == (
-        "gFVD 210: not reached in 4,000 steps; its interval holds 210 after 4,000; "
+        "gFVD 210: not reached in 4,000 steps; its interval includes 210 after 4,000; "
         "the lowest is 240.0 [200.0, 280.0], after 4,000"
     )
 
@@ -38,4 +38,4 @@ def test_too_few_clips_for_an_interval_leave_the_steps_alone() -> None:
     lines = [{"step": 5, "fvd": 9.0}]
     assert steps_to_fvd(lines, 10) == "gFVD 10: reached after 5 steps"
     assert steps_to_fvd(lines, 1) == ("gFVD 1: not reached in 5 steps; the lowest is 9.0, after 5")
-    assert steps_to_fvd([{"step": 0, "fvd": 1.0}], 1) == "gFVD 1: no look at samples was taken"
+    assert steps_to_fvd([{"step": 0, "fvd": 1.0}], 1) == "gFVD 1: FVD was never measured"

@@ -79,16 +79,29 @@ def test_a_line_has_the_first_losses_and_the_pace():
     values = {"mse": 0.0123456, "diff": 0.5, "skipped": 2, "kl_channel": [1.0]}
     times = {"seconds_per_step": 1.2345, "clips_per_second": 13.0, "data_wait_share": 0.034}
     assert summary(1000, 50_000, values, times) == (
-        "step 1,000 of 50,000, mse 0.0123, diff 0.5, 2 skipped, 1.23 s a step, 13 clips/s, "
+        "step 1,000 of 50,000, MSE 0.0123, temporal MSE 0.5, 2 skipped, 1.23 s/step, 13 clips/s, "
         "3% waiting for data"
     )
 
 
 def test_spikes_are_named():
     values = {"mse": 0.5, "skipped": 0, "spikes": 2, "spiked": "gradient_norm mse"}
-    said = "step 1 of 2, mse 0.5, 2 spikes (gradient_norm mse)"
+    said = "step 1 of 2, MSE 0.5, 2 spikes (gradient norm, MSE)"
     assert summary(1, 2, values, {}) == said
-    assert summary(1, 2, {"mse": 0.5, "skipped": 0, "spikes": 0}, {}) == "step 1 of 2, mse 0.5"
+    assert summary(1, 2, {"mse": 0.5, "skipped": 0, "spikes": 0}, {}) == "step 1 of 2, MSE 0.5"
+    assert summary(1, 2, {"spikes": 1, "spiked": "kl"}, {}) == "step 1 of 2, 1 spike (KL)"
+
+
+def test_a_line_begins_with_the_mse_however_many_losses_there_are():
+    names = ("diff", "discriminator", "gan", "gan_scale", "kl", "logit_fake", "lpips", "mse")
+    assert summary(1, 2, dict.fromkeys(names, 1.0), {}) == (
+        "step 1 of 2, MSE 1, temporal MSE 1, LPIPS 1, KL 1, GAN loss 1, discriminator loss 1"
+    )
+
+
+def test_the_losses_of_plugins_are_named_in_words():
+    values = {"loss_edges": 0.25, "loss_log": 2.0}
+    assert summary(1, 2, values, {}) == "step 1 of 2, log error 2, edges loss 0.25"
 
 
 def test_an_interval_without_losses_says_that_it_was_skipped():
