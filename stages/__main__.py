@@ -79,7 +79,9 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
 
 
 def _run(path: Path, overrides: Sequence[str], *, check_first: bool) -> None:
+    from pvvae import distributed
     from pvvae.engine import start, stop
+    from pvvae.metrics.closing_line import closing_line
     from pvvae.run.group_hang import ended_if_hung
     from pvvae.run.progress_bar import say
     from pvvae.run.request import recording
@@ -100,6 +102,8 @@ def _run(path: Path, overrides: Sequence[str], *, check_first: bool) -> None:
     folder = Path(config.run)
     with ended_if_hung(folder, longest_step=config.longest_step), recording(stage.request):
         stage.run(config)
+    if distributed.is_main():
+        say(closing_line(folder))
     stop()
 
 

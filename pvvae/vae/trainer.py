@@ -16,11 +16,8 @@ from pvvae.data.data_facts import record_data
 from pvvae.data.idle_teams import say_idle
 from pvvae.distributed.slots import once, process_slots, teams_of
 from pvvae.engine import Engine, KernelFlags, compile_static, share_clips, step_all_or_none
-from pvvae.metrics.verdict import verdict
 from pvvae.pretrained.runs import checkpoint_of
 from pvvae.run import checkpoints
-from pvvae.run.folder import read_metrics
-from pvvae.run.progress_bar import say
 from pvvae.run.run import Run
 from pvvae.training.loop import run_loop, write_snapshot
 from pvvae.training.monitoring.flops import CountFlops, SlotWork, Work, peak_flops, say_attention
@@ -70,8 +67,6 @@ def train(
         if distributed.is_main():
             record_data(run.folder, trainer.data.schedule, unique=len(trainer.data.samples))
         run_loop(trainer, run, steps=config.steps, config=config.loop, watch=config.watch)
-        if distributed.is_main() and (outcome := verdict(read_metrics(run.folder))):
-            say(f"{run.folder}: {outcome}")
         if config.teacher is not None and distributed.is_main():
             compare_with_teacher(config)
 

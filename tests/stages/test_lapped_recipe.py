@@ -13,6 +13,7 @@ from launchers.machines.pipeline import read_pipeline
 from pvvae import config as codec
 from pvvae.data.clips import TrainingClips
 from pvvae.metrics import fvd
+from pvvae.metrics.closing_line import closing_line
 from pvvae.report.runs.page import report_page
 from stages import program
 from tests.processes import ROOT, run_group
@@ -47,13 +48,13 @@ def runs(shards, tmp_path_factory, group):
     return folder
 
 
-def test_a_cut_run_ends_with_the_same_files_and_a_verdict(runs, shards, tmp_path, capsys):
+def test_a_cut_run_ends_with_the_same_files_and_a_verdict(runs, shards, tmp_path):
     with pytest.raises(Killed), dying_at(3):
         run_stage("predictive", shards, tmp_path, *recipe())
     run_stage("predictive", shards, tmp_path, *recipe())
     assert metrics(tmp_path / "predictive") == metrics(runs / "predictive")
     assert results(tmp_path / "predictive") == results(runs / "predictive")
-    assert " the PCA baseline and " in capsys.readouterr().err
+    assert " the PCA baseline and " in closing_line(tmp_path / "predictive")
 
 
 def test_the_baseline_is_a_vae_that_a_stage_can_name(runs, shards, tmp_path):

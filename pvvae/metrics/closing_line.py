@@ -1,0 +1,80 @@
+"""The line that every stage ends with: its result, and where it is."""
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from pvvae.metrics.results import FILE
+from pvvae.metrics.score_catalog import SCORES, ScoreEntry
+from pvvae.metrics.verdict import verdict
+from pvvae.run.folder import read_metrics
+
+Line = Mapping[str, Any]
+
+HEADLINES = {
+    "reconstruction": ("psnr", "pca_psnr", "ssim", "lpips", "rfvd"),
+    "generation": ("fvd", "kvd", "is_c3d_ucf101"),
+    "continuation": ("fvd", "frozen_fvd"),
+    "scenes": ("psnr", "moving_predicted_mse"),
+    "shape_futures": ("moving_predicted_mse",),
+    "shapes": ("right_way",),
+    "reconstruction_speed": ("times.ispeed", "times.imem"),
+    "training_speed": ("times.tspeed", "times.tmem"),
+}
+"""The scores to print for each kind of evaluation; results.json has all of them."""
+_SCORES = {
+    **SCORES,
+    "frozen_fvd": ScoreEntry(label="FVD of a frozen frame", form=SCORES["fvd"].form),
+    "moving_predicted_mse": ScoreEntry(label="prediction MSE on moving pixels", form=".3g"),
+    "right_way": ScoreEntry(label="samples that move in the requested direction:", form=".0%"),
+}
+
+
+def closing_line(folder: Path) -> str:
+    """Summarise a finished run from its metrics.jsonl."""
+    lines = read_metrics(folder)
+    result, where = _result(lines, folder) if lines else ("", folder)
+    return f"Finished: {result}. See {where}" if result else f"Finished. See {where}"
+
+
+def _result(lines: Sequence[Line], folder: Path) -> tuple[str, Path]:
+    last = lines[-1]
+    match last["kind"]:
+        case "train" | "held_out":
+            return _training(lines), folder
+        case "latents":
+            names = {"train": "training", "held_out": "held-out"}
+            counts = [f"{line['clips']:,} {names[line['split']]}" for line in lines]
+            return f"encoded {' and '.join(counts)} clips", folder
+        case "samples":
+            shown = folder / "samples"  # missing with `formats: []`
+            where = shown if shown.exists() else folder / "clips"
+            return f"generated {_count(last['clips'], 'video')}", where
+        case "shown":
+            return f"reconstructed {_count(last['clips'], 'clip')}", folder / "clips"
+    return _evaluation(last), folder / FILE
+
+
+def _training(lines: Sequence[Line]) -> str:
+    steps = _count(lines[-1]["step"], "step")
+    if against_baselines := verdict(lines):
+        return f"{steps}; {against_baselines}"
+    flow = [line for line in lines if line["kind"] == "held_out" and "flow" in line]
+    if len(flow) < 2:  # no held-out clips
+        return steps
+    first, last = flow[0], flow[-1]
+    return f"{steps}; held-out flow loss is {last['flow']:.3g}, from {first['flow']:.3g} at step 0"
+
+
+def _evaluation(line: Line) -> str:
+    values = {**line, **{f"times.{name}": value for name, value in line["times"].items()}}
+    parts = []
+    for name in HEADLINES.get(line["kind"], ()):
+        if (value := values.get(name)) is not None:
+            score = _SCORES[name]
+            parts.append(f"{score.label} {value * score.scale:{score.form}} {score.unit}".rstrip())
+    return ", ".join(parts)
+
+
+def _count(number: int, noun: str) -> str:
+    return f"{number:,} {noun}{'' if number == 1 else 's'}"
