@@ -1,4 +1,4 @@
-# Trains the small networks that come with the project through every stage of the paper, in 10 minutes on two cores.
+# Superseded by configs/lapped/quickstart/pipeline.yaml. Trains the small networks that come with the project through every stage of the paper, in 10 minutes on two cores.
 # Run: pvvae pipeline configs/quickstart.yaml
 # The data are real videos and synthetic clips. The page shows the networks before and after.
 folder: runs/quickstart

@@ -1,4 +1,4 @@
-# Trains tiny networks from scratch through every stage of the paper, on real video, in 10 minutes on two cores.
+# Superseded by configs/lapped/quickstart/pipeline.yaml. Trains tiny networks from scratch through every stage of the paper, on real video, in 10 minutes on two cores.
 # Run: pvvae pipeline configs/quickstart_scratch.yaml
 # They are too small, and trained too briefly, to give good pictures. This shows that everything runs.
 folder: runs/quickstart_scratch

@@ -1,4 +1,4 @@
-# Your videos, no GPU: fine-tunes a small Transformer VAE that comes with the project, 2.6M parameters, in 10 minutes on two cores.
+# Superseded by configs/lapped/cpu/cnn.yaml. Your videos, no GPU: fine-tunes a small Transformer VAE that comes with the project, 2.6M parameters, in 10 minutes on two cores.
 # Run: pvvae data prepare VIDEOS data/mine; pvvae train configs/own/box.yaml
 # The numbers are ours, for two CPU cores.
 stage: predictive

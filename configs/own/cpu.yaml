@@ -1,6 +1,6 @@
-# Your videos, no GPU: trains a small Transformer VAE from scratch, 2.6M parameters, in 8 minutes on two cores.
+# Superseded by configs/lapped/cpu/vit.yaml. Your videos, no GPU: trains a small Transformer VAE from scratch, 2.6M parameters, in 8 minutes on two cores.
 # Run: pvvae data prepare VIDEOS data/mine; pvvae train configs/own/cpu.yaml
-# The numbers are ours, for two CPU cores.
+# Its PSNR ends below that of its untrained start (docs/studies.md).
 stage: predictive
 run: runs/own/cpu
 backbone:

@@ -1,6 +1,5 @@
-# Your videos, no GPU: stores their latents for configs/own/latte.yaml.
-# The VAE comes with the project. Its latents are easier to learn than those of configs/own/cpu.yaml, which keep more detail: after 600
-# steps, the diffusion model's loss is 0.24, and 0.67 on those.
+# Superseded by configs/lapped/cpu/pipeline.yaml. Your videos, no GPU: stores their latents for configs/own/latte.yaml.
+# It encodes with the bundled toy VAE, not with one that you trained.
 # Run: pvvae train configs/own/latents.yaml
 stage: extract_latents
 run: runs/own/latents

@@ -1,4 +1,4 @@
-# Your videos, no GPU: trains a small diffusion model on the latents of configs/own/latents.yaml.
+# Superseded by configs/lapped/cpu/pipeline.yaml. Your videos, no GPU: trains a small diffusion model on the latents of configs/own/latents.yaml.
 # Run: pvvae train configs/own/latte.yaml
 # Then: pvvae sample --run runs/own/latte --num 8
 # The numbers are ours, for two CPU cores.

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from launchers.arguments import add_command
 from launchers.closing import BOLD, fitted
-from launchers.machines.shipped_configs import ROOT, short_name
+from launchers.machines.shipped_configs import ROOT, short_name, successor
 from pvvae.errors import ConfigError
 from pvvae.run.stage_order import stage_order
 
@@ -20,7 +20,7 @@ EXAMPLE = """\
 examples:
   pvvae configs              those to start with; all of them if the output is piped
   pvvae configs --all
-  pvvae configs tiny/vit     those with this in their path or description
+  pvvae configs lapped       those with this in their path or description
 """
 
 FEATURED = {
@@ -34,7 +34,7 @@ FEATURED = {
     "the paper on Slurm": ("cnn/pipeline.yaml", "vit/pipeline.yaml"),
     "a comparison": ("studies/tiny/table4.yaml", "studies/real_video.yaml", "studies/table4.yaml"),
 }
-"""What a terminal shows by default, for each of the three ways in."""
+"""What a terminal shows by default for each way in, beginning with the config in the help."""
 GIVEN_TO = {
     "run": "train",
     "commands": "pipeline",
@@ -102,7 +102,8 @@ def _configs(arguments: argparse.Namespace) -> int:
                 print(fitted(f"  {name:<36} {_title(path)}", state=name, look=BOLD))
         arguments.made, arguments.then = "configs to start with", ("pvvae configs --all",)
         return 0
-    rows = [(path, _title(path)) for path in runnable_configs()]
+    current_first = sorted(runnable_configs(), key=lambda path: successor(path) is not None)
+    rows = [(path, _title(path)) for path in current_first]
     word = re.compile(rf"\b{re.escape(arguments.word)}", re.IGNORECASE)
     found = [(p, t) for p, t in rows if word.search(f"{p.relative_to(ROOT)} {t}")]
     if not found:

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from launchers.arguments import GOES_ON, add_command
-from launchers.machines.shipped_configs import config_named
+from launchers.machines.shipped_configs import announce_successor, config_named
 from pvvae.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -65,6 +65,7 @@ def _pipeline(arguments: argparse.Namespace) -> int:
     from pvvae.run.process_lifetime import end_with_parent
 
     _check_overrides(arguments, read_yaml(arguments.file).get("variables"))
+    announce_successor(arguments.file)
     if arguments.slurm:
         return _submit(arguments)
     if arguments.dry_run:

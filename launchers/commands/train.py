@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from arch.ranges import Count
 from launchers.arguments import GOES_ON, add_command, add_overrides, number
-from launchers.machines.shipped_configs import config_named
+from launchers.machines.shipped_configs import announce_successor, config_named
 from launchers.outputs import discard_results
 
 if TYPE_CHECKING:
@@ -16,8 +16,8 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 examples:
-  pvvae train configs/lapped/cpu/cnn.yaml
-  pvvae train configs/tiny/cnn/predictive.yaml --processes 2
+  pvvae data prepare VIDEOS data/mine
+  pvvae train configs/lapped/cpu/cnn.yaml --processes 2
   pvvae train configs/cnn/predictive.yaml --hostfile hosts run=runs/mine optimizer.lr=1e-4
   pvvae train configs/cnn/predictive.yaml --dry
 
@@ -91,6 +91,7 @@ def _train(arguments: argparse.Namespace) -> int:
     )
     if arguments.dry:
         return _show(command)
+    announce_successor(arguments.config)
     if arguments.overwrite:
         config = command.load()
         plain = program.resolved(config)

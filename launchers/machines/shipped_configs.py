@@ -1,9 +1,14 @@
 """The configs that come with the project, and how one would name them here."""
 
 import os
+import re
+import sys
 from pathlib import Path
 
 from pvvae.config.shipped import ROOT as ROOT
+
+SUPERSEDED = re.compile(r"# Superseded by (configs/\S+\.yaml)\.")
+"""How the first line of a superseded config begins."""
 
 
 def config_named(name: str) -> Path:
@@ -22,3 +27,17 @@ def short_name(path: Path) -> str:
     """One of these configs as one would type it for a command of ``pvvae``."""
     name = str(path.relative_to(ROOT.parent))
     return name if config_named(name) == path else as_typed(path)
+
+
+def successor(path: Path) -> str | None:
+    """The config that supersedes a shipped one; None for current configs and the user's own."""
+    if not path.is_file() or not path.resolve().is_relative_to(ROOT.resolve()):
+        return None
+    found = SUPERSEDED.match(path.read_text())
+    return found[1] if found else None
+
+
+def announce_successor(path: Path) -> None:
+    """Tell the user if the config that is about to start has been superseded."""
+    if name := successor(path):
+        print(f"pvvae: {as_typed(path)} still works, but is superseded by {name}", file=sys.stderr)

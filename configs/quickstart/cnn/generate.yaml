@@ -1,4 +1,4 @@
-# Quickstart, cnn of the box: samples.
+# Superseded by configs/lapped/quickstart/pipeline.yaml. Quickstart, cnn of the box: samples.
 # Run: pvvae train configs/quickstart/cnn/generate.yaml
 extends: [../shared/generate.yaml]
 run: runs/quickstart/cnn/samples

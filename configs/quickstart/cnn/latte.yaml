@@ -1,4 +1,4 @@
-# Quickstart, cnn of the box: Latte.
+# Superseded by configs/lapped/quickstart/pipeline.yaml. Quickstart, cnn of the box: Latte.
 # Run: pvvae train configs/quickstart/cnn/latte.yaml --processes 2
 extends: [../shared/latte.yaml]
 run: runs/quickstart/cnn/latte

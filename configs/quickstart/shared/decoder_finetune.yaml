@@ -1,4 +1,4 @@
-# Stage 3 on from stage 2: the decoder alone, nothing dropped, with the GAN. So short a GAN can only roughen pictures,
+# Superseded by configs/lapped/quickstart/pipeline.yaml. Stage 3 on from stage 2: the decoder alone, nothing dropped, with the GAN. So short a GAN can only roughen pictures,
 # so its weight is small. Numbers are ours, for speed.
 extends: predictive.yaml
 stage: decoder_finetune

@@ -1,4 +1,4 @@
-# Reconstruction and prediction on held-out real clips.
+# Superseded by configs/lapped/quickstart/pipeline.yaml. Reconstruction and prediction on held-out real clips.
 stage: evaluate_reconstruction
 clips: data/quickstart/held_out
 train: data/quickstart/train

@@ -1,4 +1,4 @@
-# Latents of the real clips, and of simple ones whose class is the way that a shape moves.
+# Superseded by configs/lapped/quickstart/pipeline.yaml. Latents of the real clips, and of simple ones whose class is the way that a shape moves.
 stage: extract_latents
 train: data/quickstart/latte
 held_out: data/quickstart/shapes_held_out

@@ -1,4 +1,4 @@
-# Samples: Euler, with guidance by classes.
+# Superseded by configs/lapped/quickstart/pipeline.yaml. Samples: Euler, with guidance by classes.
 stage: generate
 num: 16
 batch: 8

@@ -1,4 +1,4 @@
-# Stage 1 on from the box, for a quarter of a minute on two cores. Numbers are ours, for speed; no held-out clip
+# Superseded by configs/lapped/quickstart/pipeline.yaml. Stage 1 on from the box, for a quarter of a minute on two cores. Numbers are ours, for speed; no held-out clip
 # decided any of them.
 extends: data.yaml
 stage: image_pretrain

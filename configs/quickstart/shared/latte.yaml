@@ -1,4 +1,4 @@
-# Latte on from the box, whose VAE has changed since: it learns the new latents of the clips that it knows.
+# Superseded by configs/lapped/quickstart/pipeline.yaml. Latte on from the box, whose VAE has changed since: it learns the new latents of the clips that it knows.
 # Numbers are ours, for speed.
 stage: latte
 steps: 16

@@ -1,4 +1,4 @@
-# Stage 2 on from the box: future groups dropped, as when the box was trained. Numbers are ours, for speed.
+# Superseded by configs/lapped/quickstart/pipeline.yaml. Stage 2 on from the box: future groups dropped, as when the box was trained. Numbers are ours, for speed.
 extends: image_pretrain.yaml
 stage: predictive
 steps: 32

@@ -1,4 +1,4 @@
-# Quickstart, vit of the box: samples.
+# Superseded by configs/lapped/quickstart/pipeline.yaml. Quickstart, vit of the box: samples.
 # Run: pvvae train configs/quickstart/vit/generate.yaml
 extends: [../shared/generate.yaml]
 run: runs/quickstart/vit/samples

@@ -1,4 +1,4 @@
-# Quickstart, vit of the box: Latte.
+# Superseded by configs/lapped/quickstart/pipeline.yaml. Quickstart, vit of the box: Latte.
 # Run: pvvae train configs/quickstart/vit/latte.yaml --processes 2
 extends: [../shared/latte.yaml]
 run: runs/quickstart/vit/latte

@@ -1,11 +1,15 @@
 """The project's configs are found by their names from anywhere."""
 
+import re
 from pathlib import Path
 
 import pytest
 
 from launchers import cli
-from launchers.machines.shipped_configs import ROOT, config_named, short_name
+from launchers.commands.configs import runnable_configs
+from launchers.machines import pipeline
+from launchers.machines.command import StageCommand
+from launchers.machines.shipped_configs import ROOT, config_named, short_name, successor
 
 BOX = "configs/own/box.yaml"
 
@@ -37,3 +41,30 @@ def test_a_name_that_nothing_has_is_left_as_it_was_typed(
     assert config_named("configs/own/boxes.yaml") == Path("configs/own/boxes.yaml")
     assert cli.main(["train", "configs/own/boxes.yaml"]) == 2
     assert capsys.readouterr().err.startswith("pvvae: configs/own/boxes.yaml: ")
+
+
+def test_every_successor_is_a_current_config() -> None:
+    marked = [path for path in ROOT.rglob("*.yaml") if "superseded" in path.read_text().lower()]
+    assert {*(ROOT / "quickstart").rglob("*.yaml"), ROOT / "own/cpu.yaml"} <= set(marked)
+    current = {path for path in runnable_configs() if successor(path) is None}
+    assert {ROOT.parent / successor(path) for path in marked} <= current
+
+
+@pytest.mark.parametrize(
+    ("words", "named"),
+    [
+        (["train", "configs/own/cpu.yaml"], "configs/lapped/cpu/vit.yaml"),
+        (["pipeline", "configs/quickstart.yaml"], "configs/lapped/quickstart/pipeline.yaml"),
+        (["train", "configs/lapped/cpu/cnn.yaml"], None),
+        (["train", "copy.yaml"], None),
+    ],
+)
+def test_a_superseded_config_names_its_successor_and_still_starts(
+    words, named, tmp_path, monkeypatch, capsys
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("copy.yaml").write_text((ROOT / "own/cpu.yaml").read_text())
+    monkeypatch.setattr(StageCommand, "run", lambda command: 7)
+    monkeypatch.setattr(pipeline, "run_pipeline", lambda path, overrides: 7)
+    assert cli.main(words) == 7
+    assert re.findall(r"superseded by (\S+)", capsys.readouterr().err) == ([named] if named else [])
