@@ -17,8 +17,8 @@ if TYPE_CHECKING:
 LATENTS = """\
 examples:
   pvvae data scenes --out scenes --clips 200 --size 64x64 --frames 17
-  pvvae analyze latents box:vit box:vit_twin --clips scenes --size 64x64
-  pvvae analyze latents runs/mine configs/peers/wan2.2.yaml --clips kinetics/val --out latents
+  pvvae analyze latents box:lapped_cnn box:lapped_cnn_twin --clips scenes --size 64x64
+  pvvae analyze latents runs/lapped/cpu/vae --clips data/lapped_cpu/held_out --size 128x128
 
 A RUN is the folder of a VAE stage, a folder that `pvvae export --format pretrained` wrote, or a
 YAML with `vae:`, as in configs/peers. All see the same clips. Their latents are shown as colours
@@ -34,8 +34,8 @@ on from the clips that are kept in OUT/measured, and finds the same numbers.
 PREDICTION = """\
 examples:
   pvvae data scenes --out scenes --clips 200 --size 64x64 --frames 17
-  pvvae analyze prediction box:vit box:vit_twin --clips scenes --size 64x64
-  pvvae analyze prediction runs/mine --clips kinetics/val --observed 5 9 13
+  pvvae analyze prediction box:lapped_cnn box:lapped_cnn_twin --clips scenes --size 64x64
+  pvvae analyze prediction runs/lapped/cpu/vae --clips scenes --size 64x64 --observed 5 9 13
 
 Futures beside the truth (Figure 6), and their error frame by frame, on what moves and on what
 stands still, beside three rivals: the last frame seen, repeated; that frame moved on at its own
@@ -47,8 +47,8 @@ from the clips that are kept in OUT/measured, and finds the same numbers.
 """
 PATHS = """\
 examples:
-  pvvae analyze paths box:vit_latte box:cnn_latte
-  pvvae analyze paths runs/one/latte runs/two/latte --num 64 --json paths.json
+  pvvae analyze paths box:lapped_cnn_latte
+  pvvae analyze paths runs/cnn/latte --num 64 --json paths.json
 
 How straight the way from noise to data is that each trained Latte takes: the cosine between one
 step and the next, and the distance from end to end over the way. Both are 1 on a straight line.
@@ -57,7 +57,7 @@ and writes it with --json, which `pvvae analyze predictors --paths` reads.
 """
 PREDICTORS = """\
 examples:
-  pvvae analyze predictors configs/studies/tiny/table4.yaml configs/studies/tiny/table5.yaml
+  pvvae analyze predictors configs/studies/tiny/table4.yaml
   pvvae analyze predictors docs/results/when --latents docs/results/when/latents.json
 
 Which number of a VAE predicts the quality of samples: of every finished run of any studies (YAML
@@ -71,7 +71,7 @@ Writes OUT/index.html and OUT/analysis.json. Trains and measures nothing.
 EXAMPLE = """\
 examples:
   pvvae data scenes --out scenes --clips 200 --size 64x64 --frames 17
-  pvvae analyze latents box:vit box:vit_twin --clips scenes --size 64x64
+  pvvae analyze latents box:lapped_cnn box:lapped_cnn_twin --clips scenes --size 64x64
 """
 
 

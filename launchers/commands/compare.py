@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 FORMATS = ("text", "markdown", "latex", "html")
 EXAMPLE = """\
 examples:
-  pvvae compare runs/lapped_quickstart/cnn/predictive runs/lapped_quickstart/vit/predictive
+  pvvae compare runs/cnn/evaluate_reconstruction runs/vit/evaluate_reconstruction
   pvvae compare runs/cnn/evaluate_reconstruction ours.json --format latex -o table.tex
 
 A RUN is a run folder, a folder with one evaluation of each kind, or a file of `pvvae metrics

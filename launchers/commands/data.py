@@ -16,14 +16,14 @@ if TYPE_CHECKING:
 
 SAMPLES = """\
 example:
-  pvvae data sample-videos data/quickstart
+  pvvae data sample-videos data/samples
 
 The videos are those that installed packages ship: nothing is downloaded.
 """
 JOIN = """\
 examples:
-  pvvae data join data/mine/train data/scenes/train --out data/both
-  pvvae data join data/mine/train data/mine/train data/scenes/train --out data/more_of_mine
+  pvvae data scenes --out data/scenes/train --clips 256
+  pvvae data join data/lapped_cpu/train data/scenes/train --out data/both
 
 Nothing is copied: DIR has links to the tars, and an index of all samples. A folder that is named
 twice counts twice. Classes of one name are one class. A DIR with anything else is refused until
@@ -31,8 +31,8 @@ you delete it.
 """
 LIST = """\
 examples:
-  pvvae data list data/quickstart/train
-  pvvae data list data/theirs --headers
+  pvvae data list data/lapped_cpu/train
+  pvvae data list SHARDS --headers
 
 Shards of other programs (video2dataset, img2dataset) can be listed, and trained on, as they are.
 Often they do not say how long, large and fast their videos are. With --headers that is read out of

@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 
 MORE = """\
 examples:
-  pvvae data inspect data/mine
-  pvvae data inspect data/mine --config configs/own/24gb.yaml    which clips its batches can have
+  pvvae data inspect data/lapped_cpu
+  pvvae data inspect data/lapped_cpu --config configs/lapped/cpu/vae.yaml    which clips it can use
   pvvae data inspect s3://bucket/mine/train
 
 The page shows clips, lengths, sizes, rates, aspects, classes, cuts, black bars, repeated frames,
@@ -40,7 +40,7 @@ def add(commands: "Commands") -> None:
         more=MORE,
         run=_run,
         made="{out}/index.html",
-        then=("pvvae configs own", "pvvae train CONFIG {sides}"),
+        then=("pvvae configs", "pvvae train CONFIG {sides}"),
     )
     inspect.add_argument(
         "folder",

@@ -46,8 +46,8 @@ parquet) or list of files, with times if each clip is a part of one.
 
 OUT/train is for training. OUT/held_out has whole videos that training never sees: those that the
 data set itself holds out, or a tenth. Copies of them in another size or codec are left out of
-training, unless the data set itself has them there. configs/own read both from data/mine. Clips
-contain no scene changes. `pvvae data inspect OUT` shows the result.
+training, unless the data set itself has them there. configs/lapped/cpu/cnn.yaml reads both from
+data/mine. Clips contain no scene changes. `pvvae data inspect OUT` shows the result.
 
 --store file --check headers copies files that you trust, without decoding MP4, Matroska and WebM.
 It is many times faster, but does not find scene changes or damage. Training replaces damaged clips.

@@ -17,8 +17,8 @@ if TYPE_CHECKING:
 
 MORE = """\
 examples:
-  pvvae data subset data/scenes/train --fraction 1/8 --out data/scenes/train_8th
-  pvvae data subset data/mine/train --fraction 0.25 --seed 1 --out data/mine/quarter
+  pvvae data subset data/lapped_cpu/train --fraction 1/8 --out data/eighth
+  pvvae data subset data/lapped_cpu/train --fraction 0.25 --seed 1 --out data/quarter
 
 Samples are ranked by a hash of seed and key, and the lowest are taken: of one seed, each subset
 lies within every larger one. Nothing is copied: DIR has links to the tars, an index of the samples

@@ -29,8 +29,7 @@ def show_plan(plan: "TablePlan", *, commands: bool) -> None:
 
 RECONSTRUCTION = """\
 examples:
-  pvvae evaluate reconstruction configs/tiny/tables/table2.yaml
-  pvvae evaluate reconstruction configs/tables/table2.yaml clips=kinetics/val --processes 8
+  pvvae evaluate reconstruction configs/tables/table2.yaml --processes 8
   pvvae evaluate reconstruction configs/tables/table2.yaml --dry-run
 
 Table 2: rFVD, PSNR, SSIM and LPIPS at every size, speed and memory of every VAE under `subjects:`,
@@ -38,7 +37,7 @@ clips side by side with enlarged squares. Peers whose weights are not here are t
 """
 GENERATION = """\
 examples:
-  pvvae evaluate generation configs/tiny/tables/table1.yaml
+  pvvae evaluate generation configs/tables/table1.yaml --dry-run
   pvvae evaluate generation configs/tables/table1.yaml --slurm slurm.partition=gpu
 
 Table 1: FVD, KVD and Inception Score of samples, speed and memory of Latte's whole training step,
@@ -52,7 +51,7 @@ Each number is a run below the table's folder. Given again, the command goes on 
 finished; then it writes table.md, table.tex, table.json and index.html. Where a data set is not
 here, packaged real clips stand in for it, and the title says so.
 """
-EXAMPLE = "example:\n  pvvae evaluate reconstruction configs/tiny/tables/table2.yaml\n"
+EXAMPLE = "example:\n  pvvae evaluate reconstruction configs/tables/table2.yaml --dry-run\n"
 
 
 def add(commands: "Commands") -> None:

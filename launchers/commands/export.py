@@ -17,12 +17,12 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 examples:
-  pvvae export runs/cnn/predictive vae.safetensors
+  pvvae export runs/lapped/cpu/vae vae.safetensors
   pvvae export runs/cnn/predictive vae.safetensors --step 40000
   pvvae export runs/cnn/predictive d.safetensors --network discriminator
   pvvae export runs/cnn/decoder_finetune vae --format pretrained --latents runs/cnn/latents
-  pvvae export runs/finetune/wan2.2/predictive wan --format diffusers
-  pvvae export runs/cnn/latte generator --format diffusers
+  pvvae export runs/own/wan2.2 wan --format diffusers
+  pvvae export runs/lapped/cpu/denoiser generator --format diffusers
   pvvae export vae vae_onnx --format onnx --clip 17x256x256 --stream 16
 
 Writes all weights in fp32, or their moving average if the run has one. Needs no GPU.

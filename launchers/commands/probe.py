@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 TRACERS = """\
 examples:
   pvvae data scenes --out scenes --clips 100 --size 64x64 --frames 17
-  pvvae probe tracers box:vit box:vit_twin box:cnn --clips scenes --size 64x64
+  pvvae probe tracers box:lapped_cnn box:lapped_cnn_twin --clips scenes --size 64x64
 
 No head and nothing is trained: a spot is laid on a point of the last frame that the encoder sees,
 the predictive decoder goes on with it and without, and the point is where the two differ. Clips
@@ -35,8 +35,11 @@ Writes OUT/index.html, OUT/analysis.json, OUT/table.md, OUT/table.tex, and OUT/r
 RUN. Killed and given again, the command goes on from OUT/measured.
 """
 TRACKING = """\
-example:
-  pvvae probe tracking runs/latte runs/vae --train scenes/train --clips scenes/held_out --size 64x64
+examples:
+  pvvae data scenes --out scenes/train --clips 1000 --seed 1 --size 64x64 --frames 17
+  pvvae data scenes --out scenes/held_out --clips 200 --seed 2 --size 64x64 --frames 17
+  pvvae probe tracking box:lapped_cnn_latte box:lapped_cnn \\
+    --train scenes/train --clips scenes/held_out --size 64x64
 
 How well points of the first frame can be followed by frozen features (Table 3): of a block of a
 trained Latte, of a VAE's latents alone, or of the pixels. A head of 3D convolutions and pixel
@@ -51,8 +54,10 @@ finds the same numbers.
 """
 FLOW = """\
 examples:
-  pvvae probe flow runs/latte --train scenes/train --clips scenes/held_out --size 64x64
-  pvvae probe flow box:vit_latte box:cnn_latte --block 1 3 5 --time 0.1 0.5 --pixels \\
+  pvvae data scenes --out scenes/train --clips 1000 --seed 1 --size 64x64 --frames 17
+  pvvae data scenes --out scenes/held_out --clips 200 --seed 2 --size 64x64 --frames 17
+  pvvae probe flow runs/lapped/cpu/vae --train scenes/train --clips scenes/held_out --size 64x64
+  pvvae probe flow box:lapped_cnn_latte --block 1 2 3 --time 0.1 0.5 --pixels \\
     --train scenes/train --clips scenes/held_out --size 64x64
 
 How well the flow of every frame to the next can be read off frozen features (Table 3): of a block
@@ -68,7 +73,8 @@ finds the same numbers.
 """
 NEXT_FRAME = """\
 example:
-  pvvae probe next-frame runs/latte runs/vae --train kinetics/train --clips kinetics/val
+  pvvae probe next-frame box:lapped_cnn_latte runs/lapped/cpu/vae \\
+    --train data/lapped_cpu/train --clips data/lapped_cpu/held_out --size 64x64
 
 How well the frame after those seen can be read off frozen features (Table 3): of a block of a
 trained Latte that sees their latents with some noise, of a VAE's latents alone, or of the pixels.
@@ -80,7 +86,11 @@ Writes OUT/index.html, OUT/analysis.json, OUT/table.md, OUT/table.tex, and OUT/r
 RUN. Killed and given again, the command goes on from the features and heads in OUT/measured, and
 finds the same numbers.
 """
-EXAMPLE = "example:\n  pvvae probe tracers runs/mine --clips scenes/held_out --size 64x64\n"
+EXAMPLE = """\
+examples:
+  pvvae data scenes --out scenes --clips 100 --size 64x64 --frames 17
+  pvvae probe tracers box:lapped_cnn --clips scenes --size 64x64
+"""
 
 
 def add(commands: "Commands") -> None:

@@ -15,8 +15,8 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 examples:
-  pvvae push runs/own/24gb someone/my-vae --dry-run           what would be sent, and the model card
-  pvvae push runs/own/24gb someone/my-vae --private
+  pvvae push runs/lapped/cpu/vae someone/my-vae --dry-run     lists the files and the model card
+  pvvae push runs/lapped/cpu/vae someone/my-vae --private
   pvvae reconstruct in.mp4 out.mp4 --run hub:someone/my-vae   from anywhere
 
 Uploads weights, config.json and a model card with the run's stages, commands and results. You can

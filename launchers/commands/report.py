@@ -13,8 +13,8 @@ if TYPE_CHECKING:
 EXAMPLE = """\
 examples:
   pvvae report                                    everything below runs, in report/index.html
-  pvvae report runs/lapped_quickstart --out report/quickstart/runs
-  pvvae report runs/lapped_quickstart --plots figures    its curves, a picture each
+  pvvae report runs/lapped/cpu --out report/lapped_cpu
+  pvvae report runs/lapped/cpu --plots figures    its curves, a picture each
 """
 
 

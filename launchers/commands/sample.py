@@ -1,4 +1,4 @@
-"""``pvvae sample``: videos sampled from a trained Latte."""
+"""``pvvae sample``: videos sampled from a trained denoiser."""
 
 import argparse
 import shutil
@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 examples:
-  pvvae sample --run runs/quickstart/cnn/latte --num 8
-  pvvae sample --run runs/quickstart/cnn/latte --classes city,left --guidance 2 --seed 1
+  pvvae sample --run runs/lapped/cpu/denoiser --num 8
+  pvvae sample --run runs/cnn/latte --classes Biking,Surfing --guidance 2 --seed 1
   pvvae sample --run box:lapped_cnn_latte --first in.mp4 --frames 33
 
 Writes an mp4 for each sample, and a contact sheet of the first ones. --format chooses other

@@ -1,8 +1,8 @@
 """A pipeline: commands that one could type, given one after another, once each.
 
     commands:
-      - pvvae train configs/tiny/cnn/predictive.yaml
-      - pvvae report runs/quickstart
+      - pvvae train configs/lapped/cpu/vae.yaml
+      - pvvae report runs/lapped/cpu
 
 Every command goes on from where it stands, so a killed pipeline does too. ``slurm:`` may hold
 options of sbatch, for :mod:`launchers.machines.slurm`. A pipeline that starts from the project's
