@@ -2,7 +2,6 @@
 
 import re
 import shlex
-import shutil
 from dataclasses import dataclass
 from fractions import Fraction
 from pathlib import Path
@@ -61,23 +60,19 @@ def make_world(folder: Path) -> None:
     for name in ("configs", "launchers"):
         (folder / name).symlink_to(ROOT / name)
     _phone_videos(folder / "VIDEOS")
+    (folder / "DIR").symlink_to("VIDEOS")
     write_video(folder / "in.mp4", moving_squares(17, 540, 700), fps=25)
     runs = folder / "runs"
-    names = ("cnn/predictive", "cnn/decoder_finetune", "vit/decoder_finetune")
-    for name in (*names, *(f"quickstart_scratch/{name}" for name in names), "own/24gb"):
+    for name in ("cnn/predictive", "cnn/decoder_finetune", "vit/decoder_finetune", "own/24gb"):
         torch.manual_seed(0)  # the decoder's stage has the same encoder
         toy_vae_run(runs / name)
     vae = runs / "cnn/predictive"
     toy_latte_run(runs / "cnn/latte", latents=runs / "cnn/latents", vae=vae)
-    latents = runs / "quickstart_scratch/vit/latents"
-    toy_latte_run(runs / "quickstart_scratch/vit/latte", latents=latents, vae=vae)
     for name in ("cnn", "vit"):
         write_run(runs / name / "evaluate_reconstruction", "evaluate_reconstruction")
     for name in ("wan2.2", "ssvae"):
         write_run(runs / "peers" / name, "evaluate_reconstruction")
-    for name in ("cnn", "quickstart_scratch/cnn"):
-        write_run(runs / name / "samples", "generate")
-    shutil.copy(runs / "cnn/evaluate_reconstruction/results.json", folder / "ours.json")
+    write_run(runs / "cnn/samples", "generate")
     _measured_folders(folder)
 
 

@@ -2,8 +2,8 @@
 
 A command in a block of the README or of a guide is given to ``pvvae`` word for word, in a folder
 that has what it names (``tests/documented.py``). Those that would need a GPU, a cluster, foreign
-weights or hours run in the dry form below, each with its reason. What docs name within a sentence
-is parsed.
+weights or hours run in the dry form below, each with its reason. tests/test_examples.py parses all
+other commands.
 """
 
 import os
@@ -22,14 +22,12 @@ from launchers import cli
 from launchers.cli import parse
 from launchers.machines import local
 from launchers.machines.pipeline import read_pipeline
-from pvvae.pretrained import box as box_module
 from pvvae.pretrained.runs import vae_config
 from pvvae.vae.config import VAETrainingConfig
 from stages import program
 from tests.documented import PAGES, ROOT, Typed, commands, make_world
 from tests.processes import run_python
 from tests.pvvae.report.conftest import write_run
-from tests.small_box import small_box
 
 COMMANDS = commands()
 GUIDES = ("tutorial", "data", "training", "cluster", "using", "evaluation", "studies")
@@ -40,7 +38,6 @@ SHOWN_SMALLER = ("metrics", "evaluate", "analyze", "probe")
 they are typed they run in the matrix."""
 TYPED = {t.words: t for page in FOLLOWED for t in COMMANDS if t.whole and t.page == page}
 README = list(TYPED.values())
-ELSEWHERE = [t for t in COMMANDS if not (t.whole and t.page in FOLLOWED)]
 
 SMALLER = {
     ("train", "configs/lapped/cpu/cnn.yaml"): [  # minutes; from videos to the page
@@ -125,15 +122,6 @@ def world(tmp_path_factory: pytest.TempPathFactory) -> Path:
     finally:
         os.chdir(before)
     return folder
-
-
-@pytest.fixture(autouse=True, scope="module")
-def _box(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
-    """A small box in the place of the project's."""
-    with pytest.MonkeyPatch.context() as patch:
-        box = small_box(tmp_path_factory.mktemp("readme") / "box")
-        patch.setattr(box_module, "SHIPPED", box)
-        yield
 
 
 @pytest.fixture(autouse=True, scope="module")
@@ -252,27 +240,6 @@ def test_an_sbatch_command_has_the_script_and_loads_its_config(typed, monkeypatc
     script, config, *overrides = typed.words[typed.words.index("launchers/slurm.sbatch") :]
     assert Path(script).is_file()
     program.load(Path(config), overrides)
-
-
-@pytest.mark.parametrize("typed", of("pvvae", ELSEWHERE), ids=str)
-def test_a_command_that_docs_name_is_one(typed, monkeypatch, capsys):
-    """Whole commands are parsed; of those that are only named, every word is one that it has."""
-    monkeypatch.chdir(ROOT)
-    words = ["train" if word == "COMMAND" else word for word in typed.words[1:]]
-    if typed.whole:
-        parse(words)
-        return
-    depth = 2 if words[:1] in (["bench"], ["data"], ["evaluate"], ["analyze"], ["probe"]) else 1
-    command = [word for word in words[:depth] if not word.startswith("-")]
-    with pytest.raises(SystemExit) as left:
-        cli.main([*command, "--help"])
-    assert left.value.code == 0
-    shown = capsys.readouterr().out
-    for word in words[len(command) :]:
-        if word.startswith("--"):
-            assert word in shown
-        elif word.startswith("configs/"):
-            assert Path(word).is_file()
 
 
 def blocks_of(page: Path | str) -> list[str]:
