@@ -2,6 +2,7 @@
 
 import re
 import shlex
+import shutil
 from dataclasses import dataclass
 from fractions import Fraction
 from pathlib import Path
@@ -59,6 +60,7 @@ def make_world(folder: Path) -> None:
     """
     for name in ("configs", "launchers"):
         (folder / name).symlink_to(ROOT / name)
+    shutil.copytree(ROOT / "docs/results/shapes", folder / "docs/results/shapes")
     _phone_videos(folder / "VIDEOS")
     (folder / "DIR").symlink_to("VIDEOS")
     write_video(folder / "in.mp4", moving_squares(17, 540, 700), fps=25)
