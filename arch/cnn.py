@@ -21,6 +21,7 @@ from arch.latents import INITIAL_LOGVAR
 from arch.layers.attention import attention
 from arch.layers.causal_conv import CausalConv3d, CausalUpsampleConv3d
 from arch.layers.norm import ChannelRMSNorm
+from arch.layers.onednn_linear import Linear
 from arch.layers.resample import Downsample, Factor, Upsample, cells_of
 from arch.layers.streaming import Past, Stream, by_group, check_chunk, part, through
 from arch.ranges import Channels, Extra
@@ -301,8 +302,8 @@ class FrameAttention(nn.Module):
         super().__init__()
         self.head_dim = head_dim
         self.norm = ChannelRMSNorm(channels)
-        self.qkv = nn.Linear(channels, 3 * channels)
-        self.out = nn.Linear(channels, channels)
+        self.qkv = Linear(channels, 3 * channels)
+        self.out = Linear(channels, channels)
         nn.init.zeros_(self.out.weight)
         nn.init.zeros_(self.out.bias)
 
@@ -310,7 +311,7 @@ class FrameAttention(nn.Module):
         b, _, t, h, w = x.shape
         qkv = self.qkv(rearrange(self.norm(x), "b c t h w -> (b t) (h w) c"))
         split = "n hw (three heads d) -> three n heads hw d"
-        q, k, v = rearrange(qkv, split, three=3, d=self.head_dim)
+        q, k, v = rearrange(qkv, split, three=3, d=self.head_dim).unbind()
         mixed = rearrange(attention(q, k, v), "n heads hw d -> n hw (heads d)")
         update: Tensor = self.out(mixed)
         return x + rearrange(update, "(b t) (h w) c -> b c t h w", b=b, t=t, h=h, w=w)

@@ -247,6 +247,7 @@ class Decoder(Stream, nn.Module):
         self.register_buffer("gain", constant(latent), persistent=False)
         self.embed = Projection(latent, len(coarse))
         self.coarse = config.level_blocks(2, config.decoder_blocks[2])
+        self.convolutional = all(isinstance(block, ConvBlock) for block in self.coarse)
         self.to_middle = Projection(coarse, 4 * len(middle))
         self.overlaps = nn.Sequential(*(Overlap(middle, axis=axis) for axis in AXES[::-1]))
         self.middle = config.level_blocks(1, config.decoder_blocks[1])
@@ -269,16 +270,21 @@ class Decoder(Stream, nn.Module):
         group = torch.arange(groups, device=z.device)
         count = observed if isinstance(observed, int) else observed[:, None]
         ahead = (group + 1 - count).clamp(min=0).expand(batch, groups)
-        x = self._features(z[torch.arange(batch, device=z.device)[:, None], group - ahead])
-        padded = ahead[:, :, None, None, None] > 0
-        tokens = unmerge(self.to_fine(torch.where(padded, self.predictor(x, z, ahead), x)))
+        if isinstance(observed, int) and observed == 1 and self.convolutional:
+            # Every group repeats the first, and convolutions give equal groups equal features.
+            x = self._features(z[:, :1]).expand(-1, groups, -1, -1, -1)
+        else:
+            x = self._features(z[torch.arange(batch, device=z.device)[:, None], group - ahead])
         if isinstance(observed, int):
-            seen, rest = torch.split(tokens, [observed, groups - observed], dim=1)
+            tokens = torch.cat([x[:, :observed], self.predictor(x, z, ahead, observed)], dim=1)
+            seen, rest = unmerge(self.to_fine(tokens)).split([observed, groups - observed], dim=1)
             tokens, known = torch.cat([self.fine(seen), rest], dim=1), observed
         else:
+            padded = ahead[:, :, None, None, None] > 0
+            tokens = unmerge(self.to_fine(torch.where(padded, self.predictor(x, z, ahead), x)))
             tokens, known = torch.where(padded, tokens, self.fine(tokens)), 1
-        frames = 1 + (known - 1) * PATCH.time
-        return self.predictor.complete(self.head(tokens), x, ahead, known=frames)
+        frames, alike = 1 + (known - 1) * PATCH.time, isinstance(observed, int)
+        return self.predictor.complete(self.head(tokens), x, ahead, known=frames, alike=alike)
 
     def _reconstructed(self, z: Tensor, *, training: bool) -> Tensor:
         """Without padded groups. ZeRO needs all parameters in every process's graph, and in one

@@ -97,11 +97,13 @@ def measured_flows(grey: Tensor) -> tuple[Tensor, Tensor]:
 def warp(images: Tensor, moved: Tensor) -> Tensor:
     """Images (N, C, H, W) displaced by ``moved`` (N, 2, H, W): bilinear, with repeated borders."""
     height, width = images.shape[2:]
-    x = torch.arange(width, device=moved.device) - moved[:, 0]
-    y = torch.arange(height, device=moved.device)[:, None] - moved[:, 1]
+    columns = torch.arange(width, device=moved.device)
+    rows = torch.arange(height, device=moved.device)[:, None]
     if torch.are_deterministic_algorithms_enabled():  # grid_sample's backward is not, on a GPU
-        return _gathered(images.float(), x, y).to(images.dtype)
-    grid = torch.stack([x * (2 / (width - 1)) - 1, y * (2 / (height - 1)) - 1], dim=3)
+        return _gathered(images.float(), columns - moved[:, 0], rows - moved[:, 1]).to(images.dtype)
+    pixel = torch.stack([moved.new_full((1, 1), 2 / (side - 1)) for side in (width, height)])
+    still = torch.stack(torch.broadcast_tensors(columns, rows)) * pixel - 1  # (2, H, W) in [-1, 1]
+    grid = torch.addcmul(still, moved, -pixel).permute(0, 2, 3, 1)
     sampled = F.grid_sample(images.float(), grid, padding_mode="border", align_corners=True)
     return sampled.to(images.dtype)
 

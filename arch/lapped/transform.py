@@ -5,8 +5,9 @@ components of the level before. Tokens of the middle level are mixed across the 
 cells, so the basis functions overlap and fade out instead of ending in a seam.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 import torch
 import torch.nn.functional as F
@@ -15,6 +16,8 @@ from torch import Tensor, nn
 
 from arch.latents import Stride
 from arch.layers.components import principal_components, smooth_noise
+from arch.layers.eager_cpu import eager_on_cpu
+from arch.layers.onednn_linear import faster_linear
 from arch.layers.patches import merge, to_patches
 
 PATCH = Stride(time=4, space=4)
@@ -28,7 +31,7 @@ DEBLOCKING = 1 / 8
 """Strength of :func:`deblock`: it leaves a quarter of the third difference."""
 DENSE_UP_TO = 96
 """Largest side at which inference deblocks by dense products, whose cost per pixel grows with the
-side. Training always does: strided slices have a slow backward pass."""
+side. Training always does, except eagerly on a CPU: autograd is slow on strided slices."""
 LINEAR_RATE = 1 / 4
 """Learning rate of the linear path relative to that of the blocks: it starts near an optimum."""
 
@@ -69,7 +72,7 @@ class Projection(nn.Module):
         return self.weight * self.scale.to(self.weight.dtype)
 
     def forward(self, x: Tensor) -> Tensor:
-        return F.linear(x, self.matrix())
+        return faster_linear(x, self.matrix())
 
 
 class Overlap(Projection):
@@ -88,7 +91,7 @@ def mix_pairs(x: Tensor, matrix: Tensor, *, axis: int) -> Tensor:
     x = x.transpose(axis, 3)
     first, inner, last = torch.split(x, [1, x.shape[3] - 2, 1], dim=3)
     pairs = inner.reshape(*x.shape[:3], inner.shape[3] // 2, len(matrix))
-    mixed = F.linear(pairs, matrix).reshape(inner.shape)
+    mixed = faster_linear(pairs, matrix).reshape(inner.shape)
     return torch.cat([first, mixed, last], dim=3).transpose(axis, 3)
 
 
@@ -98,15 +101,47 @@ def deblock(x: Tensor) -> Tensor:
     The two pixels at a border move so that the third difference across it shrinks. Ramps and
     parabolas pass unchanged, and the filter is invertible, so it sets no limit on sharpness.
     """
+    if x.requires_grad and eager_on_cpu(x):
+        out: Tensor = _Deblock.apply(x)  # type: ignore[no-untyped-call]
+        return out
     if torch.compiler.is_compiling() or x.requires_grad or max(x.shape[-2:]) <= DENSE_UP_TO:
         return _deblocking(x.shape[-2], like=x) @ F.linear(x, _deblocking(x.shape[-1], like=x))
-    x = x.clone()
+    return _deblocked(x)
+
+
+def _borders(x: Tensor) -> Iterator[tuple[Tensor, ...]]:
+    """For each axis, views of the four pixels a b | c d around every border."""
     for view in (x, x.mT):
-        a, b, c, d = (view[..., 2 + i : -2 : PATCH.space] for i in range(4))  # a b | c d
+        yield view[..., 2:-2].unflatten(-1, (-1, PATCH.space)).unbind(-1)
+
+
+def _deblocked(x: Tensor) -> Tensor:
+    x = x.clone()
+    for a, b, c, d in _borders(x):
         difference = (a - d).add_(c - b, alpha=3)
         b.add_(difference, alpha=DEBLOCKING)
         c.sub_(difference, alpha=DEBLOCKING)
     return x
+
+
+class _Deblock(torch.autograd.Function):
+    """The filter on strided views; its backward pass is the transposed filter."""
+
+    @staticmethod
+    def forward(ctx: Any, x: Tensor) -> Tensor:
+        return _deblocked(x)
+
+    @staticmethod
+    def backward(ctx: Any, grad: Tensor) -> Tensor:
+        if torch.is_grad_enabled():  # second derivatives
+            rows, columns = (_deblocking(size, like=grad) for size in grad.shape[-2:])
+            return rows.T @ grad @ columns
+        grad = grad.clone()
+        for a, b, c, d in _borders(grad):
+            step = b - c
+            for pixel, weight in ((a, 1), (b, -3), (c, 3), (d, -1)):
+                pixel.add_(step, alpha=weight * DEBLOCKING)
+        return grad
 
 
 def _deblocking(size: int, *, like: Tensor) -> Tensor:

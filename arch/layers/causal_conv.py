@@ -1,14 +1,20 @@
 """Causal 3D convolution: it sees present and past frames, never future ones."""
 
 import math
+from typing import Any
 
 import torch
 import torch.nn.functional as F
-from einops import rearrange
 from torch import Tensor, nn
 
+from arch.layers.eager_cpu import eager
 from arch.layers.normal_init import normal_
 from arch.layers.streaming import Past, Stream
+from arch.layers.unfolded_conv import unfolded_conv3d, unfolding_pays
+
+FEW_PIXELS = 128
+"""Output positions up to which a CPU convolves an image with all three temporal taps: reading a
+large kernel once is then cheaper than summing its taps. Ours."""
 
 
 def repeat_first(x: Tensor, times: int) -> Tensor:
@@ -17,6 +23,38 @@ def repeat_first(x: Tensor, times: int) -> Tensor:
     Concatenating slices keeps ``channels_last_3d``; ``expand`` and ``repeat`` would lose it.
     """
     return torch.cat([*[x[:, :, :1]] * times, x], dim=2) if times else x
+
+
+def without_first(x: Tensor, frames: int) -> Tensor:
+    """``x[:, :, frames:]`` of a channels-last clip, whose gradient is channels-last too."""
+    return x.movedim(1, -1)[:, frames:].movedim(-1, 1) if frames else x
+
+
+def _padded(x: Tensor, times: int) -> Tensor:
+    """:func:`repeat_first` for a result that only one convolution reads."""
+    if times and eager() and x.requires_grad:
+        out: Tensor = _Padded.apply(x, times)  # type: ignore[no-untyped-call]
+        return out
+    return repeat_first(x, times)
+
+
+class _Padded(torch.autograd.Function):
+    """Adds the copies' gradients to the first frame's in place, since nothing else holds them.
+
+    Autograd would pad them to a whole clip in channels-first order, and add that.
+    """
+
+    @staticmethod
+    def forward(ctx: Any, x: Tensor, times: int) -> Tensor:
+        ctx.times = times
+        return repeat_first(x, times)
+
+    @staticmethod
+    def backward(ctx: Any, grad: Tensor) -> tuple[Tensor, None]:
+        grad = grad.clone() if torch.is_grad_enabled() else grad  # second derivatives need it
+        for frame in range(ctx.times):
+            grad[:, :, ctx.times].add_(grad[:, :, frame])
+        return grad[:, :, ctx.times :], None
 
 
 def last_frames(x: Tensor, times: int, before: Tensor) -> Tensor:
@@ -59,13 +97,32 @@ class CausalConv3d(Stream, nn.Conv3d):
         With the frames ``before`` a chunk, T // stride of them in time.
         """
         if before is not None:
-            return super().forward(torch.cat([before, x], dim=2))
+            return self._convolve(torch.cat([before, x], dim=2))
         if x.shape[2] > 1:
-            return super().forward(repeat_first(x, self.past))
+            return self._convolve(_padded(x, self.past))
+        if self._unfolds(x, frames=1) and self._pixels(x) <= FEW_PIXELS:
+            frozen = 0 if self.all_taps_learn else self.past
+            x = repeat_first(x, self.past)
+            return unfolded_conv3d(
+                x, self.weight, self.bias, stride=self.stride, frozen_taps=frozen
+            )
         weight = self.weight if self.all_taps_learn else _present_learns(self.weight)
         kernel = weight.sum(dim=2)  # every tap meets the same frame
         image = F.conv2d(x[:, :, 0], kernel, self.bias, self.stride[1:], self.padding[1:])
         return image[:, :, None]
+
+    def _convolve(self, x: Tensor) -> Tensor:
+        """The convolution of a clip that already has its past frames in front."""
+        if self._unfolds(x, frames=1 + (x.shape[2] - self.kernel_size[0]) // self.stride[0]):
+            return unfolded_conv3d(x, self.weight, self.bias, stride=self.stride)
+        return super().forward(x)
+
+    def _unfolds(self, x: Tensor, *, frames: int) -> bool:
+        return unfolding_pays(x, self.weight, positions=frames * self._pixels(x))
+
+    def _pixels(self, x: Tensor) -> int:
+        """Positions in one output frame of all clips."""
+        return x.shape[0] * (x.shape[3] // self.stride[1]) * (x.shape[4] // self.stride[2])
 
     def stream(self, x: Tensor, past: Past | None) -> tuple[Tensor, Past]:
         """The kernel reaches back to where the next stride begins."""
@@ -99,16 +156,14 @@ class CausalUpsampleConv3d(Stream, nn.Conv3d):
             return image[:, :, None]
         stride = 2 if self.time else 1
         out = F.conv_transpose3d(
-            repeat_first(x, self.past) if before is None else torch.cat([before, x], dim=2),
+            _padded(x, self.past) if before is None else torch.cat([before, x], dim=2),
             _folded(self.weight, _doubled(x.device) if self.time else _reversed(x.device)),
             self.bias,
             stride=(stride, 2, 2),
-            padding=(0, 1, 1),
+            padding=(2, 1, 1),  # crops the outputs that would mix in frames beyond the input
         )
-        # Outputs beyond these mix in frames that were never there; of the doubled first frame, one
-        # copy is dropped.
-        first = 3 if self.time and before is None else 2
-        return out[:, :, first : 2 + stride * x.shape[2]]
+        # One copy of the doubled first frame is dropped.
+        return without_first(out, int(self.time and before is None))
 
     def stream(self, x: Tensor, past: Past | None) -> tuple[Tensor, Past]:
         """Doubled frames mix with the last one before them, others with the last two."""
@@ -150,8 +205,10 @@ def _folded(weight: Tensor, time: Tensor) -> Tensor:
     """
     space = _doubled(time.device)
     sums = torch.kron(torch.kron(time, space), space).to(weight.dtype)
-    kernel = F.linear(weight.flatten(2), sums)
-    return rearrange(kernel, "o i (t h w) -> i o t h w", h=4, w=4)
+    # One product for each input channel writes the kernel channels-last, as convolutions read it.
+    taps = weight.flatten(2).permute(1, 2, 0)  # (C, 27, C')
+    kernel = torch.bmm(sums.expand(len(taps), -1, -1), taps)
+    return kernel.unflatten(1, (-1, 4, 4)).movedim(-1, 1)
 
 
 def _reversed(device: torch.device) -> Tensor:

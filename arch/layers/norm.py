@@ -1,8 +1,12 @@
 """Normalisation over the channels of one position, so that no future frame leaks in."""
 
+from typing import Any
+
 import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
+
+from arch.layers.eager_cpu import eager_on_cpu
 
 EPS = 1e-6
 """Below bfloat16's smallest useful square; the value every peer uses (Wan, LTX)."""
@@ -22,4 +26,53 @@ class ChannelRMSNorm(nn.Module):
 
     def forward(self, x: Tensor) -> Tensor:
         """(B, C, ...) -> the same shape."""
-        return F.rms_norm(x.movedim(1, -1), self.gain.shape, self.gain, EPS).movedim(-1, 1)
+        return rms_norm(x.movedim(1, -1), self.gain, eps=EPS).movedim(-1, 1)
+
+
+class RMSNorm(nn.RMSNorm):
+    """``nn.RMSNorm`` over the last axis, through :func:`rms_norm`; ``eps`` must be given."""
+
+    def forward(self, x: Tensor) -> Tensor:
+        assert self.eps is not None
+        return rms_norm(x, self.weight, eps=self.eps)
+
+
+def rms_norm(x: Tensor, gain: Tensor | None, *, eps: float) -> Tensor:
+    """``F.rms_norm`` over the last axis.
+
+    On a CPU torch composes it of elementary operations, with about a dozen passes over ``x`` in a
+    training step. There we use six, and store only ``x`` for the backward pass.
+    """
+    if not eager_on_cpu(x, x if gain is None else gain):
+        return F.rms_norm(x, x.shape[-1:], gain, eps)
+    out: Tensor = _RMSNorm.apply(x.contiguous(), gain, eps)  # type: ignore[no-untyped-call]
+    return out
+
+
+class _RMSNorm(torch.autograd.Function):
+    @staticmethod
+    def forward(ctx: Any, x: Tensor, gain: Tensor | None, eps: float) -> Tensor:
+        length = torch.linalg.vector_norm(x, dim=-1, keepdim=True)
+        scale = torch.addcmul(length.new_full((), eps), length, length, value=1 / x.shape[-1])
+        ctx.save_for_backward(x, gain, scale.rsqrt_())
+        ctx.eps = eps
+        out: Tensor = x * scale
+        return out if gain is None else out.mul_(gain)
+
+    @staticmethod
+    def backward(ctx: Any, grad: Tensor) -> tuple[Tensor | None, ...]:
+        x, gain, scale = ctx.saved_tensors
+        learns = ctx.needs_input_grad[1]
+        if torch.is_grad_enabled():  # second derivatives need the scale as a function of x
+            scale = (x.square().mean(-1, keepdim=True) + ctx.eps).rsqrt()
+            normed, weighted = x * scale, grad if gain is None else grad * gain
+            of_x = scale * (weighted - normed * (weighted * normed).mean(-1, keepdim=True))
+            return of_x, (grad * normed).sum_to_size(gain.shape) if learns else None, None
+        # LayerNorm's fused kernel with a mean of zero. It also subtracts the mean of the weighted
+        # gradient, which is added back.
+        grad, width = grad.contiguous(), x.shape[-1]
+        of_x, of_gain, _ = torch.ops.aten.native_layer_norm_backward(
+            grad, x, [width], torch.zeros_like(scale), scale, gain, None, [True, learns, False]
+        )
+        total = grad @ (x.new_ones(width) if gain is None else gain)
+        return of_x.add_(total[..., None] * scale, alpha=1 / width), of_gain, None

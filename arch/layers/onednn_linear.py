@@ -1,7 +1,9 @@
 """Linear layers of large matrices in float32 on a CPU, by oneDNN.
 
-Where PyTorch takes a BLAS for them, oneDNN computes the same products in less time
-(docs/performance.md). On a GPU, in bfloat16 and under a compiler nothing changes.
+PyTorch uses MKL for them, which on AMD processors is less than half as fast as oneDNN; on Intel's
+it is a little faster (docs/performance.md). So :class:`Linear` and :func:`matmul` use oneDNN on AMD
+only. Latte calls :func:`linear`, which uses it on every processor, as its stored runs did. On a
+GPU, in bfloat16 and under a compiler nothing changes.
 """
 
 import math
@@ -9,8 +11,10 @@ from typing import Any
 
 import torch
 import torch.nn.functional as F
-from torch import Tensor
+from torch import Tensor, nn
 from torch.autograd.function import once_differentiable
+
+from arch.layers import eager_cpu
 
 LARGE = 2**27
 """Multiplications of a product from which on oneDNN is taken: 128 rows of a 1024 x 1024 layer.
@@ -19,7 +23,31 @@ THIN = 64
 """Sides below which a product is bound by memory, and oneDNN not the faster. Ours."""
 
 
-def linear(x: Tensor, weight: Tensor, bias: Tensor) -> Tensor:
+class Linear(nn.Linear):
+    """``nn.Linear`` through the faster library for this processor."""
+
+    def forward(self, input: Tensor) -> Tensor:
+        return faster_linear(input, self.weight, self.bias)
+
+
+def faster_linear(x: Tensor, weight: Tensor, bias: Tensor | None = None) -> Tensor:
+    """``F.linear``, through :func:`linear` on AMD processors."""
+    return linear(x, weight, bias) if _on_amd(x, weight) else F.linear(x, weight, bias)
+
+
+def matmul(a: Tensor, b: Tensor) -> Tensor:
+    """a (n, k) by b (k, m) -> (n, m), through oneDNN on AMD processors if no graph is recorded."""
+    return product(a, b.T) if not torch.is_grad_enabled() and _on_amd(a, b) else a @ b
+
+
+def _on_amd(*factors: Tensor) -> bool:
+    return (
+        eager_cpu.eager_on_cpu(*factors)
+        and eager_cpu.processor().get("vendor_id") == "AuthenticAMD"
+    )
+
+
+def linear(x: Tensor, weight: Tensor, bias: Tensor | None) -> Tensor:
     """``F.linear``: x (..., in), weight (out, in), bias (out,) -> (..., out).
 
     Raises:
@@ -55,7 +83,7 @@ def _suits(*factors: Tensor, sides: tuple[int, ...]) -> bool:
 
 class _Linear(torch.autograd.Function):
     @staticmethod
-    def forward(ctx: Any, x: Tensor, weight: Tensor, bias: Tensor) -> Tensor:
+    def forward(ctx: Any, x: Tensor, weight: Tensor, bias: Tensor | None) -> Tensor:
         rows = x.flatten(0, -2)  # (rows, in)
         ctx.save_for_backward(rows, weight)
         ctx.shape = x.shape

@@ -4,10 +4,13 @@ Source: DC-AE's averages and duplicates around the resamplers, here padded by re
 frame.
 """
 
+import torch
 from einops import rearrange, repeat
 from torch import Tensor, nn
 
-from arch.layers.causal_conv import CausalConv3d, CausalUpsampleConv3d, repeat_first
+from arch.layers.causal_conv import CausalConv3d, CausalUpsampleConv3d, without_first
+from arch.layers.eager_cpu import eager_on_cpu
+from arch.layers.onednn_linear import faster_linear
 from arch.layers.streaming import Past, Stream
 
 Factor = tuple[int, int, int]
@@ -37,10 +40,25 @@ class Downsample(Stream, nn.Module):
         latent's shortcut and give it statistics of its own.
         """
         r, p, q = self.factor
-        x = repeat_first(x, r - 1) if first else x
+        if first and r > 1:  # joined channels-last, so that the gradient is too
+            frames = x.movedim(1, -1)
+            x = torch.cat([*[frames[:, :1]] * (r - 1), frames], dim=1).movedim(-1, 1)
+        if eager_on_cpu(x) and x[:, 0].numel() >= self.channels * cells_of(self.factor):
+            return self._average_by_product(x)
         cells = rearrange(x, f"b c (t r) (h p) (w q) -> b t h w (c {self.order})", r=r, p=p, q=q)
         mean = rearrange(cells, "b t h w (c g) -> b t h w c g", c=self.channels).mean(dim=-1)
         return rearrange(mean, "b t h w c -> b c t h w")
+
+    def _average_by_product(self, x: Tensor) -> Tensor:
+        """The same, for inputs larger than its matrix: a CPU is slow at interleaving channels."""
+        r, p, q = self.factor
+        tokens = rearrange(x, "b c (t r) (h p) (w q) -> b t h w (r p q c)", r=r, p=p, q=q)
+        merged = tokens.shape[-1]
+        sources = torch.arange(merged, device=x.device)
+        sources = rearrange(sources, f"(r p q c) -> (c {self.order})", r=r, p=p, q=q)
+        matrix = x.new_zeros(self.channels, merged)
+        matrix.scatter_(1, sources.view(self.channels, -1), self.channels / merged)
+        return faster_linear(tokens, matrix).movedim(-1, 1)
 
 
 class Upsample(Stream, nn.Module):
@@ -54,7 +72,7 @@ class Upsample(Stream, nn.Module):
 
     def forward(self, x: Tensor) -> Tensor:
         """Where time doubles, the first frame is dropped again: 1 + n frames become 1 + 2n."""
-        out: Tensor = self.conv(x) + self._duplicate(x)[:, :, self.factor[0] - 1 :]
+        out: Tensor = self.conv(x) + without_first(self._duplicate(x), self.factor[0] - 1)
         return out
 
     def stream(self, x: Tensor, past: Past | None) -> tuple[Tensor, Past]:

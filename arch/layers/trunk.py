@@ -14,8 +14,9 @@ from arch import ranges
 from arch.layers import rope
 from arch.layers import token_group as sharing
 from arch.layers.attention import Backend, Interval, IntervalMask, Mask, PrefixMask, attention
-from arch.layers.norm import EPS
+from arch.layers.norm import EPS, RMSNorm
 from arch.layers.normal_init import normal_
+from arch.layers.onednn_linear import Linear
 from arch.layers.streaming import Past, Stream
 from arch.ranges import Channels, Count, Depth, Range
 
@@ -89,7 +90,7 @@ class TransformerStack(Stream, nn.Module):
         self.window = config.window
         self.sequence = sharing.TokenGroup()
         self.blocks = nn.ModuleList(TransformerBlock(config) for _ in range(blocks))
-        self.norm = nn.RMSNorm(config.width, eps=EPS) if has_norm else nn.Identity()
+        self.norm = RMSNorm(config.width, eps=EPS) if has_norm else nn.Identity()
 
     def forward(self, x: Tensor, observed: Tensor | None) -> Tensor:
         """``observed`` (B,): how many leading groups of each clip may be looked at."""
@@ -171,9 +172,9 @@ class TransformerBlock(nn.Module):
     def __init__(self, config: TrunkConfig) -> None:
         super().__init__()
         width, hidden = config.width, config.mlp_ratio * config.width
-        self.norm1 = nn.RMSNorm(width, eps=EPS)
+        self.norm1 = RMSNorm(width, eps=EPS)
         self.attention = SelfAttention(config)
-        self.norm2 = nn.RMSNorm(width, eps=EPS)
+        self.norm2 = RMSNorm(width, eps=EPS)
         self.wide = linear(width, hidden)
         self.narrow = linear(hidden, width)
         nn.init.zeros_(self.narrow.weight)
@@ -207,8 +208,8 @@ class SelfAttention(nn.Module):
         self.backend = config.attention_backend
         self.sequence = sharing.TokenGroup()
         self.qkv = linear(config.width, 3 * config.width)
-        self.norm_q = nn.RMSNorm(config.width // config.heads, eps=EPS)
-        self.norm_k = nn.RMSNorm(config.width // config.heads, eps=EPS)
+        self.norm_q = RMSNorm(config.width // config.heads, eps=EPS)
+        self.norm_k = RMSNorm(config.width // config.heads, eps=EPS)
         self.out = linear(config.width, config.width)
         nn.init.zeros_(self.out.weight)
 
@@ -236,10 +237,11 @@ class SelfAttention(nn.Module):
         return self._merge(mixed), (k[:, :, begin:].clone(), v[:, :, begin:].clone())
 
     def _queries_keys_values(self, x: Tensor, angle: Tensor) -> tuple[Tensor, Tensor, Tensor]:
-        qkv = rearrange(self.qkv(x), "b n (three k d) -> three b k n d", three=3, k=self.heads)
-        qkv = self.sequence.exchange(qkv, whole=3, length=len(angle), split=2)
-        q = rope.rotate(self.norm_q(qkv[0]), angle)
-        return q, rope.rotate(self.norm_k(qkv[1]), angle), qkv[2]
+        qkv = rearrange(self.qkv(x), "b n (three k d) -> b n three k d", three=3, k=self.heads)
+        qkv = self.sequence.exchange(qkv, whole=1, length=len(angle), split=3)
+        # Split before transposing: the gradients are then joined in the order of the product.
+        q, k, v = (part.transpose(1, 2) for part in qkv.unbind(2))
+        return rope.rotate(self.norm_q(q), angle), rope.rotate(self.norm_k(k), angle), v
 
     def _merge(self, mixed: Tensor) -> Tensor:
         out: Tensor = self.out(rearrange(mixed, "b k n d -> b n (k d)"))
@@ -248,7 +250,7 @@ class SelfAttention(nn.Module):
 
 def linear(inputs: int, outputs: int) -> nn.Linear:
     """A linear layer as Transformers start it."""
-    layer = nn.Linear(inputs, outputs)
+    layer = Linear(inputs, outputs)
     normal_(layer.weight, std=INIT_STD)
     nn.init.zeros_(layer.bias)
     return layer
