@@ -15,7 +15,7 @@ from torch import Tensor, nn
 from arch.layers import rope
 from arch.layers.attention import Backend, attention
 from arch.layers.conditioning import Linear, Modulation, ZeroLinear
-from arch.layers.recomputing_ops import gelu_linear, modulated_norm
+from arch.layers.recomputing_ops import gated_sum, gelu_linear, modulated_norm
 
 SWIGLU_SHARE = 2 / 3
 """Share of the hidden width that SwiGLU uses: its three matrices then cost what two do (Shazeer,
@@ -130,10 +130,12 @@ class Block(nn.Module):
         """Tokens (B, t, n, width) under a condition (B, 1 or t, width) -> tokens of that shape."""
         parts: tuple[Tensor, ...] = self.modulation(condition)
         shift, scale, gate, mlp_shift, mlp_scale, mlp_gate = parts
-        attended: Tensor = self.attention(modulated_norm(x, shift=shift, scale=scale), angle)
-        x = torch.addcmul(x, gate, attended)
-        changed: Tensor = self.mlp(modulated_norm(x, shift=mlp_shift, scale=mlp_scale))
-        return torch.addcmul(x, mlp_gate, changed)
+        # Naming a weight here would make ZeRO 3 gather it.
+        dtype = next(self.attention.parameters()).dtype
+        normed = modulated_norm(x, shift=shift, scale=scale, dtype=dtype)
+        x = gated_sum(x, gate, self.attention(normed, angle))
+        normed = modulated_norm(x, shift=mlp_shift, scale=mlp_scale, dtype=dtype)
+        return gated_sum(x, mlp_gate, self.mlp(normed))
 
 
 class Final(nn.Module):

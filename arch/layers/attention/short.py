@@ -49,4 +49,6 @@ def _weights(q: Tensor, k: Tensor) -> Tensor:
 
 
 def _wide(x: Tensor) -> Tensor:
-    return x.to(torch.promote_types(x.dtype, torch.float32))
+    # On a GPU the cast also orders the values for the products, each of which would copy them.
+    order = torch.contiguous_format if x.is_cuda else torch.preserve_format
+    return x.to(torch.promote_types(x.dtype, torch.float32), memory_format=order)

@@ -5,6 +5,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
+from arch.layers import recomputing_ops
 from arch.layers.recomputing_ops import NORM_EPS, gelu_linear, modulated_norm
 
 B, T, N, WIDTH, OUT = 2, 3, 4, 6, 5
@@ -86,3 +87,15 @@ def test_a_large_layer_of_a_gelu_is_the_same_numbers() -> None:
         strict=True,
     ):
         assert (a - b).abs().max() < 1e-5 * b.abs().max()
+
+
+def test_the_forms_for_a_gpu_give_the_numbers_of_explicit_casts():
+    inputs = [torch.randn(2, 3, n, 8, requires_grad=True) for n in (5, 1, 1, 1)]
+    x, shift, scale, gate = inputs
+    normed = recomputing_ops._ModulatedNorm.apply(x, shift, scale, torch.bfloat16)
+    found = recomputing_ops._GatedSum.apply(x, gate, normed)
+    expected = torch.addcmul(x, gate, modulated_norm(x, shift=shift, scale=scale).bfloat16())
+    assert normed.dtype == torch.bfloat16
+    torch.testing.assert_close(found, expected)
+    pull = torch.randn_like(x)
+    torch.testing.assert_close(*(torch.autograd.grad(y, inputs, pull) for y in (found, expected)))
