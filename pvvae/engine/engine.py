@@ -67,6 +67,8 @@ class Engine:
         self._frozen = _frozen_weights(network) if distributed.is_main() else {}
         self._engine = deepspeed_engine(network, trainable, settings)
         self._optimizer = self._engine.optimizer
+        # ZeRO 0 clips in _step, where the norm is known; DeepSpeed would compute it again.
+        self._engine.clip_fp32_gradients = lambda: None
         in_order.attach(self._engine, self._optimizer)
         if config.compile and config.zero_stage == 3:
             leave_hooks_out(network)
@@ -107,19 +109,20 @@ class Engine:
         if norm is not None:
             self.gradient_norm = float(norm)
 
-    def step_finite(self, *, lr: float) -> Tensor:
+    def step_finite(self, *, lr: float, square: Tensor | None = None) -> Tensor:
         """Update the weights with a gradient known to be finite, and return its norm (a scalar).
 
         This does not synchronize with the GPU. The caller must do so, by reading the norm, before
         the next forward pass: with overlap, ZeRO 3 gathers the new weights on a CUDA stream that
         does not wait for the update.
+        ``square`` is the gradient's squared norm, if the caller has it.
         """
         with self._gradients.known_finite():
-            norm = self._step(lr)
+            norm = self._step(lr, square)
         assert norm is not None, "backward passes of this step are missing"
         return torch.as_tensor(norm).to(distributed.device(), torch.float64).reshape(())
 
-    def _step(self, lr: float) -> Tensor | float | None:
+    def _step(self, lr: float, square: Tensor | None = None) -> Tensor | float | None:
         """Advance gradient accumulation. At its end, update and return the gradient norm."""
         for group in self._optimizer.param_groups:
             group["lr"] = lr
@@ -127,8 +130,7 @@ class Engine:
         norm: Tensor | float | None = None
         if boundary and self.config.zero_stage == 0:
             # DeepSpeed computes no norm under ZeRO 0, but every process has the full gradient.
-            grads = [p.grad for p in self.network.parameters() if p.grad is not None]
-            norm = torch.nn.utils.get_total_norm(grads)
+            norm = self._gradients.clip(self.config.gradient_clipping, square=square)
         self._engine.step()
         if not boundary:
             return None
@@ -305,11 +307,13 @@ def step_all_or_none(rates: Mapping[Engine, float], *, losses: Iterable[Tensor])
         return True
     squares = [engine.gradient_square() for engine in rates]
     squares += [loss.detach().to(squares[0]) * 0.0 for loss in losses]  # 0, or NaN
-    if not distributed.sum_(torch.stack(squares)).isfinite().all():
+    totals = distributed.sum_(torch.stack(squares))
+    if not totals.isfinite().all():
         for engine in rates:
             engine.skip()
         return False
-    norms = torch.stack([engine.step_finite(lr=rate) for engine, rate in rates.items()])
+    pairs = zip(rates.items(), totals, strict=False)
+    norms = torch.stack([engine.step_finite(lr=lr, square=total) for (engine, lr), total in pairs])
     for engine, norm in zip(rates, norms.tolist(), strict=True):
         engine.gradient_norm = norm
     return True

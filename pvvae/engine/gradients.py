@@ -17,7 +17,7 @@ class Gradients:
 
     def __init__(self, network: nn.Module, optimizer: Any) -> None:
         """Find the gradient of ``network`` in DeepSpeed's ``optimizer``."""
-        self._network, self._optimizer = network, optimizer
+        self._parameters, self._optimizer = list(network.parameters()), optimizer
 
     def square(self) -> Tensor:
         """This process's share of the squared norm, a scalar. The shares sum to the total."""
@@ -25,6 +25,18 @@ class Gradients:
         if not norms:  # a process that holds no part of a small network
             return torch.zeros((), device=distributed.device())
         return torch.stack(norms).to(distributed.device()).square().sum() / holders
+
+    def clip(self, limit: float, *, square: Tensor | None = None) -> Tensor:
+        """Under ZeRO 0, scale the gradient to a norm of at most ``limit``, unless that is 0.
+
+        Returns the norm () before clipping. Without ``square``, the sum of :meth:`square` over
+        processes, it is a collective call: all must scale by the same factor.
+        """
+        norm = (distributed.sum_(self.square()) if square is None else square).sqrt()
+        # A GPU would have to be waited for to compare.
+        if limit and not (norm.is_cpu and norm < limit):
+            nn.utils.clip_grads_with_norm_(self._parameters, limit, norm)
+        return norm
 
     @contextmanager
     def forced_overflow(self) -> Iterator[None]:
@@ -76,12 +88,13 @@ class Gradients:
             found = self._optimizer.norm_for_param_grads.values()
             return [norm.float() for norm in found], 1
         gradients, holders = self._held()
-        return [torch.linalg.vector_norm(g, dtype=torch.float32) for g in gradients], holders
+        norms = torch._foreach_norm(gradients, 2, dtype=torch.float32) if gradients else ()
+        return list(norms), holders
 
     def _held(self) -> tuple[list[Tensor], int]:
         """This process's reduced gradients, and the number of processes with a copy."""
         parts = getattr(self._optimizer, "averaged_gradients", None)
         if parts is not None:  # ZeRO 1 to 3
             return [g for group in parts.values() if group is not None for g in group], 1
-        whole = [p.grad for p in self._network.parameters() if p.grad is not None]
+        whole = [p.grad for p in self._parameters if p.grad is not None]
         return whole, distributed.world_size()

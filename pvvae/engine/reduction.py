@@ -9,6 +9,8 @@ from deepspeed.runtime.engine import DeepSpeedEngine
 from deepspeed.runtime.zero.config import ZERO_OPTIMIZATION
 from torch import nn
 
+from pvvae import distributed
+
 
 class ReducingEngine(DeepSpeedEngine):  # type: ignore[misc]
     """Reduces gradients as the ZeRO paper does, also for ZeRO 1 in bf16 (DeepSpeed 0.19.8)."""
@@ -20,6 +22,11 @@ class ReducingEngine(DeepSpeedEngine):  # type: ignore[misc]
         # sums in fp32, and the losses are bitwise identical.
         chosen: str | None = super()._do_optimizer_sanity_check(basic_optimizer)
         return ZERO_OPTIMIZATION if chosen == BFLOAT16 else chosen
+
+    def buffered_allreduce_fallback(self, *arguments: Any, **named: Any) -> None:
+        # ZeRO 0 copies all gradients into a buffer and back, even if there is nobody to send to.
+        if distributed.world_size() > 1:
+            super().buffered_allreduce_fallback(*arguments, **named)
 
 
 def deepspeed_engine(

@@ -24,7 +24,12 @@ from pvvae.model import LatentMask, cells_to_pixels
 from pvvae.vae import TERM_PREFIX
 from pvvae.vae.losses.adversarial import AdaptiveWeight, GanLoss, generator_loss
 from pvvae.vae.losses.perceptual import Perceptual
-from pvvae.vae.losses.reconstruction import kl_divergence, squared_error, temporal_difference
+from pvvae.vae.losses.reconstruction import (
+    errors_and_gradient,
+    kl_divergence,
+    squared_error,
+    temporal_difference,
+)
 from pvvae.vae.plugins import (
     Draws,
     FrozenFeatures,
@@ -454,22 +459,19 @@ class Objective:
         """
         leaf = recon.detach().float().requires_grad_(True)
         bf16 = self.config.lpips_precision == "bf16"
-        losses = self.pixel_losses(leaf, x.float(), frames=frames, lpips_bf16=bf16, draws=draws)
-        weights = self.config
-        mse, diff = losses["mse"], losses["diff"]
-        if pixel_weights is not None:
-            mse = squared_error(leaf, x.float(), pixel_weights).mean()
-            diff = temporal_difference(leaf, x.float(), pixel_weights).mean()
+        weights, target = self.config, x.float()
+        mse, diff = weights.weights["mse"], weights.weights["diff"]
+        losses, rec = errors_and_gradient(
+            leaf, target, pixel_weights, weight_mse=mse, weight_diff=diff
+        )
+        gradients = {"rec": rec}
 
         def weighted(gradient: Tensor) -> Tensor:
             return gradient if pixel_weights is None else gradient * pixel_weights
 
-        rec = weights.weight_rec * (mse + weights.weight_diff * diff)
-        gradients = {"rec": torch.autograd.grad(rec, leaf)[0]}
-        for name, loss in losses.items():
-            if name not in ("mse", "diff"):
-                (gradient,) = torch.autograd.grad(self.config.weights[name] * loss, leaf)
-                gradients[name] = weighted(gradient)
+        for name, loss in self._further_losses(leaf, target, frames, bf16, draws).items():
+            (gradient,) = torch.autograd.grad(weights.weights[name] * loss, leaf)
+            losses[name], gradients[name] = loss, weighted(gradient)
         at_head = None
         if discriminator is not None:
             losses["gan"], gan = self._adversarial_gradient(leaf, discriminator)
@@ -504,6 +506,13 @@ class Objective:
             "mse": squared_error(recon, x).mean(),
             "diff": temporal_difference(recon, x).mean(),
         }
+        return losses | self._further_losses(recon, x, frames, lpips_bf16, draws)
+
+    def _further_losses(
+        self, recon: Tensor, x: Tensor, frames: Tensor | None, lpips_bf16: bool, draws: Draws | None
+    ) -> dict[str, Tensor]:
+        """LPIPS and the plugins' losses."""
+        losses = {}
         if self.perceptual is not None:
             losses["lpips"] = self.perceptual(recon, x, frames=frames, bf16=lpips_bf16).mean()
         for label, module in self._plugins.items():

@@ -42,18 +42,11 @@ def latent_moments(
     second = mean.square() + logvar.exp()
     kl = 0.5 * (second - 1.0 - logvar)
 
-    def total(values: Tensor) -> Tensor:
-        """Over what was observed, (c,); dropped groups may hold anything."""
-        return torch.where(seen, values, 0.0).sum(dim=(0, 2, 3, 4))
-
-    elements = torch.ones_like(mean)
-    parts = [total(kl), total(elements)[:1]]
-    for groups_of in (slice(0, 1), slice(1, None)):
-        chosen = torch.zeros_like(mean)
-        chosen[:, :, groups_of] = 1.0
-        sums = [total(torch.where(chosen > 0, v, 0.0)).sum() for v in (elements, mean, second)]
-        parts.append(torch.stack(sums))
-    return torch.cat(parts)
+    # Dropped groups may hold anything, so they are replaced instead of multiplied by zero.
+    values = torch.stack([kl, torch.ones_like(mean), mean, second])
+    sums = torch.where(seen, values, 0.0).sum(dim=(1, 4, 5))  # (4, c, t)
+    channels, groups_of = sums[:2].sum(2), sums[1:].sum(1)
+    return torch.cat([channels[0], channels[1, :1], groups_of[:, 0], groups_of[:, 1:].sum(1)])
 
 
 def latent_health(moments: Tensor) -> dict[str, float | list[float]]:

@@ -33,8 +33,7 @@ def kl_divergence(
 
 def squared_error(recon: Tensor, x: Tensor, weights: Tensor | None = None) -> Tensor:
     """Mean squared error of each clip: (B, C, T, H, W) twice -> (B,). L_MSE, section 3.2."""
-    errors = (recon - x).square()
-    return (errors if weights is None else errors * weights).flatten(1).mean(1)
+    return _mean_square(recon - x, weights)
 
 
 def temporal_difference(recon: Tensor, x: Tensor, weights: Tensor | None = None) -> Tensor:
@@ -48,6 +47,38 @@ def temporal_difference(recon: Tensor, x: Tensor, weights: Tensor | None = None)
     """
     if x.shape[2] == 1:
         return recon.new_zeros(recon.shape[0])
+    weights = None if weights is None else _change_weights(weights)
+    return _mean_square((recon - x).diff(dim=2), weights)  # over (B, C, T - 1, H, W)
+
+
+def errors_and_gradient(
+    recon: Tensor, x: Tensor, weights: Tensor | None, *, weight_mse: float, weight_diff: float
+) -> tuple[dict[str, Tensor], Tensor]:
+    """L_MSE and L_Diff as means () over the clips, and the gradient of their sum at ``recon``.
+
+    All weights apply to the gradient only. Autograd on the two functions above gives the same
+    numbers with four times as many passes over the pixels.
+    """
+    error = recon.detach() - x.detach()
+    change = error.diff(dim=2)
+    losses = {
+        name: torch.linalg.vector_norm(e, dim=-1).square().sum() / max(e.numel(), 1)
+        for name, e in (("mse", error), ("diff", change))
+    }
+    gradient = error.mul_(2 * weight_mse / error.numel())
     if weights is not None:
-        weights = torch.minimum(weights[:, :, 1:], weights[:, :, :-1])
-    return squared_error(recon.diff(dim=2), x.diff(dim=2), weights)  # over (B, C, T - 1, H, W)
+        gradient *= weights
+        change *= _change_weights(weights)
+    factor = 2 * weight_diff / max(change.numel(), 1)
+    gradient[:, :, 1:].add_(change, alpha=factor)
+    gradient[:, :, :-1].sub_(change, alpha=factor)
+    return losses, gradient
+
+
+def _change_weights(weights: Tensor) -> Tensor:
+    return torch.minimum(weights[:, :, 1:], weights[:, :, :-1])
+
+
+def _mean_square(errors: Tensor, weights: Tensor | None) -> Tensor:
+    squares = errors.square()
+    return (squares if weights is None else squares * weights).flatten(1).mean(1)

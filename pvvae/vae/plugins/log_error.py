@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 
 import torch
+import torch.nn.functional as F
 from torch import Tensor, nn
 
 from arch.ranges import Positive, Weight
@@ -30,5 +31,7 @@ class LogError(nn.Module):
         self.floor = floor
 
     def forward(self, recon: Tensor, target: Tensor, draws: Draws) -> Tensor:
-        errors = (recon - target).square().mean((1, 3, 4))
+        # Dividing after the sum leaves one pass over the pixels for the backward pass.
+        errors = F.mse_loss(recon, target, reduction="none").sum((3, 4)).sum(1)
+        errors = errors / recon[0, :, 0].numel()
         return torch.log1p(errors / self.floor).mean(1)

@@ -1,9 +1,15 @@
+import pytest
 import torch
 from torch.distributions import Normal
 from torch.distributions import kl_divergence as reference
 
 from arch.interface import Posterior
-from pvvae.vae.losses.reconstruction import kl_divergence, squared_error, temporal_difference
+from pvvae.vae.losses.reconstruction import (
+    errors_and_gradient,
+    kl_divergence,
+    squared_error,
+    temporal_difference,
+)
 
 
 def test_equals_torchs_own_divergence_averaged_over_elements():
@@ -53,3 +59,16 @@ def test_an_image_has_no_changes_and_the_loss_is_zero_not_nan():
         0,
         0,
     ]
+
+
+@pytest.mark.parametrize("frames", [1, 5])
+@pytest.mark.parametrize("weighted", [False, True])
+def test_the_closed_form_is_what_autograd_finds(frames, weighted):
+    recon, x = torch.randn(2, 2, 3, frames, 4, 6, dtype=torch.float64).unbind()
+    weights = torch.rand_like(x[:, :1]) if weighted else None
+    losses, gradient = errors_and_gradient(recon, x, weights, weight_mse=2.0, weight_diff=3.0)
+    torch.testing.assert_close(losses["mse"], squared_error(recon, x).mean())
+    torch.testing.assert_close(losses["diff"], temporal_difference(recon, x).mean())
+    recon.requires_grad_()
+    loss = 2 * squared_error(recon, x, weights) + 3 * temporal_difference(recon, x, weights)
+    torch.testing.assert_close(gradient, torch.autograd.grad(loss.mean(), recon)[0])
