@@ -24,6 +24,9 @@ DRIVER = "libcuda.so.1"
 """The library of an NVIDIA driver that torch loads. Containers may have it without nvidia-smi."""
 NO_KERNEL = "no kernel image is available"
 """CUDA's words for a GPU that the installed torch was not compiled for."""
+SPINS = 1000
+"""Turns that a waiting OpenMP thread spins before it sleeps: some tens of microseconds, about what
+waking it costs. Ours; libgomp's default is 300,000."""
 
 
 def on_cpu() -> bool:
@@ -69,6 +72,17 @@ def settle_accelerator() -> None:
         os.environ[VISIBLE] = os.environ[GIVEN]
     if on_cpu():
         os.environ.setdefault(CHOSEN, "cpu")
+    limit_spinning()
+
+
+def limit_spinning() -> None:
+    """Let torch's idle threads sleep soon, unless the user has chosen; call before importing torch.
+
+    By default they spin for milliseconds. On a busy machine they then hold the core that the thread
+    they wait for needs, at every operation.
+    """
+    if "OMP_WAIT_POLICY" not in os.environ:
+        os.environ.setdefault("GOMP_SPINCOUNT", str(SPINS))
 
 
 def keep_freed_memory() -> None:

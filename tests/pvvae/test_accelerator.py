@@ -1,13 +1,14 @@
 """What a process keeps of the memory that tensors free."""
 
 import ctypes
+import os
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
-from pvvae.accelerator import DRIVER, GIVEN, VISIBLE, given_devices, kernel_line
+from pvvae.accelerator import DRIVER, GIVEN, VISIBLE, given_devices, kernel_line, settle_accelerator
 from tests.processes import ROOT, run_python
 
 PAGES = """
@@ -66,3 +67,13 @@ def test_a_gpu_that_torch_was_not_made_for_is_a_line() -> None:
     line = kernel_line(RuntimeError(said))
     assert line is not None and line.startswith("the installed torch was not made for this GPU")
     assert kernel_line(RuntimeError("shapes differ")) is None
+
+
+@pytest.mark.parametrize(
+    ("given", "spins"),
+    [({}, "1000"), ({"GOMP_SPINCOUNT": "7"}, "7"), ({"OMP_WAIT_POLICY": "active"}, None)],
+)
+def test_threads_spin_briefly_unless_the_user_has_chosen(given, spins, monkeypatch):
+    monkeypatch.setattr(os, "environ", dict(given))
+    settle_accelerator()
+    assert os.environ.get("GOMP_SPINCOUNT") == spins
