@@ -24,7 +24,7 @@ LATENTS = 256
 """Both ours: more than a batch, made in a second."""
 
 
-def make_shards(folder: Path) -> Path:
+def make_shards(folder: Path, *, size: int = SIZE, frames: int = FRAMES) -> Path:
     """Smooth noise that slides, packed as a user packs videos; the folder of shards.
 
     Once made, they stay.
@@ -33,8 +33,8 @@ def make_shards(folder: Path) -> Path:
         path = folder / "videos" / f"{number}.mp4"
         path.parent.mkdir(parents=True, exist_ok=True)
         if not path.exists():  # else those packed already would count as changed
-            write_video(path, _sliding(number), fps=25)
-    pack(folder / "videos", folder / "shards", short_side=SIZE, shards=2, frames=FRAMES)
+            write_video(path, _sliding(number, size, frames), fps=25)
+    pack(folder / "videos", folder / "shards", short_side=size, shards=2, frames=frames)
     return folder / "shards"
 
 
@@ -50,8 +50,8 @@ def make_latents(folder: Path, *, shape: tuple[int, int, int, int], classes: int
     return folder
 
 
-def _sliding(seed: int) -> NDArray[np.uint8]:
+def _sliding(seed: int, size: int, frames: int) -> NDArray[np.uint8]:
     """(T, H, W, 3)."""
     coarse = np.random.default_rng(seed).integers(0, 255, (8, 8, 3))
-    picture = np.kron(coarse, np.ones((SIZE // 8, SIZE // 8, 1)))
-    return np.stack([np.roll(picture, i, axis=1) for i in range(2 * FRAMES)]).astype(np.uint8)
+    picture = np.kron(coarse, np.ones((-(-size // 8), -(-size // 8), 1)))[:size, :size]
+    return np.stack([np.roll(picture, i, axis=1) for i in range(2 * frames)]).astype(np.uint8)

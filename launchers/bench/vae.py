@@ -17,7 +17,8 @@ examples:
   pvvae bench vae --models cnn wan2.2 --clip 17x128x128 --batch 1 --warmup 1 --rounds 5
 
 Encoding, decoding and reconstruction with fresh weights, one model after the other in every round.
-Memory is that of tensors, weights included; FLOP/s are held against a large matrix product here.
+Memory is that of tensors, weights included; FLOP/s are a share of the fastest large product or
+convolution on this machine.
 """
 GIB = 2**30
 
@@ -52,6 +53,9 @@ def declare(parser: argparse.ArgumentParser) -> None:
         action="store_true",
         help="also time training: forward and backward of the squared error",
     )
+    parser.add_argument(
+        "--skip-memory", action="store_true", help="skip the extra pass that measures memory"
+    )
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
@@ -69,10 +73,11 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     from pvvae import distributed
     from pvvae.evaluation.timing.speed import (
         Rounds,
-        ceiling,
         device_name,
         flops,
+        kernel_rates,
         peak_bytes,
+        processor_name,
         time_in_turn,
     )
     from pvvae.planning.mixed_precision import cast_parameters
@@ -96,7 +101,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
         name: {
             "parameters": sum(p.numel() for p in model.parameters()),
             "flops": flops(builds[name], shape),
-            "peak_bytes": peak_bytes(model, x),
+            "peak_bytes": None if arguments.skip_memory else peak_bytes(model, x),
             "seconds": {part: statistics.median(of[name]) for part, of in seconds.items()},
             "quartiles": {part: _quartiles(of[name]) for part, of in seconds.items()},
         }
@@ -104,10 +109,15 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     }
     protocol = {"batch": shape[0], "clip": list(shape[2:]), "dtype": str(dtype)[6:]}
     protocol |= {"device": device_name(), "warmup": rounds.warmup, "rounds": rounds.timed}
+    protocol |= {"processor": processor_name()}
+    rates = kernel_rates(device, dtype)
+    # A model can beat every kernel if the load changed, or if it skips products with padding.
+    rates |= {name: of["flops"] / of["seconds"]["reconstruct"] for name, of in facts.items()}
     return {
         "ratios": ratios(facts),
         "models": facts,
-        "ceiling_flops_per_second": ceiling(device, dtype),
+        "ceiling_flops_per_second": max(rates.values()),
+        "flops_per_second": rates,
         "protocol": protocol,
     }
 
@@ -122,7 +132,8 @@ def ratios(facts: Mapping[str, Mapping[str, Any]]) -> dict[str, float]:
         found[f"{one}/{two}"] = times[1]["reconstruct"] / times[0]["reconstruct"]
         for part in times[0]:
             found[f"{one}/{two} {part}"] = times[1][part] / times[0][part]
-        found[f"{one}/{two} peak memory"] = facts[one]["peak_bytes"] / facts[two]["peak_bytes"]
+        if facts[one]["peak_bytes"] is not None:
+            found[f"{one}/{two} peak memory"] = facts[one]["peak_bytes"] / facts[two]["peak_bytes"]
     return found
 
 
@@ -138,7 +149,7 @@ def table(result: Mapping[str, Any]) -> str:
                 f"{of['parameters'] / 1e6:.1f}",
                 f"{of['flops'] / 1e12:.3g}",
                 *(f"{of['seconds'][part]:.3g}" for part in parts),
-                f"{of['peak_bytes'] / GIB:.2f}",
+                "-" if of["peak_bytes"] is None else f"{of['peak_bytes'] / GIB:.2f}",
                 f"{speed / result['ceiling_flops_per_second']:.0%}",
             ]
         )
@@ -147,8 +158,11 @@ def table(result: Mapping[str, Any]) -> str:
         "  ".join(cell.rjust(width) for cell, width in zip(row, widths, strict=True))
         for row in rows
     ]
-    peak = result["ceiling_flops_per_second"]
-    lines.append(f"peak: {peak / 1e9:,.0f} GFLOP/s, measured on a matrix product")
+    rates, protocol = result["flops_per_second"], result["protocol"]
+    fastest = max(rates, key=rates.get)
+    lines.append(
+        f"peak: {rates[fastest] / 1e9:,.0f} GFLOP/s, by {fastest} on {protocol['processor']}"
+    )
     return "\n".join(lines + [f"{name}: {value:.3f}" for name, value in result["ratios"].items()])
 
 

@@ -17,6 +17,7 @@ from launchers.bench import (
     quality,
     scenes,
     startup,
+    step,
     tiles,
     vae,
 )
@@ -57,6 +58,7 @@ BENCHES: dict[str, Bench] = {
     "quality": quality,
     "scenes": scenes,
     "startup": startup,
+    "step": step,
     "tiles": tiles,
     "vae": vae,
 }

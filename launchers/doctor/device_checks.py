@@ -46,7 +46,7 @@ COMPUTING: tuple[GpuCheck, ...] = (
     ),
     GpuCheck(
         name="matrix_product",
-        asks="the ceiling that shares of FLOP/s are of: a large matrix product",
+        asks="the ceiling that shares of FLOP/s are of: the fastest product or convolution",
         bound="a figure",
         source=OURS,
         on_gpu=(("measure", "matrix_product", "precision"),),

@@ -1,7 +1,6 @@
-"""Precision of networks against float64, and the peak speed of matrix products."""
+"""Precision of networks against float64, and the peak speed of products and convolutions."""
 
 import copy
-import time
 from collections.abc import Iterator
 
 import torch
@@ -10,6 +9,7 @@ from torch import Tensor
 from arch.interface import Posterior
 from launchers.doctor.figure import Figure
 from launchers.doctor.shipped_networks import shipped_backbone
+from pvvae.evaluation.timing.speed import kernel_rates
 from pvvae.metrics.i3d import I3D
 from pvvae.model import PredictiveVAE
 from pvvae.planning.mixed_precision import cast_parameters
@@ -20,8 +20,6 @@ LOGITS = 1e-4
 LOSSES = {torch.float32: 1e-4, torch.bfloat16: 3e-2}
 """Relative error of a loss. Ours: 2**-24 and 2**-9 times the depth of the tiny networks."""
 BACKBONES = ("tiny/cnn", "tiny/vit", "tiny/lapped_cnn", "tiny/lapped_vit")
-SIDES = {"cpu": 1024, "cuda": 8192}
-"""Rows of a square matrix. Ours: large enough that a GPU is full, a second of a core."""
 
 
 def i3d() -> Iterator[Figure]:
@@ -52,20 +50,11 @@ def precision() -> Iterator[Figure]:
 
 
 def matrix_product() -> Iterator[Figure]:
-    """The fastest of some products of square matrices in the precision of training."""
+    """The speed of large products and convolutions in the precision of training."""
     device = _device()
     dtype = torch.bfloat16 if device == "cuda" else torch.float32
-    side = SIDES[device]
-    a, b = (torch.randn(side, side, device=device, dtype=dtype) for _ in range(2))
-    spent = []
-    for _ in range(6):
-        began = time.perf_counter()
-        a @ b
-        if device == "cuda":
-            torch.cuda.synchronize()
-        spent.append(time.perf_counter() - began)
-    rate = 2.0 * side**3 / min(spent[1:])
-    yield Figure(name=f"{side} x {side} matrices:", value=rate / 1e12, unit="TFLOP/s")
+    for name, rate in kernel_rates(torch.device(device), dtype).items():
+        yield Figure(name=f"{name}:", value=rate / 1e12, unit="TFLOP/s")
 
 
 def _losses(vae: PredictiveVAE, clip: Tensor) -> dict[str, Tensor]:

@@ -1,5 +1,6 @@
 """Seconds, bytes and FLOPs of several VAEs on the same clip, measured in turn."""
 
+import platform
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -10,8 +11,10 @@ from torch import Tensor
 from torch.nn import functional as F
 
 from arch.interface import Backbone
+from arch.layers.eager_cpu import processor
+from arch.layers.onednn_linear import product
 from pvvae import distributed
-from pvvae.evaluation.timing.interleaving import interleaved
+from pvvae.evaluation.timing.interleaving import interleaved, timed
 from pvvae.planning.measure import flops_of
 from pvvae.planning.storages import LiveStorages
 
@@ -107,20 +110,47 @@ def device_name() -> str:
     return f"CPU, {threads} thread{'s' if threads > 1 else ''}"
 
 
+def processor_name() -> str:
+    """The model of the GPU, or without one of the CPU."""
+    if torch.cuda.is_available():
+        return torch.cuda.get_device_name()
+    return processor().get("model name") or platform.machine()
+
+
 SIDES = {"cuda": 8192, "cpu": 1536}
-"""Rows of the square matrices that :func:`ceiling` multiplies."""
+"""Rows of the square matrices that :func:`ceiling` multiplies. Ours: enough to reach the peak."""
 
 
 def ceiling(device: torch.device, dtype: torch.dtype) -> float:
-    """FLOP/s of a large matrix product here, the best of some."""
-    size = SIDES.get(device.type, SIDES["cpu"])  # ours: large enough to reach the peak, 0.1 s
-    a = torch.randn(size, size, device=device, dtype=dtype)
-    best = float("inf")
-    for _ in range(10):
-        began = now()
-        a @ a
-        best = min(best, now() - began)
-    return 2.0 * size**3 / best
+    """FLOP/s of the fastest large product or convolution on this machine."""
+    return max(kernel_rates(device, dtype).values())
+
+
+def kernel_rates(device: torch.device, dtype: torch.dtype) -> dict[str, float]:
+    """FLOP/s of each kind of kernel, at the best of some tries.
+
+    On a CPU, torch's product and its convolutions come from different libraries, and which is the
+    faster depends on the processor.
+    """
+    size = SIDES.get(device.type, SIDES["cpu"])
+    channels, side = size // 12, 66
+
+    def random(*shape: int) -> Tensor:
+        return torch.randn(shape, device=device, dtype=dtype).movedim(-1, 1)  # channels last
+
+    a = random(size, size)
+    kernels = {"matrix product": (partial(torch.mm, a, a), 2.0 * size**3)}
+    if device.type == "cpu" and dtype == torch.float32:
+        kernels["oneDNN matrix product"] = partial(product, a, a), 2.0 * size**3
+    for name, convolve, x, taps in (
+        ("2D convolution", F.conv2d, random(6, side, side, channels), (3, 3)),
+        ("3D convolution", F.conv3d, random(1, 4, side, side, channels), (3, 3, 3)),
+    ):
+        work = partial(convolve, x, random(channels, *taps, channels))  # no padding to skip
+        kernels[name] = work, 2.0 * work().numel() * channels * 3 ** len(taps)
+    timers = {name: timed(work, clock=now) for name, (work, _) in kernels.items()}
+    seconds = interleaved(timers, warmup=0, rounds=5)
+    return {name: count / min(seconds[name]) for name, (_, count) in kernels.items()}
 
 
 def now() -> float:

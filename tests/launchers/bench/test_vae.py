@@ -10,7 +10,13 @@ from launchers.arguments import Parser
 from launchers.bench import vae
 from launchers.bench.models import builder
 from pvvae.errors import ConfigError
+from pvvae.evaluation.timing import speed
 from pvvae.evaluation.timing.speed import flops
+
+
+@pytest.fixture(autouse=True)
+def small_kernels(monkeypatch):
+    monkeypatch.setitem(speed.SIDES, "cpu", 96)
 
 
 def arguments(*words: str) -> argparse.Namespace:
@@ -90,3 +96,21 @@ def test_the_table_of_ratios_is_of_medians():
 def test_mistakes_are_one_line(words, message):
     with pytest.raises(ConfigError, match=message):
         vae.run(arguments("--models", "tiny/cnn", *SHORT, *words))
+
+
+def test_no_model_is_above_the_ceiling(monkeypatch):
+    monkeypatch.setattr(speed, "kernel_rates", lambda device, dtype: {"a slow product": 1.0})
+    result = vae.run(arguments("--models", "tiny/cnn", "tiny/vit", *SHORT, "--skip-memory"))
+    rates = [of["flops"] / of["seconds"]["reconstruct"] for of in result["models"].values()]
+    assert result["ceiling_flops_per_second"] == max(rates)
+    assert "100%" in vae.table(result)
+    assert not any("memory" in name for name in result["ratios"])
+
+
+def test_the_ceiling_tries_both_libraries_and_convolutions():
+    assert set(speed.kernel_rates(torch.device("cpu"), torch.float32)) == {
+        "matrix product",
+        "oneDNN matrix product",
+        "2D convolution",
+        "3D convolution",
+    }
