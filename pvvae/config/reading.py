@@ -5,7 +5,6 @@ Sizes are bounded before anything is built.
 
 import hashlib
 import json
-import math
 import tokenize
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -172,8 +171,7 @@ def parse_yaml(text: str, where: str) -> Any:
 
 
 def _whole(text: str) -> int:
-    number = float(text)
-    if math.isinf(number) or abs(number) >= WHOLE:
+    if len(text) > len(str(-WHOLE)) or not -WHOLE <= int(text) < WHOLE:
         raise ValueError(f"the number {shown(text)} is beyond 64 bits")
     return int(text)
 

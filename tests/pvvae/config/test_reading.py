@@ -79,3 +79,11 @@ def test_messages_are_one_line_however_long_and_strange_a_value_is():
     assert len(shown(nested)) < 100
     assert one_line("a\nb\x1b[2J") == "a\\nb\\x1b[2J"
     assert len(one_line("x" * 10_000)) < 2010
+
+
+@pytest.mark.parametrize(("inside", "step"), [(2**63 - 1, 1), (-(2**63), -1)])
+def test_json_holds_every_64_bit_integer(inside, step):
+    """The hash of a frame with a smooth gradient is one of the extremes."""
+    assert parse_json(str(inside), "file") == inside
+    with pytest.raises(ConfigError, match="beyond 64 bits"):
+        parse_json(str(inside + step), "file")
