@@ -9,12 +9,13 @@ import torch
 from torch import Tensor
 
 from arch.interface import Backbone, PeerConfig
-from arch.ranges import Count, Pixels, Range, Several, Share
+from arch.ranges import Count, Pixels, Range, Several, Share, Weight
 from pvvae import config as codec
 from pvvae import distributed
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.clips import HeldOutClips, held_out_clips, to_pixels, to_uint8
 from pvvae.data.loading.ahead import read_all
+from pvvae.data.panned_crops import PannedCrops
 from pvvae.data.random_crops import RandomCrops
 from pvvae.data.video.video import SAMPLE_FPS, write_video
 from pvvae.denoiser.generator import Generator, open_generator
@@ -67,6 +68,9 @@ class Config(RunConfig):
     clips are random crops, the same ones in every run."""
     min_scale: Annotated[float, Range(0.0, 1.0, above=True)] = 0.7
     """Smallest side of such a crop, relative to the largest that fits."""
+    pan_speed: Weight = 0.0
+    """Instead of ``camera_motion``: every clip gets a straight pan of up to this many pixels a
+    frame. 0 adds none."""
     batch: Count = 16
     """Clips that are continued at once."""
     sampler: SamplerConfig = SamplerConfig()
@@ -83,6 +87,8 @@ class Config(RunConfig):
         if self.vae is not None:
             check_trained(self.vae)
         codec.check_ranges(self)
+        if self.pan_speed and self.camera_motion:
+            raise ConfigError("pan_speed: camera_motion moves the camera too; set one of them to 0")
         if self.sampler.guidance != 1:
             raise ConfigError("sampler.guidance: no class is given, so none can guide; set it to 1")
 
@@ -130,6 +136,7 @@ def run(config: Config) -> None:
             "sampling": {"sampler": codec.encode(config.sampler)},
             "motion_explained": motion_explained.PROTOCOL,
             **({"camera_motion": moved} if config.camera_motion else {}),
+            **({"pan_speed": config.pan_speed} if config.pan_speed else {}),
             **judges.protocol,
         },
         counts={"clips": config.num},
@@ -191,6 +198,8 @@ def _clips(config: Config, backbone: Backbone, generator: Generator) -> HeldOutC
             f"clips: {config.clips} has {len(clips)} clips, num asks for {config.num}; set "
             f"num={len(clips)} or fewer"
         )
+    if config.pan_speed:
+        return PannedCrops(clips, speed=config.pan_speed, seed=0)
     if not config.camera_motion:
         return clips
     return RandomCrops(

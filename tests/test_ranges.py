@@ -114,6 +114,7 @@ def test_no_number_is_without_a_declared_range():
 
 OFF_AT_ZERO = {"TubeConfig.heads", "TubeConfig.memory", "SamplerConfig.temperature"}
 OFF_AT_ZERO |= {"LossConfig.min_time", "LossConfig.weight_motion", "Config.channel_weighting"}
+OFF_AT_ZERO |= {"Config.pan_speed"}
 """Keys whose 0 turns a part, a weighting or the initial noise off."""
 
 

@@ -22,11 +22,16 @@ def write_moving(
     """
     travel = len(clip) * generator.normal(0.0, (PAN, PAN, ZOOM))
     left, top, scale = np.clip(np.add((crop.left, crop.top, crop.scale), travel), 0.0, 1.0)
-    rows, columns = clip.shape[1:3]
     end = replace(crop, left=left, top=top, scale=scale)
-    boxes = np.linspace(crop.box(rows, columns), end.box(rows, columns), len(clip))
+    write_between(clip, out, start=crop, end=end, mirrored=mirrored)
+
+
+def write_between(clip: Frames, out: Frames, *, start: Crop, end: Crop, mirrored: bool) -> None:
+    """Fill ``out`` with a crop of ``clip`` that moves from ``start`` to ``end``."""
+    rows, columns = clip.shape[1:3]
+    boxes = np.linspace(start.box(rows, columns), end.box(rows, columns), len(clip))
     for frame, target, box in zip(clip, out, boxes.clip(0, (columns, rows) * 2), strict=True):
         # Resampled even at the original size: whole-pixel steps would make a slow pan jerk.
-        size = crop.width, crop.height
+        size = start.width, start.height
         image = Image.fromarray(frame).resize(size, Image.Resampling.BICUBIC, box=tuple(box))
         target[:] = image.transpose(Image.Transpose.FLIP_LEFT_RIGHT) if mirrored else image
