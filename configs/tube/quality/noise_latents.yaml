@@ -5,3 +5,4 @@ run: runs/quality/latents
 vae: box:lapped_cnn
 train: data/droid_40
 held_out: null
+num: 120                                     # three of each video; with all 410 clips, the arm is a smudge
