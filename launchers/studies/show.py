@@ -35,7 +35,7 @@ def _shared(asked: StudyRequest) -> Iterator[str]:
     """What other studies have run already."""
     for other, addresses in taken(asked.study, asked.expansion).items():
         if addresses:
-            yield f"{counted(len(addresses), 'run')} of these lie in {other}"
+            yield f"already in {other}: {counted(len(addresses), 'run')}"
 
 
 def estimate(asked: StudyRequest, left: Sequence[Task], *, at_once: int) -> str:

@@ -110,7 +110,7 @@ def test_packing_prints_what_was_packed_and_what_was_not(
     write_video(mixed / "some/short.mp4", moving_squares(5, 52, 70), fps=FPS)
     run("data", "pack", mixed, tmp_path / "out", "--short-side", 48, "--shards", 1)
     printed = capsys.readouterr().out
-    assert "2 clips of 1 videos and images in 1 shards" in printed
+    assert "2 clips of 1 source in 1 shard," in printed
     assert "rejected some/bad.mp4: " in printed
     assert "rejected some/short.mp4: has 5 of the 17 frames that a clip needs" in printed
 

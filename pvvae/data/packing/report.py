@@ -46,9 +46,11 @@ class FolderReport:
     def __str__(self) -> str:
         rejected = {reject.source for reject in self.rejects} - self.partly_used
         classes = "1 class" if self.num_classes == 1 else f"{self.num_classes or 'no'} classes"
+        clips = "1 clip" if self.num_clips == 1 else f"{self.num_clips} clips"
+        sources = "1 source" if self.num_sources == 1 else f"{self.num_sources} videos and images"
+        shards = "1 shard" if self.num_shards == 1 else f"{self.num_shards} shards"
         return (
-            f"{self.folder}: {self.num_clips} clips of {self.num_sources} videos and images in "
-            f"{self.num_shards} shards, {self.num_bytes / 1e6:.1f} MB, "
+            f"{self.folder}: {clips} of {sources} in {shards}, {self.num_bytes / 1e6:.1f} MB, "
             + classes
             + (f", {len(rejected)} rejected" if rejected else "")
             + (" (was already packed)" if self.already_done else "")

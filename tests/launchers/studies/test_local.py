@@ -117,7 +117,7 @@ def test_complete_runs_of_a_study_that_it_shares_with_are_not_repeated(
     plain["factors"]["objective"]["+ half"] = {"vae": {"objective.max_drop_ratio": 0.5}}
     runs.given.clear()
     other = ask(seeds=[0])
-    assert f"3 runs of these lie in {tmp_path / 'study'}" in plan_lines(other, commands=False)
+    assert f"already in {tmp_path / 'study'}: 3 runs" in plan_lines(other, commands=False)
     assert run(other) == 0
     assert runs.given == ["plus-half-seed0"]
     found = outcomes(other)
