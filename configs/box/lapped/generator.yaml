@@ -1,5 +1,7 @@
-# A tube denoiser that continues a video from one or five frames. See generator_pipeline.yaml.
-extends: ../../tube/continuation.yaml
+# box:generator: a tube denoiser that continues a video from one or five frames. See generator_pipeline.yaml.
+extends: generator_start.yaml
 run: runs/box/generator/denoiser
-latents: runs/box/generator/latents
-steps: 10000
+init: runs/box/generator/start
+seed: 1
+steps: 11000
+optimizer: {lr: 1.5e-3}

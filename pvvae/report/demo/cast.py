@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 from arch.interface import Denoiser
 from pvvae import distributed
@@ -10,7 +11,7 @@ from pvvae.data.latent_scale import LatentScale
 from pvvae.denoiser.latte_latents import latte_scale
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.box import Box
+from pvvae.pretrained.box import Box, latte_facts
 from pvvae.pretrained.denoisers import load_denoiser
 from pvvae.pretrained.runs import load_vae
 from pvvae.run.folder import is_run, read_config
@@ -36,6 +37,8 @@ class Sampler:
     """What its training had, for the sampler to have too."""
     continues: bool = False
     """Whether it is shown continuing real clips, instead of starting from noise alone."""
+    recommended: Mapping[str, Any] = field(default_factory=dict)
+    """The sampler settings that are stored with it."""
 
 
 Group = Mapping[str, Actor]
@@ -87,16 +90,9 @@ def cast_of(box: Box) -> Cast:
         groups={"": {label[n]: a for n, a in actors.items() if box.vaes[n].twin_of is None}},
         twins={label[n]: a for n, a in actors.items() if box.vaes[n].twin_of is not None},
         samplers=[
-            Sampler(
-                label[vae],
-                *box.latte(name),
-                actors[vae].rebuilds,
-                latte.time_shift,
-                latte.continues,
-            )
+            _boxed_sampler(box, name, label[vae], actors[vae].rebuilds)
             for vae in actors
-            for name, latte in box.lattes.items()
-            if latte.vae == vae
+            for name in _denoisers(box, vae)
         ],
         references={
             about.label: _boxed(box, name).rebuilds
@@ -129,12 +125,8 @@ def cast_after(box: Box, runs: Path) -> Cast:
         label = box.vaes[name].label
         before, after = _boxed(box, name), _trained(runs / name)
         groups[label] = {f"{label}, {BEFORE}": before, f"{label}, {AFTER}": after}
-        for latte, about in box.lattes.items():
-            if about.vae == name:
-                ours = Sampler(
-                    f"{label}, {BEFORE}", *box.latte(latte), before.rebuilds, about.time_shift
-                )
-                samplers.append(ours)
+        for latte in _denoisers(box, name):
+            samplers.append(_boxed_sampler(box, latte, f"{label}, {BEFORE}", before.rebuilds))
         latte_run = runs / name / "latte"
         if is_run(latte_run):
             denoiser, scale = load_denoiser(latte_run), latte_scale(latte_run)
@@ -155,6 +147,17 @@ def _in_order(box: Box) -> list[str]:
     compared = {about.twin_of for about in box.vaes.values()}
     trained = [name for name, about in box.vaes.items() if about.role is None]
     return sorted(trained, key=lambda name: (name not in compared, name))
+
+
+def _denoisers(box: Box, vae: str) -> list[str]:
+    """The box's denoisers on a VAE's latents; a Latte only where there is no other kind."""
+    names = [name for name, about in box.lattes.items() if about.vae == vae]
+    return [n for n in names if latte_facts(box.folder / n).denoiser.name != "latte"] or names
+
+
+def _boxed_sampler(box: Box, name: str, label: str, vae: PredictiveVAE) -> Sampler:
+    about, recommended = box.lattes[name], latte_facts(box.folder / name).sampler
+    return Sampler(label, *box.latte(name), vae, about.time_shift, about.continues, recommended)
 
 
 def _boxed(box: Box, name: str) -> Actor:

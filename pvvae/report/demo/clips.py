@@ -1,11 +1,14 @@
 """The clips of a demonstration: held-out scenes and real clips."""
 
+from dataclasses import replace
 from itertools import islice, pairwise
 
 import numpy as np
 
-from pvvae.data.packing.sample_videos import BIKES
+from pvvae.data.packing.sample_videos import BIKES, BUNNY, CITY
 from pvvae.data.scenes import SceneSettings, packaged_pictures
+from pvvae.data.video.camera_motion import write_between
+from pvvae.data.video.crops import Crop
 from pvvae.data.video.frames import crop_resize, hard_cuts
 from pvvae.data.video.video import Frames, iterate_video
 from pvvae.evaluation.known_motion import Clip, scene_clip
@@ -16,6 +19,8 @@ LARGE = 128
 """Side of the real clips that lead, in pixels."""
 SCENES = SceneSettings(height=SIDE, width=SIDE, frames=FRAMES, texel=4.0, speed=1.2)
 """Settings of the box's held-out set (``tools/box_data.py``)."""
+PANS = {BUNNY: (0.2, 0.4), CITY: (0.6, 0.4)}
+"""Where a crop of these videos starts and ends, from the left edge (0) to the right one (1)."""
 SEED = 3000
 """Seed of the held-out scenes, which nothing was trained on or chosen by."""
 
@@ -65,6 +70,22 @@ def real_clips(count: int, *, side: int = SIDE) -> list[Clip]:
 def leading_clips() -> list[Clip]:
     """Four clips from all over that video, at the size with which pages and pictures begin."""
     return real_clips(10, side=LARGE)[::3]
+
+
+def continued_clips() -> list[Clip]:
+    """Beginnings for a generator: two packaged videos with a pan, and two of the leading clips.
+
+    Raises:
+        ConfigError: if a package is missing.
+    """
+    clips = []
+    for video, (start, end) in PANS.items():
+        frames = np.stack(list(islice(iterate_video(video.path()), FRAMES)))
+        crop = Crop(height=LARGE, width=LARGE, scale=0.9, left=start)
+        moved = np.empty((FRAMES, LARGE, LARGE, 3), np.uint8)
+        write_between(frames, moved, start=crop, end=replace(crop, left=end), mirrored=False)
+        clips.append(Clip("real video, pan added", moved, OBSERVED))
+    return [*clips, *leading_clips()[2:]]
 
 
 def _square(clip: Frames, side: int = SIDE) -> Clip:

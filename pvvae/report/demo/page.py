@@ -24,6 +24,7 @@ from pvvae.report.demo.clips import (
     FRAMES,
     LARGE,
     OBSERVED,
+    continued_clips,
     held_out_scenes,
     leading_clips,
     real_clip,
@@ -59,7 +60,7 @@ def demonstrate(
         ConfigError: if a package whose pictures or video are shown is missing.
     """
     page = _Page(cast=cast, more=more)
-    for section in _parts(page, measured, real):
+    for section in _parts(cast, measured, real):
         page.sections.append(section)
         write_text(path, page.html())
         yield section.head
@@ -71,8 +72,6 @@ class _Page:
 
     cast: Cast
     more: str | None
-    tiles: str = ""
-    """Figures at the top, once they are measured."""
     sections: list[Section] = field(default_factory=list)
 
     def html(self) -> str:
@@ -82,12 +81,14 @@ class _Page:
             title="demonstration",
             over=" · ".join(self.cast.everyone),
             heading=self.cast.heading,
-            header=f'<div class="lead"><p>{escape(self.cast.lead)}</p>{link}</div>{self.tiles}',
+            header=f'<div class="lead"><p>{escape(self.cast.lead)}</p>{link}</div>',
         )
 
 
-def _parts(page: _Page, measured: int, real: int) -> Iterator[Section]:
-    cast = page.cast
+def _parts(cast: Cast, measured: int, real: int) -> Iterator[Section]:
+    for sampler in cast.samplers:
+        if sampler.continues:
+            yield _continuations(sampler)
     if cast.references:
         yield _against_references(cast)
     shown = [*held_out_scenes(SHOWN), real_clip()]
@@ -98,17 +99,15 @@ def _parts(page: _Page, measured: int, real: int) -> Iterator[Section]:
     pca = dict(islice(cast.references.items(), 1))  # the start that follows is of one VAE only
     scenes = held_out_scenes(measured)
     found = verdicts.judge(scenes, real_clips(real), cast.everyone, references=pca)
-    page.tiles = verdicts.tiles(found, cast.groups)
     yield Section(
         key="horizon",
         head="How far the future is predicted",
         lead="On scenes every pixel's motion is known, so that what moves is told from the rest.",
-        body=verdicts.table(found) + verdicts.plots(found),
+        body=verdicts.tiles(found, cast.groups) + verdicts.table(found) + verdicts.plots(found),
     )
     yield _latents(shown, cast.everyone)
     for sampler in cast.samplers:
         if sampler.continues:
-            yield _continuations(sampler)
             continue
         yield Section(
             key="samples-" + sampler.label.lower().replace(", ", "-").replace(" ", "-"),
@@ -121,17 +120,14 @@ def _parts(page: _Page, measured: int, real: int) -> Iterator[Section]:
 
 
 def _continuations(sampler: Sampler) -> Section:
-    clips, seen = real_clips(10)[::3], frames_of(KNOWN, sampler.vae.backbone)
-    made = {
-        "generated": continued(sampler, [clip.frames for clip in clips]),
-        REPEATED: [repeated(clip.frames, observed=seen) for clip in clips],
-    }
+    clips, seen = continued_clips(), frames_of(KNOWN, sampler.vae.backbone)
+    made = {"generated": continued(sampler, [clip.frames for clip in clips])}
     return Section(
         key="continued-" + sampler.label.lower().replace(", ", "-").replace(" ", "-"),
-        head=f"Generated futures, {sampler.label}",
-        lead=f"Latte gets {seen} frames of a video that it has not seen, and generates the latents "
-        "of the rest. Figures are of those frames alone.",
-        body=sections.side_by_side(clips, made, dB=True, observed=seen),
+        head=f"Generated videos, {sampler.label}",
+        lead=f"The denoiser gets {seen} frames of a kind of video that it has not seen, and "
+        "generates those under the amber bar.",
+        body=sections.side_by_side(clips, made, dB=False, observed=seen),
     )
 
 

@@ -14,9 +14,15 @@ from pvvae.errors import ConfigError
 from pvvae.evaluation.futures import predicted
 from pvvae.files import write_bytes
 from pvvae.report.demo.cast import Cast, Sampler
-from pvvae.report.demo.clips import OBSERVED, held_out_scenes, leading_clips, real_clip
+from pvvae.report.demo.clips import (
+    OBSERVED,
+    continued_clips,
+    held_out_scenes,
+    leading_clips,
+    real_clip,
+)
 from pvvae.report.demo.page import SHOWN, latents_of, stride_of
-from pvvae.report.demo.samples import generated
+from pvvae.report.demo.samples import KNOWN, continued, generated
 from pvvae.report.demo.sections import painted
 from pvvae.report.runs import film
 
@@ -30,6 +36,9 @@ HEAD, EDGE = 22, 8
 COLUMNS = 5
 """Ours: samples of a row."""
 PREDICTED = "future predicted where the bar is amber"
+CONTINUED = "generated where the bar is amber"
+GIVEN = {PREDICTED: OBSERVED, CONTINUED: 1 + 4 * (KNOWN - 1)}
+"""Frames before the amber bar, by row."""
 PAUSE = 4
 """Frames that the last one is held for before the picture begins again."""
 
@@ -67,8 +76,12 @@ def write_pictures(cast: Cast, folder: Path) -> Iterator[Path]:
 
 def _samples(samplers: Sequence[Sampler]) -> dict[str, list[Frames]]:
     """A row a sampler: a sample of each class, or several where there are none, five at most."""
-    rows = {}
+    rows: dict[str, list[Frames]] = {}
     for sampler in samplers:
+        if sampler.continues:
+            real = [clip.frames for clip in continued_clips()]
+            rows |= {"real": real, CONTINUED: continued(sampler, real)}
+            continue
         drawn: dict[str, list[Frames]] = {}
         for name, clip in generated(sampler):
             drawn.setdefault(name or "", []).append(clip)
@@ -82,7 +95,7 @@ def _samples(samplers: Sequence[Sampler]) -> dict[str, list[Frames]]:
 def _sheet(rows: Mapping[str, Sequence[Frames]], *, scale: int) -> list[Image.Image]:
     """Rows of clips, each below its word; where frames are predicted a bar above them is amber."""
     bodies = [
-        film.beside([_with_bar(clip, name == PREDICTED, scale) for clip in clips])
+        film.beside([_with_bar(clip, GIVEN.get(name, len(clip)), scale) for clip in clips])
         for name, clips in rows.items()
     ]
     frames, height, _, _ = bodies[0].shape
@@ -103,9 +116,9 @@ def _sheet(rows: Mapping[str, Sequence[Frames]], *, scale: int) -> list[Image.Im
     return [*pictures, *[pictures[-1]] * PAUSE]
 
 
-def _with_bar(clip: Frames, is_predicted: bool, scale: int) -> Frames:
+def _with_bar(clip: Frames, observed: int, scale: int) -> Frames:
     large = clip.repeat(scale, axis=1).repeat(scale, axis=2)
-    return film.with_bar(large, observed=OBSERVED if is_predicted else len(clip))
+    return film.with_bar(large, observed=observed)
 
 
 def _write(path: Path, rows: Mapping[str, Sequence[Frames]]) -> Path:

@@ -1,9 +1,11 @@
-"""Clips sampled by a Latte, for the demo page."""
+"""Clips sampled by a denoiser, for the demo page."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 import torch
 
+from pvvae import config as codec
 from pvvae import distributed
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import Frames
@@ -13,7 +15,7 @@ from pvvae.denoiser.sampling import Generation, Labels
 from pvvae.report.demo.cast import Sampler
 
 SAMPLES, STEPS = 10, 20
-"""Ours: two of each class, and Euler steps after which little changes at this size."""
+"""Ours: two of each class, and Euler steps for a denoiser that recommends no number."""
 GUIDANCE = 2.0
 """Ours: by classes (Ho and Salimans 2022). Without it a fifth of the CNN's samples are empty."""
 KNOWN = 2
@@ -40,7 +42,9 @@ def continued(sampler: Sampler, clips: Sequence[Frames]) -> list[Frames]:
     """Each clip with generated frames after its first ``KNOWN`` groups."""
     seen = frames_of(KNOWN, sampler.vae.backbone)
     first = torch.cat([to_pixels(clip[:seen]) for clip in clips])
-    made = _generation(sampler, sampler.denoiser.num_classes).roll_out(
+    cells = (side // sampler.vae.backbone.stride.space for side in first.shape[3:])
+    generation = _generation(sampler, sampler.denoiser.num_classes)
+    made = replace(generation, shape=(*generation.shape[:2], next(cells), next(cells))).roll_out(
         range(len(clips)), first, frames=len(clips[0]), known=KNOWN, done=lambda _: None
     )
     return list(to_uint8(made))
@@ -48,17 +52,15 @@ def continued(sampler: Sampler, clips: Sequence[Frames]) -> list[Frames]:
 
 def _generation(sampler: Sampler, kind: int) -> Generation:
     denoiser = sampler.denoiser.to(distributed.device())
+    defaults = {"steps": STEPS, "time_shift": sampler.time_shift}
+    settings = codec.decode(SamplerConfig, {**defaults, **sampler.recommended})
     return Generation(
         denoiser=denoiser,
         dtype=torch.float32,
         backbone=sampler.vae.backbone,
         scale=sampler.scale,
         shape=sampler.scale.shape,
-        sampler=SamplerConfig(
-            steps=STEPS,
-            time_shift=sampler.time_shift,
-            guidance=GUIDANCE if denoiser.num_classes else 1.0,
-        ),
+        sampler=replace(settings, guidance=GUIDANCE if denoiser.num_classes else 1.0),
         labels=Labels(seed=0, choices=[kind] if denoiser.num_classes else []),
         seed=0,
         device=distributed.device(),

@@ -1,19 +1,24 @@
 """The box that comes with the project is whole, small, and said of on its card."""
 
+from itertools import islice
+
 import numpy as np
 import pytest
+import torch
 
 from pvvae.autoencoder import Autoencoder
 from pvvae.autoencoder.long_video import through
 from pvvae.data.video.pixels import to_pixels
 from pvvae.errors import ConfigError
 from pvvae.evaluation.futures import predicted
+from pvvae.metrics.motion_explained import flow_errors, future_flow, motion_explained
 from pvvae.metrics.moving_error import moving_errors
 from pvvae.metrics.per_frame import to_unit
 from pvvae.pretrained.box import LAPPED, SHIPPED, located, open_box
 from pvvae.report.demo.cast import cast_of
-from pvvae.report.demo.clips import OBSERVED, real_clips
+from pvvae.report.demo.clips import OBSERVED, continued_clips, real_clips
 from pvvae.report.demo.page import demonstrate
+from pvvae.report.demo.samples import continued
 from pvvae.report.runs.film import clip_psnr
 
 MOST_BYTES = 24 * 2**20
@@ -51,6 +56,17 @@ def test_a_lapped_vae_predicts_real_video_better_than_any_blur(name, lapped, cli
     assert errors[0] < errors[1:].min()
 
 
+def test_the_generator_follows_a_pan_over_unseen_video_at_twice_its_training_size(lapped):
+    (sampler,) = cast_of(lapped).samplers
+    real = [clip.frames for clip in continued_clips()[:2]]
+    made, truth = (
+        future_flow(torch.from_numpy(np.stack(clips))[:, 5:])
+        for clips in (continued(sampler, real), real)
+    )
+    assert motion_explained(flow_errors(made, truth), seed=0).value > 0.4
+    assert sum(path.stat().st_size for path in located("box:generator").iterdir()) <= 6 * 2**20
+
+
 def test_names_are_found_in_both_boxes(lapped):
     assert sum(path.stat().st_size for path in lapped.folder.rglob("*.*")) <= MOST_BYTES
     assert located("box:vit") == SHIPPED / "vit"
@@ -60,9 +76,10 @@ def test_names_are_found_in_both_boxes(lapped):
         located("box:lapped")
 
 
-def test_the_demo_leads_with_real_video_beside_baseline_and_start(lapped, tmp_path):
+def test_the_demo_leads_with_generated_video_then_the_baseline_and_the_start(lapped, tmp_path):
     page = tmp_path / "index.html"
-    assert next(demonstrate(cast_of(lapped), page)) == "Real video, before and after training"
+    heads = list(islice(demonstrate(cast_of(lapped), page), 2))
+    assert heads == ["Generated videos, CNN", "Real video, before and after training"]
     html = page.read_text()
     places = [html.index(f"<span>{label} ") for label in ("PCA", "before training", "CNN")]
     assert places == sorted(places)
