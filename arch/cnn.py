@@ -3,8 +3,9 @@
 Source: "Video Generation with Predictive Latents", section 3.1: "two stages of spatiotemporal
 downsampling", then "two additional spatial downsampling operations", and a decoder "symmetric to
 the encoder"; 661M parameters (Table 1). The paper gives no widths; ours were chosen to give its
-parameter count with a narrow finest level, where time and memory go. Average and duplicate
-shortcuts around the resamplers: DC-AE. Attention within frames, in the middle: Wan, SSVAE.
+parameter count with a narrow finest level, which dominates time and memory. The averaging and
+duplicating shortcuts around the resamplers follow DC-AE. Per-frame attention in the middle blocks
+follows Wan and SSVAE.
 """
 
 from dataclasses import dataclass, replace
@@ -31,11 +32,11 @@ TRANSITIONS: tuple[Factor, ...] = ((2, 2, 2), (2, 2, 2), (1, 2, 2), (1, 2, 2))
 """From each resolution to the next coarser one (section 3.1)."""
 
 SHORTCUT_ORDERS = ("p q r", "q p r", "p q r", "q p r")
-"""Order of merged cells (r in time, p in height, q in width) among the shortcuts' channels.
+"""Order in which each shortcut moves cells into channels (r: time, p: height, q: width).
 
-Ours. Neighbours in this order are averaged, so the first letter is what survives: height and
-width in turn, so that widths which double keep a 4 x 4 grid of each latent cell on the shortcuts
-alone. With time first, as peers have it, halves in time would survive, which images lack.
+Our choice. Adjacent channels are averaged, so only the first axis is preserved. Height and width
+alternate: if the widths double, the shortcuts alone carry a 4 x 4 grid of each latent cell. Other
+VAEs put time first, which preserves the two halves in time; images have no such information.
 """
 
 
@@ -74,7 +75,7 @@ class CNNConfig(BackboneConfig):
     must stay the same when ``init`` is widened."""
 
     def __post_init__(self) -> None:
-        """Refuse widths whose shortcuts or heads do not come out even.
+        """Check that the widths are divisible as the shortcuts and attention heads require.
 
         Raises:
             ValueError: naming the key and the two widths.
@@ -104,11 +105,11 @@ class CNNConfig(BackboneConfig):
 
 
 class CNN(Backbone):
-    """Encoder and decoder with a causal view of time; an image is a clip of one frame.
+    """Temporally causal encoder and decoder; an image is a clip of one frame.
 
-    In evaluation without gradients the finest two resolutions, where memory goes, are computed
-    group by group, and the others, where most weights are, at once: tensors alive beside the
-    weights, for 4 clips of 17 x 256 x 256 in float32, are 3.3 GiB instead of 5.5.
+    At inference, the two finest resolutions, which take most of the memory, run one group of frames
+    at a time. The others, which hold most of the weights, run on the whole clip. For 4 clips of
+    17 x 256 x 256 in float32, peak activation memory is 3.3 GiB instead of 5.5.
     """
 
     stride = Stride(time=4, space=16)
@@ -129,12 +130,12 @@ class CNN(Backbone):
 
     @property
     def segments(self) -> tuple[nn.Module, ...]:
-        """Everything between the outer convolutions but the decoder's last norm."""
+        """All layers between the first and last convolutions, except the decoder's last norm."""
         layers = [*self.encoder.layers, *self.decoder.layers]
         return tuple(layer for layer in layers if isinstance(layer, SEGMENTS))
 
     def encode(self, x: Tensor, observed: Tensor | None = None) -> Posterior:
-        """Posterior of every group; ``observed`` needs no care, since no group sees a later one."""
+        """Posterior of every group. ``observed`` is ignored, since no group sees a later one."""
         self.latent_frames(x.shape[2])
         self.check_size(*x.shape[3:])
         return Posterior.from_moments(self.encoder(x))
@@ -147,10 +148,10 @@ class CNN(Backbone):
 class Encoder(Stream, nn.Module):
     """(B, 3, T, H, W) -> moments (B, 2c, t, h, w).
 
-    The last features also reach the moments as plain averages over channels. The norm before the
-    convolution discards amplitudes, and with them much of what a fresh network has to tell: the
-    best linear map to 4 x 16 x 16 pixels scores 20.7 dB before the norm, 16.9 dB after it and
-    12.7 dB after the convolution (random moving textures). Shortcut as in DC-AE, HunyuanVideo-1.5.
+    A shortcut adds channel averages of the last features to the moments, as in DC-AE and
+    HunyuanVideo-1.5. The final norm discards amplitudes, which carry much of the information at
+    initialization: the best linear map to 4 x 16 x 16 pixels scores 20.7 dB before the norm,
+    16.9 dB after it and 12.7 dB after the convolution (on random moving textures).
     """
 
     def __init__(self, config: CNNConfig) -> None:
@@ -210,7 +211,7 @@ class Encoder(Stream, nn.Module):
 
 
 class Decoder(Stream, nn.Module):
-    """(B, c, t, h, w) -> pixels (B, 3, T, H, W). The latent enters beside copies of itself."""
+    """(B, c, t, h, w) -> pixels (B, 3, T, H, W). A shortcut repeats the latent's channels."""
 
     def __init__(self, config: CNNConfig) -> None:
         super().__init__()
@@ -322,7 +323,7 @@ def _changes_time(layer: nn.Module) -> bool:
 
 
 SEGMENTS = (ResBlock, FrameAttention, Downsample, Upsample)
-"""Layers that save several times the bytes of their input for the backward pass."""
+"""Layers worth checkpointing: they store several times their input for the backward pass."""
 
 
 def _check_widths(key: str, widths: tuple[int, ...], latents: int, head_dim: int) -> None:

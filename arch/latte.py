@@ -1,10 +1,10 @@
-"""Latte: a diffusion Transformer over latent clips, attending in space and in time by turns.
+"""Latte: a diffusion Transformer over latent clips, alternating spatial and temporal attention.
 
 Source: Ma et al., "Latte: Latent diffusion transformer for video generation" (arXiv 2401.03048),
 variant 1 (interleaved blocks), without patchify as in PV-VAE, section 4.1: one token per latent
-cell. What differs from the published network computes the same numbers: the modulation is
-evaluated once per sample instead of once per row, positions are computed instead of stored, and
-the position table takes any size.
+cell. Our changes to the published network do not affect its output: the modulation is evaluated
+once per sample instead of once per row, and position embeddings are computed for any size instead
+of stored.
 """
 
 from dataclasses import dataclass, replace
@@ -90,11 +90,11 @@ class LatteConfig(DenoiserConfig):
 
 
 class Latte(Denoiser):
-    """Velocity of a noisy latent clip, given the time and perhaps a class.
+    """Predicts the velocity of a noisy latent clip from the flow time and an optional class.
 
     ``blocks[i]`` returns the tokens (B, t, h * w, width) after block ``i``, spatial or temporal,
-    so a forward hook there reads features (the paper probes ``blocks[13]`` of 28). Where processes
-    share a clip, each has some frames in spatial blocks and some cells in temporal ones.
+    so a forward hook there reads features (the paper probes ``blocks[13]`` of 28). With sequence
+    parallelism, spatial blocks are sharded by frame and temporal blocks by position.
     """
 
     def __init__(self, config: LatteConfig) -> None:
@@ -133,8 +133,8 @@ class Latte(Denoiser):
 
         Args:
             x: noisy latents (B, c, t, h, w).
-            time: (B,) in [0, 1], 1 is pure noise; or (B, t), of each latent frame, 0 where it is
-                known. Keep it in float32: bfloat16 cannot tell 0.999 from 1.
+            time: (B,) in [0, 1], 1 is pure noise; or (B, t), one per latent frame, 0 for given
+                frames. Keep it in float32: bfloat16 cannot tell 0.999 from 1.
             label: (B,) integers in [0, num_classes], the last being "no class"; None for an
                 unconditional network.
 
@@ -153,7 +153,7 @@ class Latte(Denoiser):
         plane, line = self._angles(t, h, w, device=x.device)
         tokens = self.sequence.split(tokens, dim=1)
         for index, block in enumerate(self.blocks):
-            if index % 2:  # from some frames to some cells, each at all times
+            if index % 2:  # from shards of frames to shards of positions
                 tokens = self.sequence.exchange(tokens, whole=1, length=t, split=2)
             elif index:
                 tokens = self.sequence.exchange(tokens, whole=2, length=h * w, split=1)
@@ -168,7 +168,7 @@ class Latte(Denoiser):
         return rearrange(velocity, "b t (h w) c -> b c t h w", h=h, w=w)
 
     def _condition(self, time: Tensor, label: Tensor | None) -> Tensor:
-        """What tells blocks time and class: (B, 1, width), or (B, t, width) of times (B, t)."""
+        """Time and class embedding: (B, 1, width), or (B, t, width) for per-frame times."""
         condition: Tensor = self.time_embedding(time if time.ndim == 2 else time[:, None])
         if self.label_table is not None:
             condition = condition + self.label_table(label)[:, None]
@@ -187,10 +187,10 @@ class Latte(Denoiser):
         return explained(self.backend, Call.on(device, dtype, self.head_dim, learns=True))
 
     def check_sharing(self, processes: int) -> None:
-        """Any number can: no process attends along an axis that it has a part of."""
+        """Any number of processes works, since attention never runs along the sharded axis."""
 
     def share(self, sequence: TokenGroup) -> None:
-        """Embedding sees all tokens, the rest this process's part."""
+        """Sequence parallelism: the embedding sees all tokens, later layers only a shard."""
         super().share(sequence)
         self.sequence = sequence
 

@@ -26,8 +26,8 @@ from arch.ranges import Cells, Depth
 from arch.registry import register
 
 COSINES_LOGVAR = -7.0
-"""Log-variance of a fresh encoder that sees cosines. Ours: a sample's noise then costs less (42 dB)
-than the coefficients that the latent has no room for (35 dB with 48 of 768)."""
+"""Initial log-variance with ``patch_values: cosines``. Our choice: posterior noise (42 dB) then
+costs less than dropping the coefficients that do not fit into the latent (35 dB with 48 of 768)."""
 
 
 @register(BackboneConfig, "vit")
@@ -50,7 +50,7 @@ class ViTConfig(BackboneConfig, TrunkConfig):
     already, as well as its latent's channels can hold it, and training goes on from there."""
 
     def __post_init__(self) -> None:
-        """Refuse patches that are not square, and what :class:`TrunkConfig` refuses.
+        """Check that patches are square, in addition to the checks of :class:`TrunkConfig`.
 
         Raises:
             ValueError: naming the key.
@@ -73,11 +73,11 @@ class ViTConfig(BackboneConfig, TrunkConfig):
 
 
 class ViT(Backbone):
-    """Tokens are groups of frames; the first frame counts as a group of itself repeated.
+    """Each token covers a group of frames; the first frame is repeated to fill its own group.
 
-    Source: section 5. Repeating the first frame lets it through the one patch embedding, and
-    averaging its group's frames on the way out lets it through the one head, so that an image is
-    a motionless clip and image pretraining leaves nothing untrained.
+    Source: section 5. The first frame is repeated on input and its group is averaged on output, so
+    it shares the patch embedding and the head with all other frames. An image is then a static
+    clip, and image pretraining trains every weight.
     """
 
     def __init__(self, config: ViTConfig) -> None:
@@ -115,13 +115,13 @@ class ViT(Backbone):
     ) -> list[Posterior]:
         """Encode clips of several lengths and resolutions in one pass.
 
-        Their tokens lie in one row without padding, and no clip sees another. What is not
-        attention runs once over all of them, and so does attention where a kernel takes packed
-        sequences (flash-attn, xformers, flex); torch's own takes one clip after the other.
+        Their tokens are packed into one sequence without padding, and no clip attends to another.
+        Every layer runs once on that sequence. Attention does too if its kernel supports packing
+        (flash-attn, xformers, flex); torch's SDPA runs clip by clip.
 
         Args:
             clips: pixels (B, 3, T, H, W) each; clips of one tensor are of one size.
-            observed: for each tensor its (B,) numbers of leading groups that may be looked at.
+            observed: for each tensor, the number (B,) of leading groups that may be attended to.
         """
         for x in clips:
             self.latent_frames(x.shape[2])
@@ -145,7 +145,7 @@ class ViT(Backbone):
         sharing.check_heads(self.heads, processes)
 
     def share(self, sequence: sharing.TokenGroup) -> None:
-        """Embedding and head see all tokens, the blocks between them this process's part."""
+        """Sequence parallelism: embedding and head see all tokens, the blocks only a shard."""
         super().share(sequence)
         for module in self.modules():
             if isinstance(module, TransformerStack | SelfAttention):
@@ -233,9 +233,9 @@ class Decoder(Stream, nn.Module):
 class PixelShuffle(nn.Module):
     """The head: tokens (B, t, h, w, D) -> pixels (B, 3, 1 + (t - 1) * p_t, H, W), linearly.
 
-    The frames of the first group are averaged into the first frame. Since they start equal and
-    then get equal gradients from images, a network that has only seen images decodes a clip as
-    motionless; keeping one of them instead would leave the rest of the head untrained.
+    The frames of the first group are averaged into the first frame. Their weights start equal and
+    get equal gradients from images, so a network trained only on images decodes a static clip.
+    Keeping just one of the frames would leave the rest of the head untrained.
     """
 
     def __init__(
@@ -263,24 +263,24 @@ class PixelShuffle(nn.Module):
 
 
 def _cosines(config: ViTConfig) -> PatchCosines | None:
-    """The transform between pixels and what the network sees of them; None if that is pixels."""
+    """The cosine transform of patches, or None if the network works on pixels."""
     if config.patch_values is None:
         return None
     return PatchCosines(config.patch, coefficients=_values(config))
 
 
 def _values(config: ViTConfig) -> int:
-    """Values of a patch that the network sees."""
+    """Number of input values per patch."""
     pixels = 3 * _pixels(config.patch)
     return pixels if config.patch_values is None else min(config.width, pixels)
 
 
 @torch.no_grad()
 def _pass_on(layer: nn.Linear, *, has_constant: bool = True) -> None:
-    """Let a layer begin as the identity, but for the last channel of the tokens.
+    """Initialize a layer as the identity, except for the tokens' last channel.
 
-    That one is constant, since the norms within blocks would make noise of tokens near zero, which
-    flat grey patches are: with it a token's mean square is 1 at least.
+    That channel is a constant which keeps a token's mean square at 1 or more. Otherwise the blocks'
+    norms would amplify near-zero tokens, such as flat grey patches, into noise.
     """
     if layer.weight.is_meta:
         return

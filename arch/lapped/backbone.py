@@ -37,7 +37,7 @@ from arch.registry import register
 
 Blocks = Annotated[int, Range(0, 1000)]
 INITIAL_NOISE = 0.02
-"""Deviation of a fresh posterior before whitening: far below the error of the fit."""
+"""Initial standard deviation of the posterior before whitening: far below the fit's error."""
 FINE_RATE = 4.0
 """Relative learning rate of the narrow blocks at the finest level. At the rate that suits them,
 most gates of the wider blocks would close for good."""
@@ -81,7 +81,7 @@ class LappedCNNConfig(BackboneConfig):
         return [whitening(channels, level=level) for level, channels in enumerate(self.channels)]
 
     def level_blocks(self, level: int, count: int) -> nn.Sequential:
-        """Fresh blocks for one level."""
+        """Newly initialized blocks for one level."""
         gain, rate = self.gains()[level], FINE_RATE if level == 0 else 1.0
         return nn.Sequential(
             *(
@@ -179,7 +179,7 @@ class Lapped(Backbone):
             check_heads(self.trunk_config.heads, processes)
 
     def share(self, sequence: TokenGroup) -> None:
-        """The Transformer blocks see this process's part of the tokens, other layers all."""
+        """Sequence parallelism: Transformer blocks see a shard of the tokens, other layers all."""
         super().share(sequence)
         for module in self.modules():
             if isinstance(module, TransformerStack | SelfAttention):
@@ -287,8 +287,11 @@ class Decoder(Stream, nn.Module):
         return self.predictor.complete(self.head(tokens), x, ahead, known=frames, alike=alike)
 
     def _reconstructed(self, z: Tensor, *, training: bool) -> Tensor:
-        """Without padded groups. ZeRO needs all parameters in every process's graph, and in one
-        order, so in ``training`` the predictor adds the zeros that it makes of one cell."""
+        """Decode without padded groups.
+
+        ZeRO needs every parameter in every process's graph, in the same order. So in ``training``
+        the predictor also runs on one cell, and its output, which is zero, is added.
+        """
         x = self._features(z)
         cell, zero = x[:1, :1, :2, :2], z.new_zeros(1, 1)
         if training:

@@ -114,7 +114,7 @@ class _Gated(torch.autograd.Function):
 
 
 def _with_changes(y: Tensor, before: Tensor | None) -> Tensor:
-    """Tokens beside their change since the previous group: (B, t, h, w, D) -> (B, t, h, w, 2D).
+    """Append each token's change since the previous group: (B, t, h, w, D) -> (B, t, h, w, 2D).
 
     ``before`` (B, 1, h, w, D) precedes the first group; without it that group's change is zero.
     """

@@ -61,7 +61,7 @@ def last_frames(x: Tensor, times: int, before: Tensor) -> Tensor:
     """Copy the last ``times`` frames of ``before`` and then ``x``, both (B, C, T, H, W)."""
     missing = max(times - x.shape[2], 0)
     tail = x[:, :, x.shape[2] - (times - missing) :]
-    if not missing:  # nothing and ``channels_last_3d`` make plain order together
+    if not missing:  # concatenating with an empty tensor would lose ``channels_last_3d``
         return tail.clone()
     return torch.cat([before[:, :, before.shape[2] - missing :], tail], dim=2)
 
@@ -71,9 +71,9 @@ class CausalConv3d(Stream, nn.Conv3d):
 
     The first frame is repeated to the left in time; space is padded with zeros. Hence a stride of
     2 takes 1 + 2n frames to 1 + n, and on a single frame the layer is the 2D convolution whose
-    kernel is the sum over the temporal taps. Images are run so, at a third of the work; through 2D
-    kernels, because a CPU's 3D ones are three times as slow at it. From images only the tap of the
-    present frame learns.
+    kernel is the sum over the temporal taps. Images take this path, which needs a third of the
+    FLOPs and avoids a CPU's 3D kernels, which are three times as slow here. On images, only the tap
+    of the current frame gets gradients.
     """
 
     def __init__(
@@ -125,7 +125,7 @@ class CausalConv3d(Stream, nn.Conv3d):
         return x.shape[0] * (x.shape[3] // self.stride[1]) * (x.shape[4] // self.stride[2])
 
     def stream(self, x: Tensor, past: Past | None) -> tuple[Tensor, Past]:
-        """The kernel reaches back to where the next stride begins."""
+        """The cache holds the input frames that the next output frame needs."""
         before = repeat_first(x[:, :, :1], self.past) if past is None else past[0]
         kept = last_frames(x, self.kernel_size[0] - self.stride[0], before)
         return self(x, None if past is None else before), (kept,)
@@ -172,12 +172,12 @@ class CausalUpsampleConv3d(Stream, nn.Conv3d):
 
 
 def _initialise(conv: nn.Conv3d) -> None:
-    """Start as a 2D convolution of the present frame that keeps the variance; no bias.
+    """Initialize as a variance-preserving 2D convolution of the current frame, with zero bias.
 
-    As image kernels are put into video networks (Open-Sora-Plan). torch's own start mixes the
-    frames, shrinks a signal by 1.7 a layer and buries it in random biases. Tiny cnn without
-    latent noise on moving textures (5 x 32 x 32), PSNR after 250 steps: torch's start 11 dB,
-    variance kept 13.9, also averages around the latent 15.1, also the present frame alone 16.5.
+    This is how Open-Sora-Plan inflates image kernels. torch's default mixes the frames, shrinks the
+    signal by 1.7 per layer and adds random biases. PSNR of a tiny cnn without latent noise after
+    250 steps on moving textures (5 x 32 x 32): 11 dB with torch's default, 13.9 with the variance
+    preserved, 15.1 with shortcuts around the latent too, 16.5 with only the current frame too.
     """
     nn.init.zeros_(conv.weight)
     present = conv.weight.data[:, :, -1]
@@ -191,7 +191,7 @@ def _present_learns(weight: Tensor) -> Tensor:
 
     Every tap meets the same image. If all learned from it they would learn the same, and after a
     stage of images the network would average the frames of a video. A small cnn has 26.5 dB on
-    images after 500 steps either way, but on moving clips 25.5 dB so and 24.2 dB if all learn.
+    images after 500 steps either way, but on moving clips 25.5 dB, against 24.2 dB if all learn.
     """
     return torch.cat([weight[:, :, :-1].detach(), weight[:, :, -1:]], dim=2)
 

@@ -1,7 +1,7 @@
-"""Latte's block: attention in space or in time and an MLP, behind modulated norms and gates.
+"""Latte's block: spatial or temporal attention and an MLP, each with adaLN and a gate.
 
-Source: Ma et al., "Latte" (arXiv 2401.03048), variant 1. The options are of later denoisers and
-change nothing while they are off: normed queries and keys, rotary positions and SwiGLU as in
+Source: Ma et al., "Latte" (arXiv 2401.03048), variant 1. The options change nothing when they
+are off. They are QK normalization, rotary positions and SwiGLU, as in
 LightningDiT (arXiv 2501.01423), whose authors found each to help.
 """
 
@@ -25,7 +25,7 @@ ROPE_BASE = 10000.0
 
 
 class Axis(NamedTuple):
-    """Which tokens see each other: how tokens become sequences, and sequences tokens again."""
+    """The attention axis, as einops patterns from tokens to sequences and back."""
 
     split: str
     merge: str
@@ -36,7 +36,7 @@ TIME = Axis("b t n (heads d) -> (b n) heads t d", "(b n) heads t d -> b t n (hea
 
 
 class Widths(NamedTuple):
-    """What a block is made of."""
+    """Sizes and options of a block."""
 
     width: int
     heads: int
@@ -63,7 +63,7 @@ class Attention(nn.Module):
 
     def forward(self, x: Tensor, angle: Tensor | None) -> Tensor:
         """Tokens (B, t, n, width) -> the same shape; ``angle`` (length of the axis, d / 2)."""
-        # Cut before axes change places: the gradients are joined then in the order of the product.
+        # Split before transposing: the gradients are then joined in the order of the product.
         parts = self.qkv(x).chunk(3, dim=-1)
         q, k, v = (rearrange(part, self.axis.split, heads=self.heads) for part in parts)
         q, k = self.norm_q(q), self.norm_k(k)
@@ -111,7 +111,7 @@ class LinearOfGELU(Linear):
 
 
 def mlp(widths: Widths) -> nn.Module:
-    """The network behind each attention."""
+    """The feed-forward network that follows each attention."""
     if widths.mlp == "swiglu":
         return SwiGLU(widths.width, int(SWIGLU_SHARE * widths.hidden))
     return GELU(widths.width, widths.hidden)
@@ -154,8 +154,8 @@ class Final(nn.Module):
 
 
 def plane_angles(h: int, w: int, *, head_dim: int, device: torch.device) -> Tensor:
-    """Rotary angles (h w, d / 2) of a frame's cells: half the pairs turn with rows, the others
-    with columns."""
+    """Rotary angles (h w, d / 2) of a frame's cells: half of the pairs encode the row, the others
+    the column."""
     half = head_dim // 4
     rows, columns = (
         line_angles(h, pairs=half, device=device),

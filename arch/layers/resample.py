@@ -18,7 +18,7 @@ Factor = tuple[int, int, int]
 
 
 class Downsample(Stream, nn.Module):
-    """Strided convolution that changes the width, beside an average over the merged cells."""
+    """Strided convolution that changes the width, plus an average over the merged cells."""
 
     def __init__(self, fine: int, coarse: int, *, factor: Factor, order: str) -> None:
         super().__init__()
@@ -36,8 +36,8 @@ class Downsample(Stream, nn.Module):
     def _average(self, x: Tensor, *, first: bool) -> Tensor:
         """Merge cells into channels, then average channels down to the coarse width.
 
-        The first frame is repeated rather than zeros put before it, which would halve the first
-        latent's shortcut and give it statistics of its own.
+        The first frame is repeated. Zero padding would halve the first latent's shortcut, and give
+        it different statistics from the others.
         """
         r, p, q = self.factor
         if first and r > 1:  # joined channels-last, so that the gradient is too
@@ -62,7 +62,7 @@ class Downsample(Stream, nn.Module):
 
 
 class Upsample(Stream, nn.Module):
-    """Nearest-neighbour doubling and a convolution, beside duplicated channels."""
+    """Nearest-neighbour doubling and a convolution, plus a shortcut of duplicated channels."""
 
     def __init__(self, coarse: int, fine: int, *, factor: Factor, order: str) -> None:
         super().__init__()

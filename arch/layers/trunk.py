@@ -27,19 +27,19 @@ def pack(batches: Sequence[Tensor]) -> Tensor:
 
 
 def unpack(tokens: Tensor, batches: Sequence[Tensor]) -> list[Tensor]:
-    """The tokens (1, N, D) in the sizes of what was packed."""
+    """Split packed tokens (1, N, D) back into the shapes of ``batches``."""
     shapes = [x.shape[:4] for x in batches]
     parts = torch.split(tokens[0], [prod(shape) for shape in shapes])
     return [part.view(*shape, -1) for part, shape in zip(parts, shapes, strict=True)]
 
 
 INIT_STD = 0.02
-"""Standard deviation of fresh linear layers, as in ViT and its descendants."""
+"""Initial standard deviation of linear weights, as in ViT and its descendants."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class TrunkConfig:
-    """Sizes of the blocks, and what a token sees."""
+    """Sizes of the blocks, and their attention pattern."""
 
     width: Channels
     """Channels of a token."""
@@ -63,7 +63,7 @@ class TrunkConfig:
     """Kernel: auto, or by name one of :data:`arch.layers.attention.Backend`."""
 
     def __post_init__(self) -> None:
-        """Refuse sizes that do not fit together.
+        """Check that the sizes are compatible.
 
         Raises:
             ValueError: naming the key.
@@ -79,7 +79,7 @@ class TrunkConfig:
 class TransformerStack(Stream, nn.Module):
     """Transformer blocks over all tokens of a clip, then a norm: (B, t, h, w, D) -> the same.
 
-    Without that norm fresh blocks are the identity.
+    Without that norm, the stack is the identity at initialization.
     """
 
     def __init__(self, config: TrunkConfig, *, blocks: int, has_norm: bool = True) -> None:
@@ -93,7 +93,7 @@ class TransformerStack(Stream, nn.Module):
         self.norm = RMSNorm(config.width, eps=EPS) if has_norm else nn.Identity()
 
     def forward(self, x: Tensor, observed: Tensor | None) -> Tensor:
-        """``observed`` (B,): how many leading groups of each clip may be looked at."""
+        """``observed`` (B,): how many leading groups of each clip may be attended to."""
         grid = t, h, w = x.shape[1], x.shape[2], x.shape[3]
         mask: Mask = None
         if observed is not None:
@@ -105,7 +105,7 @@ class TransformerStack(Stream, nn.Module):
         return rearrange(tokens, "b (t h w) d -> b t h w d", t=t, h=h, w=w)
 
     def stream(self, x: Tensor, past: Past | None) -> tuple[Tensor, Past]:
-        """The past: groups seen, then each block's keys and values of those within its window.
+        """The cache holds the number of groups seen, and each block's windowed keys and values.
 
         Raises:
             ValueError: if attention is not causal.
@@ -132,7 +132,7 @@ class TransformerStack(Stream, nn.Module):
         """Clips of several sizes, none of which sees another, in one pass without padding.
 
         Args:
-            batches: (B, t, h, w, D) each, equal clips within.
+            batches: (B, t, h, w, D) each; sizes may differ between batches.
             observed: for each batch (B,), as in :meth:`forward`; read from the device.
         """
         angles, runs = [], []
@@ -146,14 +146,14 @@ class TransformerStack(Stream, nn.Module):
         )
 
     def _runs(self, grid: tuple[int, int, int], observed: int) -> IntervalMask:
-        """What each token of a clip sees; a causal one sees nothing unobserved that matters."""
+        """One clip's attention mask. If causal, observed tokens never see unobserved ones."""
         t, h, w = grid
         if self.causal:
             return IntervalMask.block_causal(t, size=h * w, window=self.window)
         return IntervalMask((Interval(t * h * w, 0, observed * h * w),), keys=t * h * w)
 
     def _through(self, tokens: Tensor, angle: Tensor, mask: Mask) -> Tensor:
-        """All blocks and the norm: of N tokens (B, N, D) each process holds n in between."""
+        """Run all blocks and the norm on (B, N, D); in between, each process holds n tokens."""
         length = tokens.shape[1]
         tokens = self.sequence.split(tokens, dim=1)
         for block in self.blocks:
@@ -185,7 +185,7 @@ class TransformerBlock(nn.Module):
     def stream(
         self, x: Tensor, angle: Tensor, *, groups: int, past: Past | None
     ) -> tuple[Tensor, Past]:
-        """A chunk of ``groups`` groups, as :class:`arch.layers.streaming.Stream` has it."""
+        """A chunk of ``groups`` groups, see :class:`arch.layers.streaming.Stream`."""
         mixed, past = self.attention.stream(self.norm1(x), angle, groups=groups, past=past)
         return self._mlp(x + mixed), past
 
@@ -214,7 +214,7 @@ class SelfAttention(nn.Module):
         nn.init.zeros_(self.out.weight)
 
     def forward(self, x: Tensor, angle: Tensor, *, mask: Mask) -> Tensor:
-        """(B, n, D) -> (B, n, D), this process's of N tokens, which see what ``mask`` says."""
+        """(B, n, D) -> (B, n, D): this process's n of the N tokens that ``mask`` refers to."""
         q, k, v = self._queries_keys_values(x, angle)  # N tokens, some heads
         mixed = attention(q, k, v, mask=mask, backend=self.backend)
         mixed = self.sequence.exchange(mixed, whole=1, length=self.heads, split=2)  # n, all heads
@@ -223,7 +223,7 @@ class SelfAttention(nn.Module):
     def stream(
         self, x: Tensor, angle: Tensor, *, groups: int, past: Past | None
     ) -> tuple[Tensor, Past]:
-        """The past: keys and values of all groups, or of as many as the window reaches back to."""
+        """The cache holds the keys and values of all earlier groups within the window."""
         q, k, v = self._queries_keys_values(x, angle)
         if past is not None:
             k, v = torch.cat([past[0], k], dim=2), torch.cat([past[1], v], dim=2)
@@ -249,7 +249,7 @@ class SelfAttention(nn.Module):
 
 
 def linear(inputs: int, outputs: int) -> nn.Linear:
-    """A linear layer as Transformers start it."""
+    """A linear layer with the usual Transformer initialization."""
     layer = Linear(inputs, outputs)
     normal_(layer.weight, std=INIT_STD)
     nn.init.zeros_(layer.bias)
