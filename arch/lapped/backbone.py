@@ -277,7 +277,8 @@ class Decoder(Stream, nn.Module):
             x = self._features(z[torch.arange(batch, device=z.device)[:, None], group - ahead])
         if isinstance(observed, int):
             tokens = torch.cat([x[:, :observed], self.predictor(x, z, ahead, observed)], dim=1)
-            seen, rest = unmerge(self.to_fine(tokens)).split([observed, groups - observed], dim=1)
+            tokens = unmerge(self.to_fine(tokens))
+            seen, rest = torch.split(tokens, [observed, groups - observed], dim=1)
             tokens, known = torch.cat([self.fine(seen), rest], dim=1), observed
         else:
             padded = ahead[:, :, None, None, None] > 0

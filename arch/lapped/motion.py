@@ -102,7 +102,7 @@ def warp(images: Tensor, moved: Tensor) -> Tensor:
     if torch.are_deterministic_algorithms_enabled():  # grid_sample's backward is not, on a GPU
         return _gathered(images.float(), columns - moved[:, 0], rows - moved[:, 1]).to(images.dtype)
     pixel = torch.stack([moved.new_full((1, 1), 2 / (side - 1)) for side in (width, height)])
-    still = torch.stack(torch.broadcast_tensors(columns, rows)) * pixel - 1  # (2, H, W) in [-1, 1]
+    still = torch.stack([axis.expand(height, width) for axis in (columns, rows)]) * pixel - 1
     grid = torch.addcmul(still, moved, -pixel).permute(0, 2, 3, 1)
     sampled = F.grid_sample(images.float(), grid, padding_mode="border", align_corners=True)
     return sampled.to(images.dtype)

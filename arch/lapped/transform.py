@@ -112,7 +112,7 @@ def deblock(x: Tensor) -> Tensor:
 def _borders(x: Tensor) -> Iterator[tuple[Tensor, ...]]:
     """For each axis, views of the four pixels a b | c d around every border."""
     for view in (x, x.mT):
-        yield view[..., 2:-2].unflatten(-1, (-1, PATCH.space)).unbind(-1)
+        yield torch.unflatten(view[..., 2:-2], -1, (-1, PATCH.space)).unbind(-1)
 
 
 def _deblocked(x: Tensor) -> Tensor:

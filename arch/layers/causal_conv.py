@@ -208,7 +208,7 @@ def _folded(weight: Tensor, time: Tensor) -> Tensor:
     # One product for each input channel writes the kernel channels-last, as convolutions read it.
     taps = weight.flatten(2).permute(1, 2, 0)  # (C, 27, C')
     kernel = torch.bmm(sums.expand(len(taps), -1, -1), taps)
-    return kernel.unflatten(1, (-1, 4, 4)).movedim(-1, 1)
+    return torch.unflatten(kernel, 1, (-1, 4, 4)).movedim(-1, 1)
 
 
 def _reversed(device: torch.device) -> Tensor:

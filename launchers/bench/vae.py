@@ -97,7 +97,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     rounds = Rounds(warmup=arguments.warmup, timed=timed)
     say(f"{rounds.warmup} + {rounds.timed} rounds of {', '.join(models)}")
     seconds = time_in_turn(models, x, rounds=rounds, train=arguments.train)
-    facts = {
+    facts: dict[str, dict[str, Any]] = {
         name: {
             "parameters": sum(p.numel() for p in model.parameters()),
             "flops": flops(builds[name], shape),
