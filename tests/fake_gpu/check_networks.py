@@ -1,32 +1,17 @@
 """One slot of every full-size network, forward and backward with its losses, in bf16."""
 
-import sys
-
 import pytest
 import torch
 
-from tests.fake_gpu.device import CUDA, Device, move
-from tests.fake_gpu.full_size import one_for_each_network, planned
+from tests.fake_gpu.device import CUDA, Device
+from tests.fake_gpu.full_size import moved_rehearsal, one_for_each_network
 
 PRODUCTS = {f"aten::{name}" for name in ("mm", "addmm", "bmm", "baddbmm", "convolution")}
 
 
 @pytest.mark.parametrize("name", one_for_each_network())
 def test_every_trained_parameter_gets_a_bf16_gradient(name, monkeypatch):
-    stage = planned(name)
-    rehearsal, bucket = stage.rehearsal, stage.buckets[0]
-    for path, module in list(sys.modules.items()):
-        if path.startswith("pvvae.planning.") and "META" in vars(module):
-            monkeypatch.setattr(module, "META", CUDA)
-    # A frozen teacher follows its input by ``to``, which cannot replace fake parameters.
-    monkeypatch.setattr(
-        torch.nn.Module, "to", lambda net, like: move(net, getattr(like, "dtype", None))
-    )
-    for network in rehearsal.networks:
-        move(network)
-    adaptive = getattr(getattr(rehearsal, "objective", None), "_adaptive", None)
-    if adaptive is not None:
-        move(adaptive._copy)
+    rehearsal, bucket = moved_rehearsal(name, monkeypatch)
     drops = sorted(rehearsal.drops(bucket))
     with Device() as device:
         phases = list(rehearsal.phases(bucket, dropped=drops[len(drops) // 2]))

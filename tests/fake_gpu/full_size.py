@@ -2,10 +2,14 @@
 
 import functools
 import json
+import sys
+
+import torch
 
 from launchers.machines.shipped_configs import ROOT
 from pvvae.planning.stage import stage_of
 from stages import program
+from tests.fake_gpu.device import CUDA, move
 from tests.shipped_training import training_files, training_runs
 
 SAME_CODE = ("latent_channels", "num_classes", "shortcut_channels")
@@ -49,5 +53,24 @@ def one_for_each_architecture():
 def planned(name):
     """The stage as `pvvae plan` builds it: on the meta device, with the engine's precision."""
     config = program.load(ROOT / name, [])[1]
-    frozen = _configs()[name]["stage"] == "decoder_finetune"
+    frozen = training_runs(name)[0]["stage"] == "decoder_finetune"
     return stage_of(config, freeze_encoder=frozen, processes=1)
+
+
+def moved_rehearsal(name, monkeypatch):
+    """A config's networks on the pretended device, and its first bucket."""
+    stage = planned(name)
+    rehearsal, bucket = stage.rehearsal, stage.buckets[0]
+    for path, module in list(sys.modules.items()):
+        if path.startswith("pvvae.planning.") and "META" in vars(module):
+            monkeypatch.setattr(module, "META", CUDA)
+    # A frozen teacher follows its input by ``to``, which cannot replace fake parameters.
+    monkeypatch.setattr(
+        torch.nn.Module, "to", lambda net, like: move(net, getattr(like, "dtype", None))
+    )
+    for network in rehearsal.networks:
+        move(network)
+    adaptive = getattr(getattr(rehearsal, "objective", None), "_adaptive", None)
+    if adaptive is not None:
+        move(adaptive._copy)
+    return rehearsal, bucket
