@@ -24,8 +24,8 @@ DRIVER = "libcuda.so.1"
 """The library of an NVIDIA driver that torch loads. Containers may have it without nvidia-smi."""
 NO_KERNEL = "no kernel image is available"
 """CUDA's words for a GPU that the installed torch was not compiled for."""
-SPINS = 1000
-"""Turns that a waiting OpenMP thread spins before it sleeps: some tens of microseconds, about what
+SPINS = 300
+"""Turns that a waiting OpenMP thread spins before it sleeps: up to 20 microseconds, less than
 waking it costs. Ours; libgomp's default is 300,000."""
 
 

@@ -71,7 +71,7 @@ def test_a_gpu_that_torch_was_not_made_for_is_a_line() -> None:
 
 @pytest.mark.parametrize(
     ("given", "spins"),
-    [({}, "1000"), ({"GOMP_SPINCOUNT": "7"}, "7"), ({"OMP_WAIT_POLICY": "active"}, None)],
+    [({}, "300"), ({"GOMP_SPINCOUNT": "7"}, "7"), ({"OMP_WAIT_POLICY": "active"}, None)],
 )
 def test_threads_spin_briefly_unless_the_user_has_chosen(given, spins, monkeypatch):
     monkeypatch.setattr(os, "environ", dict(given))
