@@ -41,7 +41,7 @@ def rms_norm(x: Tensor, gain: Tensor | None, *, eps: float) -> Tensor:
     """``F.rms_norm`` over the last axis.
 
     On a CPU torch composes it of elementary operations, with about a dozen passes over ``x`` in a
-    training step. There we use six, and store only ``x`` for the backward pass.
+    training step. There we use seven, and store only ``x`` for the backward pass.
     """
     if not eager_on_cpu(x, x if gain is None else gain):
         return F.rms_norm(x, x.shape[-1:], gain, eps)
@@ -52,11 +52,11 @@ def rms_norm(x: Tensor, gain: Tensor | None, *, eps: float) -> Tensor:
 class _RMSNorm(torch.autograd.Function):
     @staticmethod
     def forward(ctx: Any, x: Tensor, gain: Tensor | None, eps: float) -> Tensor:
-        length = torch.linalg.vector_norm(x, dim=-1, keepdim=True)
-        scale = torch.addcmul(length.new_full((), eps), length, length, value=1 / x.shape[-1])
-        ctx.save_for_backward(x, gain, scale.rsqrt_())
+        out = x.square()  # torch's own order of operations, so that exports give the same bits
+        scale = out.mean(-1, keepdim=True).add_(eps).rsqrt_()
+        ctx.save_for_backward(x, gain, scale)
         ctx.eps = eps
-        out: Tensor = x * scale
+        torch.mul(x, scale, out=out)
         return out if gain is None else out.mul_(gain)
 
     @staticmethod

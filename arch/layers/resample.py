@@ -15,6 +15,8 @@ from arch.layers.streaming import Past, Stream
 
 Factor = tuple[int, int, int]
 """Resampling along (time, height, width)."""
+LARGE = 2**18
+"""Values from which a CPU averages by a matrix product. Ours: below it, either takes a few ms."""
 
 
 class Downsample(Stream, nn.Module):
@@ -43,7 +45,8 @@ class Downsample(Stream, nn.Module):
         if first and r > 1:  # joined channels-last, so that the gradient is too
             frames = x.movedim(1, -1)
             x = torch.cat([*[frames[:, :1]] * (r - 1), frames], dim=1).movedim(-1, 1)
-        if eager_on_cpu(x) and x[:, 0].numel() >= self.channels * cells_of(self.factor):
+        matrix = self.channels * x.shape[1] * cells_of(self.factor)
+        if eager_on_cpu(x) and x.numel() >= max(LARGE, matrix):
             return self._average_by_product(x)
         cells = rearrange(x, f"b c (t r) (h p) (w q) -> b t h w (c {self.order})", r=r, p=p, q=q)
         mean = rearrange(cells, "b t h w (c g) -> b t h w c g", c=self.channels).mean(dim=-1)

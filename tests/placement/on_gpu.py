@@ -167,6 +167,7 @@ def test_short_sequences_avoid_fused_kernels_and_large_batches_are_split(
 def test_the_doctor_measures(name, monkeypatch):
     module = importlib.import_module(f"launchers.doctor.{MODULES[name]}")
     at_cpu_sizes(module, monkeypatch)
+    monkeypatch.setitem(speed.SIDES, "cuda", 64)
     monkeypatch.delitem(kernels.KERNELS, "flex")  # needs Triton
     monkeypatch.setattr(large_clips, "_exported", lambda *_: 0.0)  # export needs a CUDA build
     monkeypatch.setattr(checkpoint_pause, "stop", lambda: None)  # later tests need the group

@@ -9,7 +9,7 @@ from torch.profiler import ProfilerActivity, profile
 
 from arch.lapped.blocks import ConvBlock
 from arch.lapped.transform import PATCH, deblock
-from arch.layers import eager_cpu, unfolded_conv
+from arch.layers import eager_cpu, resample, unfolded_conv
 from arch.layers.causal_conv import CausalConv3d
 from arch.layers.norm import ChannelRMSNorm
 from arch.layers.onednn_linear import Linear
@@ -66,6 +66,7 @@ LAYERS = {
 @pytest.mark.parametrize("name", LAYERS)
 def test_values_and_derivatives_are_those_of_the_formula(name, second, monkeypatch):
     monkeypatch.setattr(unfolded_conv, "LARGE_KERNEL", 5 * 64 * 27)
+    monkeypatch.setattr(resample, "LARGE", 0)
     build, shape = LAYERS[name]
     check(build(), shape, second=second)
 
