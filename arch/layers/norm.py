@@ -43,7 +43,7 @@ def rms_norm(x: Tensor, gain: Tensor | None, *, eps: float) -> Tensor:
     On a CPU torch composes it of elementary operations, with about a dozen passes over ``x`` in a
     training step. There we use seven, and store only ``x`` for the backward pass.
     """
-    if not eager_on_cpu(x, x if gain is None else gain):
+    if not eager_on_cpu(x, x if gain is None else gain) or x.stride(-1) != 1:
         return F.rms_norm(x, x.shape[-1:], gain, eps)
     out: Tensor = _RMSNorm.apply(x.contiguous(), gain, eps)  # type: ignore[no-untyped-call]
     return out
