@@ -6,7 +6,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from arch.layers.eager_cpu import eager_on_cpu
+from arch.layers.eager_cpu import eager, eager_on_cpu
 
 EPS = 1e-6
 """Below bfloat16's smallest useful square; the value every peer uses (Wan, LTX)."""
@@ -43,9 +43,10 @@ def rms_norm(x: Tensor, gain: Tensor | None, *, eps: float) -> Tensor:
     On a CPU torch composes it of elementary operations, with about a dozen passes over ``x`` in a
     training step. There we use seven, and store only ``x`` for the backward pass.
     """
-    if not eager_on_cpu(x, x if gain is None else gain) or x.stride(-1) != 1:
+    planned = x.is_meta and x.dtype == torch.float32 and eager()  # plans must store the same
+    if not (planned or eager_on_cpu(x, x if gain is None else gain)):
         return F.rms_norm(x, x.shape[-1:], gain, eps)
-    out: Tensor = _RMSNorm.apply(x.contiguous(), gain, eps)  # type: ignore[no-untyped-call]
+    out: Tensor = _RMSNorm.apply(x, gain, eps)  # type: ignore[no-untyped-call]
     return out
 
 
@@ -57,7 +58,7 @@ class _RMSNorm(torch.autograd.Function):
         ctx.save_for_backward(x, gain, scale)
         ctx.eps = eps
         torch.mul(x, scale, out=out)
-        return out if gain is None else out.mul_(gain)
+        return (out if gain is None else out.mul_(gain)).contiguous()
 
     @staticmethod
     def backward(ctx: Any, grad: Tensor) -> tuple[Tensor | None, ...]:
@@ -70,7 +71,7 @@ class _RMSNorm(torch.autograd.Function):
             return of_x, (grad * normed).sum_to_size(gain.shape) if learns else None, None
         # LayerNorm's fused kernel with a mean of zero. It also subtracts the mean of the weighted
         # gradient, which is added back.
-        grad, width = grad.contiguous(), x.shape[-1]
+        x, grad, scale, width = x.contiguous(), grad.contiguous(), scale.contiguous(), x.shape[-1]
         of_x, of_gain, _ = torch.ops.aten.native_layer_norm_backward(
             grad, x, [width], torch.zeros_like(scale), scale, gain, None, [True, learns, False]
         )

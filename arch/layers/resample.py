@@ -46,14 +46,14 @@ class Downsample(Stream, nn.Module):
             frames = x.movedim(1, -1)
             x = torch.cat([*[frames[:, :1]] * (r - 1), frames], dim=1).movedim(-1, 1)
         matrix = self.channels * x.shape[1] * cells_of(self.factor)
-        if eager_on_cpu(x) and x.numel() >= max(LARGE, matrix):
+        if eager_on_cpu(x) and not x.requires_grad and x.numel() >= max(LARGE, matrix):
             return self._average_by_product(x)
         cells = rearrange(x, f"b c (t r) (h p) (w q) -> b t h w (c {self.order})", r=r, p=p, q=q)
         mean = rearrange(cells, "b t h w (c g) -> b t h w c g", c=self.channels).mean(dim=-1)
         return rearrange(mean, "b t h w c -> b c t h w")
 
     def _average_by_product(self, x: Tensor) -> Tensor:
-        """The same, for inputs larger than its matrix: a CPU is slow at interleaving channels."""
+        """The same, for inference on large inputs: a CPU is slow at interleaving channels."""
         r, p, q = self.factor
         tokens = rearrange(x, "b c (t r) (h p) (w q) -> b t h w (r p q c)", r=r, p=p, q=q)
         merged = tokens.shape[-1]

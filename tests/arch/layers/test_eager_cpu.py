@@ -66,7 +66,6 @@ LAYERS = {
 @pytest.mark.parametrize("name", LAYERS)
 def test_values_and_derivatives_are_those_of_the_formula(name, second, monkeypatch):
     monkeypatch.setattr(unfolded_conv, "LARGE_KERNEL", 5 * 64 * 27)
-    monkeypatch.setattr(resample, "LARGE", 0)
     build, shape = LAYERS[name]
     check(build(), shape, second=second)
 
@@ -77,6 +76,15 @@ def test_the_repeated_first_frame_collects_the_gradients_of_its_copies():
     nn.init.normal_(layer.weight)
     assert torch.autograd.gradcheck(layer, [x], fast_mode=True)
     assert torch.autograd.gradgradcheck(layer, [x], fast_mode=True)
+
+
+@torch.no_grad()
+def test_the_shortcut_as_a_product_is_the_average(monkeypatch):
+    monkeypatch.setattr(resample, "LARGE", 0)
+    build, shape = LAYERS["shortcut"]
+    layer, x = build(), torch.randn(shape)
+    assert "aten::scatter_" in operators(layer, shape)
+    torch.testing.assert_close(layer(x), layer.double()(x.double()).float())
 
 
 def test_a_large_kernel_is_unfolded_on_few_positions_only():
