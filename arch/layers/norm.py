@@ -53,9 +53,13 @@ def rms_norm(x: Tensor, gain: Tensor | None, *, eps: float) -> Tensor:
 class _RMSNorm(torch.autograd.Function):
     @staticmethod
     def forward(ctx: Any, x: Tensor, gain: Tensor | None, eps: float) -> Tensor:
-        out = x.square()  # torch's own order of operations, so that exports give the same bits
-        scale = out.mean(-1, keepdim=True).add_(eps).rsqrt_()
-        ctx.save_for_backward(x, gain, scale)
+        if gain is None and ctx.needs_input_grad[0]:  # small lapped blocks in training: one pass
+            out, length = torch.empty_like(x), torch.linalg.vector_norm(x, dim=-1, keepdim=True)
+            scale = torch.addcmul(length.new_full((), eps), length, length, value=1 / x.shape[-1])
+        else:  # torch's own order of operations, so that exports give the same bits
+            out = x.square()
+            scale = out.mean(-1, keepdim=True).add_(eps)
+        ctx.save_for_backward(x, gain, scale.rsqrt_())
         ctx.eps = eps
         torch.mul(x, scale, out=out)
         return (out if gain is None else out.mul_(gain)).contiguous()
