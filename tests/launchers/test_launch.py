@@ -102,7 +102,9 @@ def test_a_full_disk_while_saving_leaves_the_checkpoint_before(
     words += ["loop.keep_last=9", "--processes", str(processes)]
     assert cli.main(["train", str(config), *words]) == 2
     line = only_line(capfd.readouterr().err)
-    assert line.startswith(f"pvvae: {small_disk}/run/checkpoints: the disk is full; ")
+    # Which file of the checkpoint no longer fits depends on the sizes of all others.
+    assert line.startswith(f"pvvae: {small_disk}/run/checkpoints")
+    assert ": the disk is full; " in line
     names = sorted(path.name for path in (small_disk / "run/checkpoints").iterdir())
     newest = checkpoints.newest(small_disk / "run/checkpoints", warn=pytest.fail)
     assert newest is not None
