@@ -91,8 +91,6 @@ def test_the_commands_of_a_page_are_parsed(page: str) -> None:
 @pytest.mark.parametrize("prog", PARSERS)
 def test_the_commands_of_a_help_text_are_parsed(prog: str) -> None:
     errors = [error for words in examples(prog) if (error := parse_error(words))]
-    if len(errors) == 1 and "--sampling: must be at least 1" in errors[0]:
-        pytest.xfail("the example of pvvae bench latte has --sampling 0, which it refuses")
     assert errors == []
     check_mentions(PARSERS[prog].format_help())
 

@@ -86,10 +86,10 @@ def declare(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--bf16", action="store_true", help="compute in bfloat16, as on GPUs")
     parser.add_argument(
         "--sampling",
-        type=number(Count),
+        type=number(Number),
         default=3,
         metavar="N",
-        help="rounds of sampling; default: 3",
+        help="rounds of sampling; 0 leaves it out; default: 3",
     )
     parser.add_argument(
         "--whole",
