@@ -14,7 +14,7 @@ Line = Mapping[str, Any]
 HEADLINES = {
     "reconstruction": ("psnr", "pca_psnr", "ssim", "lpips", "rfvd"),
     "generation": ("fvd", "kvd", "is_c3d_ucf101"),
-    "continuation": ("fvd", "frozen_fvd"),
+    "continuation": ("motion_explained", "fvd", "frozen_fvd"),
     "scenes": ("psnr", "moving_predicted_mse"),
     "shape_futures": ("moving_predicted_mse",),
     "shapes": ("right_way",),
@@ -24,6 +24,7 @@ HEADLINES = {
 """The scores to print for each kind of evaluation; results.json has all of them."""
 _SCORES = {
     **SCORES,
+    "motion_explained": ScoreEntry(label="motion explained", form=".2f"),
     "frozen_fvd": ScoreEntry(label="FVD of a frozen frame", form=SCORES["fvd"].form),
     "moving_predicted_mse": ScoreEntry(label="prediction MSE on moving pixels", form=".3g"),
     "right_way": ScoreEntry(label="samples that move in the requested direction:", form=".0%"),

@@ -43,8 +43,8 @@ CASES: list[tuple[Lines, str]] = [
         "PSNR 27.18 dB, SSIM 0.8000. See RUN/results.json",
     ),
     (
-        [{"kind": "continuation", "psnr": 30.0, "fvd": 2100.0, "frozen_fvd": 1630.0}],
-        "FVD 2,100.00, FVD of a frozen frame 1,630.00. See RUN/results.json",
+        [{"kind": "continuation", "motion_explained": 0.5, "fvd": 2100.0, "frozen_fvd": 1630.0}],
+        "motion explained 0.50, FVD 2,100.00, FVD of a frozen frame 1,630.00. See RUN/results.json",
     ),
     (
         [{"kind": "training_speed", "times": {"tspeed": 1.5, "tmem": 2**31}}],
