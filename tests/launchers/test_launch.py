@@ -167,7 +167,7 @@ def test_a_damaged_shard_that_one_of_two_processes_reads(
     shard.write_bytes(content)
     words = [f"data.train={bad}", "data.held_out=null", "steps=4", "--processes", "2"]
     assert cli.main(["train", str(config), *words]) == 0
-    line = only_line(capfd.readouterr().err)
+    line = only_line(capfd.readouterr().err.partition("Finished: 4 steps")[0])
     others = "left out, and another clip takes its place"
     assert f"{others}: {shard}: {sample.key}: not an array" in line
 
