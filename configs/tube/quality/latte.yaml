@@ -1,4 +1,4 @@
-# Time to quality: the recipe of box:lapped_cnn_latte on the latents of generator_latents.yaml, for 30 minutes of one core.
+# Time to quality: the recipe of box:lapped_cnn_latte on the latents of generator_latents.yaml, for at least 30 minutes of one core.
 # Run: pvvae bench quality configs/tube/quality/latte.yaml configs/tube/quality/tube.yaml --evaluate configs/tube/quality/evaluate.yaml
 extends: ../../box/lapped/latte.yaml
 run: runs/quality/latte
