@@ -32,15 +32,16 @@ class Linear(nn.Linear):
 
 def faster_linear(x: Tensor, weight: Tensor, bias: Tensor | None = None) -> Tensor:
     """``F.linear``, through :func:`linear` on AMD processors."""
-    return linear(x, weight, bias) if _on_amd(x, weight) else F.linear(x, weight, bias)
+    return linear(x, weight, bias) if on_amd(x, weight) else F.linear(x, weight, bias)
 
 
 def matmul(a: Tensor, b: Tensor) -> Tensor:
     """a (n, k) by b (k, m) -> (n, m), through oneDNN on AMD processors if no graph is recorded."""
-    return product(a, b.T) if not torch.is_grad_enabled() and _on_amd(a, b) else a @ b
+    return product(a, b.T) if not torch.is_grad_enabled() and on_amd(a, b) else a @ b
 
 
-def _on_amd(*factors: Tensor) -> bool:
+def on_amd(*factors: Tensor) -> bool:
+    """Whether products of these go through oneDNN, because MKL is slow on this processor."""
     return (
         eager_cpu.eager_on_cpu(*factors)
         and eager_cpu.processor().get("vendor_id") == "AuthenticAMD"

@@ -14,13 +14,16 @@ import torch.nn.functional as F
 from torch import Tensor
 
 from arch.layers.eager_cpu import eager_on_cpu
-from arch.layers.onednn_linear import matmul
+from arch.layers.onednn_linear import matmul, on_amd
 
 LARGE_KERNEL = 2**20
 """Weights from which copying a kernel costs more than the extra calls here. Ours."""
 POSITIONS_PER_CHANNEL = 3
 """Up to this many output positions for each output channel, unfolding the input is cheaper than
 copying the kernel twice. Ours: at 2.5 it was still the cheaper on a Xeon."""
+COLUMN_VALUES = 2**21
+"""About how many unfolded values the forward pass holds at a time. Ours: they stay in the cache,
+and the allocator reuses their memory instead of asking the system for new pages."""
 
 
 def unfolding_pays(x: Tensor, weight: Tensor, *, positions: int) -> bool:
@@ -92,11 +95,18 @@ class _Product(torch.autograd.Function):
     def forward(
         ctx: Any, x: Tensor, weight: Tensor, stride: tuple[int, ...], frozen_taps: int
     ) -> Tensor:
-        columns = _unfolded(x, weight.shape[2:], stride)
         ctx.save_for_backward(x, weight)
         ctx.stride, ctx.frozen_taps = stride, frozen_taps
-        grid = columns.shape[4:]
-        return matmul(weight.flatten(1), columns.reshape(-1, math.prod(grid))).view(-1, *grid)
+        # oneDNN would copy each slice of the kernel, so it takes all channels at once.
+        per_channel = x[0].numel() * weight[0, 0].numel() // math.prod(stride)
+        channels = len(x) if on_amd(x, weight) else max(COLUMN_VALUES // per_channel, 1)
+        out = None
+        for part, kernel in zip(x.split(channels), weight.split(channels, dim=1), strict=True):
+            columns = _unfolded(part, weight.shape[2:], stride)
+            factors = kernel.flatten(1), columns.flatten(0, 3).flatten(1)
+            out = matmul(*factors) if out is None else out.addmm_(*factors)
+        assert out is not None
+        return out.view(-1, *columns.shape[4:])
 
     @staticmethod
     def backward(ctx: Any, grad: Tensor) -> tuple[Tensor | None, ...]:

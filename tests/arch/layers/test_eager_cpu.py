@@ -80,6 +80,7 @@ def test_the_repeated_first_frame_collects_the_gradients_of_its_copies():
 
 @torch.no_grad()
 def test_the_shortcut_as_a_product_is_the_average(monkeypatch):
+    monkeypatch.setattr(unfolded_conv, "COLUMN_VALUES", 1)
     monkeypatch.setattr(resample, "LARGE", 0)
     build, shape = LAYERS["shortcut"]
     layer, x = build(), torch.randn(shape)
