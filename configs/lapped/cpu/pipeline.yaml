@@ -1,4 +1,4 @@
-# Your videos, no GPU: from a folder to generated videos, sized for a quarter of an hour on two idle cores.
+# Your videos, no GPU: from a folder to generated videos, sized for under a quarter of an hour on two idle cores.
 # Run: pvvae pipeline configs/lapped/cpu/pipeline.yaml videos=DIR
 folder: runs/lapped/cpu
 result: report/lapped_cpu/index.html
