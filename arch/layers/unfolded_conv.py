@@ -101,7 +101,8 @@ class _Product(torch.autograd.Function):
         per_channel = x[0].numel() * weight[0, 0].numel() // math.prod(stride)
         channels = len(x) if on_amd(x, weight) else max(COLUMN_VALUES // per_channel, 1)
         out = None
-        for part, kernel in zip(x.split(channels), weight.split(channels, dim=1), strict=True):
+        kernels = torch.split(weight, channels, dim=1)
+        for part, kernel in zip(torch.split(x, channels), kernels, strict=True):
             columns = _unfolded(part, weight.shape[2:], stride)
             factors = kernel.flatten(1), columns.flatten(0, 3).flatten(1)
             out = matmul(*factors) if out is None else out.addmm_(*factors)
