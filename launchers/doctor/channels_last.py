@@ -53,9 +53,11 @@ def channels_last() -> Iterator[Figure]:
 
 @contextmanager
 def plain_order(network: nn.Module) -> Iterator[None]:
-    """Give each convolution its input in plain order meanwhile; its output then has that too."""
+    """Put each convolution's input and output in plain order meanwhile."""
     convolutions = [module for module in network.modules() if isinstance(module, nn.Conv3d)]
     hooks = [each.register_forward_pre_hook(_contiguous) for each in convolutions]
+    # An upsampling convolution builds its kernel channels-last, and its output follows that.
+    hooks += [each.register_forward_hook(_contiguous_output, prepend=True) for each in convolutions]
     try:
         yield
     finally:
@@ -65,6 +67,10 @@ def plain_order(network: nn.Module) -> Iterator[None]:
 
 def _contiguous(_: nn.Module, inputs: tuple[Tensor, ...]) -> tuple[Tensor, ...]:
     return tuple(x.contiguous() for x in inputs)
+
+
+def _contiguous_output(_: nn.Module, inputs: tuple[Tensor, ...], output: Tensor) -> Tensor:
+    return output.contiguous()
 
 
 def _made(name: str, shape: tuple[int, ...]) -> tuple[Backbone, Tensor]:
