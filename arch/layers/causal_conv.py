@@ -155,13 +155,17 @@ class CausalUpsampleConv3d(Stream, nn.Conv3d):
             image = F.conv_transpose2d(x[:, :, 0], kernel, self.bias, stride=2, padding=1)
             return image[:, :, None]
         stride = 2 if self.time else 1
+        # Two outputs at each end would mix in frames beyond the input. Padding crops them, but with
+        # it oneDNN's bfloat16 weight gradient contains uninitialized memory, so a CPU slices.
+        sliced = 2 if x.is_cpu else 0
         out = F.conv_transpose3d(
             _padded(x, self.past) if before is None else torch.cat([before, x], dim=2),
             _folded(self.weight, _doubled(x.device) if self.time else _reversed(x.device)),
             self.bias,
             stride=(stride, 2, 2),
-            padding=(2, 1, 1),  # crops the outputs that would mix in frames beyond the input
+            padding=(2 - sliced, 1, 1),
         )
+        out = out.movedim(1, -1)[:, sliced:-sliced].movedim(-1, 1) if sliced else out
         # One copy of the doubled first frame is dropped.
         return without_first(out, int(self.time and before is None))
 
