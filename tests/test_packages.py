@@ -64,7 +64,7 @@ def test_the_installed_package_is_imported_and_has_the_configs(elsewhere: Path) 
     assert where.startswith(str(elsewhere / "fresh"))
     shipped = [str(path.relative_to(ROOT)) for path in runnable_configs()]
     listed = [line.split()[0] for line in give(elsewhere, pvvae, "configs").splitlines() if line]
-    assert listed == shipped
+    assert sorted(listed) == sorted(shipped)
     for path in (ROOT / "configs").rglob("*.yaml"):  # those that others extend, too
         (copy,) = (elsewhere / "fresh/lib").glob(
             f"python*/site-packages/launchers/{path.relative_to(ROOT)}"

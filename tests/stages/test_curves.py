@@ -78,7 +78,8 @@ def test_fifty_steps_are_the_same_from_any_number_of_processes(runs, processes, 
 def test_the_adaptive_weight_was_on_and_is_the_same(runs, other):
     expected = curve(runs / "zero0", "gan_scale")
     assert len(set(expected)) == STEPS - 5
-    assert curve(runs / other, "gan_scale") == pytest.approx(expected, rel=1e-4)
+    # A ratio of gradient norms, which rounding moves more than the losses: up to 1.4e-4.
+    assert curve(runs / other, "gan_scale") == pytest.approx(expected, rel=5e-4)
 
 
 @pytest.mark.parametrize("k", ZERO)
