@@ -61,6 +61,9 @@ class LappedCNNConfig(BackboneConfig):
     """Further decoder blocks, at the middle level, that change padded groups only."""
     expansion: Annotated[int, Range(1, 100)]
     """Hidden width of a convolutional block over its channels."""
+    warp: bool = True
+    """Whether the decoder moves predicted frames by optical flow. Without it, as in the paper, the
+    predictor's blocks have to draw all motion from the latents."""
 
     def __post_init__(self) -> None:
         ranges.check(self)
@@ -256,6 +259,7 @@ class Decoder(Stream, nn.Module):
             latent_channels=config.latent_channels,
             blocks=config.predictor_blocks,
             expansion=config.expansion,
+            warp=config.warp,
         )
         self.to_fine = Projection(middle, 4 * len(fine))
         self.fine = config.level_blocks(0, config.decoder_blocks[0])
@@ -298,7 +302,7 @@ class Decoder(Stream, nn.Module):
         if training:
             x = x + self.predictor(cell, z[:1, :1, :1, :1], zero).sum()
         out: Tensor = self.head(self.fine(unmerge(self.to_fine(x))))
-        if training:
+        if training and self.predictor.motion is not None:
             still = z.new_zeros(1, HISTORY, 3, STRIDE.space, STRIDE.space)
             out = out + self.predictor.motion(still, cell, zero.float()).sum().to(out.dtype)
         return out

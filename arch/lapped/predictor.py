@@ -20,13 +20,15 @@ class Predictor(nn.Module):
     learn reconstruction far more slowly.
     """
 
-    def __init__(self, gain: Tensor, *, latent_channels: int, blocks: int, expansion: int) -> None:
+    def __init__(
+        self, gain: Tensor, *, latent_channels: int, blocks: int, expansion: int, warp: bool = True
+    ) -> None:
         super().__init__()
         self.embed = zero_linear(latent_channels + 2, len(gain))
         self.blocks = nn.Sequential(
             *(ConvBlock(gain, expansion=expansion, temporal=True) for _ in range(blocks))
         )
-        self.motion = Motion(gain)
+        self.motion = Motion(gain) if warp else None
 
     def forward(self, x: Tensor, z: Tensor, ahead: Tensor, skip: int = 0) -> Tensor:
         """Tokens of what each padded group adds to the last observed frame; 0 where observed.
@@ -66,13 +68,15 @@ class Predictor(nn.Module):
         clips = torch.arange(batch, device=x.device)[:, None]
         group = ahead.shape[1] - 1 - ahead[:, -1:]
         last = PATCH.time * group
-        history = frames[clips, (last - torch.arange(HISTORY, device=x.device)).clamp(min=0)]
         since = (torch.arange(known, length, device=x.device) - last).clamp(min=0)
-        moved = self.motion(history, x[clips, group], since.float())
         kept, rest = torch.split(pixels, [known, length - known], dim=2)
         newest = kept[:, :, -1:] if alike else frames[clips, last].transpose(1, 2)
-        future = warp((rest + newest).transpose(1, 2).flatten(0, 1), moved.flatten(0, 1))
-        future = rearrange(future, "(b t) c h w -> b c t h w", b=batch)
+        future = rest + newest
+        if self.motion is not None:
+            history = frames[clips, (last - torch.arange(HISTORY, device=x.device)).clamp(min=0)]
+            moved = self.motion(history, x[clips, group], since.float())
+            future = warp(future.transpose(1, 2).flatten(0, 1), moved.flatten(0, 1))
+            future = rearrange(future, "(b t) c h w -> b c t h w", b=batch)
         if not alike:
             future = torch.where(since[:, None, :, None, None] > 0, future, rest)
         return torch.cat([kept, future], dim=2)
