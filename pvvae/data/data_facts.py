@@ -14,27 +14,44 @@ from pvvae.files import write_json
 FILE = "data.json"
 
 
-def data_facts(schedule: Schedule, *, unique: int) -> dict[str, Any]:
+def data_facts(schedule: Schedule, *, unique: int, steps: int | None = None) -> dict[str, Any]:
     """What a run over the whole schedule sees.
 
     Args:
         schedule: of the run.
         unique: different clips in its data, of which there may be mirrored samples too.
+        steps: at which the run ended, if it stopped early.
 
     Returns:
         ``unique_samples``: different clips that are drawn, fewer than there are where the run ends
         before its first epoch; ``epochs``: samples drawn, by the number of clips; ``steps``;
         ``drawn``: samples in all steps; ``samples``: in the data, mirrored ones counted.
     """
+    steps = schedule.steps if steps is None else steps
+    drawn = schedule.drawn_in(steps)
     return {
-        "unique_samples": min(unique, schedule.drawn),
-        "epochs": schedule.drawn / unique,
-        "steps": schedule.steps,
-        "drawn": schedule.drawn,
+        "unique_samples": min(unique, drawn),
+        "epochs": drawn / unique,
+        "steps": steps,
+        "drawn": drawn,
         "samples": schedule.num_samples,
     }
 
 
-def record_data(run: Path, schedule: Schedule, *, unique: int) -> None:
-    """Write :func:`data_facts`; for one process to call."""
-    write_json(run / FILE, data_facts(schedule, unique=unique) | formats.stamp())
+def record_data(
+    run: Path,
+    schedule: Schedule,
+    steps: int | None = None,
+    at_limit: bool | None = None,
+    *,
+    unique: int,
+    videos: int | None = None,
+) -> None:
+    """Write :func:`data_facts`; for one process to call.
+
+    ``videos`` counts the source videos of a subset. ``at_limit`` tells whether a run with early
+    stopping reached its last step before its patience ran out.
+    """
+    known = {k: v for k, v in (("videos", videos), ("at_limit", at_limit)) if v is not None}
+    facts = data_facts(schedule, unique=unique, steps=steps)
+    write_json(run / FILE, facts | known | formats.stamp())

@@ -176,6 +176,10 @@ class Schedule:
         """Samples of all steps together."""
         return int(self._before[-1])
 
+    def drawn_in(self, steps: int) -> int:
+        """Samples of the first ``steps`` steps."""
+        return int(self._before[steps])
+
     def share(self, draw: SlotDraw, step: int, *, over: MeanOver) -> float:
         """Part that a slot of ``step``, or a part of one, has in the mean of the step's losses."""
 

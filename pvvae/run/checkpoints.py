@@ -6,6 +6,7 @@ of any other name are not ours: none is read, counted or removed.
 """
 
 import json
+import math
 import os
 import re
 import shutil
@@ -116,7 +117,7 @@ class Writer:
         """An empty folder to fill, and none that killed runs have left."""
         _sweep(self._folder)
         with _disk_trouble(self._partial(step)):
-            self._partial(step).mkdir(parents=True)
+            (self._partial(step) / LISTS).mkdir(parents=True)
 
     def check(self) -> None:
         """Say what has gone wrong in the background, if anything.
@@ -173,11 +174,23 @@ def newest(folder: Path, *, warn: Callable[[str], None]) -> Checkpoint | None:
     return None
 
 
-def best(folder: Path) -> Checkpoint | None:
-    """The checkpoint with the highest score, the newest among equals; None if none has a score."""
-    readable = [c for c in map(_read, checkpoint_folders(folder)) if c is not None]
-    scored = [c for c in readable if c.facts.get("score") is not None]
+def best(folder: Path, *, until: float = math.inf) -> Checkpoint | None:
+    """The checkpoint with the highest score up to step ``until``, the newest among equals."""
+    readable = [c for c in map(_read, checkpoint_folders(folder)) if c and c.step <= until]
+    scored = [c for c in readable if not math.isnan(_score(c))]
     return max(scored, key=lambda c: (c.facts["score"], c.step), default=None)
+
+
+def _score(checkpoint: Checkpoint) -> float:
+    score = checkpoint.facts.get("score")
+    return math.nan if score is None else float(score)
+
+
+def remove_after(folder: Path, step: int) -> None:
+    """Remove the checkpoints after ``step``, the newest first."""
+    for path in reversed(checkpoint_folders(folder)):
+        if step_of_folder(path) > step:
+            _remove(path)
 
 
 def at_step(folder: Path, step: int) -> Checkpoint:
@@ -226,8 +239,11 @@ def _sweep(folder: Path) -> None:
 
 
 def _tell(path: Path, files: dict[str, Any]) -> None:
-    """Say what a process has written, to the process that waits for all lists."""
-    path.parent.mkdir(exist_ok=True)
+    """Say what a process has written, to the process that waits for all lists.
+
+    This fails if another process gave up and removed the checkpoint, even where this one's writes
+    have created it again.
+    """
     growing = path.with_suffix(".partial")
     growing.write_text(json.dumps(files))
     os.replace(growing, path)
@@ -265,7 +281,7 @@ def _prune(folder: Path, keep_last: int, step: int) -> None:
     """
     done = [path for path in checkpoint_folders(folder) if step_of_folder(path) <= step]
     kept = set(done[-keep_last:])
-    champion = best(folder)
+    champion = best(folder, until=step)
     if champion is not None:
         kept.add(champion.folder)
     for path in done:

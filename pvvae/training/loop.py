@@ -1,7 +1,7 @@
 """The training loop: step, log, evaluate, save, resume."""
 
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NoReturn, Protocol
@@ -20,6 +20,7 @@ from pvvae.run.progress_bar import progress, say
 from pvvae.run.quarantine import Quarantine
 from pvvae.run.run import Run
 from pvvae.run.stop_request import Stopped, stop_asked
+from pvvae.training.best_step import BestStep
 from pvvae.training.monitoring.dead_networks import DeadNetworks, end_if
 from pvvae.training.monitoring.flops import Work
 from pvvae.training.monitoring.interval import LogInterval, first, summary
@@ -51,6 +52,10 @@ class LoopConfig:
     max_rollbacks: Number = 3
     """Rollbacks to the same checkpoint before the run fails. Our default: if three different data
     orders fail from the same weights, the data is not the cause."""
+    patience: Count | None = None
+    """Stop after this many validations without a better score (PSNR, or the flow loss), and end the
+    run at its best step; ``steps`` is then only a limit. Use it with a constant learning rate and
+    an EMA. null trains for all ``steps``."""
 
     def __post_init__(self) -> None:
         periods = {
@@ -103,9 +108,18 @@ class Trainer(Protocol):
 
 
 def run_loop(
-    trainer: Trainer, run: Run, *, steps: int, config: LoopConfig, watch: MonitorConfig
+    trainer: Trainer,
+    run: Run,
+    *,
+    steps: int,
+    config: LoopConfig,
+    watch: MonitorConfig,
+    ended: Callable[[int, bool], None] = lambda step, at_limit: None,
 ) -> None:
     """Train up to ``steps``, resuming from the run's latest checkpoint if it has one.
+
+    With ``config.patience``, the main process calls ``ended`` with the best step, and with whether
+    ``steps`` ended the run before the patience did.
 
     Raises:
         ConfigError: if rollbacks do not cure non-finite steps, a network has stopped learning, or
@@ -120,11 +134,13 @@ def run_loop(
     writer = checkpoints.Writer(run.checkpoints, keep_last=config.keep_last)
     clock = checkpoints.CheckpointClock(config.checkpoint_minutes)
     step, skips, dead = start, 0, DeadNetworks(watch.max_dead)
+    best = BestStep(run, patience=config.patience, every=config.evaluate_every)
+    best.load(start)
     with watching.on(), progress(run.title, steps, start=start) as bar, writer:
         if start == 0:
-            _evaluate(trainer, run, 0)
+            best.require(_evaluate(trainer, run, 0))
         window.begin()
-        while step < steps:
+        while step < steps and not (step % config.evaluate_every == 0 and best.is_over(step)):
             watching.before(step)
             values = trainer.step(step)
             watching.alive(f"step {step + 1}")
@@ -137,6 +153,7 @@ def run_loop(
                 step, rollbacks = _roll_back(trainer, run, watching, window, done, config=config)
                 trainer.quarantine.restart(share=watch.max_unusable)
                 trainer.start(step, rollbacks=rollbacks)
+                best.load(step)
                 window.begin()
                 skips, dead = 0, DeadNetworks(watch.max_dead)
                 bar.reset()
@@ -165,7 +182,8 @@ def run_loop(
             # Do not save right after a skipped step: the weights have not changed, and resuming
             # there would reset the count of consecutive skips.
             at_line = done % config.log_every == 0 and skips == 0
-            saves = done % config.checkpoint_every == 0 and skips == 0
+            improved = (skips == 0 or done == steps) and best.improves(done, score)
+            saves = improved or (done % config.checkpoint_every == 0 and skips == 0)
             if saves := saves or done == steps or (at_line and clock.due()):
                 clock.saved()
                 writer.save(done, write=_state(trainer, watching), facts={"score": score})
@@ -180,7 +198,28 @@ def run_loop(
                 _leave(run, writer, done)
             window.begin()
     distributed.barrier()  # now every process's files are on disk
-    run.finish({"steps": steps})
+    if best.step is not None:
+        _end_at(best.step, trainer, run, trained=step)
+        if distributed.is_main():
+            ended(best.step, not best.is_over(step))
+    run.finish({"steps": steps if best.step is None else best.step})
+
+
+def _end_at(step: int, trainer: Trainer, run: Run, *, trained: int) -> None:
+    """Make the checkpoint of ``step`` the run's last, so that every reader takes its weights.
+
+    A run that is killed in between resumes there, and comes to the same end.
+    """
+    if step == trained:
+        return
+    found = distributed.from_main(lambda: checkpoints.at_step(run.checkpoints, step))
+    trainer.load(found.folder)
+    trainer.evaluate(step)  # for the report's pictures
+    if distributed.is_main():
+        checkpoints.remove_after(run.checkpoints, step)
+    run.rewind(step)
+    run.log(step, "best", {"trained_until": trained}, times={})
+    say(f"{run.folder}: no better validation score up to step {trained}; ends at step {step}")
 
 
 def _replaced(trainer: Trainer, run: Run, done: int, watch: MonitorConfig) -> int:

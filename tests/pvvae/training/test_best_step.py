@@ -1,0 +1,123 @@
+"""With ``loop.patience``, a run ends at its best validation step, however it is interrupted."""
+
+import json
+import math
+import random
+
+import pytest
+import torch
+
+from pvvae.errors import ConfigError
+from pvvae.run import checkpoints
+from pvvae.run.folder import read_metrics
+from pvvae.run.run import Run, RunConfig
+from pvvae.training.loop import LoopConfig, run_loop
+from pvvae.training.monitoring.monitor import MonitorConfig
+from tests.pvvae.training.test_loop import Dying
+
+EVERY = 2
+
+
+class KilledError(Exception):
+    pass
+
+
+class Scripted(Dying):
+    """Its weights are the number of steps taken, and its scores are given by validation."""
+
+    def __init__(self, scores, *, killed_at=None):
+        super().__init__(dies=10**6)
+        self.scores, self.killed_at, self.weights, self.furthest = scores, killed_at, 0, 0
+
+    def start(self, step, *, rollbacks):
+        assert step == self.weights
+
+    def step(self, step):
+        if step == self.killed_at:
+            raise KilledError
+        self.weights = self.furthest = step + 1
+        return {"mse": torch.tensor(1.0)}
+
+    def evaluate(self, step):
+        assert step == self.weights
+        return {"score": self.scores[step // EVERY]} if self.scores else {}
+
+    def snapshot(self):
+        def write(folder, weights=self.weights):
+            (folder / "weights").write_text(str(weights))
+            return [folder / "weights"]
+
+        return write
+
+    def load(self, folder):
+        self.weights = int((folder / "weights").read_text())
+
+
+def train(folder, trainer, *, patience=2):
+    ends = []
+    loop = LoopConfig(
+        log_every=1, evaluate_every=EVERY, checkpoint_every=3, keep_last=1, patience=patience
+    )
+    run = Run(RunConfig(run=str(folder)), stage="predictive")
+    try:
+        run_loop(
+            trainer,
+            run,
+            steps=EVERY * max(len(trainer.scores) - 1, 1),
+            config=loop,
+            watch=MonitorConfig(),
+            ended=lambda *end: ends.append(end),
+        )
+    finally:
+        run.close()
+    return ends
+
+
+def final_weights(folder):
+    newest = checkpoints.newest(folder / "checkpoints", warn=pytest.fail)
+    return int((newest.folder / "weights").read_text())
+
+
+@pytest.mark.parametrize(
+    ("scores", "best", "furthest", "at_limit"),
+    [
+        ([0, 1, 3, 2, 2, 9, 9], 4, 8, False),
+        ([0, 1, 0, 2, 1, 1, 9], 6, 10, False),
+        ([0, 1, 2, 3], 6, 6, True),
+        ([0, 1, 3, 2], 4, 6, True),
+        ([9, 3, 2, 1, 0], 2, 6, False),  # step 0 has no checkpoint, so it cannot be the best
+        ([0, math.nan, 1, math.nan, math.nan, 9], 4, 8, False),
+    ],
+)
+def test_the_run_ends_with_the_weights_and_the_log_of_its_best_step(
+    tmp_path, scores, best, furthest, at_limit
+):
+    trainer = Scripted(scores)
+    assert train(tmp_path, trainer) == [(best, at_limit)]
+    assert (trainer.furthest, final_weights(tmp_path)) == (furthest, best)
+    assert read_metrics(tmp_path, "held_out")[-1]["step"] == best
+    assert json.loads((tmp_path / "finished.json").read_text()) == {"steps": best}
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_a_killed_run_comes_to_the_same_end(tmp_path, seed):
+    draw = random.Random(seed)
+    scores = [draw.random() + 0.1 * i for i in range(9)]
+    whole = Scripted(scores)
+    expected = train(tmp_path / "whole", whole)
+    with pytest.raises(KilledError):
+        train(tmp_path / "cut", Scripted(scores, killed_at=draw.randrange(whole.furthest)))
+    assert train(tmp_path / "cut", Scripted(scores)) == expected
+    assert final_weights(tmp_path / "cut") == final_weights(tmp_path / "whole")
+
+
+def test_without_patience_the_last_step_stays(tmp_path):
+    assert train(tmp_path, Scripted([0, 3, 2, 1, 0]), patience=None) == []
+    assert final_weights(tmp_path) == 8
+
+
+def test_patience_without_validation_is_refused_before_the_first_step(tmp_path):
+    trainer = Scripted([])
+    with pytest.raises(ConfigError, match=r"^loop\.patience: this run has no held-out clips"):
+        train(tmp_path, trainer)
+    assert trainer.furthest == 0
