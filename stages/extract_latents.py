@@ -13,7 +13,13 @@ from pvvae import distributed
 from pvvae.data.clips import HeldOutClip, to_pixels
 from pvvae.data.latent_format import open_shard
 from pvvae.data.latent_scale import encoder_digest
-from pvvae.data.latent_shards import channel_statistics, shard_path, write_shard, write_statistics
+from pvvae.data.latent_shards import (
+    channel_statistics,
+    clip_id,
+    shard_path,
+    write_shard,
+    write_statistics,
+)
 from pvvae.data.loading.ahead import read_ahead
 from pvvae.data.random_crops import RandomCrops
 from pvvae.errors import ConfigError
@@ -194,6 +200,7 @@ def _encode_shard(
     nothing = torch.empty(0, vae.backbone.latent_channels, *config.grid(vae.backbone))
     means, logvars = [nothing], [nothing]
     labels: list[int] = []
+    ids: list[int] = []
     indices = shard.indices
     clips = shard.split.read(indices, workers=config.workers or 0, quarantine=quarantine)
     while chosen := list(islice(clips, config.batch)):
@@ -202,12 +209,14 @@ def _encode_shard(
         means.append(posterior.mean.cpu())
         logvars.append(posterior.logvar.cpu())
         labels += [-1 if clip.label is None else clip.label for clip in chosen]
+        ids += [clip_id(clip.key, clip.source) for clip in chosen]
         part(len(labels) / len(indices))
     write_shard(
         shard.path,
         mean=torch.cat(means),
         logvar=torch.cat(logvars),
         labels=torch.tensor(labels, dtype=torch.int64),
+        clips=ids,
     )
 
 

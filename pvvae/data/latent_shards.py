@@ -14,11 +14,12 @@ from typing import Any
 
 import numpy as np
 import torch
+from numpy.typing import NDArray
 from safetensors import SafetensorError, safe_open
 from safetensors.torch import load_file, save_file
 from torch import Tensor
 
-from pvvae import formats
+from pvvae import formats, seeding
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.channel_statistics import ChannelStatistics
 from pvvae.data.latent_format import open_shard
@@ -43,6 +44,11 @@ def shard_path(folder: Path, number: int) -> Path:
     return folder / f"{number:05d}.safetensors"
 
 
+def clip_id(key: str, source: str) -> int:
+    """The number by which a latent names its clip, from the clip's key and source video."""
+    return seeding.key(0, "clip", key, source)
+
+
 def write_shard(
     path: Path,
     *,
@@ -50,10 +56,12 @@ def write_shard(
     logvar: Tensor,
     labels: Tensor,
     dtype: torch.dtype = torch.float16,
+    clips: Sequence[int] | None = None,
 ) -> None:
-    """Write moments (N, c, t, h, w) and labels (N,), -1 for none; whole or not at all.
+    """Write moments (N, c, t, h, w), labels (N,), -1 for none, and the ids of their ``clips``.
 
-    float16 halves the disk: its step at |mean| = 1 is 0.001, far below any posterior's deviation.
+    The file is written whole or not at all. float16 halves the disk: its step at |mean| = 1 is
+    0.001, far below any posterior's deviation.
 
     Raises:
         ConfigError: if the disk is full, or a value does not fit ``dtype``.
@@ -68,6 +76,8 @@ def write_shard(
     # Of what is stored, so that the shard need not be read again to know it.
     sums = {SUMS: ChannelStatistics.of(tensors["mean"], tensors["logvar"]).as_text()}
     tensors |= {"label": labels.long().cpu()}
+    if clips is not None:
+        tensors["clip"] = torch.tensor(clips, dtype=torch.int64)
     write_atomic(path, lambda partial: save_file(tensors, partial, metadata=sums))
 
 
@@ -220,6 +230,23 @@ class LatentDataset(LatentScale):
     def missing(self) -> int:
         """How many of these files are not there."""
         return self.shards - len(filter_names(os.listdir(self.folder), NUMBERED))
+
+    def clip_ids(self) -> NDArray[np.int64]:
+        """The :func:`clip_id` of each latent.
+
+        Raises:
+            ConfigError: if a shard is damaged, or older than these ids.
+        """
+        found = []
+        for path in (shard_path(self.folder, number) for number in range(self.shards)):
+            shard = open_shard(path)[0]
+            if "clip" not in shard.keys():  # noqa: SIM118
+                raise ConfigError(
+                    f"{path}: does not name its clips, which a subset needs; run extract_latents "
+                    "again with another run=..."
+                )
+            found.append(shard.get_tensor("clip").numpy())
+        return np.concatenate(found)
 
     def path_of(self, index: int) -> Path:
         """The file that a latent is in."""

@@ -39,6 +39,9 @@ class DenoiserTrainingConfig(RunConfig):
     scratch. Classes are matched by name, and a new one starts from the null label's embedding."""
     latents: str | OnlineConfig
     """Run folder of extract_latents; or clips and a VAE, to encode them during training."""
+    subset: str | None = None
+    """Folder from ``pvvae data subset``: train only on the cached latents of its clips. They keep
+    the normalisation of all latents, so that the losses of all subsets are comparable."""
     batch: Count
     """Global batch size."""
     slots: Count
@@ -82,6 +85,8 @@ class DenoiserTrainingConfig(RunConfig):
         check_ranges(self)
         if self.early.known is not None and not self.history:
             raise ConfigError("early.known: needs a Latte that learns to continue; set history=0.2")
+        if self.subset is not None and not isinstance(self.latents, str):
+            raise ConfigError("subset: is for cached latents; set latents.train to it instead")
 
     @property
     def longest_step(self) -> float | None:
@@ -160,7 +165,7 @@ def open_latents(config: DenoiserTrainingConfig, *, run: Path) -> LatentSource:
         ConfigError: for latents, clips or a VAE that are missing or do not fit the denoiser.
     """
     if isinstance(config.latents, str):
-        cached = CachedLatents(Path(config.latents), config.demand)
+        cached = CachedLatents(Path(config.latents), config.demand, subset=config.subset)
         check_latents(config, cached.scale.shape, cached.scale.classes, name=config.latents)
         return cached
     source = OnlineLatents(config.latents, config.demand)

@@ -45,7 +45,8 @@ class DenoiserFit:
         def deviations() -> tuple[float, ...]:
             if self._resumed:
                 return latent_record(self._run).latents.std
-            weights = channel_effects(self._backbone, self._clips(EFFECT_CELLS), scale) ** exponent
+            z = self._latents.preview_of_all(self._clips(EFFECT_CELLS))
+            weights = channel_effects(self._backbone, z, scale) ** exponent
             return tuple((scale.deviation * weights.square().mean().sqrt() / weights).tolist())
 
         return replace(latents_of(scale), std=distributed.from_main(deviations)).scale
@@ -58,16 +59,16 @@ class DenoiserFit:
 
         @torch.no_grad()
         def start() -> dict[str, Tensor]:
-            z = scale.normalize(self._clips(FIT_CELLS))
+            z = scale.normalize(self._latents.preview(self._clips(FIT_CELLS)))
             return denoiser.fitted_weights(
                 z, lambda z: _decode(self._backbone, scale.denormalize(z))
             )
 
         denoiser.load_state_dict(distributed.from_main(start), strict=False)
 
-    def _clips(self, cells: int) -> Tensor:
+    def _clips(self, cells: int) -> int:
         _, t, h, w = self._latents.scale.shape
-        return self._latents.preview(-(-cells // (t * h * w)))
+        return -(-cells // (t * h * w))
 
     @cached_property
     def _backbone(self) -> Backbone:

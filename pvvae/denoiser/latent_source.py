@@ -21,6 +21,7 @@ from arch.layers.transfer import to_device
 from pvvae import distributed, seeding
 from pvvae.data.latent_scale import LatentScale
 from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.latent_subset import latent_subset
 from pvvae.data.loading.ahead import look_ahead
 from pvvae.data.loading.own_reads import NOTHING, OwnReads
 from pvvae.data.loading.readers import Note
@@ -78,6 +79,8 @@ class LatentSource(ABC):
     """Which latents a slot gets."""
     unique: int
     """Number of distinct training clips."""
+    videos: int | None = None
+    """Number of their source videos, if they are a subset."""
     held_out: int
     """Number of validation clips."""
     quarantine: Quarantine
@@ -115,12 +118,16 @@ class LatentSource(ABC):
     def preview(self, count: int) -> Tensor:
         """Posterior means (N, c, t, h, w) on the CPU of up to ``count`` training clips."""
 
+    def preview_of_all(self, count: int) -> Tensor:
+        """Like :meth:`preview`, but the same for every subset."""
+        return self.preview(count)
+
 
 class CachedLatents(LatentSource):
     """A run folder of extract_latents."""
 
-    def __init__(self, run: Path, demand: Demand) -> None:
-        """Open the latents in ``run``.
+    def __init__(self, run: Path, demand: Demand, *, subset: str | None = None) -> None:
+        """Open the latents in ``run``; with ``subset``, train only on those of its clips.
 
         Raises:
             ConfigError: if the run is unfinished, or most validation latents are damaged.
@@ -140,6 +147,10 @@ class CachedLatents(LatentSource):
                 team=demand.team,
             )
         self.scale, self.unique = self._train, self._train.unique
+        self._chosen: Sequence[int] = range(len(self._train))
+        if subset is not None:
+            part = distributed.from_main(lambda: latent_subset(self._train, subset))
+            self._chosen, self.unique, self.videos = part.indices.tolist(), part.clips, part.videos
         self.held_out = 0 if self._held_out is None else len(self._held_out)
         # Damage affects whole files, so count shards. One may be damaged even if there are few.
         self.quarantine = Quarantine(
@@ -149,7 +160,7 @@ class CachedLatents(LatentSource):
             (Bucket(frames=1, height=1, width=1, batch=demand.batch),),
             slots=demand.slots,
             steps=demand.steps,
-            num_samples=len(self._train),
+            num_samples=len(self._chosen),
             seed=demand.seed,
         )
 
@@ -182,7 +193,7 @@ class CachedLatents(LatentSource):
 
     def _batch(self, draw: SlotDraw, note: Note) -> tuple[LatentBatch, list[Unusable]]:
         """A slot's latents, and the damaged shards for which substitutes were used."""
-        ids = self.schedule.sample_ids(draw.positions).tolist()
+        ids = [self._chosen[i] for i in self.schedule.sample_ids(draw.positions).tolist()]
         places = zip(ids, draw.positions.tolist(), strict=True)
         found = [self._latent(*place, note) for place in places]
         note(NOTHING)
@@ -215,7 +226,8 @@ class CachedLatents(LatentSource):
 
     def _others(self, position: int) -> Iterator[int]:
         generator = seeding.numpy_generator(self.schedule.seed, "substitute", position)
-        yield from generator.integers(len(self._train), size=OTHERS).tolist()
+        for i in generator.integers(len(self._chosen), size=OTHERS).tolist():
+            yield self._chosen[i]
 
     def _unusable(self, index: int, why: ConfigError, position: int, *, instead: int) -> Unusable:
         """The quarantine record for the shard of latent ``index``."""
@@ -233,9 +245,15 @@ class CachedLatents(LatentSource):
         return self._held_out[index].float()
 
     def preview(self, count: int) -> Tensor:
-        total = len(self._train)
+        return self._spread(self._chosen, count)
+
+    def preview_of_all(self, count: int) -> Tensor:
+        return self._spread(range(len(self._train)), count)
+
+    def _spread(self, among: Sequence[int], count: int) -> Tensor:
+        total = len(among)
         count = min(count, total)
-        found = [self._latent(i * total // count, i, lambda _: None) for i in range(count)]
+        found = [self._latent(among[i * total // count], i, lambda _: None) for i in range(count)]
         return torch.stack([mean for mean, *_ in found])
 
 

@@ -48,10 +48,16 @@ def train_denoiser(config: DenoiserTrainingConfig, *, stage: str, count: CountFl
     run = Run(config, stage=stage)
     if not run.finished:
         trainer = DenoiserTrainer(config, count=count, folder=run.folder)
+        latents = trainer.latents
+        record = partial(
+            record_data, run.folder, latents.schedule, unique=latents.unique, videos=latents.videos
+        )
         if distributed.is_main():
-            record_data(run.folder, trainer.latents.schedule, unique=trainer.latents.unique)
-            keep_latents(run.folder, trainer.latents.scale)
-        run_loop(trainer, run, steps=config.steps, config=config.loop, watch=config.watch)
+            record()
+            keep_latents(run.folder, latents.scale)
+        run_loop(
+            trainer, run, steps=config.steps, config=config.loop, watch=config.watch, ended=record
+        )
     if config.early.target is not None and distributed.is_main():
         print(steps_to_fvd(read_metrics(run.folder, "held_out"), config.early.target), flush=True)
 

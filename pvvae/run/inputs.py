@@ -23,7 +23,7 @@ from pvvae.run.places import found_at, path_in_run
 GENERATOR = "generator.json"
 """In a run of stage latte: the latents that it learns, and where their VAE is."""
 WEIGHTS = ("vae", "weights", "predictor", "latte", "teacher", "init", "model")
-KEYS = (*WEIGHTS, "clips", "real", "first", "manifest", "samples", "nearest")
+KEYS = (*WEIGHTS, "clips", "real", "first", "manifest", "samples", "nearest", "subset")
 """Keys that name an input, at any depth of a config; so do those of ``data_seen.DATA``."""
 PASSING = ("init", "early.vae", "early.real")
 """Inputs that do not affect the remaining steps of a training run."""

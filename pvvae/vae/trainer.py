@@ -14,6 +14,7 @@ from pvvae import distributed
 from pvvae.data.clips import ClipBatch
 from pvvae.data.data_facts import record_data
 from pvvae.data.idle_teams import say_idle
+from pvvae.data.shards.subset import subset_videos
 from pvvae.distributed.slots import once, process_slots, teams_of
 from pvvae.engine import Engine, KernelFlags, compile_static, share_clips, step_all_or_none
 from pvvae.pretrained.runs import checkpoint_of
@@ -64,9 +65,16 @@ def train(
     run = Run(config, stage=stage)
     if not run.finished:
         trainer = VAETrainer(config, run, count=count, freeze_encoder=freeze_encoder)
+        data = trainer.data
+        videos = subset_videos(data.index) if distributed.is_main() else None
+        record = partial(
+            record_data, run.folder, data.schedule, unique=len(data.samples), videos=videos
+        )
         if distributed.is_main():
-            record_data(run.folder, trainer.data.schedule, unique=len(trainer.data.samples))
-        run_loop(trainer, run, steps=config.steps, config=config.loop, watch=config.watch)
+            record()
+        run_loop(
+            trainer, run, steps=config.steps, config=config.loop, watch=config.watch, ended=record
+        )
         if config.teacher is not None and distributed.is_main():
             compare_with_teacher(config)
 

@@ -90,6 +90,12 @@ def make_subset(
     return subset
 
 
+def subset_videos(index: ShardIndex) -> int | None:
+    """The number of source videos in a subset; None for other shards, which may be too many."""
+    is_subset = Path(index.where, SUBSET).is_file()
+    return len(np.unique(index.column("source"))) if is_subset else None
+
+
 def lowest(
     keys: NDArray[np.bytes_], *, fraction: Fraction, seed: int, unit: str = "samples"
 ) -> NDArray[np.int64]:
