@@ -2,21 +2,18 @@
 
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Annotated
 
 import numpy as np
 import torch
 from torch import Tensor
 
 from arch.interface import Backbone, PeerConfig
-from arch.ranges import Count, Pixels, Range, Several, Share, Weight
+from arch.ranges import Count, Pixels
 from pvvae import config as codec
 from pvvae import distributed
 from pvvae.data.clip_shape import latent_grid
-from pvvae.data.clips import HeldOutClips, held_out_clips, to_pixels, to_uint8
+from pvvae.data.clips import to_pixels, to_uint8
 from pvvae.data.loading.ahead import read_all
-from pvvae.data.panned_crops import PannedCrops
-from pvvae.data.random_crops import RandomCrops
 from pvvae.data.video.video import SAMPLE_FPS, write_video
 from pvvae.denoiser.generator import Generator, open_generator
 from pvvae.denoiser.rectified_flow import SamplerConfig
@@ -25,6 +22,7 @@ from pvvae.denoiser.sampling import Generation, Labels
 from pvvae.errors import ConfigError
 from pvvae.evaluation.continuation import PREFIXES, Continuer, Scorer, is_complete
 from pvvae.evaluation.judges import Judges
+from pvvae.evaluation.moving_camera import MovingCameraConfig
 from pvvae.evaluation.stage import finish_with_results
 from pvvae.files import write_array
 from pvvae.metrics import motion_explained
@@ -35,14 +33,14 @@ from pvvae.pretrained.trained_clips import say_if_trained_on
 from pvvae.pretrained.vae_source import check_trained, open_vae
 from pvvae.run.item_results import ItemResults
 from pvvae.run.resumable_items import ResumableItems
-from pvvae.run.run import Run, RunConfig
+from pvvae.run.run import Run
 
 SHOWN = 8
 """Clips in ``samples.mp4``. Ours: a row that fits a screen."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Config(RunConfig):
+class Config(MovingCameraConfig):
     """The denoiser gets the first frames of each clip, and no class."""
 
     latte: str
@@ -53,24 +51,12 @@ class Config(RunConfig):
     """Use the moving average of a run's weights, if it kept one."""
     predictor: str | None = None
     """Run folder of a VAE whose own prediction from the same frames is scored too."""
-    clips: str
-    """Shards of held-out clips, which are taken evenly from all videos."""
-    num: Several = 512
-    """Number of clips."""
     known: Count = 2
     """Groups of frames that are given."""
     height: Pixels | None = None
     """Frame height in pixels; null is the training height."""
     width: Pixels | None = None
     """Frame width in pixels; null is the training width."""
-    camera_motion: Share = 0.0
-    """Share of the clips that get a pan and a zoom, as with ``data.camera_motion``. Above 0, all
-    clips are random crops, the same ones in every run."""
-    min_scale: Annotated[float, Range(0.0, 1.0, above=True)] = 0.7
-    """Smallest side of such a crop, relative to the largest that fits."""
-    pan_speed: Weight = 0.0
-    """Instead of ``camera_motion``: every clip gets a straight pan of up to this many pixels a
-    frame. 0 adds none."""
     batch: Count = 16
     """Clips that are continued at once."""
     sampler: SamplerConfig = SamplerConfig()
@@ -87,8 +73,7 @@ class Config(RunConfig):
         if self.vae is not None:
             check_trained(self.vae)
         codec.check_ranges(self)
-        if self.pan_speed and self.camera_motion:
-            raise ConfigError("pan_speed: camera_motion moves the camera too; set one of them to 0")
+        self.check_camera()
         if self.sampler.guidance != 1:
             raise ConfigError("sampler.guidance: no class is given, so none can guide; set it to 1")
 
@@ -104,7 +89,8 @@ def run(config: Config) -> None:
     predictor = None if config.predictor is None else open_vae(config.predictor).to(device)
     if predictor is not None and predictor.backbone.stride != vae.backbone.stride:
         raise ConfigError(f"predictor: {config.predictor} has other strides than vae; name its run")
-    clips = _clips(config, vae.backbone, generator)
+    size, facts = _size(config, vae.backbone, generator), generator.facts
+    clips = config.open_clips(size, stride=facts.frame_stride, fps=facts.fps)
     say_if_trained_on(config.clips, key="clips", models=[config.latte, config.predictor])
     videos = FVD(device=str(device), side=config.fvd_side)
     judges = Judges(config.judges, device=device)
@@ -126,7 +112,6 @@ def run(config: Config) -> None:
             _show(made, record.folder)
         for number, row in zip(block, scorer.rows(made), strict=True):
             kept.keep(number, row)
-    moved = {"share": config.camera_motion, "min_scale": config.min_scale}
     results = Results(
         metrics=scorer.summary(kept.rows(numbers), seed=config.seed),
         protocol={
@@ -135,8 +120,7 @@ def run(config: Config) -> None:
             "fvd": videos.protocol() | {"num_real": config.num, "num_generated": config.num},
             "sampling": {"sampler": codec.encode(config.sampler)},
             "motion_explained": motion_explained.PROTOCOL,
-            **({"camera_motion": moved} if config.camera_motion else {}),
-            **({"pan_speed": config.pan_speed} if config.pan_speed else {}),
+            **config.camera_protocol,
             **judges.protocol,
         },
         counts={"clips": config.num},
@@ -178,38 +162,6 @@ def _size(config: Config, backbone: Backbone, generator: Generator) -> tuple[int
     _, groups, rows, columns = generator.scale.shape
     cell = backbone.stride.space
     return frames_of(groups, backbone), config.height or rows * cell, config.width or columns * cell
-
-
-def _clips(config: Config, backbone: Backbone, generator: Generator) -> HeldOutClips:
-    frames, height, width = _size(config, backbone, generator)
-    stride, fps = generator.facts.frame_stride, generator.facts.fps
-    clips = held_out_clips(
-        config.clips,
-        frames=frames,
-        height=height,
-        width=width,
-        limit=config.num,
-        stride=stride,
-        fps=fps,
-        seed=0,  # from anywhere in each video, and the same for every run
-    )
-    if len(clips) < config.num:
-        raise ConfigError(
-            f"clips: {config.clips} has {len(clips)} clips, num asks for {config.num}; set "
-            f"num={len(clips)} or fewer"
-        )
-    if config.pan_speed:
-        return PannedCrops(clips, speed=config.pan_speed, seed=0)
-    if not config.camera_motion:
-        return clips
-    return RandomCrops(
-        clips,
-        per_clip=1,
-        min_scale=config.min_scale,
-        camera_motion=config.camera_motion,
-        flips=False,
-        seed=0,
-    )
 
 
 def _show(made: dict[str, Tensor], run: Path) -> None:

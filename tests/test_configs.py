@@ -30,6 +30,8 @@ OF_TABLES = {
     "show_clips",
     "evaluate_scenes",
     "evaluate_continuation",
+    "evaluate_effect",
+    "add_camera_motion",
     "evaluate_shape_futures",
     "evaluate_shapes",
 }
@@ -91,6 +93,10 @@ def test_a_stage_of_tables_has_a_config_that_they_share(stage: str) -> None:
     words = ["run=runs/here", f"{looked_at}=runs/there"]
     if stage == "evaluate_continuation":
         words += ["latte=runs/latte", "clips=data/clips"]
+    if stage == "evaluate_effect":
+        words += ["control=runs/twin", "clips=data/clips"]
+    if stage == "add_camera_motion":
+        words = ["run=runs/here", "train=data/train", "held_out=data/held_out"]
     _, config = program.load(ROOT / "shared" / f"{stage}.yaml", words)
     assert program.resolved(config)["stage"] == stage
 

@@ -1,7 +1,7 @@
 """Held-out clips: the same pixels every time, no random crop."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -120,6 +120,33 @@ class HeldOutClips(FixedClips):
             key=sample.key,
             source=sample.source,
             label=sample.label if self.classes else None,
+        )
+
+
+class CroppedClips(HeldOutClips):
+    """Base of seeded crops of other clips, at their shape; each clip occurs ``per_clip`` times."""
+
+    def __init__(self, clips: HeldOutClips, *, per_clip: int = 1) -> None:
+        frames, height, width, _ = clips.shape
+        super().__init__(
+            clips.index,
+            np.tile(clips._chosen, per_clip),
+            frames=frames,
+            height=height,
+            width=width,
+            stride=clips._stride,
+            fps=clips._fps,
+        )
+
+    def uncropped(self, i: int, choose: Callable[[int], int]) -> Frames:
+        """Clip ``i`` at full size. ``choose`` picks its start from the number of possible ones."""
+        return read_clip(
+            self.index,
+            int(self._chosen[i]),
+            frames=self.shape[0],
+            stride=self._stride,
+            fps=self._fps,
+            choose=choose,
         )
 
 

@@ -5,8 +5,7 @@ from dataclasses import replace
 import numpy as np
 
 from pvvae import seeding
-from pvvae.data.held_out import HeldOutClips
-from pvvae.data.shards.clip import read_clip
+from pvvae.data.held_out import CroppedClips, HeldOutClips
 from pvvae.data.video.camera_motion import write_between
 from pvvae.data.video.crops import Crop
 from pvvae.data.video.video import Frames
@@ -17,7 +16,7 @@ VERTICAL = 0.75
 """Largest vertical speed, relative to the horizontal one."""
 
 
-class PannedCrops(HeldOutClips):
+class PannedCrops(CroppedClips):
     """A crop of each clip that passes the frame's centre at a constant, seeded velocity."""
 
     def __init__(self, clips: HeldOutClips, *, speed: float, seed: int) -> None:
@@ -29,16 +28,7 @@ class PannedCrops(HeldOutClips):
                 and lowered where the crop would leave the frame.
             seed: of all draws.
         """
-        frames, height, width, _ = clips.shape
-        super().__init__(
-            clips.index,
-            clips._chosen,
-            frames=frames,
-            height=height,
-            width=width,
-            stride=clips._stride,
-            fps=clips._fps,
-        )
+        super().__init__(clips)
         self._speed, self._seed = speed, seed
 
     def frames(self, i: int) -> Frames:
@@ -46,14 +36,7 @@ class PannedCrops(HeldOutClips):
         frames, height, width, _ = self.shape
         generator = seeding.numpy_generator(self._seed, "pan", i)
         velocity = self._speed * generator.uniform(-1, 1, 2) * (1, VERTICAL)
-        clip = read_clip(
-            self.index,
-            int(self._chosen[i]),
-            frames=frames,
-            stride=self._stride,
-            fps=self._fps,
-            choose=lambda starts: int(generator.integers(starts)),
-        )
+        clip = self.uncropped(i, lambda starts: int(generator.integers(starts)))
         centre = Crop(height=height, width=width, scale=SCALE, where=self.sample(i).key)
         left, top, right, _ = centre.box(*clip.shape[1:3])
         travel = velocity * (frames - 1) * (right - left) / width  # in pixels of the source

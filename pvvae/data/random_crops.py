@@ -3,14 +3,13 @@
 import numpy as np
 
 from pvvae import seeding
-from pvvae.data.held_out import HeldOutClips
-from pvvae.data.shards.clip import read_clip
+from pvvae.data.held_out import CroppedClips, HeldOutClips
 from pvvae.data.video.camera_motion import write_moving
 from pvvae.data.video.crops import Crop
 from pvvae.data.video.video import Frames
 
 
-class RandomCrops(HeldOutClips):
+class RandomCrops(CroppedClips):
     """One crop of each clip, then a second one, and so on. Each depends on its number and seed."""
 
     def __init__(
@@ -33,16 +32,7 @@ class RandomCrops(HeldOutClips):
             flips: whether half of the crops are mirrored.
             seed: of all draws.
         """
-        frames, height, width, _ = clips.shape
-        super().__init__(
-            clips.index,
-            np.tile(clips._chosen, per_clip),
-            frames=frames,
-            height=height,
-            width=width,
-            stride=clips._stride,
-            fps=clips._fps,
-        )
+        super().__init__(clips, per_clip=per_clip)
         self._min_scale, self._camera_motion = min_scale, camera_motion
         self._flips, self._seed = flips, seed
 
@@ -59,14 +49,7 @@ class RandomCrops(HeldOutClips):
             top=top,
             where=self.sample(i).key,
         )
-        clip = read_clip(
-            self.index,
-            int(self._chosen[i]),
-            frames=frames,
-            stride=self._stride,
-            fps=self._fps,
-            choose=lambda starts: int(begin * starts),
-        )
+        clip = self.uncropped(i, lambda starts: int(begin * starts))
         out, mirrored = np.empty(self.shape, np.uint8), self._flips and flip < 0.5
         if motion < self._camera_motion and frames > 1:
             write_moving(clip, out, crop=crop, generator=generator, mirrored=mirrored)

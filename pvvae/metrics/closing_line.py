@@ -15,6 +15,7 @@ HEADLINES = {
     "reconstruction": ("psnr", "pca_psnr", "ssim", "lpips", "rfvd"),
     "generation": ("fvd", "kvd", "is_c3d_ucf101"),
     "continuation": ("motion_explained", "fvd", "frozen_fvd"),
+    "effect": ("psnr_lost", "moving_error_ratio", "linear_share"),
     "scenes": ("psnr", "moving_predicted_mse"),
     "shape_futures": ("moving_predicted_mse",),
     "shapes": ("right_way",),
@@ -24,7 +25,6 @@ HEADLINES = {
 """The scores to print for each kind of evaluation; results.json has all of them."""
 _SCORES = {
     **SCORES,
-    "motion_explained": ScoreEntry(label="motion explained", form=".2f"),
     "frozen_fvd": ScoreEntry(label="FVD of a frozen frame", form=SCORES["fvd"].form),
     "moving_predicted_mse": ScoreEntry(label="prediction MSE on moving pixels", form=".3g"),
     "right_way": ScoreEntry(label="samples that move in the requested direction:", form=".0%"),
@@ -41,12 +41,13 @@ def closing_line(folder: Path) -> str:
 def _result(lines: Sequence[Line], folder: Path) -> tuple[str, Path]:
     last = lines[-1]
     match last["kind"]:
-        case "train" | "held_out":
+        case "train" | "held_out" | "best":
             return _training(lines), folder
-        case "latents":
+        case "latents" | "crops":
             names = {"train": "training", "held_out": "held-out"}
             counts = [f"{line['clips']:,} {names[line['split']]}" for line in lines]
-            return f"encoded {' and '.join(counts)} clips", folder
+            verb = "encoded" if last["kind"] == "latents" else "stored"
+            return f"{verb} {' and '.join(counts)} clips", folder
         case "samples":
             shown = folder / "samples"  # missing with `formats: []`
             where = shown if shown.exists() else folder / "clips"

@@ -97,6 +97,9 @@ SCORES: Mapping[str, ScoreEntry] = {
     "psnr_over_pca": ScoreEntry(
         label="PSNR over the PCA", unit="dB", better="higher", form="+.2f", parts=("psnr",)
     ),
+    "motion_explained": ScoreEntry(label="motion explained", better="higher", form=".2f"),
+    "psnr_lost": ScoreEntry(label="PSNR lost", unit="dB", better="lower", form="+.2f"),
+    "linear_share": ScoreEntry(label="Share of latents linear in the control's", form=".3f"),
     "seam_ratio": ScoreEntry(label="Seam ratio", form=".2f", parts=("psnr",)),
     "moving_error_ratio": ScoreEntry(
         label="Error on moving pixels over the best blur's",

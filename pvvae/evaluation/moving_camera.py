@@ -1,0 +1,78 @@
+"""Base of the evaluations that can add camera motion to their held-out clips."""
+
+from dataclasses import dataclass
+from typing import Annotated, Any
+
+from arch.ranges import Range, Several, Share, Weight
+from pvvae.data.clips import HeldOutClips, held_out_clips
+from pvvae.data.panned_crops import PannedCrops
+from pvvae.data.random_crops import RandomCrops
+from pvvae.errors import ConfigError
+from pvvae.run.run import RunConfig
+
+
+@dataclass(frozen=True, kw_only=True)
+class MovingCameraConfig(RunConfig):
+    """Held-out clips and their camera motion, which are the same for every model and seed."""
+
+    clips: str
+    """Shards of held-out clips, which are taken evenly from all videos."""
+    num: Several = 512
+    """Number of clips."""
+    camera_motion: Share = 0.0
+    """Share of the clips that get a pan and a zoom, as with ``data.camera_motion``. Above 0, all
+    clips are random crops, the same ones in every run."""
+    min_scale: Annotated[float, Range(0.0, 1.0, above=True)] = 0.7
+    """Smallest side of such a crop, relative to the largest that fits."""
+    pan_speed: Weight = 0.0
+    """Instead of ``camera_motion``: every clip gets a straight pan of up to this many pixels a
+    frame. 0 adds none."""
+
+    def check_camera(self) -> None:
+        """Refuse two kinds of camera motion at once."""
+        if self.pan_speed and self.camera_motion:
+            raise ConfigError("pan_speed: camera_motion moves the camera too; set one of them to 0")
+
+    @property
+    def camera_protocol(self) -> dict[str, Any]:
+        """The camera motion, for results.json; empty without any."""
+        if self.camera_motion:
+            return {"camera_motion": {"share": self.camera_motion, "min_scale": self.min_scale}}
+        return {"pan_speed": self.pan_speed} if self.pan_speed else {}
+
+    def open_clips(
+        self, size: tuple[int, int, int], *, stride: int = 1, fps: float | None = None
+    ) -> HeldOutClips:
+        """The ``num`` clips of ``size`` (frames, height, width).
+
+        Raises:
+            ConfigError: if the folder has fewer.
+        """
+        frames, height, width = size
+        clips = held_out_clips(
+            self.clips,
+            frames=frames,
+            height=height,
+            width=width,
+            limit=self.num,
+            stride=stride,
+            fps=fps,
+            seed=0,  # from anywhere in each video, and the same for every run
+        )
+        if len(clips) < self.num:
+            raise ConfigError(
+                f"clips: {self.clips} has {len(clips)} clips, num asks for {self.num}; set "
+                f"num={len(clips)} or fewer"
+            )
+        if self.pan_speed:
+            return PannedCrops(clips, speed=self.pan_speed, seed=0)
+        if not self.camera_motion:
+            return clips
+        return RandomCrops(
+            clips,
+            per_clip=1,
+            min_scale=self.min_scale,
+            camera_motion=self.camera_motion,
+            flips=False,
+            seed=0,
+        )

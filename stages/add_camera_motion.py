@@ -1,0 +1,80 @@
+"""Store crops of a data set under a camera that pans and zooms, as a data set of their own."""
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Annotated
+
+from arch.ranges import Count, Range, Share, Workers
+from pvvae import distributed
+from pvvae.config import check_ranges
+from pvvae.data.clip_shape import ClipShape
+from pvvae.data.crop_shards import crop_parts, index_crops, write_crops
+from pvvae.data.held_out import HeldOutClips, held_out_clips
+from pvvae.data.random_crops import RandomCrops
+from pvvae.pretrained.trained_clips import say_if_validated_on_training
+from pvvae.run.resumable_items import ResumableItems
+from pvvae.run.run import Run, RunConfig
+
+
+@dataclass(frozen=True, kw_only=True)
+class Config(ClipShape, RunConfig):
+    """Each clip gives one random crop, which is stored uncompressed."""
+
+    train: str
+    """Shards of the training clips."""
+    held_out: str
+    """Shards of the held-out clips."""
+    num: Count | None = None
+    """Maximum number of training clips, taken evenly from the videos; null takes all."""
+    num_held_out: Count | None = None
+    """The same for the held-out clips."""
+    min_scale: Annotated[float, Range(0.0, 1.0, above=True)] = 0.7
+    """Smallest side of a crop, relative to the largest that fits."""
+    camera_motion: Share = 1.0
+    """Share of the crops that pan and zoom, as with ``data.camera_motion``."""
+    workers: Workers = 0
+    """Video decoding workers per process; 0 decodes in the process itself."""
+
+    def __post_init__(self) -> None:
+        check_ranges(self)
+
+    def check(self, processes: int) -> None:
+        self.splits()
+
+    def splits(self) -> dict[str, HeldOutClips]:
+        """The crops of both folders."""
+        folders = {"train": (self.train, self.num), "held_out": (self.held_out, self.num_held_out)}
+        size = {"frames": self.frames, "height": self.height, "width": self.width}
+        return {
+            name: RandomCrops(
+                held_out_clips(folder, **size, limit=limit, partly=True, seed=self.seed),
+                per_clip=1,
+                min_scale=self.min_scale,
+                camera_motion=self.camera_motion,
+                flips=False,
+                seed=self.seed + (name == "held_out"),  # or clip i of both would move alike
+            )
+            for name, (folder, limit) in folders.items()
+        }
+
+
+def run(config: Config) -> None:
+    """Write the shards that are still missing, into RUN/train and RUN/held_out."""
+    record = Run(config, stage="add_camera_motion")
+    if record.finished:
+        return
+    splits = config.splits()
+    parts = {name: crop_parts(clips, Path(config.run, name)) for name, clips in splits.items()}
+    tars = [(name, path, part) for name in splits for path, part in parts[name].items()]
+    missing = ResumableItems(record, tars, kept=lambda t: t[1].exists(), clips=lambda t: len(t[2]))
+    for name, path, part in missing:
+        write_crops(splits[name], path, part, workers=config.workers)
+    if distributed.is_main():
+        settings = {"camera_motion": config.camera_motion, "min_scale": config.min_scale}
+        for name, clips in splits.items():
+            index_crops(clips, list(parts[name]), settings | {"seed": config.seed})
+    say_if_validated_on_training(config)
+    counts = {name: len(clips) for name, clips in splits.items()}
+    lines = [{"split": name, "clips": count, "times": {}} for name, count in counts.items()]
+    record.write_metrics([{"step": 0, "kind": "crops"} | line for line in lines])
+    record.finish(dict(counts))

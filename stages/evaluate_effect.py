@@ -1,0 +1,112 @@
+"""Whether a change to a VAE took effect: its PSNR, prediction and latents beside a control's."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import torch
+from torch import Tensor
+
+from arch.ranges import Count
+from pvvae import distributed
+from pvvae.config import check_ranges
+from pvvae.data.clip_shape import ClipShape
+from pvvae.data.clips import to_pixels
+from pvvae.data.loading.ahead import read_all
+from pvvae.data.video.pixels import in_8_bits
+from pvvae.denoiser.rollout import check_continued, frames_of
+from pvvae.evaluation.moving_camera import MovingCameraConfig
+from pvvae.evaluation.stage import finish_with_results
+from pvvae.metrics.intervals import mean_interval
+from pvvae.metrics.linear_share import linear_share, moment_matrices
+from pvvae.metrics.moving_error import moving_errors
+from pvvae.metrics.per_frame import to_unit
+from pvvae.metrics.pooled_ratio import pooled_ratio
+from pvvae.metrics.psnr import frame_psnr
+from pvvae.metrics.results import Results, Value
+from pvvae.model import PredictiveVAE
+from pvvae.pretrained.trained_clips import say_if_trained_on
+from pvvae.pretrained.vae_source import open_vae
+from pvvae.run.item_results import ItemResults, ItemRow
+from pvvae.run.resumable_items import ResumableItems
+from pvvae.run.run import Run
+
+
+@dataclass(frozen=True, kw_only=True)
+class Config(ClipShape, MovingCameraConfig):
+    """Two VAEs, and the clips on which they are compared."""
+
+    vae: str
+    """Run, export or ``box:NAME`` of the VAE with the change."""
+    control: str
+    """The VAE without it."""
+    known: Count = 2
+    """Groups of frames from which ``vae`` predicts."""
+
+    def __post_init__(self) -> None:
+        check_ranges(self)
+        self.check_camera()
+
+
+def run(config: Config) -> None:
+    """Measure, and write RUN/results.json."""
+    record = Run(config, stage="evaluate_effect")
+    if record.finished:
+        return
+    device = distributed.device()
+    vae, control = (open_vae(source).to(device) for source in (config.vae, config.control))
+    config.grid(control.backbone)
+    check_continued(config.known, vae.backbone, groups=config.grid(vae.backbone)[0])
+    clips = config.open_clips((config.frames, config.height, config.width))
+    say_if_trained_on(config.clips, key="clips", models=[config.vae, config.control])
+    kept = ItemResults(record.folder / "measured")
+    for number in ResumableItems(record, range(config.num), kept=kept.has):
+        (clip,) = read_all(clips, [number], workers=0)
+        x = to_pixels(clip.frames).to(device)
+        kept.keep(number, _row(vae, control, x, config, number))
+    results = Results(
+        metrics=_metrics(kept.rows(range(config.num)), control, seed=config.seed),
+        protocol={
+            "size": "x".join(map(str, clips.shape[:3])),
+            "observed": frames_of(config.known, vae.backbone),
+            **config.camera_protocol,
+        },
+        counts={"clips": config.num},
+        seeds={"intervals": config.seed, "pad": config.seed},
+    )
+    finish_with_results(record, results, kind="effect", done={"clips": config.num})
+    kept.discard()
+
+
+@torch.inference_mode()
+def _row(
+    vae: PredictiveVAE, control: PredictiveVAE, x: Tensor, config: Config, number: int
+) -> ItemRow:
+    """Measurements of one clip (1, 3, T, H, W)."""
+    real, row, latents = to_unit(x), {}, []
+    for name, backbone in (("control_psnr", control.backbone), ("psnr", vae.backbone)):
+        latents.append(backbone.encode(x).mean)
+        row[name] = frame_psnr(to_unit(in_8_bits(backbone.decode(latents[-1]))), real).mean(1)
+    if latents[0].shape[2:] == latents[1].shape[2:]:
+        row["moments"] = moment_matrices(*latents)
+    noise = vae.draw_pad(x, seed=config.seed, clips=[number])
+    predicted = in_8_bits(vae(x, latents[1].shape[2] - config.known, pad_noise=noise)[0])
+    observed = frames_of(config.known, vae.backbone)
+    row["moving"] = moving_errors(to_unit(predicted), real, observed=observed)[None]
+    return {name: values.cpu() for name, values in row.items()}
+
+
+def _metrics(rows: Sequence[ItemRow], control: PredictiveVAE, *, seed: int) -> dict[str, Value]:
+    joined = {name: torch.cat([row[name] for row in rows]) for name in rows[0]}
+    psnr = {"psnr": joined["psnr"], "psnr_lost": joined["control_psnr"] - joined["psnr"]}
+    metrics = {
+        name: Value(value=float(values.double().mean()), interval=mean_interval(values, seed=seed))
+        for name, values in psnr.items()
+    }
+    still = Value(value=None, note="nothing moves in these clips; set camera_motion=1")
+    metrics["moving_error_ratio"] = pooled_ratio(joined["moving"], seed=seed) or still
+    metrics["linear_share"] = Value(value=None, note="the two VAEs have different latent grids")
+    if "moments" in joined:
+        share = linear_share(joined["moments"], source_channels=control.backbone.latent_channels)
+        constant = Value(value=None, note="the latents are the same for all clips")
+        metrics["linear_share"] = constant if share is None else Value(value=share)
+    return metrics
