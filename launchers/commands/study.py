@@ -105,6 +105,7 @@ def _study(arguments: argparse.Namespace) -> int:
         return _slurm(asked, arguments)
     print("\n".join(plan_lines(asked, commands=arguments.dry_run)), flush=True)
     if arguments.dry_run:
+        _say_cluster_estimate(asked)
         arguments.made, arguments.then = "nothing was run", ("pvvae study {file}",)
         return 0
     claim_folder(
@@ -117,6 +118,14 @@ def _study(arguments: argparse.Namespace) -> int:
     if arguments.report:
         return _report(asked)
     return _run(_fresh(asked, arguments), asked, arguments)
+
+
+def _say_cluster_estimate(asked: "StudyRequest") -> None:
+    """Print jobs and GPU-hours as a shell comment, if the study asks Slurm for GPUs."""
+    if any(key.startswith(("gpus", "gres")) for key in asked.study.slurm):
+        from launchers.studies.gpu_hours import cluster_estimate
+
+        print(f"# {cluster_estimate(asked)}")
 
 
 def _shortcomings(asked: "StudyRequest", *, pilot: bool) -> list[str]:
@@ -205,6 +214,7 @@ def _slurm(asked: "StudyRequest", arguments: argparse.Namespace) -> int:
 
     if arguments.dry_run:
         print("\n".join(arrays.script(asked)))
+        _say_cluster_estimate(asked)
         arguments.made = ""  # a script, and nothing else
     else:
         arrays.submit(_fresh(asked, arguments))

@@ -6,7 +6,7 @@ from dataclasses import asdict
 from typing import Any
 
 from pvvae.report.formats.csv import csv_table
-from pvvae.report.study.tables import DATA, state_of
+from pvvae.report.study.tables import data_columns, state_of
 from pvvae.study.answers.analysis import Analysis
 from pvvae.study.answers.cost_comparison import COSTS
 from pvvae.study.outcomes import Outcome, arm_name, plain_outcome
@@ -60,7 +60,8 @@ def _plain_relation(analysis: Analysis) -> dict[str, Any] | None:
 def runs_csv(analysis: Analysis) -> str:
     """A line a run, with whatever is known of it."""
     factors, measures = list(analysis.study.factors), list(analysis.study.measures)
-    head = [*factors, "seed", "state", *measures, *DATA, *COSTS, "machine", "why"]
+    data = data_columns(analysis)
+    head = [*factors, "seed", "state", *measures, *data, *COSTS, "machine", "why"]
     rows: list[Sequence[object]] = [head]
     for cell in analysis.cells:
         for outcome in _all(cell.outcomes):
@@ -71,7 +72,7 @@ def runs_csv(analysis: Analysis) -> str:
                     outcome.seed,
                     state_of(outcome),
                     *(outcome.values.get(name, "") for name in measures),
-                    *(outcome.data.get(name, "") for name in DATA),
+                    *(outcome.data.get(name, "") for name in data),
                     *(outcome.costs.get(name, "") for name in COSTS),
                     outcome.machine,
                     why,

@@ -19,6 +19,7 @@ from pvvae.report.study.scaling_plots import scaling_plots
 from pvvae.report.study.tables import changes_grid, means_grid, runs_grid
 from pvvae.study.answers.analysis import Analysis, analyse
 from pvvae.study.answers.controls import control_warnings
+from pvvae.study.answers.weak_rows import weak_row_warnings
 from pvvae.study.outcomes import Outcome, arm_name
 from pvvae.study.spec.study import Study
 from pvvae.study.statistics.equal_cost import HOURS, time_of_curves
@@ -42,9 +43,9 @@ REMARKS = {
 }
 """Below the head of each section."""
 
-HEADER = """<div class="lead">{% if analysis.sentences %}<ul class="answers">
-{% for sentence in analysis.sentences %}<li>{{ sentence | printed | safe }}</li>{% endfor %}</ul>
-{% endif %}{% if analysis.study.note %}
+HEADER = """<div class="lead">{% if analysis.opening %}<ul class="answers">
+{% for sentence in analysis.opening %}<li>{{ sentence | printed | safe }}</li>{% endfor %}</ul>
+{% endif %}{{ plot | safe }}{% if analysis.study.note %}
 <p>{{ analysis.study.note | printed | safe }}</p>{% endif %}</div>
 {% for warning in warnings %}<p class="notice">{{ warning | printed | safe }}</p>{% endfor %}
 <p class="{{ 'caption' if analysis.whole else 'notice' }}">{{ analysis.standing }}</p>"""
@@ -117,7 +118,8 @@ def write_study_page(
 
 def _page(analysis: Analysis, plots: dict[str, list[Plot]]) -> str:
     study = analysis.study
-    changes = changes_grid(analysis)
+    changes, first = changes_grid(analysis), _first_plot(analysis, plots)
+    plots = {key: [plot for plot in row if plot not in first] for key, row in plots.items()}
     sections = [
         Section(
             key="table",
@@ -125,6 +127,7 @@ def _page(analysis: Analysis, plots: dict[str, list[Plot]]) -> str:
             lead=REMARKS["means"],
             body=_grid(means_grid(analysis)) + _listed(remarks(analysis)),
         ),
+        Section(key="details", head="Details", body=_listed(analysis.details)),
         Section(
             key="law",
             head="Scaling",
@@ -168,7 +171,7 @@ def _page(analysis: Analysis, plots: dict[str, list[Plot]]) -> str:
         title=study.title,
         over="Study",
         heading=study.title,
-        header=_header(analysis),
+        header=_header(analysis, first),
     )
 
 
@@ -178,9 +181,20 @@ def _is_over_hours(analysis: Analysis) -> bool:
     return any(time_of_curves(analysis.cells, measure) in HOURS for measure in columns)
 
 
-def _header(analysis: Analysis) -> str:
-    style = added_style(analysis.num_colours)
-    return style + _html(HEADER, analysis=analysis, warnings=control_warnings(analysis))
+def _first_plot(analysis: Analysis, plots: dict[str, list[Plot]]) -> list[Plot]:
+    """The one plot of a study's summary; none without a summary, or before the first outcome."""
+    answer = analysis.study.answer
+    paired = [plot for plot in plots["paired"] if plot.name == f"paired-{answer.y}"]
+    return [*plots["law"], *plots["relation"], *paired][:1] if answer.summary else []
+
+
+def _warnings(analysis: Analysis) -> list[str]:
+    return [*weak_row_warnings(analysis), *control_warnings(analysis)]
+
+
+def _header(analysis: Analysis, first: Sequence[Plot]) -> str:
+    header = _html(HEADER, analysis=analysis, plot=_row(first, "one"), warnings=_warnings(analysis))
+    return added_style(analysis.num_colours) + header
 
 
 def _runs(analysis: Analysis) -> str:
@@ -213,15 +227,22 @@ def _listed(sentences: Sequence[str]) -> str:
     return _html(CAPTIONS, sentences=sentences)
 
 
+def _bullets(sentences: Sequence[str]) -> str:
+    return "\n".join(f"- {paragraph(sentence)}" for sentence in sentences)
+
+
 def markdown_page(analysis: Analysis) -> str:
     """Answer, tables, runs, and the command."""
     study = analysis.study
     title = re.sub(r"#(?=#*$)", r"\\#", escaped(study.title))
-    parts = [f"# {title}", "\n".join(map(paragraph, study.note.splitlines()))]
-    parts.append("\n".join(f"- {paragraph(sentence)}" for sentence in analysis.sentences))
-    parts += map(paragraph, control_warnings(analysis))
+    note = "\n".join(map(paragraph, study.note.splitlines()))
+    opening = _bullets(analysis.opening)
+    parts = [f"# {title}", *((opening, note) if study.answer.summary else (note, opening))]
+    parts += map(paragraph, _warnings(analysis))
     parts += [escaped(analysis.standing), "## Table", REMARKS["means"]]
     parts += [markdown_table(means_grid(analysis)), *map(escaped, remarks(analysis))]
+    if analysis.details:
+        parts += ["## Details", _bullets(analysis.details)]
     changes = changes_grid(analysis)
     if changes is not None:
         parts += ["## Changes", REMARKS["changes"], markdown_table(changes)]

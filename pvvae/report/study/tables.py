@@ -24,12 +24,17 @@ PAPER = (
 )
 
 
+def data_columns(analysis: Analysis) -> dict[str, str]:
+    """``DATA``, and the source videos where a study counts them."""
+    return DATA | ({"videos": "Source videos"} if analysis.study.answer.x == "videos" else {})
+
+
 def means_grid(analysis: Analysis) -> Grid:
     """A row an arm: the mean over seeds of every measure with Student's 95% interval."""
     study, notes = analysis.study, Footnotes()
     unmeasured = [cost for cost in COSTS if not _is_measured(cost, analysis)]
     costs = _known(analysis.cells, unmeasured, lambda outcome: outcome.costs)
-    data = _known(analysis.cells, tuple(DATA), lambda outcome: outcome.data)
+    data = _known(analysis.cells, tuple(data_columns(analysis)), lambda outcome: outcome.data)
     controls = measured_controls(analysis)
     columns = (*study.columns, *controls)
     places = {m.name: _places(m, analysis.cells) for m in columns}
@@ -40,7 +45,7 @@ def means_grid(analysis: Analysis) -> Grid:
         slots += [_cost(cell, cost, study.costs.get(cost)) for cost in costs]
         slots += [_plain(_each(cell, lambda outcome: outcome.data, key)) for key in data]
         lines.append(Line(slots=tuple(slots)))
-    titles = [*(title(cost) for cost in costs), *(DATA[key] for key in data)]
+    titles = [*(title(cost) for cost in costs), *(data_columns(analysis)[key] for key in data)]
     return Grid(
         title="",
         groups=(),
@@ -171,7 +176,9 @@ def _head(measure: Measure) -> Slot:
 
 def _mean(cell: Condition, measure: Measure, places: int, notes: Footnotes) -> Slot:
     values = list(cell.values(measure.name).values())
-    marks = notes.marks([f"{cell.name}: {gap}" for gap in cell.gaps(measure)])
+    # An optional value of a log belongs to another kind of stage, so its absence needs no note.
+    expected = values or not (measure.optional and measure.of and cell.sound)
+    marks = notes.marks([f"{cell.name}: {gap}" for gap in cell.gaps(measure) if expected])
     if not values:
         return Slot(text=ABSENT, marks=marks)
     mean, interval = mean_with_interval(np.array(values))

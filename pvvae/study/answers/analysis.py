@@ -16,6 +16,7 @@ from pvvae.study.answers.scaling_sentences import (
     law_sentences,
     repetition_sentence,
 )
+from pvvae.study.answers.scaling_summary import summary_lines
 from pvvae.study.cells import Condition, cells_of, foreign
 from pvvae.study.outcomes import Outcome
 from pvvae.study.spec.study import Study
@@ -29,6 +30,7 @@ from pvvae.study.statistics.scaling import (
 
 COLOURS = 240
 """Number of colours that the report's plots can refer to."""
+SUMMARY_LINES = 5
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -71,6 +73,25 @@ class Analysis:
             *(compared.sentence for compared in self.compared),
             *([self.related.sentence] if self.related else []),
         ]
+
+    @property
+    def opening(self) -> list[str]:
+        """The sentences at the top of the page: all of them, or the study's summary."""
+        if not self.study.answer.summary:
+            return self.sentences
+        found = self.laws.found if self.laws else {}
+        curves = [summary_lines(name, law, self.study, self.cells) for name, law in found.items()]
+        # Every curve gets its first line; the remaining room goes to the first curves.
+        ranked = [lines[0] for lines in curves] + [line for lines in curves for line in lines[1:]]
+        kept = set(ranked[:SUMMARY_LINES])
+        lines = [line for lines in curves for line in lines if line in kept]
+        return lines or self.sentences[:SUMMARY_LINES]
+
+    @property
+    def details(self) -> list[str]:
+        """The sentences that the opening leaves out."""
+        opening = self.opening
+        return [sentence for sentence in self.sentences if sentence not in opening]
 
     def colour(self, cell: Condition) -> int:
         """Number of a cell's colour: of its own, or in a study of sizes of its curve."""
@@ -167,7 +188,9 @@ def _laws(study: Study, cells: Sequence[Condition]) -> ScalingAnswer:
     sentences: list[str] = []
     for name, runs in groups.items():
         try:
-            found[name] = measure_scaling(runs)
+            found[name] = measure_scaling(
+                runs, allow_pure=answer.summary, target=answer.targets.get(name)
+            )
             sentences.append(" ".join(law_sentences(name, found[name], loss=label, size=size)))
         except ConfigError as error:
             sentences.append(f"{name}: {error}.")

@@ -15,6 +15,8 @@ from pvvae.study.statistics.effects import Effect, P, paired_effect
 
 DIFFERENCES = ("dB", "%")
 """Units that are ratios already: what changes them is a difference, not a share."""
+SHARES = ("motion_explained", "linear_share")
+"""Endings of the metrics for which the same holds."""
 
 Verdict = Literal["better", "worse", "no effect", "open"]
 
@@ -106,7 +108,8 @@ def effect_of(
 ) -> Effect | None:
     """The paired effect, as a share wherever that means something; None without a common seed."""
     positive = all(value > 0 for value in (*values.values(), *others.values()))
-    return paired_effect(values, others, relative=positive and measure.unit not in DIFFERENCES)
+    is_ratio = measure.unit in DIFFERENCES or measure.value.endswith(SHARES)
+    return paired_effect(values, others, relative=positive and not is_ratio)
 
 
 def sentence_of(

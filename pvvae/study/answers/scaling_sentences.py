@@ -52,9 +52,12 @@ def _verdict(name: str, found: Scaling, loss: str, size: str) -> str:
 
 
 def _law(found: Scaling) -> str:
-    ends, form = found.intervals, _form(found.floor + found.scale)
-    exponent = f"β = {found.exponent:.2f}{_interval(ends.exponent if ends else None, '.2f')}"
-    floor = f"E = {found.floor:{form}}{_interval(ends.floor if ends else None, form)}"
+    ends, form = found.intervals, loss_format(found.floor + found.scale)
+    exponent = f"β = {found.exponent:.2f}{interval_text(ends.exponent if ends else None, '.2f')}"
+    floor = f"E = {found.floor:{form}}{interval_text(ends.floor if ends else None, form)}"
+    if found.pure:
+        law = f"{found.scale:{form}} · (D / {found.smallest:,.0f})^−{found.exponent:.2f}"
+        return f"It falls as {law}: {exponent}. No floor shows, so the law is fitted without one."
     law = f"{found.floor:{form}} + {found.scale:{form}} · (D / {found.smallest:,.0f})^−"
     return f"It falls as {law}{found.exponent:.2f}: {exponent}, {floor}. {_floor(found.rivals)}"
 
@@ -70,11 +73,11 @@ def _floor(rivals: Rivals) -> str:
 
 def _forecast(forecast: Forecast) -> str:
     repeated = abs(forecast.repeated / forecast.measured - 1)
-    form = _form(forecast.measured)
+    form = loss_format(forecast.measured)
     way = "too high" if forecast.error > 0 else "too low"
     return (
         f"Its smaller sizes forecast {forecast.predicted:{form}}"
-        f"{_interval(forecast.interval, form)} at {forecast.size:,.0f}, measured is "
+        f"{interval_text(forecast.interval, form)} at {forecast.size:,.0f}, measured is "
         f"{forecast.measured:{form}}: {abs(forecast.error):.1%} {way}, where repeating the size "
         f"before is {repeated:.1%} off."
     )
@@ -95,7 +98,7 @@ def difference_sentence(
         who = " and ".join(degenerate)
         what = f"{who} {'is' if len(degenerate) == 1 else 'are'} degenerate"
         return f"Exponents of {one} and {other} cannot be compared: {what}."
-    size = f"{difference.value:+.2f}{_interval(difference.interval, '+.2f')}"
+    size = f"{difference.value:+.2f}{interval_text(difference.interval, '+.2f')}"
     runs = f"β differs by {size}, {difference.pairs} pairs of runs"
     if difference.interval is None or difference.interval[0] <= 0 <= difference.interval[1]:
         return plain_minus(f"{other} and {one}: no difference in scaling seen ({runs}).")
@@ -127,10 +130,11 @@ def repetition_sentence(found: Sequence[Repetition], *, size: str) -> str:
     )
 
 
-def _form(loss: float) -> str:
+def loss_format(loss: float) -> str:
     """The format of losses of about this size: 22,110, not 2.211e+04."""
     return ",.0f" if abs(loss) >= 1000 else ".4g"
 
 
-def _interval(ends: ConfidenceInterval | None, form: str) -> str:
+def interval_text(ends: ConfidenceInterval | None, form: str) -> str:
+    """An interval in brackets after a space; empty without one."""
     return "" if ends is None else f" [{ends[0]:{form}}, {ends[1]:{form}}]"

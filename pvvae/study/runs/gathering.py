@@ -142,7 +142,7 @@ def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> 
         values=values | _controls(study, cell),
         data={} if study.data is None else _data(cell.runs[study.data]),
         costs=costs,
-        curves={name: _curve(m, cell) for name, m in study.measures.items() if m.of is not None},
+        curves={name: _curve(m, cell) for name, m in measures.items() if m.of is not None},
         hours={
             name: found
             for name, m in study.measures.items()
@@ -224,9 +224,11 @@ def _times(study: Study, cell: Trial) -> dict[str, dict[str, float]]:
 
 
 def _lacks(measure: MeasureEntry, cell: Trial) -> bool:
-    """Whether an optional measure is not in its stage's results.json."""
+    """Whether an optional measure is not among its stage's results."""
+    if measure.of is not None:
+        return measure.optional and not _curve(measure, cell)
     path = cell.runs[measure.stage].folder / RESULTS
-    if not measure.optional or measure.of is not None or not path.is_file():
+    if not measure.optional or not path.is_file():
         return False
     return _at(_results(path), measure.value) is None
 
@@ -252,10 +254,13 @@ def _at(plain: Mapping[str, Any], value: str) -> Any:
 
 def _curve(reading: ValueReference, cell: Trial) -> tuple[Point, ...]:
     lines = read_metrics(cell.runs[reading.stage].folder, reading.of)
+    name = reading.value
+    if reading.fallback and not any(name in line for line in lines):
+        name = reading.fallback
     return tuple(
-        (float(line["step"]), float(line[reading.value]))
+        (float(line["step"]), float(line[name]))
         for line in lines
-        if isinstance(line.get(reading.value), int | float)
+        if isinstance(line.get(name), int | float)
     )
 
 
@@ -277,6 +282,6 @@ def _data(task: Task) -> dict[str, float]:
     found = {"steps": float(task.plain["steps"])} if "steps" in task.plain else {}
     path = task.folder / "data.json"
     said = read_object(path) if path.is_file() else {}
-    named = ("unique_samples", "epochs")
+    named = ("unique_samples", "epochs", "steps", "videos", "at_limit")
     with expected_form(path):
         return found | {name: float(said[name]) for name in named if name in said}

@@ -11,7 +11,7 @@ from pvvae.study.spec.declared import DeclaredStudy
 from pvvae.study.spec.entries import ClaimEntry, StageEntry
 from pvvae.study.spec.references import known, references
 
-DATA = ("unique_samples", "epochs", "steps")
+DATA = ("unique_samples", "epochs", "steps", "videos")
 """Keys of an outcome's ``data``."""
 MOST_CELLS, MOST_TRIALS = 10_000, 100_000
 """Cells of a study, and cells times seeds. Ours: hundreds of times those of any shipped study."""
@@ -182,6 +182,10 @@ def _check_answer(study: DeclaredStudy) -> None:
         known(answer.y, study.measures, "measure")
     if answer.by:
         known(answer.by, study.factors, "factor")
+    if answer.summary and not answer.y:
+        raise ConfigError("summary: needs a measure to plot; name it as y")
+    for curve in answer.targets:
+        known(curve, filter(None, dict.fromkeys(map(answer.curve_of, study.arms))), "curve")
     costs = (*study.costs, "seconds", "flops")
     if answer.kind == "pareto" and answer.x:  # without it, all known costs are drawn
         known(answer.x, costs, "cost")

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
+from arch.ranges import Positive
 from pvvae.errors import ConfigError
 from pvvae.metrics.score_catalog import BYTES, Better, ScoreEntry, score_entry
 from pvvae.study.outcomes import Arm, arm_name
@@ -53,6 +54,9 @@ class ValueReference:
     of: str | None = None
     """Reads metrics.jsonl instead: ``value`` of its last line of this kind. All of them are the
     measure's curve."""
+    fallback: str | None = None
+    """With ``of``: the value to read in runs that do not log ``value``, where a factor changes the
+    kind of stage."""
 
     @property
     def clock(self) -> str | None:
@@ -101,6 +105,7 @@ class MeasureEntry(ValueReference):
             stage=self.stage,
             value=self.value,
             of=self.of,
+            fallback=self.fallback,
             optional=self.optional,
             untrained=self.untrained,
             label=label or self.value,
@@ -156,6 +161,12 @@ class Answer:
     """Factor whose values are curves of their own; none is one curve for all."""
     curves: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """In a benchmark, the cells of each scaling curve, beginning with the largest size."""
+    summary: bool = False
+    """Open the page with at most five lines and the plot of ``y``: the scaling laws, or the first
+    claims. The rest moves to Details. A law in which no floor shows is then fitted without one."""
+    targets: dict[str, Positive] = field(default_factory=dict)
+    """By scaling curve, the loss for which the summary gives the size; by default a tenth below the
+    loss at the largest size."""
 
     def curve_of(self, arm: Arm) -> str | None:
         """Name of the scaling curve that a cell is on; None in a benchmark if it is on none."""

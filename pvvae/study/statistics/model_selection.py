@@ -34,12 +34,17 @@ def reasons(sample: SizeSample, law: PowerLaws, drawn: PowerLaws | None) -> tupl
         found.append("the loss does not fall (A = 0)")
     else:
         found += _of_exponent(law, drawn)
-        if law.floors[0] < NO_FLOOR * sample.middle.min():
+        if not sample.pure and not has_floor(sample, law):
             found.append("no floor shows (E ≈ 0)")
     rises = _rises(sample)
     if rises:
         found.append(f"the loss rises from {' and from '.join(rises)}")
     return tuple(found)
+
+
+def has_floor(sample: SizeSample, law: PowerLaws) -> bool:
+    """Whether the fitted floor is more than a trace."""
+    return bool(law.floors[0] >= NO_FLOOR * sample.middle.min())
 
 
 def _of_exponent(law: PowerLaws, drawn: PowerLaws | None) -> list[str]:

@@ -39,6 +39,8 @@ class SizeSample:
     """(N,)."""
     seeds: tuple[int, ...] = ()
     """The seed of each run."""
+    pure: bool = False
+    """Whether its laws are pure power laws, without a floor."""
 
     @property
     def counts(self) -> Floats:
@@ -65,6 +67,7 @@ class SizeSample:
 
     def laws(self, losses: Floats, *, rounds: int = EXACT, floor: bool = True) -> PowerLaws:
         """The law of every row (B, N), weighted as what was measured."""
+        floor = floor and not self.pure
         return fit(
             self.means(losses), sizes=self.sizes, weights=self.weights, floor=floor, rounds=rounds
         )
@@ -100,7 +103,11 @@ def sample_of(observations: Sequence[Observation]) -> SizeSample:
     )
 
 
-SIZE_NAMES = {"unique_samples": "unique samples", "parameters": "parameters"}
+SIZE_NAMES = {
+    "unique_samples": "unique samples",
+    "parameters": "parameters",
+    "videos": "source videos",
+}
 """What sizes are called in sentences and on axes."""
 
 

@@ -1,12 +1,13 @@
 """Testing whether a loss falls with size, and by which law."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 
+from pvvae.study.statistics.data_needed import DEFAULT_TARGET, Needed, size_needed
 from pvvae.study.statistics.forecast import Forecast, forecast_largest
-from pvvae.study.statistics.model_selection import Rivals, against_rivals, reasons
+from pvvae.study.statistics.model_selection import Rivals, against_rivals, has_floor, reasons
 from pvvae.study.statistics.observations import Observation, SizeSample, in_order, sample_of
 from pvvae.study.statistics.power_law import PowerLaws
 from pvvae.study.statistics.scaling_law_bootstrap import (
@@ -44,6 +45,10 @@ class Scaling:
     """Why the parameters are not to be believed; empty if they are."""
     band: tuple[tuple[float, float, float], ...]
     """Size and 90% interval of the law, from the smallest size to the largest."""
+    pure: bool = False
+    """Whether the law was fitted without a floor."""
+    needed: Needed | None = None
+    """The size for a target loss."""
 
     def at(self, size: float) -> float:
         """The law's loss."""
@@ -66,18 +71,31 @@ class ExponentDifference:
     """Sizes and seeds that both arms have."""
 
 
-def measure_scaling(observations: Sequence[Observation], *, seed: int = 0) -> Scaling:
+def measure_scaling(
+    observations: Sequence[Observation],
+    *,
+    seed: int = 0,
+    allow_pure: bool = False,
+    target: float | None = None,
+) -> Scaling:
     """Fit the law and everything that is said with it.
 
     Args:
         observations: one a run, of a loss (lower is better).
         seed: of the draws.
+        allow_pure: where no floor shows, fit a pure power law instead of calling the fit
+            degenerate.
+        target: the loss to find the size for; None is a tenth below the largest size's.
 
     Raises:
         ConfigError: with fewer than three sizes, or a loss that is not positive.
     """
     sample = sample_of(observations)
     law = sample.law()
+    rivals = against_rivals(sample, law)
+    if allow_pure and not has_floor(sample, law):
+        sample = replace(sample, pure=True)
+        law = sample.law()
     drawn = redrawn(sample, law, seed=seed)
     return Scaling(
         observations=tuple(in_order(observations)),
@@ -87,10 +105,12 @@ def measure_scaling(observations: Sequence[Observation], *, seed: int = 0) -> Sc
         smallest=law.smallest,
         intervals=intervals(drawn, fitted=law),
         by_seeds=intervals(redrawn_by_seeds(sample, seed=seed), fitted=law),
-        rivals=against_rivals(sample, law),
+        rivals=rivals,
         forecast=forecast_largest(observations, seed=seed),
         degenerate=reasons(sample, law, drawn),
         band=_band(sample, drawn),
+        pure=sample.pure,
+        needed=size_needed(law, drawn, target or DEFAULT_TARGET * float(sample.middle[-1])),
     )
 
 

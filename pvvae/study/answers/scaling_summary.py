@@ -1,0 +1,64 @@
+"""The short answer of a scaling study: each law, its forecast, and the data for a target loss."""
+
+import math
+from collections.abc import Sequence
+
+from pvvae.study.answers.scaling_sentences import identified, interval_text, loss_format, scales
+from pvvae.study.cells import Condition
+from pvvae.study.spec.study import Study
+from pvvae.study.statistics.data_needed import SATURATED, Needed, saturated_from
+from pvvae.study.statistics.observations import sample_of, size_name
+from pvvae.study.statistics.scaling import Scaling
+
+
+def summary_lines(name: str, found: Scaling, study: Study, cells: Sequence[Condition]) -> list[str]:
+    """The lines of one curve, the most important first."""
+    loss, size = study.drawn.label, size_name(study.answer.x)
+    sample = sample_of(found.observations)
+    enough, form = saturated_from(sample), loss_format(sample.middle[-1])
+    limit = _limit([cell for cell in cells if study.answer.curve_of(cell.arm) == name])
+    if enough is not None:
+        return [
+            f"{name}: saturated; from {enough:,.0f} {size} on, {loss} stays within "
+            f"{SATURATED:.0%} of {sample.middle[-1]:{form}}{limit}."
+        ]
+    if not identified(found):
+        trend = "falls, but follows no clear law," if scales(found) else "shows no scaling"
+        return [f"{name}: {loss} {trend} from {_span(found)} {size}{limit}."]
+    floor = f"{found.floor:{form}} + " if found.floor else ""
+    ends = interval_text(found.intervals.exponent if found.intervals else None, ".3f")
+    lines = [
+        f"{name}: {loss} = {floor}{found.scale:{form}} · (D / {found.smallest:,.0f})^−β for D "
+        f"{size}, with β = {found.exponent:.3f}{ends}{limit}."
+    ]
+    if found.needed is not None:
+        lines.append(f"{name}: {loss} of {found.needed.target:{form}} {_need(found.needed, size)}.")
+    if (forecast := found.forecast) is not None:
+        lines.append(
+            f"{name}: the smaller sizes forecast {forecast.predicted:{form}} at "
+            f"{forecast.size:,.0f} {size}, {abs(forecast.error):.1%} off the measured "
+            f"{forecast.measured:{form}}."
+        )
+    return lines
+
+
+def _span(found: Scaling) -> str:
+    return f"{found.sizes[0]:,.0f} to {found.sizes[-1]:,.0f}"
+
+
+def _need(needed: Needed, size: str) -> str:
+    if math.isinf(needed.size):
+        return "is below the law's floor, so more data alone will not reach it"
+    ends = f" [{', '.join(map(_rounded, needed.interval))}]" if needed.interval else ""
+    return f"needs about {_rounded(needed.size)}{ends} {size}"
+
+
+def _rounded(size: float) -> str:
+    return "∞" if math.isinf(size) else f"{float(f'{size:.2g}'):,.0f}"
+
+
+def _limit(cells: Sequence[Condition]) -> str:
+    """How many runs reached their last step before early stopping ended them."""
+    runs = [outcome.data.get("at_limit") for cell in cells for outcome in cell.sound]
+    count = sum(map(bool, runs))
+    return f" ({count} of {len(runs)} runs hit the step limit)" if count else ""
