@@ -5,6 +5,7 @@ import re
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from arch.offline import is_offline
 from arch.ranges import Step
 from launchers.arguments import add_command, number
 from launchers.generator_options import add_generator_options, check_generator_options
@@ -70,6 +71,8 @@ def _push(arguments: argparse.Namespace) -> int:
     _check_hub_id(repo)
     generates = holds_denoiser(arguments.run)
     check_generator_options(arguments, generates=generates)
+    if is_offline() and not arguments.dry_run:
+        raise ConfigError(f"{repo}: PVVAE_OFFLINE forbids requests to the hub; unset it to upload")
     with TemporaryDirectory() as made:
         folder = Path(made)
         card, message = (_write_generator if generates else _write_vae)(arguments, folder)

@@ -52,10 +52,19 @@ def test_a_hub_has_weights_and_card_and_gives_them_to_other_commands(
 
 def test_a_hub_that_cannot_be_reached_is_one_line(vae_run: Path, tmp_path: Path) -> None:
     settings = {"HF_ENDPOINT": "http://127.0.0.1:9", "HF_TOKEN": "none", "NO_PROXY": "127.0.0.1"}
+    settings["PVVAE_OFFLINE"] = "0"
     done = run_python(["-m", "launchers", "push", vae_run, "someone/toy"], env=settings)
     assert done.returncode == 2
     assert done.stderr.startswith("pvvae: someone/toy: the upload failed; if you are not logged in")
     assert done.stderr.count("\n") == 1
+
+
+def test_offline_nothing_is_sent(vae_run: Path) -> None:
+    with Hub() as hub:
+        settings = {"HF_ENDPOINT": hub.address, "HF_TOKEN": "none", "PVVAE_OFFLINE": "1"}
+        done = run_python(["-m", "launchers", "push", vae_run, "someone/toy"], env=settings)
+    assert (done.returncode, hub.files) == (2, {})
+    assert "PVVAE_OFFLINE forbids requests to the hub" in done.stderr
 
 
 def test_a_dry_run_shows_the_card_and_sends_nothing(
