@@ -7,6 +7,7 @@ import dataclasses
 import json
 import sys
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -226,8 +227,8 @@ def in_bf16(team: int) -> dict[str, float]:
 
 
 def planned(team: int) -> dict[str, float]:
-    """Bytes of activations that a rehearsal alone counts, to those that a team saves; and theirs
-    to those of one process."""
+    """Bytes of activations that a rehearsal alone counts, to those that a team saves; and those of
+    its blocks to one process's. The layers around the blocks see all tokens."""
 
     def saved(network: nn.Module, x: Tensor) -> int:
         counter = SavedActivations([*network.parameters(), *network.buffers()])
@@ -236,14 +237,19 @@ def planned(team: int) -> dict[str, float]:
         assert len(kept) == 3  # its graph has lived until now
         return counter.bytes
 
-    network, x = PredictiveVAE(VIT.build()), torch.zeros(1, 3, 65, 8, 12)
+    deeper = replace(VIT, encoder_blocks=4, decoder_blocks=4)
+    networks, x = [PredictiveVAE(c.build()) for c in (VIT, deeper)], torch.zeros(1, 3, 65, 8, 12)
     with torch.device("meta"):
         rehearsed = PredictiveVAE(VIT.build())
-    alone = saved(network, x)
-    shared(network, team)
+    alone = [saved(network, x) for network in networks]
+    for network in networks:
+        shared(network, team)
     share_clips(rehearsed.backbone, team=team, absent=True)
-    real = saved(network, x)
-    return {"planned": saved(rehearsed, x.to("meta")) / real, "part": real / alone}
+    real = [saved(network, x) for network in networks]
+    return {
+        "planned": saved(rehearsed, x.to("meta")) / real[0],
+        "part": (real[1] - real[0]) / (alone[1] - alone[0]),
+    }
 
 
 def main() -> None:
