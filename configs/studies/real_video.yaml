@@ -1,6 +1,7 @@
+# Superseded by configs/studies/latents.yaml.
 # The benchmark: which latents does a small Latte learn best, on real video?
 # Run: pvvae data prepare VIDEOS data/mine --short-side 64; pvvae study configs/studies/real_video.yaml
-# It needs 64 training videos and 512 held-out clips. docs/studies.md explains the design and how to add a row.
+# It needs 64 training videos and 512 held-out clips.
 title: "Which latents does Latte learn best on real video?"
 folder: runs/studies/real_video
 note: >-

@@ -16,8 +16,8 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 examples:
-  pvvae study configs/studies/tiny/table4.yaml --dry-run     lists cells, runs, time and commands
-  pvvae study configs/studies/tiny/table4.yaml --at-once 2   runs it; run it again to continue
+  pvvae study configs/studies/latents.yaml --dry-run         lists cells, runs, time and commands
+  pvvae study configs/studies/latents.yaml --at-once 2       runs it; run it again to continue
   pvvae study configs/studies/table4.yaml --slurm slurm.partition=gpu slurm.at_once=8
   pvvae study configs/studies/table4.yaml --seeds 0 1 2 3    a fourth seed, nothing repeated
   pvvae study configs/studies/table4.yaml --report           the page, from what is there
