@@ -17,7 +17,15 @@ from pvvae.study.outcomes import read_outcomes
 from pvvae.study.runs.journal import Journal
 from pvvae.study.spec.added_keys import without_added_defaults
 from pvvae.study.spec.entries import Sets, StageEntry
-from pvvae.study.spec.expansion import RUNS, Expansion, Task, Trial, expand
+from pvvae.study.spec.expansion import (
+    ASSUMED,
+    RUNS,
+    Expansion,
+    Task,
+    Trial,
+    expand,
+    without_assumed,
+)
 from pvvae.study.spec.references import referred
 from pvvae.study.spec.study import Study, read_study
 
@@ -81,7 +89,7 @@ class StudyRequest:
             return
         tasks = self.expansion.tasks
         folders = {stage: str(tasks[address].folder) for stage, address in task.needs.items()}
-        now = _Resolver(self.study).resolve(task.stage, task.sets)
+        now = without_assumed(_Resolver(self.study).resolve(task.stage, task.sets))
         then = referred(task.plain, folders)
         lines = codec.differences(then, {key: now[key] for key in now if key in then})
         if lines:
@@ -201,6 +209,9 @@ class _Resolver:
         data["plugins"] = list(dict.fromkeys([*(data.get("plugins") or ()), *self._study.plugins]))
         config = program.decode(data, path)[1]
         plain = without_added_defaults(program.resolved(config), config)
+        if "latents" in data and "denoiser" in data and program.LIKE not in data["denoiser"]:
+            left = {"latent_channels", "groups"} - data["denoiser"].keys()
+            plain |= {ASSUMED: sorted(left)} if left else {}
         return {key: value for key, value in plain.items() if key != "run"}
 
     def _check_command(self, entry: StageEntry, words: Sequence[str]) -> None:

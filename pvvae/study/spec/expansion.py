@@ -57,6 +57,16 @@ in no address: what was made without the key is the same run."""
 
 Resolve = Callable[[str, Sets], Mapping[str, Any]]
 """A stage's whole config as plain data, given what a cell sets in it; references stay."""
+ASSUMED = "assumed"
+"""In such a config: keys of its denoiser that were left to the latents, which do not exist yet."""
+
+
+def without_assumed(plain: Mapping[str, Any]) -> dict[str, Any]:
+    """A resolved config that leaves these keys to the stage again."""
+    rest = {key: value for key, value in plain.items() if key != ASSUMED}
+    if ASSUMED in plain:
+        rest["denoiser"] = {k: v for k, v in plain["denoiser"].items() if k not in plain[ASSUMED]}
+    return rest
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -209,6 +219,8 @@ class _Expander:
             if self._study.stages[stage].seeded:
                 plain = {k: v for k, v in plain.items() if k != "seed"}
             fixed = {k: v for k, v in _as_before(bound(plain)).items() if k not in FREE_KEYS}
+            fixed.pop(ASSUMED, None)
+            plain = without_assumed(plain)
             # What a factor sets is what is asked about, so it tells runs apart though it is free.
             self._plain[key] = plain, json.dumps([fixed, free] if free else fixed, sort_keys=True)
         return self._plain[key]
