@@ -1,0 +1,69 @@
+"""The two studies on a user's videos: what their rows change, and what they would cost."""
+
+import re
+
+import pytest
+import torch
+
+from arch.interface import BackboneConfig
+from arch.layers.trunk import TransformerBlock
+from launchers.studies import gpu_hours
+from launchers.studies.array_task import array_task
+from pvvae import config as codec
+from pvvae.denoiser import latent_shape
+from pvvae.study.answers.answerable import shortcomings
+from tests.launchers.studies.test_shipped import ask, cells
+
+SIZES = ["", "full/"]
+
+
+@pytest.mark.parametrize("size", SIZES)
+def test_each_row_differs_from_the_control_in_its_method(size):
+    rows = cells(ask(f"{size}latents.yaml"))
+    control = rows["Reconstruction"].runs["control"]
+
+    def changed(row):
+        lines = codec.differences(control.plain, rows[row].runs["vae"].plain)
+        return {line.partition(":")[0] for line in lines}
+
+    assert changed("Lapped recipe") == {"backbone.warp", "objective.max_drop_ratio"}
+    paper, equal = changed("Paper's objective"), changed("Reconstruction at equal PSNR")
+    assert paper ^ equal == {"objective.max_drop_ratio", "backbone.latent_channels"}
+    assert {key.split(".")[0] for key in changed("Transformer")} == {"backbone"}
+    assert all(row.runs["control"] == control for row in rows.values())
+    with torch.device("meta"):
+        plain = rows["Transformer"].runs["vae"].plain["backbone"]
+        network = codec.decode(BackboneConfig, plain).build()
+    blocks = torch.nn.ModuleList(m for m in network.modules() if isinstance(m, TransformerBlock))
+    inside, total = (sum(p.numel() for p in m.parameters()) for m in (blocks, network))
+    assert inside > 0.6 * total
+
+
+def test_a_denoiser_takes_the_channels_of_its_row_once_the_latents_exist(monkeypatch):
+    asked = ask("latents.yaml")
+    task = cells(asked)["Reconstruction at equal PSNR"].runs["denoiser"]
+    monkeypatch.setattr(latent_shape, "_shape", lambda latents: (46, 5))
+    asked.check_unchanged(task)
+    assert not {"latent_channels", "groups"} & array_task(asked, task).config["denoiser"].keys()
+
+
+@pytest.mark.parametrize("size", SIZES)
+def test_every_seed_has_its_own_subsets_and_every_run_stops_early(size):
+    asked = ask(f"{size}scaling.yaml")
+    study, trials = asked.study, asked.expansion.cells
+    assert not shortcomings(study, study.seeds)
+    for model in study.factors["model"]:
+        assert sum(arm["model"] == model for arm in study.arms) >= 7
+    subsets = {trial.runs["subset"].address for trial in trials}
+    assert len(subsets) == len(study.factors["videos"]) * len(study.seeds)
+    for run in (trial.runs["model"] for trial in trials):
+        assert run.plain["loop"]["patience"] and run.plain["optimizer"]["schedule"] == "constant"
+        assert "subset" in run.needs
+
+
+def test_the_estimate_counts_every_training_run_at_the_plan_s_rate(monkeypatch):
+    hour = 3600 * gpu_hours.FRACTION * gpu_hours.device_named("h800").bf16_flops
+    monkeypatch.setattr(gpu_hours, "total_flops", lambda config, **_: hour * config.steps / 1000)
+    line = gpu_hours.cluster_estimate(ask("full/scaling.yaml"))
+    # 90 runs of at most 100,000 steps, and the encoder's 50,000.
+    assert re.search(r"123 jobs in 5 arrays; the 91 that train take at most 9,050 GPU-hours", line)
