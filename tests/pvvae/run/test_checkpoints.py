@@ -162,7 +162,6 @@ def test_the_list_of_a_process_on_another_machine_is_seen_at_once(
     monkeypatch.setattr(checkpoints, "LAST_WAIT", 5.0)
 
     def write(folder: Path) -> list[Path]:
-        (folder / "lists").mkdir()
         (folder / "lists/1.json").write_text("{}")
         hide(folder / "lists/1.json", monkeypatch)
         return write_number(1)(folder)
@@ -172,6 +171,18 @@ def test_the_list_of_a_process_on_another_machine_is_seen_at_once(
         writer.save(1, write=write, facts={})
         raise Interrupted
     assert newest(tmp_path) == (1, [])
+
+
+def test_a_checkpoint_that_another_process_removed_is_not_written_again(tmp_path: Path) -> None:
+    def write(folder: Path) -> list[Path]:
+        shutil.rmtree(folder)  # as a process does whose disk is full
+        folder.mkdir()
+        return write_number(1)(folder)
+
+    writer = checkpoints.Writer(tmp_path, keep_last=1)
+    with pytest.raises(ConfigError, match="another process gave up"), writer:
+        writer.save(1, write=write, facts={})
+    assert list(tmp_path.iterdir()) == []
 
 
 def _shorten(path: Path) -> None:
