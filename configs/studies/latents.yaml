@@ -39,7 +39,7 @@ factors:
   latents:                       # in order of importance, which is the order of the runs
     Reconstruction: &control {effect: {vae: $control}, latents: {vae: $control}}
     Lapped recipe:
-      vae: {backbone.warp: true, objective.max_drop_ratio: 1.0}
+      vae: &lapped {backbone.warp: true, objective.max_drop_ratio: 1.0}
     Paper's objective:           # Eq. 1 without LPIPS and the GAN; log_error would weight the predicted frames down
       vae:
         <<: &loss {objective.pixel_losses: null, objective.weight_rec: 10.0, objective.weight_diff: 1.0, objective.weight_predicted: null}
@@ -51,11 +51,12 @@ factors:
     Transformer:                 # 1.3M parameters, 62% of them in Transformer blocks; the CNN has 0.65M
       vae:
         backbone: {name: lapped_vit, latent_channels: 64, channels: [32, 96, 128], encoder_blocks: [1, 0, 3], decoder_blocks: [1, 0, 3], predictor_blocks: 2, expansion: 1, warp: false, width: 128, heads: 4, mlp_ratio: 2, rope_base: 100, attention: block_causal, window: null, attention_backend: auto}
-    # Latte, for the same time as the tube denoiser: on the control, and on the other row with the most motion explained.
+    # Latte, for the same steps as the tube denoiser: on the control, and on the other row with the most motion explained on DROID.
     Reconstruction with Latte:
       <<: *control
       denoiser: &latte {config: configs/box/lapped/latte.yaml}
       continued: &latte_sampler {sampler.time_shift: 1280}
+    Lapped recipe with Latte: {vae: *lapped, denoiser: *latte, continued: *latte_sampler}
 answer: {kind: benchmark, y: motion, summary: true}
 measures:
   motion: {stage: continued, value: motion_explained, untrained: untrained_motion}
@@ -76,6 +77,8 @@ claims:                          # the first five open the page
   - {subject: latent noise, measure: motion, arm: Latent noise}
   - {subject: the Transformer instead of the CNN, measure: motion, arm: Transformer}
   - {subject: Latte instead of the tube denoiser, measure: motion, arm: Reconstruction with Latte}
+  - {subject: the lapped recipe with Latte, measure: motion, arm: Lapped recipe with Latte, against: Reconstruction with Latte}
+  - {subject: the lapped recipe with Latte, measure: gfvd, arm: Lapped recipe with Latte, against: Reconstruction with Latte}
   - {subject: the lapped recipe, measure: gfvd, arm: Lapped recipe}
   - {subject: the paper's objective, measure: gfvd, arm: Paper's objective}
   - {subject: the paper's objective at equal PSNR, measure: gfvd, arm: Paper's objective, against: Reconstruction at equal PSNR}

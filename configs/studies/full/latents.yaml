@@ -27,3 +27,4 @@ factors:
         backbone: {channels: [96, 256, 512], encoder_blocks: [2, 1, 6], decoder_blocks: [3, 2, 6], predictor_blocks: 6, width: 768, heads: 12, mlp_ratio: 4, rope_base: 10000}
     Reconstruction with Latte:
       denoiser: &latte {config: configs/cnn/latte.yaml, denoiser.num_classes: 0, time_shift: 1280}
+    Lapped recipe with Latte: {denoiser: *latte}
