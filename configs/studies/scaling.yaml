@@ -78,5 +78,5 @@ answer: {kind: scaling, x: videos, y: loss, by: model, summary: true}
 measures:
   loss: {stage: model, of: held_out, value: flow, fallback: mse, label: held-out loss}
   psnr: {stage: model, of: held_out, value: psnr, optional: true}
-  pca: {stage: model, of: held_out, value: pca_psnr, optional: true}
+  pca: {stage: model, of: held_out, value: pca_psnr, better: higher, optional: true}
   prediction: {stage: model, of: held_out, value: prediction_ratio, optional: true}

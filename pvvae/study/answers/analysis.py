@@ -26,6 +26,7 @@ from pvvae.study.statistics.scaling import (
     Scaling,
     difference_of_exponents,
     measure_scaling,
+    without_smallest,
 )
 
 COLOURS = 240
@@ -205,6 +206,8 @@ def _laws(study: Study, cells: Sequence[Condition]) -> ScalingAnswer:
         sentences.append(
             difference_sentence(one, other, differences[one, other], degenerate=degenerate)
         )
+    if answer.summary:
+        found = {n: without_smallest(law, target=answer.targets.get(n)) for n, law in found.items()}
     repeated = repetitions([c for c in cells if answer.curve_of(c.arm) is not None], answer.x)
     sentences += [words] if (words := repetition_sentence(repeated, size=size)) else []
     return ScalingAnswer(

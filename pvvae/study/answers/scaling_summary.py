@@ -27,17 +27,21 @@ def summary_lines(name: str, found: Scaling, study: Study, cells: Sequence[Condi
         return [f"{name}: {loss} {trend} from {_span(found)} {size}{limit}."]
     floor = f"{found.floor:{form}} + " if found.floor else ""
     ends = interval_text(found.intervals.exponent if found.intervals else None, ".3f")
+    base = "D" if found.smallest == 1 else f"(D / {found.smallest:,.0f})"
+    span = f"D ≥ {found.smallest:,.0f}" if found.of_all_sizes else "D"
     lines = [
-        f"{name}: {loss} = {floor}{found.scale:{form}} · (D / {found.smallest:,.0f})^−β for D "
+        f"{name}: {loss} = {floor}{found.scale:{form}} · {base}^−β for {span} "
         f"{size}, with β = {found.exponent:.3f}{ends}{limit}."
     ]
     if found.needed is not None:
         lines.append(f"{name}: {loss} of {found.needed.target:{form}} {_need(found.needed, size)}.")
     if (forecast := found.forecast) is not None:
+        whole = found.of_all_sizes
+        other = f"; {abs(whole.error):.1%} with the sizes that the law leaves out" if whole else ""
         lines.append(
             f"{name}: the smaller sizes forecast {forecast.predicted:{form}} at "
             f"{forecast.size:,.0f} {size}, {abs(forecast.error):.1%} off the measured "
-            f"{forecast.measured:{form}}."
+            f"{forecast.measured:{form}}{other}."
         )
     return lines
 

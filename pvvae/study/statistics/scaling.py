@@ -7,7 +7,13 @@ import numpy as np
 
 from pvvae.study.statistics.data_needed import DEFAULT_TARGET, Needed, size_needed
 from pvvae.study.statistics.forecast import Forecast, forecast_largest
-from pvvae.study.statistics.model_selection import Rivals, against_rivals, has_floor, reasons
+from pvvae.study.statistics.model_selection import (
+    FEWEST,
+    Rivals,
+    against_rivals,
+    has_floor,
+    reasons,
+)
 from pvvae.study.statistics.observations import Observation, SizeSample, in_order, sample_of
 from pvvae.study.statistics.power_law import PowerLaws
 from pvvae.study.statistics.scaling_law_bootstrap import (
@@ -49,6 +55,8 @@ class Scaling:
     """Whether the law was fitted without a floor."""
     needed: Needed | None = None
     """The size for a target loss."""
+    of_all_sizes: Forecast | None = None
+    """The forecast with all sizes, where the law leaves out those below ``smallest``."""
 
     def at(self, size: float) -> float:
         """The law's loss."""
@@ -112,6 +120,20 @@ def measure_scaling(
         pure=sample.pure,
         needed=size_needed(law, drawn, target or DEFAULT_TARGET * float(sample.middle[-1])),
     )
+
+
+def without_smallest(found: Scaling, *, target: float | None = None) -> Scaling:
+    """The law of the larger sizes, where the smallest make the fit degenerate; else ``found``.
+
+    Very few samples often lie above a power law. As few sizes as possible are left out.
+    """
+    if found.degenerate:
+        for least in found.sizes[1 : max(len(found.sizes) - FEWEST + 1, 0)]:
+            larger = [run for run in found.observations if run.size >= least]
+            law = measure_scaling(larger, allow_pure=True, target=target)
+            if not law.degenerate:
+                return replace(law, observations=found.observations, of_all_sizes=found.forecast)
+    return found
 
 
 def difference_of_exponents(

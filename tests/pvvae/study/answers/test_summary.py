@@ -48,6 +48,14 @@ def test_the_size_for_a_target_inverts_the_law(law, target, size):
     assert "β = 0." in stated and "needs about" in need and "at 512 source videos" in forecast
 
 
+def test_a_smallest_size_far_above_the_law_is_left_out_and_named():
+    analysis = answered({"A": lambda d: (2 + 8 * d**-0.5) * (5 if d == 8 else 1)})
+    law = analysis.laws.found["A"]
+    assert (law.smallest, law.exponent) == (16, pytest.approx(0.5, abs=0.02))
+    assert abs(law.forecast.error) < 0.01 < abs(law.of_all_sizes.error)
+    assert "D ≥ 16" in analysis.opening[0] and "that the law leaves out" in analysis.opening[2]
+
+
 def test_a_target_below_the_floor_is_out_of_reach():
     analysis = answered({"A": lambda d: 2 + 8 * d**-0.5}, targets={"A": 1.5})
     assert analysis.laws.found["A"].needed.size == math.inf
