@@ -12,7 +12,7 @@ from launchers.studies.array_task import array_task
 from pvvae import config as codec
 from pvvae.denoiser import latent_shape
 from pvvae.study.answers.answerable import shortcomings
-from tests.launchers.studies.test_shipped import ask, cells
+from tests.launchers.studies.shipped import ask, cells
 
 SIZES = ["", "full/"]
 

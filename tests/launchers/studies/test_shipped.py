@@ -9,25 +9,18 @@ from pathlib import Path
 import pytest
 
 from launchers.machines.shipped_configs import ROOT
-from launchers.studies.request import StudyRequest, read
+from launchers.studies.request import read
 from pvvae import config as codec
 from pvvae.denoiser.times import shift_of
 from pvvae.metrics.score_catalog import score_entry
 from pvvae.study.spec.expansion import Trial
 from pvvae.study.spec.study import read_study
+from tests.launchers.studies.shipped import ask, cells
 
 STUDIES = [p for p in sorted((ROOT / "studies").rglob("*.yaml")) if "title" in codec.read_yaml(p)]
 SIZES = ["", "tiny/", "tiny/clips/"]
 """Folders of Tables 4 to 7 and Figure 5b: the paper's size, scenes, packaged clips."""
 NAMES = [str(path.relative_to(ROOT / "studies")) for path in STUDIES]
-
-
-def ask(name: str) -> StudyRequest:
-    return read(ROOT / "studies" / name, [], seeds=None, only=None)
-
-
-def cells(asked: StudyRequest) -> dict[str, Trial]:
-    return {", ".join(c.arm.values()): c for c in asked.expansion.cells if c.seed == 0}
 
 
 def changed(one: Trial, other: Trial) -> set[str]:

@@ -10,10 +10,12 @@ import torch
 from pvvae.errors import ConfigError
 from pvvae.run import checkpoints
 from pvvae.run.folder import read_metrics
+from pvvae.run.quarantine import Quarantine
 from pvvae.run.run import Run, RunConfig
 from pvvae.training.loop import LoopConfig, run_loop
+from pvvae.training.monitoring.flops import Work
 from pvvae.training.monitoring.monitor import MonitorConfig
-from tests.pvvae.training.test_loop import Dying
+from pvvae.training.monitoring.throughput import Wait
 
 EVERY = 2
 
@@ -22,11 +24,11 @@ class KilledError(Exception):
     pass
 
 
-class Scripted(Dying):
+class Scripted:
     """Its weights are the number of steps taken, and its scores are given by validation."""
 
     def __init__(self, scores, *, killed_at=None):
-        super().__init__(dies=10**6)
+        self.wait, self.work, self.quarantine = Wait(), Work(None), Quarantine(1000)
         self.scores, self.killed_at, self.weights, self.furthest = scores, killed_at, 0, 0
 
     def start(self, step, *, rollbacks):
@@ -37,6 +39,11 @@ class Scripted(Dying):
             raise KilledError
         self.weights = self.furthest = step + 1
         return {"mse": torch.tensor(1.0)}
+
+    def norms(self, step):
+        return {"gradient_norm": 1.0}
+
+    rates = norms
 
     def evaluate(self, step):
         assert step == self.weights

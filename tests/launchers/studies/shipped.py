@@ -1,0 +1,13 @@
+"""Reading the shipped studies."""
+
+from launchers.machines.shipped_configs import ROOT
+from launchers.studies.request import StudyRequest, read
+from pvvae.study.spec.expansion import Trial
+
+
+def ask(name: str) -> StudyRequest:
+    return read(ROOT / "studies" / name, [], seeds=None, only=None)
+
+
+def cells(asked: StudyRequest) -> dict[str, Trial]:
+    return {", ".join(c.arm.values()): c for c in asked.expansion.cells if c.seed == 0}
