@@ -40,4 +40,4 @@ def training_runs(name):
         return [program.resolved(program.load(ROOT / name, [])[1])]
     cells = read(ROOT / name, [], seeds=[0], only=None).expansion.cells
     runs = {task.address: task.plain for cell in cells for task in cell.runs.values()}
-    return [dict(plain) for plain in runs.values() if trains(plain.get("stage"))]
+    return [program.spelled_out(plain) for plain in runs.values() if trains(plain.get("stage"))]

@@ -81,7 +81,8 @@ class Inputs:
         config = config | {"run": str(self.folder("run") / "run"), "init": None}
         if "denoiser" in config:
             latents = self.latents(config["denoiser"]["latent_channels"])
-            return config | {"latents": latents, "early": {}}
+            subset = config.get("subset") and str(self.shards / "train")
+            return config | {"latents": latents, "subset": subset, "early": {}}
         config["data"] |= {"more": None, "workers": 0, "fps": None, "frame_stride": 1}
         config["data"] |= {part: str(self.shards / part) for part in ("train", "held_out")}
         if config["backbone"]["name"] == "paired":  # the stage pairs student and teacher itself
