@@ -23,7 +23,7 @@ Told = Callable[..., str]
     [
         ("objective.max_drop=1", "objective.max_drop", "did you mean 'max_drop_ratio'?"),
         ("stepz=3", "stepz", "did you mean 'steps'?"),
-        ("stage=predict", "no stage is called 'predict'", "known stages: decoder_finetune, "),
+        ("stage=predict", "no stage is called 'predict'", "known stages: add_camera_motion, "),
         (
             "backbone.name=unet",
             "backbone.name",
