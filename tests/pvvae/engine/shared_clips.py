@@ -228,7 +228,7 @@ def in_bf16(team: int) -> dict[str, float]:
 
 def planned(team: int) -> dict[str, float]:
     """Bytes of activations that a rehearsal alone counts, to those that a team saves; and those of
-    its blocks to one process's. The layers around the blocks see all tokens."""
+    a whole network, and of its blocks alone, to one process's."""
 
     def saved(network: nn.Module, x: Tensor) -> int:
         counter = SavedActivations([*network.parameters(), *network.buffers()])
@@ -248,6 +248,7 @@ def planned(team: int) -> dict[str, float]:
     real = [saved(network, x) for network in networks]
     return {
         "planned": saved(rehearsed, x.to("meta")) / real[0],
+        "whole": real[1] / alone[1],
         "part": (real[1] - real[0]) / (alone[1] - alone[0]),
     }
 

@@ -79,4 +79,5 @@ def test_a_rehearsal_without_the_others_saves_what_a_process_of_the_team_saves(f
     team, values = found
     for value in values:
         assert value["memory"]["planned"] == pytest.approx(1.0, rel=0.1)
+        assert value["memory"]["whole"] < 1 / team + 0.1
         assert value["memory"]["part"] < 1 / team + 0.05
