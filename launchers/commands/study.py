@@ -213,7 +213,7 @@ def _slurm(asked: "StudyRequest", arguments: argparse.Namespace) -> int:
     from launchers.studies import arrays
 
     if arguments.dry_run:
-        print("\n".join(arrays.script(asked)))
+        print("\n".join(arrays.script(asked)), flush=True)
         _say_cluster_estimate(asked)
         arguments.made = ""  # a script, and nothing else
     else:

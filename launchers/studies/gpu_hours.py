@@ -6,6 +6,7 @@ from pathlib import Path
 from launchers.studies.flops import TRAINING
 from launchers.studies.request import StudyRequest
 from launchers.studies.show import counted
+from pvvae.errors import ConfigError, one_line
 from pvvae.planning import FRACTION
 from pvvae.planning.compute import total_flops
 from pvvae.study.runs.gathering import is_done
@@ -14,6 +15,7 @@ from pvvae.training.monitoring.flops import device_named
 from stages import program
 
 DEVICE = "h800"
+"""The paper's GPU, and the default of ``pvvae plan``."""
 
 
 def cluster_estimate(asked: StudyRequest) -> str:
@@ -22,12 +24,17 @@ def cluster_estimate(asked: StudyRequest) -> str:
     training = [task for task in left if task.plain.get("stage") in TRAINING]
     # Counting takes seconds, and neither the seed nor the logging intervals change the count.
     kinds = [json.dumps({**task.plain, "loop": None}, sort_keys=True) for task in training]
-    flops = {kind: _flops(task) for kind, task in dict(zip(kinds, training, strict=True)).items()}
+    jobs = f"{counted(len(left), 'job')} in {counted(len({task.stage for task in left}), 'array')}"
+    try:
+        flops = {
+            kind: _flops(task) for kind, task in dict(zip(kinds, training, strict=True)).items()
+        }
+    except ConfigError as error:  # a dry run must work before the runs that a config reads exist
+        return f"on Slurm: {jobs}; the GPU-hours are unknown: {one_line(error)}"
     hours = sum(flops[kind] for kind in kinds) / (FRACTION * device_named(DEVICE).bf16_flops) / 3600
     stops = any(task.plain["loop"].get("patience") for task in training)
-    arrays = counted(len({task.stage for task in left}), "array")
     return (
-        f"on Slurm: {counted(len(left), 'job')} in {arrays}; the {len(training)} that train take "
+        f"on Slurm: {jobs}; the {len(training)} that train take "
         f"{'at most' if stops else 'about'} {hours:,.0f} GPU-hours at {FRACTION:.0%} of an "
         f"{DEVICE.upper()}'s peak"
     )
