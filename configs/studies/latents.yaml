@@ -4,7 +4,7 @@
 title: "Which latents does a denoiser learn best?"
 folder: runs/studies/latents
 note: >-
-  Each row trains a VAE at t4 s16 c64 on crops of 17 x 64 x 64 that pan and zoom, and then the same denoiser on its latents. The denoiser
+  Each row trains a VAE at t4 s16 on crops of 17 x 64 x 64 that pan and zoom, and then the same denoiser on its latents. The denoiser
   continues held-out clips from 5 frames. The main measure is motion explained, where a frozen frame scores 0. I3D sees 64 pixels,
   so compare FVD only within this page.
 at_once: 2

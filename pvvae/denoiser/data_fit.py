@@ -45,7 +45,7 @@ class DenoiserFit:
         def deviations() -> tuple[float, ...]:
             if self._resumed:
                 return latent_record(self._run).latents.std
-            z = self._latents.preview_of_all(self._clips(EFFECT_CELLS))
+            z = self._latents.preview_of_all(self._clips_with(EFFECT_CELLS))
             weights = channel_effects(self._backbone, z, scale) ** exponent
             return tuple((scale.deviation * weights.square().mean().sqrt() / weights).tolist())
 
@@ -59,14 +59,14 @@ class DenoiserFit:
 
         @torch.no_grad()
         def start() -> dict[str, Tensor]:
-            z = scale.normalize(self._latents.preview(self._clips(FIT_CELLS)))
+            z = scale.normalize(self._latents.preview(self._clips_with(FIT_CELLS)))
             return denoiser.fitted_weights(
                 z, lambda z: _decode(self._backbone, scale.denormalize(z))
             )
 
         denoiser.load_state_dict(distributed.from_main(start), strict=False)
 
-    def _clips(self, cells: int) -> int:
+    def _clips_with(self, cells: int) -> int:
         _, t, h, w = self._latents.scale.shape
         return -(-cells // (t * h * w))
 

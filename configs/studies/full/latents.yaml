@@ -5,7 +5,7 @@ extends: ../latents.yaml
 title: "Which latents does a denoiser learn best, at 256 pixels?"
 folder: runs/studies/full/latents
 note: >-
-  Each row trains a VAE at t4 s16 c64 on crops of 17 x 256 x 256 that pan and zoom, and then the same denoiser on its latents. The denoiser
+  Each row trains a VAE at t4 s16 on crops of 17 x 256 x 256 that pan and zoom, and then the same denoiser on its latents. The denoiser
   continues 2,048 held-out clips from 5 frames. The main measure is motion explained, where a frozen frame scores 0. The channels of the
   equal-PSNR row come from a small pilot, so check the column of PSNR lost.
 at_once: 1
@@ -22,9 +22,10 @@ stages:
   continued: {set: {num: 2048, fvd_side: 224, sampler: {steps: 30, time_shift: 1280}}}
 factors:
   latents:
+    Lapped recipe: {vae: &lapped {objective.drop: sample}}   # as in configs/lapped/gpu.yaml
     Transformer:
       vae:
         backbone: {channels: [96, 256, 512], encoder_blocks: [2, 1, 6], decoder_blocks: [3, 2, 6], predictor_blocks: 6, width: 768, heads: 12, mlp_ratio: 4, rope_base: 10000}
     Reconstruction with Latte:
       denoiser: &latte {config: configs/cnn/latte.yaml, denoiser.num_classes: 0, time_shift: 1280}
-    Lapped recipe with Latte: {denoiser: *latte}
+    Lapped recipe with Latte: {vae: *lapped, denoiser: *latte}

@@ -32,6 +32,7 @@ from pvvae.study.statistics.scaling import (
 COLOURS = 240
 """Number of colours that the report's plots can refer to."""
 SUMMARY_LINES = 5
+"""Ours: with one plot, they fit the first screen."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -11,6 +11,7 @@ from launchers.studies import gpu_hours
 from launchers.studies.array_task import array_task
 from pvvae import config as codec
 from pvvae.denoiser import latent_shape
+from pvvae.errors import ConfigError
 from pvvae.study.answers.answerable import shortcomings
 from tests.launchers.studies.shipped import ask, cells
 
@@ -26,7 +27,8 @@ def test_each_row_differs_from_the_control_in_its_method(size):
         lines = codec.differences(control.plain, rows[row].runs["vae"].plain)
         return {line.partition(":")[0] for line in lines}
 
-    assert changed("Lapped recipe") == {"backbone.warp", "objective.max_drop_ratio"}
+    shipped = {"objective.drop"} if size else set()  # the GPU recipe draws for each clip
+    assert changed("Lapped recipe") == {"backbone.warp", "objective.max_drop_ratio"} | shipped
     paper, equal = changed("Paper's objective"), changed("Reconstruction at equal PSNR")
     assert paper ^ equal == {"objective.max_drop_ratio", "backbone.latent_channels"}
     assert {key.split(".")[0] for key in changed("Transformer")} == {"backbone"}
@@ -67,3 +69,12 @@ def test_the_estimate_counts_every_training_run_at_the_plan_s_rate(monkeypatch):
     line = gpu_hours.cluster_estimate(ask("full/scaling.yaml"))
     # 90 runs of at most 100,000 steps, and the encoder's 50,000.
     assert re.search(r"123 jobs in 5 arrays; the 91 that train take at most 9,050 GPU-hours", line)
+
+
+def test_a_config_that_cannot_be_counted_yet_does_not_fail_the_dry_run(monkeypatch):
+    def missing(config, **_):
+        raise ConfigError("teacher: no such run folder")
+
+    monkeypatch.setattr(gpu_hours, "total_flops", missing)
+    line = gpu_hours.cluster_estimate(ask("full/scaling.yaml"))
+    assert line.endswith("5 arrays; the GPU-hours are unknown: teacher: no such run folder")
