@@ -51,6 +51,14 @@ def interrupt(run: Path) -> None:
         shutil.rmtree(checkpoint)
 
 
+def hide_folders(source: Path, work: Path) -> None:
+    """Take this machine's paths out of the text files in ``work``, as if the project had moved."""
+    for path in work.rglob("*"):
+        if path.is_file() and path.suffix in (".json", ".yaml", ".txt", ""):
+            data = path.read_bytes().replace(bytes(source) + b"/", b"")
+            path.write_bytes(data.replace(bytes(work.resolve()), b"/project"))
+
+
 def record_surface(source: Path, name: str) -> None:
     """Write NAME.json.xz."""
     printed = _python(source, source, str(HERE / "surface.py"))
@@ -80,8 +88,7 @@ def record_project(source: Path, name: str, work: Path) -> None:
     (work / "configs").unlink()
     shutil.rmtree(work / "study/logs")
     (work / "study/index.html").unlink()
-    for path in work.rglob("provenance.json"):
-        path.write_text(path.read_text().replace(f"{source}/", ""))
+    hide_folders(source, work)
     with tarfile.open(HERE / f"{name}.tar.xz", "w:xz") as archive:
         archive.add(work, ".")
 
