@@ -6,6 +6,8 @@ names: a target is imported when a program asks for its former name.
 
 import functools
 import importlib
+import importlib.util
+import sys
 import tomllib
 import warnings
 from collections.abc import Sequence
@@ -63,6 +65,24 @@ class _RemovedLoader(SourceFileLoader):
         )
 
 
+def moved_module(name: str) -> str | None:
+    """The current name of a module that moved as a whole, alone or with its package."""
+    for former, current in _table()["moved"].items():
+        if name == former or name.startswith(f"{former}."):
+            return f"{current}{name.removeprefix(former)}"
+    return None
+
+
+class _MovedLoader(SourceFileLoader):
+    """Gives the current module under its former name. ``python -m`` runs the current file."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        current = moved_module(self.name)
+        assert current is not None
+        warnings.warn(f"{self.name} is deprecated; use {current}", DeprecationWarning, stacklevel=2)
+        sys.modules[self.name] = importlib.import_module(current)
+
+
 class AliasFinder:
     """Import hook for the modules in the table."""
 
@@ -71,7 +91,11 @@ class AliasFinder:
     ) -> ModuleSpec | None:
         """The spec of a module in the table; None for any other."""
         if name not in _table()["modules"]:
-            return None
+            current = moved_module(name)
+            spec = importlib.util.find_spec(current) if current else None
+            if spec is None or spec.origin is None:
+                return None
+            return ModuleSpec(name, _MovedLoader(name, spec.origin), origin=spec.origin)
         spec = PathFinder.find_spec(name, path)
         if spec is None or spec.origin is None:  # no origin: a leftover folder of bytecode
             return ModuleSpec(name, _RemovedLoader(name, __file__), is_package=True)

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn, get_args
 
 from arch import ranges
+from arch.ranges import Length, Pixels
 from pvvae.addresses import is_remote
 from pvvae.errors import ConfigError
 
@@ -154,3 +155,19 @@ def in_range(option: str, word: str, *, kind: Any) -> Any:
         return number(kind)(word)
     except argparse.ArgumentTypeError as error:
         raise ConfigError(f"{option}: {error}") from None
+
+
+def clip_of(text: str) -> tuple[int, int, int]:
+    """Frames, height and width from ``TxHxW``.
+
+    Raises:
+        ConfigError: if it is not written so, or a number is out of range.
+    """
+    parts = text.split("x")
+    if len(parts) != 3 or not all(part.isdecimal() for part in parts):
+        raise ConfigError(f"--clip: is written TxHxW, such as 17x256x256, got {text!r}")
+    return (
+        in_range("--clip: frames", parts[0], kind=Length),
+        in_range("--clip: height", parts[1], kind=Pixels),
+        in_range("--clip: width", parts[2], kind=Pixels),
+    )

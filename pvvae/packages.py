@@ -12,6 +12,8 @@ from pathlib import Path
 
 HOME = Path(__file__).absolute().parents[1]
 SIBLINGS = ("arch", "stages", "launchers")
+PINNING = ("pvvae.launch", "launchers.__main__")
+"""Modules that call :func:`pin` before they import anything else of ours."""
 
 
 class _Pinned:
@@ -29,7 +31,7 @@ class ClashGuard:
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
         """Raise an ImportError if ``arch`` is not ours."""
-        if self._passed or not name.startswith("pvvae.") or name == "pvvae.launch":
+        if self._passed or not name.startswith(("pvvae.", "launchers.")) or name in PINNING:
             return None
         if problem := _overwritten("arch") or _shadowed("arch"):
             raise ImportError(problem)

@@ -10,7 +10,6 @@ import torch
 from arch.ranges import Length, Several
 from pvvae import distributed
 from pvvae.autoencoder.long_video import through, unit, valid_length
-from pvvae.data.scenes import Pictures, SceneSettings, packaged_pictures
 from pvvae.evaluation.futures import (
     Horizon,
     against,
@@ -19,8 +18,9 @@ from pvvae.evaluation.futures import (
     predicted,
     repeated,
 )
-from pvvae.evaluation.known_motion import scene_clip
 from pvvae.evaluation.stage import finish_with_results
+from pvvae.lab.evaluation.known_motion import scene_clip
+from pvvae.lab.scenes import Pictures, SceneSettings, packaged_pictures
 from pvvae.metrics.frame_protocol import FRAME_PROTOCOL
 from pvvae.metrics.intervals import ConfidenceInterval, mean_interval
 from pvvae.metrics.psnr import frame_psnr

@@ -13,7 +13,6 @@ import torch
 
 from arch.ranges import Length, Pixels, Several
 from pvvae import distributed, seeding
-from pvvae.data.scenes.moving_shapes import CLASSES, FRAMES, GROUND, SIDE, draw
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 from pvvae.evaluation.futures import (
@@ -24,8 +23,9 @@ from pvvae.evaluation.futures import (
     predicted,
     repeated,
 )
-from pvvae.evaluation.shape_course import centres_of
 from pvvae.evaluation.stage import finish_with_results
+from pvvae.lab.evaluation.shape_course import centres_of
+from pvvae.lab.scenes.moving_shapes import CLASSES, FRAMES, GROUND, SIDE, draw
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.results import Results, Value
 from pvvae.pretrained.runs import load_vae

@@ -8,11 +8,11 @@ import numpy as np
 
 from arch.ranges import Several
 from pvvae import distributed
-from pvvae.data.scenes.moving_shapes import CLASSES
 from pvvae.denoiser.samples import find_samples, read_labels, read_sample
 from pvvae.errors import ConfigError
-from pvvae.evaluation.shape_course import Course, course_of
 from pvvae.evaluation.stage import finish_with_results
+from pvvae.lab.evaluation.shape_course import Course, course_of
+from pvvae.lab.scenes.moving_shapes import CLASSES
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.results import Results, Value
 from pvvae.run.run import Run, RunConfig

@@ -1,6 +1,6 @@
 """With PVVAE_OFFLINE=1, nothing that loads weights asks the hub; its cache still works."""
 
-from launchers.doctor.shipped_networks import shipped_backbone
+from launchers.lab.gpu_checks.shipped_networks import shipped_backbone
 from pvvae.autoencoder import Autoencoder
 from pvvae.pretrained.vae_folder import describe
 from tests.processes import run_python

@@ -1,10 +1,12 @@
 """``arch``, ``stages`` and ``configs`` are names on the package index too: ours are imported."""
 
 import importlib
+import importlib.util
 import shutil
 import subprocess
 import sys
 import sysconfig
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -158,3 +160,17 @@ def test_the_launcher_of_one_process_imports_no_torch(tmp_path):
         "'torch' in sys.modules)"
     )
     assert give(tmp_path, sys.executable, "-c", code) == "0 False\n"
+
+
+def test_a_moved_module_is_the_current_one_and_still_runs_as_a_program(tmp_path):
+    code = (
+        "import launchers.bench.ratio as former, launchers.lab.bench.ratio as current; "
+        "assert former is current and current.__name__ == 'launchers.lab.bench.ratio'"
+    )
+    give(tmp_path, sys.executable, "-c", code)
+    assert "usage" in give(tmp_path, sys.executable, "-m", "launchers.doctor.bench_ratios", "-h")
+
+
+def test_every_moved_module_is_served_under_its_former_name():
+    for former, current in tomllib.loads((ROOT / "arch/aliases.toml").read_text())["moved"].items():
+        assert importlib.util.find_spec(former).origin == importlib.util.find_spec(current).origin

@@ -14,9 +14,9 @@ from launchers.tables.generation import GenerationTable
 from launchers.tables.reconstruction import ReconstructionTable
 from pvvae import config as codec
 from pvvae.data.packing.settings import PackSettings
-from pvvae.data.scenes.settings import SceneSettings
-from pvvae.data.scenes.shards import SceneSet
 from pvvae.errors import ConfigError
+from pvvae.lab.scenes.settings import SceneSettings
+from pvvae.lab.scenes.shards import SceneSet
 from pvvae.pretrained.vae_folder import AutoencoderConfig
 from pvvae.study.spec.study import Study
 from stages import program

@@ -80,7 +80,7 @@ LOADED = {
     ("plan",): "counts FLOPs of paper size for 15 s; test_plan.py runs it",
     ("dry-run",): "is a process of paper size for 20 s; test_dry_run.py runs it",
     ("doctor",): "judges this machine, right or not; test_doctor.py runs it",
-    ("bench", "vae"): "wants a GPU; tests/launchers/bench runs it",
+    ("bench", "vae"): "wants a GPU; tests/launchers/lab/bench runs it",
     ("export", "vae", "vae_onnx"): "traces networks that stream; tests/pvvae/autoencoder runs it",
     ("export", "runs/own/wan2.2"): "wants Wan's weights; test_export.py runs it",
     ("export", "runs/own/wan2.2_predictive"): "as above",

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pvvae.data.packing.sample_videos import BIKES, BUNNY, CARPHONE, CITY
-from pvvae.data.scenes.pictures import PHOTOGRAPHS
+from pvvae.lab.scenes.pictures import PHOTOGRAPHS
 from pvvae.pretrained.checkpoint_weights import read_network
 from pvvae.pretrained.runs import checkpoint_of
 from pvvae.run.folder import read_config, read_metrics

@@ -6,12 +6,12 @@ asked of clips that were drawn, to say how far the answer can be trusted.
 
 import numpy as np
 
-from pvvae.data.scenes.moving_shapes import CLASSES, draw
 from pvvae.data.video.video import Frames
-from pvvae.evaluation.shape_course import course_of
+from pvvae.lab.demo.cast import cast_of
+from pvvae.lab.demo.samples import generated
+from pvvae.lab.evaluation.shape_course import course_of
+from pvvae.lab.scenes.moving_shapes import CLASSES, draw
 from pvvae.pretrained.box import open_box
-from pvvae.report.demo.cast import cast_of
-from pvvae.report.demo.samples import generated
 
 SAMPLES = 160
 """Twenty of each class of the box, five of which are ways."""

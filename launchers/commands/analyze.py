@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Count, Length, Seed, Several
-from launchers.analysed import add_clips, claim_pages, clips_of, labels_of, vaes_of
 from launchers.arguments import GOES_ON, add_command, number
+from launchers.lab.analysed import add_clips, claim_pages, clips_of, labels_of, vaes_of
 from launchers.machines.shipped_configs import config_named
 from launchers.outputs import add_overwrite, check_output, claim_folder
 from pvvae.errors import ConfigError
@@ -189,10 +189,10 @@ def add(commands: "Commands") -> None:
 def _latents(arguments: argparse.Namespace) -> int:
     claim_pages(arguments, "analyze latents", ["index.html", "analysis.json", "pictures"])
 
-    from pvvae.analysis.latents import analyse_latents, forget
-    from pvvae.report.latents.components import component_pictures
-    from pvvae.report.latents.page import text_table, write_page
-    from pvvae.report.latents.pictures import pictures, write_pictures
+    from pvvae.lab.analysis.latents import analyse_latents, forget
+    from pvvae.lab.report.latents.components import component_pictures
+    from pvvae.lab.report.latents.page import text_table, write_page
+    from pvvae.lab.report.latents.pictures import pictures, write_pictures
 
     sources = vaes_of(arguments)
     clips = clips_of(arguments)
@@ -213,10 +213,10 @@ def _latents(arguments: argparse.Namespace) -> int:
 def _prediction(arguments: argparse.Namespace) -> int:
     claim_pages(arguments, "analyze prediction", ["index.html", "analysis.json", "films"])
 
-    from pvvae.analysis.latents import forget
-    from pvvae.analysis.prediction import analyse_prediction
-    from pvvae.report.prediction.films import films, write_films
-    from pvvae.report.prediction.page import text_table, write_page
+    from pvvae.lab.analysis.latents import forget
+    from pvvae.lab.analysis.prediction import analyse_prediction
+    from pvvae.lab.report.prediction.films import films, write_films
+    from pvvae.lab.report.prediction.page import text_table, write_page
 
     sources = vaes_of(arguments)
     clips = clips_of(arguments)
@@ -236,9 +236,9 @@ def _paths(arguments: argparse.Namespace) -> int:
         check_output(arguments.json, overwrite=arguments.overwrite)
     labels = labels_of(arguments.runs)
 
-    from pvvae.analysis.paths import analyse_paths
     from pvvae.denoiser.rectified_flow import SamplerConfig
     from pvvae.files import write_json
+    from pvvae.lab.analysis.paths import analyse_paths
 
     found = analyse_paths(
         dict(zip(labels, arguments.runs, strict=True)),
@@ -260,8 +260,8 @@ def _paths(arguments: argparse.Namespace) -> int:
 
 
 def _predictors(arguments: argparse.Namespace) -> int:
-    from pvvae.report.predictors.page import FILE, PAGE, predictors, text_table, write_page
-    from pvvae.study.answers.predictor_runs import gather
+    from pvvae.lab.report.predictors.page import FILE, PAGE, predictors, text_table, write_page
+    from pvvae.lab.study.predictor_runs import gather
 
     if arguments.out.is_file():
         raise ConfigError(f"--out: {arguments.out} is a file; name a folder")

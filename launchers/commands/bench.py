@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
 from launchers.arguments import add_command
-from launchers.bench import (
+from launchers.lab.bench import (
     data,
     flop_count,
     latte,
@@ -32,7 +32,7 @@ A ratio a/b above 1 means that a is faster. --json writes {"ratios": {"a/b": ...
 
 
 class Bench(Protocol):
-    """What a module of ``launchers.bench`` has."""
+    """What a module of ``launchers.lab.bench`` has."""
 
     HELP: str
     EXAMPLE: str

@@ -109,9 +109,9 @@ def add(commands: "Commands") -> None:
 
 def _run(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out)
-    from pvvae.data.scenes.pictures import packaged_pictures, pictures_in
-    from pvvae.data.scenes.settings import KINDS, SceneSettings
-    from pvvae.data.scenes.shards import SceneSet, write_scenes
+    from pvvae.lab.scenes.pictures import packaged_pictures, pictures_in
+    from pvvae.lab.scenes.settings import KINDS, SceneSettings
+    from pvvae.lab.scenes.shards import SceneSet, write_scenes
     from pvvae.run.progress_bar import progress
 
     a = arguments

@@ -67,7 +67,7 @@ def add(commands: "Commands") -> None:
 
 def _run(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out)
-    from pvvae.data.scenes.moving_shapes import write_shapes
+    from pvvae.lab.scenes.moving_shapes import write_shapes
 
     a = arguments
     write_shapes(a.out, clips=a.clips, seed=a.seed, shards=min(a.shards, a.clips), side=a.side)

@@ -81,8 +81,8 @@ def _demo(arguments: argparse.Namespace) -> int:
 
 
 def _page(box: "Box", arguments: argparse.Namespace) -> int:
-    from pvvae.report.demo.cast import cast_after, cast_of
-    from pvvae.report.demo.page import demonstrate
+    from pvvae.lab.demo.cast import cast_after, cast_of
+    from pvvae.lab.demo.page import demonstrate
 
     began, out, after = time.monotonic(), arguments.out, arguments.after
     path = out / "index.html"
@@ -104,8 +104,8 @@ def _page(box: "Box", arguments: argparse.Namespace) -> int:
 
 
 def _pictures(box: "Box", arguments: argparse.Namespace) -> int:
-    from pvvae.report.demo.cast import cast_of
-    from pvvae.report.demo.pictures import NAMES, write_pictures
+    from pvvae.lab.demo.cast import cast_of
+    from pvvae.lab.demo.pictures import NAMES, write_pictures
 
     folder = arguments.pictures
     made_by = f"pvvae demo --pictures of {_named(arguments)}"

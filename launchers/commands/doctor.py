@@ -160,7 +160,7 @@ def _accelerator(arguments: argparse.Namespace) -> int:
     import dataclasses
     import json
 
-    from launchers.doctor.runner import give, named
+    from launchers.lab.gpu_checks.runner import give, named
 
     if arguments.config is not None:
         raise ConfigError("doctor: --accelerator takes no config; give one of them")
@@ -183,8 +183,8 @@ def _accelerator(arguments: argparse.Namespace) -> int:
         plain = {name: found and dataclasses.asdict(found) for name, found in results.items()}
         print(json.dumps(plain, indent=1))
     if arguments.pages is not None:
-        from launchers.doctor.page import pages
-        from launchers.doctor.results import read_results
+        from launchers.lab.gpu_checks.page import pages
+        from launchers.lab.gpu_checks.results import read_results
         from pvvae.files import write_text
 
         arguments.pages.mkdir(parents=True, exist_ok=True)

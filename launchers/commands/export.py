@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Length, Step
-from launchers.arguments import add_command, number
+from launchers.arguments import add_command, clip_of, number
 from launchers.generator_options import add_generator_options, check_generator_options
 from launchers.outputs import add_overwrite, check_ending, check_output
 from pvvae.errors import ConfigError
@@ -259,7 +259,6 @@ def _backbone(arguments: argparse.Namespace) -> int:
 
 def _graphs(arguments: argparse.Namespace) -> int:
     """Encoder and decoder as graphs."""
-    from launchers.bench.models import clip_of
     from pvvae.autoencoder.export.folder import check_installed, write_graphs
     from pvvae.autoencoder.export.graphs import Size, stream, whole_clip
 

@@ -4,9 +4,9 @@ import argparse
 from typing import TYPE_CHECKING
 
 from arch.ranges import Count, Length
-from launchers.analysed import add_clips, claim_pages, clips_of, vaes_of
 from launchers.arguments import GOES_ON, add_command, number
-from launchers.probed import (
+from launchers.lab.analysed import add_clips, claim_pages, clips_of, vaes_of
+from launchers.lab.probed import (
     WRITTEN,
     add_shown,
     add_trained,
@@ -149,7 +149,7 @@ def add(commands: "Commands") -> None:
 def _flow(arguments: argparse.Namespace) -> int:
     claim_probe(arguments)
 
-    from pvvae.analysis.probes.tasks import FlowTask
+    from pvvae.lab.analysis.probes.tasks import FlowTask
 
     sources = probed_sources(arguments)
     return report(sources, question_of(arguments, FlowTask()), arguments.out)
@@ -158,8 +158,8 @@ def _flow(arguments: argparse.Namespace) -> int:
 def _next_frame(arguments: argparse.Namespace) -> int:
     claim_probe(arguments)
 
-    from pvvae.analysis.probes.features import frames_seen
-    from pvvae.analysis.probes.tasks import NextFrameTask
+    from pvvae.lab.analysis.probes.features import frames_seen
+    from pvvae.lab.analysis.probes.tasks import NextFrameTask
 
     sources = probed_sources(arguments)
     observed = frames_seen([each[0] for each in sources], arguments.frames)
@@ -169,7 +169,7 @@ def _next_frame(arguments: argparse.Namespace) -> int:
 def _tracking(arguments: argparse.Namespace) -> int:
     claim_probe(arguments)
 
-    from pvvae.analysis.probes.tracking_task import TrackingTask
+    from pvvae.lab.analysis.probes.tracking_task import TrackingTask
 
     sources = probed_sources(arguments)
     return report(sources, question_of(arguments, TrackingTask()), arguments.out)
@@ -178,10 +178,10 @@ def _tracking(arguments: argparse.Namespace) -> int:
 def _tracers(arguments: argparse.Namespace) -> int:
     claim_pages(arguments, "probe tracers", WRITTEN)
 
-    from pvvae.analysis.latents import forget
-    from pvvae.analysis.probes.traced_points import probe_tracers
-    from pvvae.analysis.probes.tracer import TracerConfig
-    from pvvae.report.probes.tracers import write_page
+    from pvvae.lab.analysis.latents import forget
+    from pvvae.lab.analysis.probes.traced_points import probe_tracers
+    from pvvae.lab.analysis.probes.tracer import TracerConfig
+    from pvvae.lab.report.probes.tracers import write_page
 
     sources, clips = vaes_of(arguments), clips_of(arguments)
     found = probe_tracers(

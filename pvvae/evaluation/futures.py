@@ -1,7 +1,6 @@
 """Prediction error frame by frame, for moving and for still pixels."""
 
 import math
-from collections.abc import Iterable
 from dataclasses import dataclass
 
 import numpy as np
@@ -12,7 +11,6 @@ from torch import Tensor
 from pvvae.autoencoder.long_video import through, unit, valid_length
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
-from pvvae.evaluation.known_motion import Clip
 from pvvae.metrics.intervals import ConfidenceInterval, jackknife_interval
 from pvvae.metrics.marked_pixels import marked_errors, marked_share
 from pvvae.model import PredictiveVAE
@@ -101,27 +99,6 @@ def errors_of(
     these = torch.from_numpy(marked[observed:])[None]
     errors = marked_errors(unit(made[observed:]), unit(clip[observed:]), these)
     return errors, marked_share(these)
-
-
-def horizon(
-    clips: Iterable[Clip], made: Iterable[Frames], *, moves: bool | None, observed: int
-) -> Horizon:
-    """Errors of predicted clips.
-
-    Args:
-        clips: scenes; of real clips ``moves`` must be None.
-        made: what was predicted of each.
-        moves: on the pixels that move, or on the others; None is on all.
-        observed: frames that were shown.
-    """
-    rows = []
-    for clip, other in zip(clips, made, strict=True):
-        marked = None
-        if moves is not None:
-            marked = clip.moving if moves else ~clip.moving
-        rows.append(errors_of(clip.frames, other, marked, observed=observed))
-    errors, shares = (torch.cat(part) for part in zip(*rows, strict=True))
-    return Horizon(errors, shares)
 
 
 def against(

@@ -9,9 +9,9 @@ import torch
 
 from arch.layers.attention import attention, kernels, splitting
 from launchers import cli
-from launchers.doctor import attention_kernels, checkpoint_pause, large_clips, stage_steps
-from launchers.doctor.check_commands import TINY_LATTE, TINY_SPEEDS
-from launchers.doctor.measurements import MODULES, measurement_named
+from launchers.lab.gpu_checks import attention_kernels, checkpoint_pause, large_clips, stage_steps
+from launchers.lab.gpu_checks.check_commands import TINY_LATTE, TINY_SPEEDS
+from launchers.lab.gpu_checks.measurements import MODULES, measurement_named
 from pvvae import distributed
 from pvvae.config import encode
 from pvvae.denoiser.trainer import DenoiserTrainer
@@ -165,7 +165,7 @@ def test_short_sequences_avoid_fused_kernels_and_large_batches_are_split(
     ],
 )
 def test_the_doctor_measures(name, monkeypatch):
-    module = importlib.import_module(f"launchers.doctor.{MODULES[name]}")
+    module = importlib.import_module(f"launchers.lab.gpu_checks.{MODULES[name]}")
     at_cpu_sizes(module, monkeypatch)
     monkeypatch.setitem(speed.SIDES, "cuda", 64)
     monkeypatch.delitem(kernels.KERNELS, "flex")  # needs Triton

@@ -6,8 +6,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from pvvae.data.scenes.moving_shapes import CLASSES, GROUND, draw
 from pvvae.errors import ConfigError
+from pvvae.lab.scenes.moving_shapes import CLASSES, GROUND, draw
 from stages import program
 from tests.tiny import CONFIGS
 

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from pvvae.data.scenes import SceneSettings, packaged_pictures
 from pvvae.errors import ConfigError
-from pvvae.evaluation.futures import horizon, repeated
-from pvvae.evaluation.known_motion import scene_clip
+from pvvae.evaluation.futures import repeated
+from pvvae.lab.evaluation.known_motion import horizon, scene_clip
+from pvvae.lab.scenes import SceneSettings, packaged_pictures
 from stages import program
 from tests.small_box import small_box
 from tests.tiny import CONFIGS

@@ -6,9 +6,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from pvvae.data.scenes.moving_shapes import GROUND
 from pvvae.errors import ConfigError
 from pvvae.evaluation.futures import repeated
+from pvvae.lab.scenes.moving_shapes import GROUND
 from stages import evaluate_shape_futures, program
 from tests.tiny import CONFIGS
 

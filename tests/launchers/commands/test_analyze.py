@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from launchers import cli
-from pvvae.study.answers.analysed_runs import read_analyses
+from pvvae.lab.study.analysed_runs import read_analyses
 from tests.processes import ROOT
 from tests.small_box import small_box
 from tests.toy_clips import moving_pattern

@@ -3,8 +3,9 @@
 import numpy as np
 import pytest
 
-from pvvae.evaluation.futures import against, horizon, repeated
-from pvvae.report.demo.clips import FRAMES, OBSERVED, held_out_scenes
+from pvvae.evaluation.futures import against, repeated
+from pvvae.lab.demo.clips import FRAMES, OBSERVED, held_out_scenes
+from pvvae.lab.evaluation.known_motion import horizon
 
 
 def test_repeating_the_last_frame_is_as_good_as_itself_and_true_motion_better() -> None:

@@ -9,8 +9,8 @@ from arch.pca import PCAConfig
 from pvvae.errors import ConfigError
 from pvvae.evaluation.judges import Judges
 from pvvae.evaluation.temporal_fvd import check_inner_frames, inner_frames, interpolated
+from pvvae.lab.demo.clips import real_clip
 from pvvae.metrics.motion_features import motion_features
-from pvvae.report.demo.clips import real_clip
 from pvvae.vae.plugins import FrozenFeatures
 from tools.rank_judges import ranking
 

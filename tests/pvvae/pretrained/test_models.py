@@ -11,14 +11,14 @@ from pvvae.autoencoder.long_video import through
 from pvvae.data.video.pixels import to_pixels
 from pvvae.errors import ConfigError
 from pvvae.evaluation.futures import predicted
+from pvvae.lab.demo.cast import cast_of
+from pvvae.lab.demo.clips import OBSERVED, continued_clips, real_clips
+from pvvae.lab.demo.page import demonstrate
+from pvvae.lab.demo.samples import continued
 from pvvae.metrics.motion_explained import flow_errors, future_flow, motion_explained
 from pvvae.metrics.moving_error import moving_errors
 from pvvae.metrics.per_frame import to_unit
 from pvvae.pretrained.box import LAPPED, SHIPPED, located, open_box
-from pvvae.report.demo.cast import cast_of
-from pvvae.report.demo.clips import OBSERVED, continued_clips, real_clips
-from pvvae.report.demo.page import demonstrate
-from pvvae.report.demo.samples import continued
 from pvvae.report.runs.film import clip_psnr
 
 MOST_BYTES = 24 * 2**20

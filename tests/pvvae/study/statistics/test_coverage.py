@@ -3,10 +3,10 @@
 import numpy as np
 import pytest
 
+from pvvae.lab.study.predictors import RatedRun, predictor
 from pvvae.study.statistics import effects
 from pvvae.study.statistics.correlation import relation
 from pvvae.study.statistics.observations import Observation, sample_of
-from pvvae.study.statistics.predictors import RatedRun, predictor
 from pvvae.study.statistics.scaling_law_bootstrap import intervals, redrawn
 from tests.pvvae.study.simulated import EXPONENT, FLOOR, SCALE, SIZES, law
 

@@ -1,0 +1,1 @@
+"""Side tools that start stages or parse arguments, and so cannot be in ``pvvae.lab``."""

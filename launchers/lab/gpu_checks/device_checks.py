@@ -1,0 +1,97 @@
+"""Checks of a device's kernels, precision and speed."""
+
+from launchers.lab.gpu_checks.check_commands import OURS
+from launchers.lab.gpu_checks.gpu_check import GpuCheck
+
+COMPUTING: tuple[GpuCheck, ...] = (
+    GpuCheck(
+        name="kernels",
+        asks="every attention kernel gives torch's values and gradients, for all heads and masks",
+        bound="error relative to the largest value: 2e-5 in fp32, 2e-2 in bf16",
+        source="roundings; launchers/doctor/machine/attention.py",
+        on_gpu=(("measure", "kernels", "attention_kernels"),),
+        on_cpu=(("measure", "kernels", "attention_kernels"),),
+    ),
+    GpuCheck(
+        name="many_sequences",
+        asks="attention over more than 65,535 sequences of a few tokens, as Latte's in time",
+        bound="error relative to the largest value: 2e-5 in fp32, 2e-2 in bf16",
+        source="CUDA's limit of a grid's y and z; roundings",
+        on_gpu=(("measure", "many_sequences", "attention_kernels"),),
+        on_cpu=(("measure", "many_sequences", "attention_kernels"),),
+    ),
+    GpuCheck(
+        name="channels_last",
+        asks="the convolutional backbone with channels last in memory, and in plain order",
+        bound="on a GPU, as fast at least; error at most 4 times as large",
+        source="ours: else arch/cnn.py should not ask for it; launchers/lab/gpu_checks/rounding.py",
+        on_gpu=(("measure", "channels_last", "channels_last"),),
+        on_cpu=(("measure", "channels_last", "channels_last"),),
+    ),
+    GpuCheck(
+        name="i3d",
+        asks="I3D's logits in fp32 are those of double precision on the CPU",
+        bound="1e-4 of the largest logit",
+        source="ours: FVD is given to a thousandth",
+        on_gpu=(("measure", "i3d", "precision"),),
+        on_cpu=(("measure", "i3d", "precision"),),
+    ),
+    GpuCheck(
+        name="precision",
+        asks="losses in fp32 and bf16 are those of double precision on the CPU",
+        bound="1e-4 in fp32, 3e-2 in bf16, relative",
+        source="ours: 2**-24 and 2**-9 times the depth of the tiny networks",
+        on_gpu=(("measure", "precision", "precision"),),
+        on_cpu=(("measure", "precision", "precision"),),
+    ),
+    GpuCheck(
+        name="matrix_product",
+        asks="the ceiling that shares of FLOP/s are of: the fastest product or convolution",
+        bound="a figure",
+        source=OURS,
+        on_gpu=(("measure", "matrix_product", "precision"),),
+        on_cpu=(("measure", "matrix_product", "precision"),),
+    ),
+    GpuCheck(
+        name="block_causal",
+        asks="each kernel's time at the groups of 17 and 65 frames, block-causal and all seen",
+        bound="a figure; `auto` takes the fastest",
+        source=OURS,
+        on_gpu=(("measure", "block_causal", "attention_kernels"),),
+        on_cpu=(("measure", "block_causal", "attention_kernels"),),
+    ),
+    GpuCheck(
+        name="packed",
+        asks="clips of several sizes in one row, by kernel: as one by one, and faster than padded",
+        bound="error at most 4 times that of one by one; no slower",
+        source="ours: launchers/lab/gpu_checks/rounding.py; packing is there to be faster",
+        on_gpu=(("measure", "packed", "packed_clips"),),
+        on_cpu=(("measure", "packed", "packed_clips"),),
+    ),
+    GpuCheck(
+        name="compiled_kernels",
+        asks="compiled Transformers are one graph with each kernel, and give the same numbers",
+        bound="one graph; error at most 4 times that of the network as it is",
+        source="ours: launchers/lab/gpu_checks/rounding.py",
+        on_gpu=(("measure", "compiled_kernels", "compiled_kernels"),),
+        on_cpu=(("measure", "compiled_kernels", "compiled_kernels"),),
+    ),
+    GpuCheck(
+        name="ranks",
+        asks="no process is slower than the others at the same work",
+        bound="twice the median",
+        source="ours: less is noise of clocks and neighbours",
+        on_gpu=(("measure", "ranks", "ranks"),),
+        on_cpu=(("measure", "ranks", "ranks"),),
+        gpus=2,
+    ),
+    GpuCheck(
+        name="all_reduce",
+        asks="how fast gradients are summed up over the processes of a node, by size",
+        bound="a figure; what the fabric is sold for is its bound",
+        source="2 (n - 1) / n of the bytes, as NCCL's tests count",
+        on_gpu=(("measure", "all_reduce", "all_reduce"),),
+        on_cpu=(("measure", "all_reduce", "all_reduce"),),
+        gpus=2,
+    ),
+)

@@ -1,0 +1,1 @@
+"""Side tools: analysis, probes, the demo and synthetic scenes. The paper's stages import none."""

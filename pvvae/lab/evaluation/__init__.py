@@ -1,0 +1,1 @@
+"""Evaluation on synthetic clips, whose motion is known."""

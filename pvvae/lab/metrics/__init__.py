@@ -1,0 +1,1 @@
+"""Metrics that only the analyses and probes use."""

@@ -1,0 +1,1 @@
+"""Pages of ``pvvae analyze`` and ``pvvae probe``."""

@@ -1,0 +1,1 @@
+"""Which measures of latents predict a study's results."""
