@@ -33,7 +33,7 @@ def changes(text: str) -> set[str]:
 
 @pytest.mark.parametrize("folder", STUDIES, ids=lambda path: path.name)
 def test_a_page_is_made_from_the_committed_outcomes(
-    folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys
 ) -> None:
     monkeypatch.chdir(ROOT)
     (study,) = {name for _, name in ROWS if folder_of(name) == folder.name}
@@ -45,6 +45,9 @@ def test_a_page_is_made_from_the_committed_outcomes(
     outcomes = read_outcomes(folder)
     finished, planned = re.search(r"(\d+) of (\d+) runs", page).groups()
     assert int(finished) == len(outcomes)
+    said = capsys.readouterr().out
+    assert f"{finished} of {planned} runs" in said and "left" not in said.partition("\n")[0]
+    assert ("This study cannot tell" in page) == (study in ("latents", "scaling"))
     if finished != planned:
         assert study == "real_video"  # its last rows are optional; all others are stored whole
     assert changes("".join(row for row, name in ROWS if name == study)) <= changes(page)

@@ -1,8 +1,12 @@
-# Which latents does a denoiser learn best? Real video under a moving camera, sized for about an hour of two CPU cores.
+# Lapped VAEs under the tube denoiser, on real video with a moving camera, sized for about an hour of two CPU cores.
+# Warning: it cannot rank latents, because the denoiser's warp reaches the rows' score without training.
 # Run: pvvae data prepare VIDEOS data/mine --short-side 128; pvvae study configs/studies/latents.yaml
-# It needs 172 held-out clips. docs/studies.md explains the design and how to add a row.
+# It needs 172 held-out clips.
 title: "Which latents does a denoiser learn best?"
 folder: runs/studies/latents
+inconclusive: >-
+  the tube denoiser's warp is classical optical flow, which explains 0.51 to 0.54 of the motion on DROID with no training at all, on any latents
+  that decode linearly. The trained rows score the same, so they cannot be ranked, and say nothing about the paper's method.
 note: >-
   Each row trains a VAE at t4 s16 on crops of 17 x 64 x 64 that pan and zoom, and then the same denoiser on its latents. The denoiser
   continues held-out clips from 5 frames. The main measure is motion explained, where a frozen frame scores 0. I3D sees 64 pixels,
@@ -61,16 +65,17 @@ answer: {kind: benchmark, y: motion, summary: true}
 measures:
   motion: {stage: continued, value: motion_explained, untrained: untrained_motion}
   ceiling: {stage: continued, value: reconstruction_motion_explained, label: by reconstructions, better: higher}
-  untrained_motion: {stage: continued, value: untrained_motion_explained, label: by an untrained denoiser, better: higher}
+  untrained_motion: {stage: continued, value: untrained_motion_explained, label: motion explained at step 0, better: higher, optional: true}
   gfvd: {stage: continued, value: fvd, untrained: untrained}
   rfvd: {stage: continued, value: reconstruction_fvd, label: FVD of reconstructions}
-  untrained: {stage: continued, value: untrained_fvd, label: FVD untrained}
+  untrained: {stage: continued, value: untrained_fvd, label: gFVD at step 0, optional: true}
   frozen: {stage: continued, value: frozen_fvd, label: FVD frozen frame}
   psnr: {stage: continued, value: psnr}
   lost: {stage: effect, value: psnr_lost}
   prediction: {stage: effect, value: moving_error_ratio}
+  predicted_motion: {stage: effect, value: predicted_motion_explained, optional: true}
   linear: {stage: effect, value: linear_share}
-claims:                          # the first five open the page
+claims:
   - {subject: the lapped recipe, measure: motion, arm: Lapped recipe}
   - {subject: the paper's objective, measure: motion, arm: Paper's objective}
   - {subject: the paper's objective at equal PSNR, measure: motion, arm: Paper's objective, against: Reconstruction at equal PSNR}

@@ -6,7 +6,8 @@ folder: runs/studies/scaling
 note: >-
   Each seed draws its own nested subsets of the source videos, and each run ends at its best step on the held-out clips, which pan and zoom.
   The denoiser continues latents of box:lapped_cnn at 64 pixels, and its loss is the flow loss. The VAEs follow the lapped recipe at 32 pixels,
-  and their loss is the MSE of reconstructions. Compare losses only within a curve, or between the two VAEs.
+  and their loss is the MSE of reconstructions. Compare losses only within a curve, or between the two VAEs. These VAEs start from a linear fit
+  to their training videos, so their step 0 improves with more videos too.
 at_once: 2
 seeds: [0, 1, 2]
 stages:

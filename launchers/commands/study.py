@@ -93,7 +93,9 @@ def _study(arguments: argparse.Namespace) -> int:
     asked = read(arguments.file, overrides, seeds=arguments.seeds, only=arguments.only)
     arguments.folder = asked.folder
     if not arguments.report:
-        for line in _shortcomings(asked, pilot=arguments.pilot):
+        flaw = asked.study.inconclusive.strip()
+        flaws = [f"this study cannot tell: {flaw}"] if flaw else []
+        for line in (*flaws, *_shortcomings(asked, pilot=arguments.pilot)):
             # With --slurm, the output may be a script.
             print(f"warning: {line}", file=sys.stderr if arguments.slurm else sys.stdout)
     elif not (asked.is_begun or any(taken(asked.study, asked.whole).values())):
@@ -103,7 +105,8 @@ def _study(arguments: argparse.Namespace) -> int:
         )
     if arguments.slurm:
         return _slurm(asked, arguments)
-    print("\n".join(plan_lines(asked, commands=arguments.dry_run)), flush=True)
+    if arguments.dry_run or not arguments.report:
+        print("\n".join(plan_lines(asked, commands=arguments.dry_run)), flush=True)
     if arguments.dry_run:
         _say_cluster_estimate(asked)
         arguments.made, arguments.then = "nothing was run", ("pvvae study {file}",)
@@ -192,6 +195,7 @@ def _report(asked: "StudyRequest", *, mark: bool = False) -> int:
     """
     from launchers.studies.flops import TrainingFlops
     from pvvae.report.study.page import write_study_page
+    from pvvae.study.cells import cells_of, standing
     from pvvae.study.outcomes import file_name, read_outcomes, write_outcome
     from pvvae.study.runs.gathering import found_now
 
@@ -205,6 +209,8 @@ def _report(asked: "StudyRequest", *, mark: bool = False) -> int:
         if mark or not outcome.stale:
             write_outcome(asked.folder, outcome)
     outcomes = [found[name] for name in sorted(found)]
+    if not mark:  # counted by outcomes, which are kept when their runs are deleted
+        print(f"{asked.study.title}: {standing(cells_of(asked.reported, outcomes))}")
     print(write_study_page(asked.reported, outcomes, asked.folder, command=asked.again))
     return 0
 

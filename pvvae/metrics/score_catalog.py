@@ -98,6 +98,12 @@ SCORES: Mapping[str, ScoreEntry] = {
         label="PSNR over the PCA", unit="dB", better="higher", form="+.2f", parts=("psnr",)
     ),
     "motion_explained": ScoreEntry(label="motion explained", better="higher", form=".2f"),
+    "predicted_motion_explained": ScoreEntry(
+        label="Motion explained by the VAE's prediction",
+        better="higher",
+        form=".2f",
+        parts=("prediction",),
+    ),
     "psnr_lost": ScoreEntry(label="PSNR lost", unit="dB", better="lower", form="+.2f"),
     "linear_share": ScoreEntry(label="Share of latents linear in the control's", form=".3f"),
     "seam_ratio": ScoreEntry(label="Seam ratio", form=".2f", parts=("psnr",)),

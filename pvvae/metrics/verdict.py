@@ -3,6 +3,10 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+LEAST_MOTION = 0.15
+"""Motion explained below which a VAE hardly predicts motion. Ours: one that halved its prediction
+error by blurring had 0.11."""
+
 
 def verdict(lines: Sequence[Mapping[str, Any]]) -> str:
     """One sentence from the lines of metrics.jsonl; empty before a validation after step 0."""

@@ -3,12 +3,14 @@
 import json
 from pathlib import Path
 
+from pvvae import config as codec
 from pvvae.denoiser.generator import Generator
 from pvvae.pretrained.vae_folder import AutoencoderConfig
 from pvvae.report.model_card import typed_commands
 
 SHOWN = 20
 """Classes that the card lists; ours."""
+WARP = "a warp along classical optical flow, which follows a moving camera without training"
 CARD = """\
 ---
 library_name: pvvae
@@ -70,6 +72,7 @@ def _facts(generator: Generator, vae: AutoencoderConfig) -> dict[str, str]:
         "Training clips": f"{frames} frames of {columns * space} x {rows * space} pixels",
         "Frames a second": f"{facts.playback_fps:g}" if facts.playback_fps else "not recorded",
         "Networks": f"`{facts.denoiser.name}` on {channels} channels of `{vae.backbone.name}`",
+        **({"Built-in motion": WARP} if codec.encode(facts.denoiser).get("warp") else {}),
         "Continues videos and images": "yes" if facts.history else "no",
         "Sampler": f"{sampler.steps} {sampler.method} steps, guidance {sampler.guidance:g}{shift}",
     }

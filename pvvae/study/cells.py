@@ -151,6 +151,19 @@ def cells_of(study: Study, outcomes: Sequence[Outcome]) -> list[Condition]:
     ]
 
 
+def standing(cells: Sequence[Condition]) -> str:
+    """A sentence that says how many of the outcomes are there."""
+    asked = sum(len(cell.seeds) for cell in cells)
+    sound = sum(len(cell.sound) for cell in cells)
+    outcomes = [o for cell in cells for o in cell.outcomes.values()]
+    failed = sum(bool(outcome.failed) for outcome in outcomes)
+    stale = sum(bool(outcome.stale and not outcome.failed) for outcome in outcomes)
+    counts = {"failed": failed, "stale": stale, "not there yet": asked - len(outcomes)}
+    rest = "".join(f", {count} {word}" for word, count in counts.items() if count)
+    arms = f"{len(cells)} arm{'' if len(cells) == 1 else 's'}"
+    return f"{sound} of {asked} runs ({arms}) are finished{rest}."
+
+
 def foreign(study: Study, outcomes: Sequence[Outcome]) -> list[Outcome]:
     """Outcomes of arms that the study does not have, or no longer."""
     arms = study.arms

@@ -1,5 +1,6 @@
 # The study on latents at 256 pixels, for Slurm. It has never run on a GPU, and stores 220 GB of crops.
-# Run: pvvae data prepare VIDEOS data/mine; pvvae study configs/studies/full/latents.yaml --slurm
+# Warning: it cannot rank latents, because the denoiser's warp reaches the rows' score without training.
+# Run: pvvae data prepare VIDEOS data/mine --short-side 512 --store video; pvvae study configs/studies/full/latents.yaml --slurm
 # It needs 2,048 held-out clips. Add --dry-run for the jobs and GPU-hours.
 extends: ../latents.yaml
 title: "Which latents does a denoiser learn best, at 256 pixels?"

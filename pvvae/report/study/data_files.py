@@ -19,6 +19,7 @@ def plain_analysis(analysis: Analysis) -> dict[str, Any]:
         "title": analysis.study.title,
         "standing": analysis.standing,
         "sentences": analysis.sentences,
+        "doubts": analysis.doubts,
         "command": analysis.command,
         "question": _plain_study(analysis),
         "claims": [

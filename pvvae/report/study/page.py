@@ -22,6 +22,7 @@ from pvvae.study.answers.controls import control_warnings
 from pvvae.study.answers.weak_rows import weak_row_warnings
 from pvvae.study.outcomes import Outcome, arm_name
 from pvvae.study.spec.study import Study
+from pvvae.study.statistics.effects import POWER
 from pvvae.study.statistics.equal_cost import HOURS, time_of_curves
 
 REMARKS = {
@@ -29,9 +30,10 @@ REMARKS = {
     "run, its interval over clips. What a cell lacks is said below the table; failed and stale "
     "runs are in no mean.",
     "changes": "Runs paired by seed: the mean change, Student's 95% interval over seeds, and how "
-    "many seeds change that way. Bold where the interval excludes no change.",
+    "many seeds change that way. Bold where the interval excludes no change, unless the study "
+    "cannot tell.",
     "law": "Dots are runs; law and band are fitted to all seeds of a curve. Where no law is "
-    "identified, a dotted line joins the means.",
+    "identified, a dotted line joins the means. A dashed line is the same network at step 0.",
     "pareto": "Means of arms. Filled: no other arm is at once as good and as cheap.",
     "relation": "Dots are runs; the line is fitted to all of them, the band is its 95% "
     "interval over seeds.",
@@ -39,7 +41,7 @@ REMARKS = {
     "hours": "A line a seed. Hours are those of the measured run's own training steps up to each "
     "look, times its processes. FLOPs are a cell's whole ones, spread evenly over the steps.",
     "paired": "Dots are runs, thin lines join those of a seed. Upright marks are means; the tint "
-    "is their 95% interval.",
+    "is their 95% interval. Crosses are the same runs at step 0.",
 }
 """Below the head of each section."""
 
@@ -73,7 +75,12 @@ def remarks(analysis: Analysis) -> list[str]:
             f"sign test of {seeds} that agree has p = {2.0 ** (1 - seeds):.2g}. The percentile "
             "bootstrap, in study.json, is narrower and covers less than it says."
         )
-    judged = [claim for claim in analysis.claims if claim.effect and claim.effect.interval]
+    judged = [claim for claim in analysis.claims if claim.verdict != "open"]
+    if any(claim.verdict == "no effect" for claim in judged):
+        found.append(
+            f"The effect that could have been found is the smallest that {POWER:.0%} of such "
+            "studies would show, given the spread over seeds."
+        )
     if len(judged) > 1:
         found.append(
             f"{len(judged)} claims at 95% each: by chance alone one in twenty would be seen."
@@ -120,10 +127,11 @@ def _page(analysis: Analysis, plots: dict[str, list[Plot]]) -> str:
     study = analysis.study
     changes, first = changes_grid(analysis), _first_plot(analysis, plots)
     plots = {key: [plot for plot in row if plot not in first] for key, row in plots.items()}
+    ranks = study.answer.kind == "benchmark" and not analysis.doubts
     sections = [
         Section(
             key="table",
-            head="Leaderboard" if study.answer.kind == "benchmark" else "Table",
+            head="Leaderboard" if ranks else "Table",
             lead=REMARKS["means"],
             body=_grid(means_grid(analysis)) + _listed(remarks(analysis)),
         ),
@@ -237,7 +245,8 @@ def markdown_page(analysis: Analysis) -> str:
     title = re.sub(r"#(?=#*$)", r"\\#", escaped(study.title))
     note = "\n".join(map(paragraph, study.note.splitlines()))
     opening = _bullets(analysis.opening)
-    parts = [f"# {title}", *((opening, note) if study.answer.summary else (note, opening))]
+    answer_first = study.answer.summary or analysis.doubts
+    parts = [f"# {title}", *((opening, note) if answer_first else (note, opening))]
     parts += map(paragraph, _warnings(analysis))
     parts += [escaped(analysis.standing), "## Table", REMARKS["means"]]
     parts += [markdown_table(means_grid(analysis)), *map(escaped, remarks(analysis))]

@@ -13,6 +13,7 @@ from matplotlib.lines import Line2D
 from pvvae.report.svg import INK, STYLE, scale, stand_in, svg_of
 from pvvae.study.answers.analysis import Analysis
 from pvvae.study.answers.cost_comparison import COSTS, cost_of, pareto_front
+from pvvae.study.answers.step_zero import step_zero
 from pvvae.study.cells import Condition
 from pvvae.study.spec.entries import Measure
 from pvvae.study.statistics.effects import Floats, mean_with_interval
@@ -45,7 +46,7 @@ def paired_plots(analysis: Analysis) -> list[Plot]:
         cells = tuple(cell for cell in cells if cell.arm in claimed)[:MOST_ARMS]
     return [
         Plot(name=f"paired-{m.name}", title=_label(m), svg=_paired(analysis, cells, m))
-        for m in analysis.study.columns
+        for m in analysis.study.scores
         if any(cell.values(m.name) for cell in cells)
     ]
 
@@ -65,6 +66,10 @@ def _paired(analysis: Analysis, cells: Sequence[Condition], measure: Measure) ->
         for y, (cell, row) in enumerate(zip(cells, rows, strict=True)):
             if row:
                 _row(axes, y, np.array(list(row.values())), analysis.colour(cell))
+            # Only the main measure: a distant step 0 would crowd the dots of a gFVD together.
+            if measure.name == analysis.study.answer.y and (starts := step_zero(cell, measure)):
+                ink = stand_in(analysis.colour(cell))
+                axes.plot(list(starts.values()), [y] * len(starts), "x", color=ink, markersize=4.5)
         axes.set_yticks(range(len(cells)), names, parse_math=False)
         axes.set_ylim(len(cells) - 0.5, -0.5)
         axes.xaxis.set_major_locator(ticker.MaxNLocator(5))
@@ -215,10 +220,12 @@ def _curves(analysis: Analysis, measure: Measure, over: str, curves: Curves) -> 
         )
 
 
-def legend(axes: Any, lines: Sequence[tuple[str, int, str]]) -> None:
+def legend(axes: Any, lines: Sequence[tuple[str, int | None, str]]) -> None:
     """Name lines inside the plot, so that its file has them too: name, colour and dashes."""
     handles = [
-        Line2D([], [], color=stand_in(colour), linestyle=cast(Any, dashes))
+        Line2D(
+            [], [], color=INK if colour is None else stand_in(colour), linestyle=cast(Any, dashes)
+        )
         for _, colour, dashes in lines
     ]
     names = [_short(name) for name, _, _ in lines]

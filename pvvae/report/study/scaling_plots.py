@@ -1,6 +1,7 @@
 """Plots of a scaling law: fit with band, residuals, and distance to its floor."""
 
 from collections.abc import Callable, Mapping, Sequence
+from statistics import fmean
 from typing import Any
 
 import matplotlib as mpl
@@ -11,7 +12,9 @@ from matplotlib.figure import Figure
 from pvvae.report.study.plots import Plot, legend, size_axis
 from pvvae.report.svg import INK, STYLE, stand_in, svg_of, tick_label
 from pvvae.study.answers.analysis import Analysis
+from pvvae.study.answers.doubts import sized_cells
 from pvvae.study.answers.scaling_sentences import identified
+from pvvae.study.answers.step_zero import step_zero
 from pvvae.study.statistics.observations import Observation, sample_of
 from pvvae.study.statistics.scaling import Scaling
 
@@ -50,11 +53,30 @@ def _plot(
         values: list[float] = []
         for curve, law in found.items():
             values += panel(axes, law, stand_in(analysis.colour_of_curve(curve)))
-        legend(axes, [(curve, analysis.colour_of_curve(curve), "-") for curve in found])
+        named: list[tuple[str, int | None, str]]
+        named = [(curve, analysis.colour_of_curve(curve), "-") for curve in found]
+        if panel is _law:
+            starts = [_step_zero(axes, analysis, curve) for curve in found]
+            values += [value for curve in starts for value in curve]
+            named += [("step 0", None, "--")] if any(starts) else []
+        legend(axes, named)
         sizes = sorted({size for law in found.values() for size in law.sizes})
         size_axis(axes, sizes, analysis.study.answer.x)
         _ticks(axes, values, log=log)
         return Plot(name=f"scaling-{name}", title=title, svg=svg_of(figure, name))
+
+
+def _step_zero(axes: Any, analysis: Analysis, curve: str) -> list[float]:
+    """Draw the mean loss of each size at step 0, where it is known; the losses."""
+    study = analysis.study
+    points = {
+        size: fmean(starts.values())
+        for size, cell in sized_cells(curve, study, analysis.cells)
+        if (starts := step_zero(cell, study.drawn))
+    }
+    colour = stand_in(analysis.colour_of_curve(curve))
+    axes.plot(list(points), list(points.values()), "--", color=colour, linewidth=1.0)
+    return list(points.values())
 
 
 def _ticks(axes: Any, values: Sequence[float], *, log: bool) -> None:

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 
 import numpy as np
 
@@ -11,6 +12,7 @@ from pvvae.study.answers.analysis import Analysis
 from pvvae.study.answers.claims import amount, effect_of, ends_of
 from pvvae.study.answers.controls import measured_controls
 from pvvae.study.answers.cost_comparison import COSTS, shown, title
+from pvvae.study.answers.step_zero import step_zero
 from pvvae.study.cells import Condition, cell_of
 from pvvae.study.outcomes import Outcome
 from pvvae.study.spec.entries import Measure, ValueReference
@@ -29,14 +31,26 @@ def data_columns(analysis: Analysis) -> dict[str, str]:
     return DATA | ({"videos": "Source videos"} if analysis.study.answer.x == "videos" else {})
 
 
+def _shown(analysis: Analysis) -> list[Measure]:
+    """The study's scores, without optional ones that finished runs lack and the paper has not."""
+    cells, figures = analysis.cells, analysis.study.paper.values()
+    return [
+        measure
+        for measure in analysis.study.scores
+        if not (measure.optional and any(cell.sound for cell in cells))
+        or any(cell.values(measure.name) for cell in cells)
+        or any(measure.name in row for row in figures)
+    ]
+
+
 def means_grid(analysis: Analysis) -> Grid:
-    """A row an arm: the mean over seeds of every measure with Student's 95% interval."""
+    """A row an arm, and below it its step 0: means over seeds with Student's 95% interval."""
     study, notes = analysis.study, Footnotes()
     unmeasured = [cost for cost in COSTS if not _is_measured(cost, analysis)]
     costs = _known(analysis.cells, unmeasured, lambda outcome: outcome.costs)
     data = _known(analysis.cells, tuple(data_columns(analysis)), lambda outcome: outcome.data)
     controls = measured_controls(analysis)
-    columns = (*study.columns, *controls)
+    columns = (*_shown(analysis), *controls)
     places = {m.name: _places(m, analysis.cells) for m in columns}
     lines = []
     for cell in analysis.ranked:
@@ -45,6 +59,11 @@ def means_grid(analysis: Analysis) -> Grid:
         slots += [_cost(cell, cost, study.costs.get(cost)) for cost in costs]
         slots += [_plain(_each(cell, lambda outcome: outcome.data, key)) for key in data]
         lines.append(Line(slots=tuple(slots)))
+        starts = [_spread(step_zero(cell, m), places[m.name]) for m in columns]
+        if any(slot.text != ABSENT for slot in starts):
+            rest = [Slot(text=ABSENT)] * (len(costs) + len(data))
+            name = Slot(text=f"{cell.name} at step 0")
+            lines.append(Line(slots=(name, *starts, *rest), grey=not study.paper))
     titles = [*(title(cost) for cost in costs), *(data_columns(analysis)[key] for key in data)]
     return Grid(
         title="",
@@ -58,7 +77,7 @@ def means_grid(analysis: Analysis) -> Grid:
         ),
         lines=(*lines, *_paper(analysis, len(controls) + len(titles))),
         num_labels=1,
-        references=PAPER,
+        references=PAPER if study.paper else "",
         notes=notes.listed(),
         remarks=(),
     )
@@ -69,18 +88,19 @@ def changes_grid(analysis: Analysis) -> Grid | None:
     study = analysis.study
     baseline = cell_of(analysis.cells, study.arm({}))
     others = [cell for cell in analysis.cells if cell is not baseline]
+    columns = _shown(analysis)
     if baseline is None or not others:
         return None
     lines = [
         Line(
             slots=(
                 Slot(text=cell.name, colour=analysis.colour(cell)),
-                *(_changed(measure, cell, baseline) for measure in study.columns),
+                *(_changed(m, cell, baseline, bold=not analysis.doubts) for m in columns),
             )
         )
         for cell in others
     ]
-    head = (Slot(text=f"against {baseline.name}"), *(_head(m) for m in study.columns))
+    head = (Slot(text=f"against {baseline.name}"), *(_head(m) for m in columns))
     return Grid(
         title="",
         groups=(),
@@ -181,21 +201,24 @@ def _mean(cell: Condition, measure: Measure, places: int, notes: Footnotes) -> S
     marks = notes.marks([f"{cell.name}: {gap}" for gap in cell.gaps(measure) if expected])
     if not values:
         return Slot(text=ABSENT, marks=marks)
-    mean, interval = mean_with_interval(np.array(values))
-    between = f"± {interval[1] - mean:,.{places}f}" if interval else ""
+    slot = _spread(cell.values(measure.name), places)
     ends = cell.over_clips(measure.name)
     if len(values) == 1 and (times := list(cell.times(measure).values())):
         ends = _rounds(measure, times[0])
     if ends:
-        between = f"[{ends[0]:,.{places}f}, {ends[1]:,.{places}f}]"
+        slot = replace(slot, interval=f"[{ends[0]:,.{places}f}, {ends[1]:,.{places}f}]")
     whole = len(values) == len(cell.seeds) or cell.is_shared(measure.name)
     beside = ["" if whole else f"{len(values)} of {len(cell.seeds)} seeds", _load(cell, measure)]
-    return Slot(
-        text=f"{mean:,.{places}f}",
-        interval=between,
-        beside="; ".join(filter(None, beside)),
-        marks=marks,
-    )
+    return replace(slot, beside="; ".join(filter(None, beside)), marks=marks)
+
+
+def _spread(by_seed: Mapping[int, float], places: int) -> Slot:
+    """The mean over seeds, with its interval."""
+    if not by_seed:
+        return Slot(text=ABSENT)
+    mean, interval = mean_with_interval(np.array(list(by_seed.values())))
+    between = f"± {interval[1] - mean:,.{places}f}" if interval else ""
+    return Slot(text=f"{mean:,.{places}f}", interval=between)
 
 
 def _places(measure: Measure, cells: Sequence[Condition]) -> int:
@@ -215,7 +238,7 @@ def _decimals(size: float, digits: int) -> int:
     return min(max(digits - 1 - math.floor(math.log10(size)), 0), 4)
 
 
-def _changed(measure: Measure, cell: Condition, baseline: Condition) -> Slot:
+def _changed(measure: Measure, cell: Condition, baseline: Condition, *, bold: bool) -> Slot:
     effect = effect_of(measure, cell.comparable(measure), baseline.comparable(measure))
     if effect is None:
         return Slot(text=ABSENT)
@@ -226,7 +249,7 @@ def _changed(measure: Measure, cell: Condition, baseline: Condition) -> Slot:
         text=amount(effect.change, effect, measure),
         interval=ends_of(effect, sign=1) if effect.interval else "",
         beside=f"{effect.agreeing} of {num} seeds" if num > 1 else "one seed",
-        rank="best" if effect.seen else None,
+        rank="best" if bold and effect.seen else None,
     )
 
 
@@ -266,7 +289,7 @@ def _is_measured(cost: str, analysis: Analysis) -> bool:
 def _paper(analysis: Analysis, num_others: int) -> list[Line]:
     rows = []
     for name, figures in analysis.study.paper.items():
-        printed = [figures.get(measure.name) for measure in analysis.study.columns]
+        printed = [figures.get(measure.name) for measure in _shown(analysis)]
         texts = [ABSENT if figure is None else f"{figure:,g}" for figure in printed]
         slots = [Slot(text=text) for text in (name, *texts, *[ABSENT] * num_others)]
         rows.append(Line(slots=tuple(slots), grey=True))

@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import pairwise
 from statistics import fmean
 
@@ -10,6 +10,7 @@ from pvvae.errors import ConfigError
 from pvvae.study.answers.claims import Answered, answer_claims
 from pvvae.study.answers.convergence import Sooner, convergence
 from pvvae.study.answers.cost_comparison import Compared, compare_at_equal_costs
+from pvvae.study.answers.doubts import curve_doubt, qualified, study_doubts
 from pvvae.study.answers.relations import Related, relate
 from pvvae.study.answers.scaling_sentences import (
     difference_sentence,
@@ -17,7 +18,7 @@ from pvvae.study.answers.scaling_sentences import (
     repetition_sentence,
 )
 from pvvae.study.answers.scaling_summary import summary_lines
-from pvvae.study.cells import Condition, cells_of, foreign
+from pvvae.study.cells import Condition, cells_of, foreign, standing
 from pvvae.study.outcomes import Outcome
 from pvvae.study.spec.study import Study
 from pvvae.study.statistics.observations import Repetition, grouped, repetitions, size_name
@@ -44,6 +45,8 @@ class ScalingAnswer:
     differences: Mapping[tuple[str, str], ExponentDifference]
     repetitions: tuple[Repetition, ...]
     sentences: tuple[str, ...]
+    doubts: Mapping[str, str]
+    """By curve, why it is no law of training. Its fit counts as degenerate."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -64,11 +67,14 @@ class Analysis:
     """At equal costs, where the study asks for quality against cost."""
     related: Related | None
     """None for a study that asks for no correlation."""
+    doubts: tuple[str, ...]
+    """Why the study cannot tell. With any, they are its whole answer."""
 
     @property
     def sentences(self) -> list[str]:
         """The answer, in order."""
-        return [
+        return list(self.doubts) or [
+            *(self.laws.doubts.values() if self.laws else ()),
             *(claim.sentence for claim in self.claims),
             *(self.laws.sentences if self.laws else ()),
             *(sooner.sentence for sooner in self.sooner),
@@ -79,10 +85,14 @@ class Analysis:
     @property
     def opening(self) -> list[str]:
         """The sentences at the top of the page: all of them, or the study's summary."""
-        if not self.study.answer.summary:
+        if self.doubts or not self.study.answer.summary:
             return self.sentences
-        found = self.laws.found if self.laws else {}
-        curves = [summary_lines(name, law, self.study, self.cells) for name, law in found.items()]
+        found, doubts = (self.laws.found, self.laws.doubts) if self.laws else ({}, {})
+        curves = [[doubt] for doubt in doubts.values()] + [
+            summary_lines(name, law, self.study, self.cells)
+            for name, law in found.items()
+            if name not in doubts
+        ]
         # Every curve gets its first line; the remaining room goes to the first curves.
         ranked = [lines[0] for lines in curves] + [line for lines in curves for line in lines[1:]]
         kept = set(ranked[:SUMMARY_LINES])
@@ -128,8 +138,8 @@ class Analysis:
 
     @property
     def ranked(self) -> list[Condition]:
-        """Rows of the table: the study's order, or in a benchmark the best first."""
-        if self.study.answer.kind != "benchmark":
+        """Rows of the table: the study's order, or in a conclusive benchmark the best first."""
+        if self.study.answer.kind != "benchmark" or self.doubts:
             return list(self.cells)
         measure = self.study.drawn
         sign = -1 if measure.higher_is_better else 1
@@ -148,15 +158,7 @@ class Analysis:
     @property
     def standing(self) -> str:
         """How much of the study there is."""
-        asked = sum(len(cell.seeds) for cell in self.cells)
-        sound = sum(len(cell.sound) for cell in self.cells)
-        outcomes = [o for cell in self.cells for o in cell.outcomes.values()]
-        failed = sum(bool(outcome.failed) for outcome in outcomes)
-        stale = sum(bool(outcome.stale and not outcome.failed) for outcome in outcomes)
-        counts = {"failed": failed, "stale": stale, "not there yet": asked - len(outcomes)}
-        rest = "".join(f", {count} {word}" for word, count in counts.items() if count)
-        arms = f"{len(self.cells)} arm{'' if len(self.cells) == 1 else 's'}"
-        return f"{sound} of {asked} runs ({arms}) are finished{rest}."
+        return standing(self.cells)
 
 
 def analyse(study: Study, outcomes: Sequence[Outcome], *, command: str = "") -> Analysis:
@@ -164,18 +166,21 @@ def analyse(study: Study, outcomes: Sequence[Outcome], *, command: str = "") -> 
     cells = cells_of(study, outcomes)
     kind = study.answer.kind
     full = [cell for cell in cells if not study.answer.is_smaller(cell.arm)]
+    claims = answer_claims(study, cells)
+    doubts = study_doubts(study, cells, claims)
     return Analysis(
         study=study,
         command=command,
         cells=tuple(cells),
         foreign=tuple(foreign(study, outcomes)),
-        claims=tuple(answer_claims(study, cells)),
+        claims=tuple(qualified(one, study, cells, doubted=bool(doubts)) for one in claims),
         laws=_laws(study, cells) if kind == "scaling" or study.answer.curves else None,
         sooner=tuple(convergence(study, full)) if kind in ("curves", "benchmark") else (),
         compared=tuple(compare_at_equal_costs(study, cells))
         if kind in ("pareto", "curves")
         else (),
         related=relate(study, cells) if kind == "correlation" else None,
+        doubts=doubts,
     )
 
 
@@ -184,20 +189,24 @@ def _laws(study: Study, cells: Sequence[Condition]) -> ScalingAnswer:
     label, size = measure.label, size_name(answer.x)
     if measure.higher_is_better:
         words = f"{label} rises as it gets better: a law of a loss is not fitted to it."
-        return ScalingAnswer(found={}, differences={}, repetitions=(), sentences=(words,))
+        return ScalingAnswer(
+            found={}, differences={}, repetitions=(), sentences=(words,), doubts={}
+        )
     groups = grouped(cells, answer)
     found: dict[str, Scaling] = {}
     sentences: list[str] = []
+    doubts = {name: doubt for name in groups if (doubt := curve_doubt(name, study, cells))}
     for name, runs in groups.items():
         try:
             found[name] = measure_scaling(
                 runs, allow_pure=answer.summary, target=answer.targets.get(name)
             )
-            sentences.append(" ".join(law_sentences(name, found[name], loss=label, size=size)))
+            if name not in doubts:
+                sentences.append(" ".join(law_sentences(name, found[name], loss=label, size=size)))
         except ConfigError as error:
             sentences.append(f"{name}: {error}.")
     differences = {}
-    for one, other in pairwise(found):
+    for one, other in pairwise(name for name in found if name not in doubts):
         degenerate = [name for name in (one, other) if found[name].degenerate]
         try:
             differences[one, other] = difference_of_exponents(groups[one], groups[other])
@@ -209,6 +218,8 @@ def _laws(study: Study, cells: Sequence[Condition]) -> ScalingAnswer:
         )
     if answer.summary:
         found = {n: without_smallest(law, target=answer.targets.get(n)) for n, law in found.items()}
+    for name in found.keys() & doubts.keys():
+        found[name] = replace(found[name], degenerate=(doubts[name],))
     repeated = repetitions([c for c in cells if answer.curve_of(c.arm) is not None], answer.x)
     sentences += [words] if (words := repetition_sentence(repeated, size=size)) else []
     return ScalingAnswer(
@@ -216,4 +227,5 @@ def _laws(study: Study, cells: Sequence[Condition]) -> ScalingAnswer:
         differences=differences,
         repetitions=tuple(repeated),
         sentences=tuple(sentences),
+        doubts=doubts,
     )

@@ -30,7 +30,7 @@ class Answered:
     measure: Measure
     effect: Effect | None
     verdict: Verdict
-    """``open`` where one seed or none has both arms."""
+    """``open`` where one seed or none has both arms, or the study cannot tell."""
     sentence: str
     gaps: tuple[str, ...]
     """Seeds that are not in it, and why."""
@@ -39,17 +39,23 @@ class Answered:
 def answer_claims(study: Study, cells: Sequence[Condition]) -> list[Answered]:
     """All claims of the study, in its order."""
     measures = {measure.name: measure for measure in study.columns}
-    answers = []
-    for claim in study.comparisons:
-        places = [{}] if not claim.over else [{claim.over: v} for v in study.factors[claim.over]]
-        pairs = [
-            (arm, against)
-            for place in places
-            if (arm := cell_of(cells, study.arm(claim.arm) | place)) is not None
-            and (against := cell_of(cells, study.arm(claim.against) | place)) is not None
-        ]
-        answers.append(_answer(study, claim, measures[claim.measure], pairs))
-    return answers
+    return [
+        _answer(study, claim, measures[claim.measure], compared_cells(study, claim, cells))
+        for claim in study.comparisons
+    ]
+
+
+def compared_cells(
+    study: Study, claim: ClaimEntry, cells: Sequence[Condition]
+) -> list[tuple[Condition, Condition]]:
+    """A claim's arm and the cell that it is compared with, at each value of ``claim.over``."""
+    places = [{}] if not claim.over else [{claim.over: v} for v in study.factors[claim.over]]
+    return [
+        (arm, against)
+        for place in places
+        if (arm := cell_of(cells, study.arm(claim.arm) | place)) is not None
+        and (against := cell_of(cells, study.arm(claim.against) | place)) is not None
+    ]
 
 
 def _answer(
@@ -128,7 +134,9 @@ def sentence_of(
         seeds += f", interval over {effect.seeds} seeds"
     if not effect.seen:
         inside = f"{amount(effect.change, effect, measure)} {ends_of(effect, sign=1)}, {seeds}"
-        return f"{subject}: no effect on {measure.label} seen ({inside})"
+        least = effect.detectable
+        found = f"; one of {amount(least, effect, measure)} could have been found" if least else ""
+        return f"{subject}: no effect on {measure.label} seen ({inside}){found}"
     verb, sign = ("lowers", -1) if effect.change < 0 else ("raises", 1)
     size = amount(abs(effect.change), effect, measure)
     return f"{subject} {verb} {measure.label} by {size} {ends_of(effect, sign=sign)}, {seeds}"

@@ -9,6 +9,9 @@ from pvvae.study.statistics.observations import Repetition
 from pvvae.study.statistics.scaling import ExponentDifference, Scaling
 from pvvae.study.statistics.scaling_law_bootstrap import ConfidenceInterval
 
+DETECTABLE = (1.645 + 0.842) / 1.645
+"""The difference that is found with a power of 80%, in half-widths of a normal 90% interval."""
+
 
 def law_sentences(name: str, found: Scaling, *, loss: str, size: str) -> list[str]:
     """The law of one arm, whether it may be believed, and what it would have forecast.
@@ -100,8 +103,10 @@ def difference_sentence(
         return f"Exponents of {one} and {other} cannot be compared: {what}."
     size = f"{difference.value:+.2f}{interval_text(difference.interval, '+.2f')}"
     runs = f"β differs by {size}, {difference.pairs} pairs of runs"
-    if difference.interval is None or difference.interval[0] <= 0 <= difference.interval[1]:
-        return plain_minus(f"{other} and {one}: no difference in scaling seen ({runs}).")
+    if (ends := difference.interval) is None or ends[0] <= 0 <= ends[1]:
+        least = DETECTABLE * (ends[1] - ends[0]) / 2 if ends else 0.0
+        found = f"; one of {least:.2f} could have been found" if least else ""
+        return plain_minus(f"{other} and {one}: no difference in scaling seen ({runs}){found}.")
     gain = "more" if difference.value > 0 else "less"
     return plain_minus(f"{other} gains {gain} from size than {one} ({runs}).")
 

@@ -1,7 +1,9 @@
-"""Warnings about rows whose VAE is barely different from its control."""
+"""Warnings about rows in which a change to the VAE did not take effect."""
 
+from collections.abc import Mapping
 from statistics import fmean
 
+from pvvae.metrics.verdict import LEAST_MOTION
 from pvvae.study.answers.analysis import Analysis
 from pvvae.study.answers.claims import plain_minus
 
@@ -11,8 +13,28 @@ paper's objective costs 2.0 dB."""
 
 
 def weak_row_warnings(analysis: Analysis) -> list[str]:
-    """One line for each such row, in a study that reads the stage ``evaluate_effect``."""
+    """Lines about such rows, in a study that reads the stage ``evaluate_effect``."""
     names = {measure.value: measure.name for measure in analysis.study.columns}
+    return [*_without_motion(analysis, names), *_like_control(analysis, names)]
+
+
+def _without_motion(analysis: Analysis, names: Mapping[str, str]) -> list[str]:
+    warnings = []
+    for cell in analysis.cells:
+        motion = cell.values(names.get("predicted_motion_explained", "")).values()
+        lost = cell.values(names.get("psnr_lost", "")).values()
+        is_control = bool(lost) and not any(lost)
+        if motion and fmean(motion) < LEAST_MOTION and not is_control:
+            warnings.append(
+                f"Warning: the VAE of {cell.name} hardly predicts motion: its own prediction "
+                + plain_minus(f"explains {fmean(motion):z.2f}")
+                + ", where a frozen frame has 0. A lower prediction error may come from blurring, "
+                "so the row says little about prediction."
+            )
+    return warnings
+
+
+def _like_control(analysis: Analysis, names: Mapping[str, str]) -> list[str]:
     if not {"linear_share", "psnr_lost"} <= names.keys():
         return []
     warnings = []

@@ -194,6 +194,8 @@ def _number(name: str, reading: ValueReference, cell: Trial) -> float:
         )
     plain = _results(path)
     found = _at(plain, reading.value)
+    if note := found is None and plain["metrics"].get(reading.value, {}).get("note"):
+        raise ConfigError(f"{name}: {path} has no value of {reading.value!r}: {note}")
     if not isinstance(found, int | float):
         raise ConfigError(
             f"{name}: {path} gives no {reading.value!r}; it has {', '.join(plain['metrics'])}"

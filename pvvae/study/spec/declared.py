@@ -49,6 +49,9 @@ class DeclaredStudy:
     """The paper's own figures: value of the factor, measure, number."""
     note: str = ""
     """A text for the page, below the title."""
+    inconclusive: str = ""
+    """A known reason why the design cannot answer its question. It is printed before the runs, and
+    opens the page in place of all conclusions."""
     shares: tuple[str, ...] = ()
     """Folders of other studies, whose complete runs stand for those here that would be the same."""
     retries: Number = 1
@@ -90,6 +93,12 @@ class DeclaredStudy:
     def columns(self) -> tuple[Measure, ...]:
         """All measures, in order."""
         return tuple(entry.measure(name) for name, entry in self.measures.items())
+
+    @property
+    def scores(self) -> tuple[Measure, ...]:
+        """The measures, without those that only give another one's step 0."""
+        starts = {entry.untrained for entry in self.measures.values()}
+        return tuple(measure for measure in self.columns if measure.name not in starts)
 
     @property
     def drawn(self) -> Measure:

@@ -74,13 +74,13 @@ class MeasureEntry(ValueReference):
     unit: str | None = None
     """Unit printed after the value."""
     optional: bool = False
-    """Whether its stage may lack it, as a score whose weights were not named: the column is empty
+    """Whether its stage may lack it, as a score whose weights were not named: the cell is empty
     then. Otherwise that is a mistake."""
     better: Better | None = None
     """Which direction is better; by default that of the known metric, else lower."""
     untrained: str | None = None
-    """The measure that gives the same score for an untrained denoiser. The page warns of each cell
-    that does not clearly beat it."""
+    """The measure that gives the same score at step 0. By default that is the stage's metric
+    ``untrained_VALUE``, or with ``of`` the start of the curve."""
 
     def __post_init__(self) -> None:
         if self.label is None and self._entry is None:
@@ -143,6 +143,9 @@ class ClaimEntry:
     """The cell that it is compared with, written in the same way; none is the baseline."""
     over: str = ""
     """Another factor: runs are paired by seed at each of its values, and all pairs count."""
+    expected: Literal["better", "worse"] | None = None
+    """Makes the claim a positive control, whose result is known beforehand. Unless the study finds
+    that result, it draws no conclusion."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -1,29 +1,27 @@
-"""The controls that stand beside each gFVD of a study that declares none."""
+"""The controls that a study shows without declaring them, where its runs measured them."""
 
 from collections.abc import Mapping
 
 from pvvae.study.spec.entries import MeasureEntry
 
 UNTRAINED, RECONSTRUCTION = "_untrained", "_reconstruction"
-"""Suffixes that turn the name of a gFVD into the names of its controls."""
+"""Suffixes that turn the name of a measure into the names of its controls."""
 
 
 def implied_controls(measures: Mapping[str, MeasureEntry]) -> dict[str, MeasureEntry]:
-    """Optional measures by name. Of a curve, the untrained denoiser's value is that at step 0."""
-    if any(measure.untrained for measure in measures.values()):
-        return {}
+    """Optional measures by name: each metric at step 0, and beside a gFVD that of reconstructions.
+
+    A study that names any ``untrained`` measure lists the reconstructions itself.
+    """
+    declares = any(measure.untrained for measure in measures.values())
     controls = {}
     for name, measure in measures.items():
-        if measure.value != "fvd":
-            continue
-        label, curve = measure.measure(name).label, measure.of is not None
-        wanted = {
-            UNTRAINED: ("fvd" if curve else "untrained_fvd", f"{label} untrained"),
-            RECONSTRUCTION: (
-                "fvd_floor" if curve else "reconstruction_fvd",
-                f"{label} of reconstructions",
-            ),
-        }
+        label, wanted = measure.measure(name).label, {}
+        if measure.of is None and measure.untrained is None:
+            wanted[UNTRAINED] = (f"untrained_{measure.value}", f"{label} at step 0")
+        if measure.value == "fvd" and not declares:
+            value = "reconstruction_fvd" if measure.of is None else "fvd_floor"
+            wanted[RECONSTRUCTION] = (value, f"{label} of reconstructions")
         for suffix, (value, heading) in wanted.items():
             controls[name + suffix] = MeasureEntry(
                 stage=measure.stage, of=measure.of, value=value, label=heading, optional=True

@@ -20,7 +20,7 @@ from typing import TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
-from scipy.special import gammaln, stdtrit
+from scipy.special import gammaln, nctdtrinc, stdtrit
 
 from pvvae.metrics.intervals import LEVEL, ConfidenceInterval, mean_interval
 
@@ -28,6 +28,8 @@ Floats = NDArray[np.float64]
 Pair = int | tuple[int, str]
 """What two runs have in common: a seed, or a seed and a value of another factor."""
 P = TypeVar("P", int, tuple[int, str])
+POWER = 0.8
+"""Probability with which a study finds the effect that it reports as detectable; the usual one."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -66,6 +68,22 @@ class Effect:
         if self.interval is None or not all(map(math.isfinite, self.interval)):
             return False
         return not self.interval[0] <= 0 <= self.interval[1]
+
+    @property
+    def detectable(self) -> float | None:
+        """The smallest true change that these seeds would show with probability ``POWER``.
+
+        It takes the measured spread for the true one. None without an interval.
+        """
+        if self.interval is None or not all(map(math.isfinite, self.interval)):
+            return None
+        if self.relative and self.interval[0] <= -1:
+            return None
+        low, high = map(math.log1p, self.interval) if self.relative else self.interval
+        freedom = self.seeds - 1
+        quantile = stdtrit(freedom, (1 + LEVEL) / 2)
+        error = (high - low) / 2 / quantile
+        return _change(float(error * nctdtrinc(freedom, 1 - POWER, quantile)), self.relative)
 
 
 def paired_effect(

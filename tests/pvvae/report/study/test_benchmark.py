@@ -29,7 +29,7 @@ def made_up(untrained=(900.0, 905.0, 910.0)):
             outcome = Outcome(
                 arm=arm,
                 seed=seed,
-                values={"gfvd": gfvd, "untrained": own, "early": gfvd},
+                values={"gfvd": gfvd, "untrained": own, "early": gfvd, "frozen": 250.0},
                 curves={"early": ((0.0, 900.0), (250.0, gfvd + 50), (750.0, gfvd))},
                 data={"unique_samples": 6400 / (int(share[1]) if share else 1)},
             )
@@ -94,9 +94,10 @@ def test_plots_have_legends_and_no_law_that_is_not_identified(tmp_path):
     ("untrained", "warned"),
     [((900.0, 905.0, 910.0), False), ((200.0, 201.0, 202.0), True), ((299.0, 400.0, 305.0), True)],
 )
-def test_the_page_warns_unless_training_clearly_helps(untrained, warned, tmp_path):
+def test_the_page_ranks_nothing_unless_training_clearly_helps(untrained, warned, tmp_path):
     page = write_study_page(STUDY, made_up(untrained), tmp_path).read_text()
-    assert ("untrained denoiser for PCA. " in page) == warned
+    assert ("cannot tell: gFVD is not clearly better than at step 0 for PCA." in page) == warned
+    assert ("<h2>Leaderboard" in page) != warned
 
 
 def test_a_study_without_an_untrained_denoiser_says_so():

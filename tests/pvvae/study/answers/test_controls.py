@@ -39,15 +39,20 @@ def analysed(folder, *, of, untrained):
 
 
 @pytest.mark.parametrize("of", [None, "held_out"])
-def test_controls_are_columns_and_an_arm_behind_its_control_is_named(of, tmp_path):
+def test_step_0_is_a_row_and_an_arm_behind_it_is_named(of, tmp_path):
     analysis = analysed(tmp_path, of=of, untrained=250)
     grid = means_grid(analysis)
     headings = [slot.text.removesuffix(" ↓") for slot in grid.head.slots[1:]]
-    assert headings == ["gFVD", "gFVD untrained", "gFVD of reconstructions"]
-    values = [[float(slot.text) for slot in line.slots[1:]] for line in grid.lines]
-    assert values == [[300, 900, 50], [300, 250, 50]]
-    (warning,) = control_warnings(analysis)
-    assert "untrained denoiser for b. " in warning
+    assert headings == ["gFVD", "gFVD of reconstructions"]
+    assert [[slot.text for slot in line.slots] for line in grid.lines] == [
+        ["a", "300.0", "50.00"],
+        ["a at step 0", "900.0", "–"],
+        ["b", "300.0", "50.00"],
+        ["b at step 0", "250.0", "–"],
+    ]
+    assert analysis.opening == [
+        "This study cannot tell: gFVD is not clearly better than at step 0 for b."
+    ]
 
 
 @pytest.mark.parametrize("of", [None, "held_out"])

@@ -1,0 +1,112 @@
+"""Reasons why a study's outcomes cannot answer its question, and the conclusions they withhold."""
+
+import math
+from collections.abc import Sequence
+from dataclasses import replace
+from statistics import fmean
+
+from pvvae.study.answers.claims import Answered, compared_cells
+from pvvae.study.answers.scaling_sentences import loss_format
+from pvvae.study.answers.step_zero import is_unlearned, step_zero
+from pvvae.study.cells import Condition
+from pvvae.study.spec.entries import Measure
+from pvvae.study.spec.study import Study
+from pvvae.study.statistics.observations import size_name, size_of
+
+CANNOT_TELL = "This study cannot tell"
+BUILT_IN = 0.5
+"""Share of a curve's fall, in logarithms, above which its step 0 is taken to explain it. Ours."""
+
+
+def study_doubts(
+    study: Study, cells: Sequence[Condition], claims: Sequence[Answered]
+) -> tuple[str, ...]:
+    """Sentences of which any one forbids all conclusions."""
+    reasons = [study.inconclusive.strip().removesuffix(".")] if study.inconclusive else []
+    rows = [cell for cell in judged_cells(study, cells) if not study.answer.is_smaller(cell.arm)]
+    for measure in deciding_measures(study):
+        if names := [cell.name for cell in rows if is_unlearned(cell, measure)]:
+            reasons.append(_unlearned(measure, names))
+    reasons += [
+        f"its positive control is not separated. It should have come out {one.claim.expected}, "
+        f"but the result is: {one.sentence.removesuffix('.')}"
+        for one in claims
+        if one.claim.expected not in (None, one.verdict)
+    ]
+    return tuple(f"{CANNOT_TELL}: {reason}." for reason in reasons)
+
+
+def deciding_measures(study: Study) -> list[Measure]:
+    """The measures that every row must have learned; a scaling study is judged curve by curve."""
+    if study.answer.kind == "scaling":
+        return []
+    names = [study.answer.y] if study.answer.y else [claim.measure for claim in study.claims]
+    return [measure for measure in study.columns if measure.name in names or not names]
+
+
+def judged_cells(study: Study, cells: Sequence[Condition]) -> list[Condition]:
+    """All cells but those with a planted defect, which need not learn."""
+    planted = [
+        arm.name
+        for claim in study.comparisons
+        if claim.expected == "worse"
+        for arm, _ in compared_cells(study, claim, cells)
+    ]
+    return [cell for cell in cells if cell.name not in planted]
+
+
+def qualified(
+    answered: Answered, study: Study, cells: Sequence[Condition], *, doubted: bool
+) -> Answered:
+    """The claim, left open if the study is ``doubted`` or one of its rows has not learned."""
+    claim, measure = answered.claim, answered.measure
+    if claim.expected is not None:
+        return replace(answered, sentence=f"Positive control: {answered.sentence}")
+    rows = [cell for pair in compared_cells(study, claim, cells) for cell in pair]
+    if names := [cell.name for cell in rows if is_unlearned(cell, measure)]:
+        reason = f"since {_unlearned(measure, names)}"
+    elif doubted:
+        reason = f"about {measure.label}"
+    else:
+        return answered
+    return replace(answered, verdict="open", sentence=f"{claim.subject}: no conclusion {reason}.")
+
+
+def _unlearned(measure: Measure, names: Sequence[str]) -> str:
+    return f"{measure.label} is not clearly better than at step 0 for {'; '.join(names)}"
+
+
+def curve_doubt(name: str, study: Study, cells: Sequence[Condition]) -> str:
+    """Why a scaling curve is no law of training; empty if nothing speaks against it."""
+    measure, curve = study.drawn, sized_cells(name, study, cells)
+    if not curve:
+        return ""
+    smallest, largest = curve[0][1], curve[-1][1]
+    opening = f"{CANNOT_TELL} how {name} scales"
+    if is_unlearned(largest, measure):
+        return f"{opening}: {_unlearned(measure, [largest.name])}."
+    ends = (smallest, largest)
+    starts = [fmean(step_zero(cell, measure).values() or [math.nan]) for cell in ends]
+    losses = [fmean(cell.values(measure.name).values()) for cell in ends]
+    if not all(value > 0 for value in (*starts, *losses)):
+        return ""
+    if not 0 < BUILT_IN * math.log(losses[0] / losses[1]) < math.log(starts[0] / starts[1]):
+        return ""
+    form = loss_format(losses[1])
+    return (
+        f"{opening}: from {curve[0][0]:,.0f} to {curve[-1][0]:,.0f} {size_name(study.answer.x)}, "
+        f"{measure.label} falls from {losses[0]:{form}} to {losses[1]:{form}}, but at step 0 it "
+        f"already falls from {starts[0]:{form}} to {starts[1]:{form}}."
+    )
+
+
+def sized_cells(
+    name: str, study: Study, cells: Sequence[Condition]
+) -> list[tuple[float, Condition]]:
+    """The cells of a scaling curve that have values, by rising mean size."""
+    found = []
+    for cell in cells:
+        sizes = [size for one in cell.sound if (size := size_of(one, study.answer.x))]
+        if study.answer.curve_of(cell.arm) == name and sizes and cell.values(study.answer.y):
+            found.append((fmean(sizes), cell))
+    return sorted(found, key=lambda pair: pair[0])
