@@ -105,10 +105,11 @@ def continuations(groups: Sequence[RunGroup]) -> str:
 
 
 def _motion(record: RunRecord) -> str:
-    ours, best = (
+    ours, start, best = (
         at("run", "metrics", f"{prefix}motion_explained", "value")({"run": record.results})
-        for prefix in ("", "reconstruction_")
+        for prefix in ("", "untrained_", "reconstruction_")
     )
     if ours is None or best is None:
         return ""
-    return f": motion explained {ours:.2f} (frozen frame 0, reconstructions {best:.2f})"
+    before = "" if start is None else f"step 0 {start:.2f}, "
+    return f": motion explained {ours:.2f} ({before}frozen frame 0, reconstructions {best:.2f})"

@@ -6,8 +6,9 @@ from typing import Any
 
 from pvvae.report.formats.grid import sideways, upright
 from pvvae.report.formats.html import html_table, printed
+from pvvae.report.runs.controls import CONTROLLED, control_table
 from pvvae.report.runs.run_records import RunGroup
-from pvvae.report.runs.summary import FEW_CLIPS, results_of
+from pvvae.report.runs.summary import FEW_CLIPS, name, results_of
 from pvvae.report.tables.columns import SPEED
 from pvvae.report.tables.paper import Kind
 from pvvae.report.tables.paper_rows import Context, tables
@@ -38,6 +39,23 @@ def comparison_table(groups: Sequence[RunGroup]) -> str:
     listed = "".join(f"<li>{printed(line)}</li>" for line in described(named))
     protocols = f'<ul class="notes">{listed}</ul>' if listed else ""
     return f"{html_table(sideways(table, inline=True))}{captions}{protocols}"
+
+
+def control_tables(groups: Sequence[RunGroup]) -> str:
+    """For each evaluation that has controls, its scores above theirs."""
+    parts = []
+    for group in groups:
+        for record in (record for record in group.records if record.stage in CONTROLLED):
+            own = ScoredSubject(
+                name=group.name, colour=group.colour, found={record.stage: record.results}
+            )
+            if (table := control_table(own)) is not None:
+                parts.append(
+                    f'<div data-run="{escape(group.name)}"><h3>{name(group)} <small>'
+                    f"{escape(record.folder.name)}</small></h3>"
+                    f"{html_table(upright(table), look=['upright'])}</div>"
+                )
+    return "".join(parts)
 
 
 def _captions(groups: Sequence[RunGroup]) -> list[str]:

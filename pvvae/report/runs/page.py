@@ -65,6 +65,14 @@ def report_page(runs: Path) -> str:
         *videos,
         Section(key="summary", head="Summary", body=lead if has_video else ""),
         Section(
+            key="controls",
+            head="Beside the controls",
+            lead="Held-out clips. Step 0 is the same network before its first update. The PCA of "
+            "patches has the same latent shape and needs no training. Reconstructions are what a "
+            "perfect denoiser would generate. Best in bold.",
+            body=measurements.control_tables(groups),
+        ),
+        Section(
             key="distillation",
             head="Teacher and student",
             lead="Both decode the teacher's latents of held-out clips.",

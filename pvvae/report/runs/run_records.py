@@ -92,6 +92,12 @@ class RunRecord:
         return "unknown"
 
     @property
+    def network(self) -> str:
+        """Registered name of the backbone or denoiser that the run trains; empty if none."""
+        network = self.config.get("backbone") or self.config.get("denoiser")
+        return str(network.get("name", "")) if isinstance(network, dict) else ""
+
+    @property
     def status(self) -> str:
         """``finished``, ``damaged``, or how far the run has come."""
         if self.damage:
@@ -139,6 +145,11 @@ class RunGroup:
         """The run of a stage; of several the first finished one."""
         found = [record for record in self.records if record.stage == stage]
         return min(found, key=lambda record: record.status != "finished", default=None)
+
+    @property
+    def backbone(self) -> str:
+        """Registered name of its VAE's network; empty if it trained none."""
+        return _backbone(self.records)
 
     def results(self, stage: str) -> dict[str, Any]:
         """Results of an evaluation; empty where there are none yet."""
@@ -209,10 +220,22 @@ def find_groups(folder: Path) -> list[RunGroup]:
         several = len(found) > 1
         parts += [(part[0].folder if several else parent, part, several) for part in found]
     names = short_names([path for path, _, _ in parts])
+    full = [_in_full(name, _backbone(part[1])) for name, part in zip(names, parts, strict=True)]
+    names = full if len(set(full)) == len(full) else names
     return [
         RunGroup(name=name, colour=i % NUM_COLOURS, records=tuple(records), divided=several)
         for i, (name, (_, records, several)) in enumerate(zip(names, parts, strict=True))
     ]
+
+
+def _backbone(records: Sequence[RunRecord]) -> str:
+    return next((record.network for record in records if record.stage in VAE_STAGES), "")
+
+
+def _in_full(name: str, backbone: str) -> str:
+    """A folder ``cnn`` that holds a ``lapped_cnn`` would pass for the paper's network."""
+    above, last = os.path.split(name)
+    return os.path.join(above, backbone) if backbone.endswith(f"_{last}") else name
 
 
 def by_training(records: Sequence[RunRecord]) -> list[list[RunRecord]]:

@@ -3,7 +3,8 @@
 from collections.abc import Callable, Sequence
 from html import escape
 
-from pvvae.metrics.verdict import verdict
+from pvvae.metrics.verdict import LEAST_MOTION, verdict
+from pvvae.report.runs.controls import control_verdicts
 from pvvae.report.runs.run_records import RunGroup, RunRecord
 from pvvae.report.tables.run_scores import above_mean_frame, against_repeating
 from pvvae.report.tables.scores import (
@@ -47,12 +48,15 @@ def name(group: RunGroup) -> str:
 def summary(groups: Sequence[RunGroup]) -> str:
     """The first paragraphs of the page."""
     if len(groups) >= MANY:
-        return f"<p>{len(groups)} networks. {_best(groups)}</p>"
+        said = (_best(groups), _against_controls(groups, only_losses=True))
+        return f"<p>{len(groups)} networks. {' '.join(filter(None, said))}</p>"
     sentences = [
         _trained(groups),
         _validated(groups),
         _rebuilt(groups),
+        _against_controls(groups),
         _predicted(groups),
+        _predicted_motion(groups),
         _generated(groups),
     ]
     return "\n".join(f"<p>{sentence}</p>" for sentence in sentences if sentence)
@@ -77,11 +81,7 @@ def _best(groups: Sequence[RunGroup]) -> str:
 
 def _trained(groups: Sequence[RunGroup]) -> str:
     vaes = [g for g in groups if any(r.stage != "latte" for r in g.records)] or groups
-    sizes = [number(results_of(g), RECONSTRUCTION, "parameters") for g in vaes]
-    who = [
-        f"{name(group)} ({size / 1e6:.2f} million parameters)" if size else name(group)
-        for group, size in zip(vaes, sizes, strict=True)
-    ]
+    who = [_introduced(group) for group in vaes]
     phases = {
         "image_pretrain": "{} steps of images",
         "predictive": "{} steps of video with the future withheld from the encoder",
@@ -92,8 +92,26 @@ def _trained(groups: Sequence[RunGroup]) -> str:
     data = f" on {_listed(folders)}" if (folders := _data(groups)) else ""
     trained = f", trained{data} for {_listed(done)}" if done else ""
     latte = _steps(groups, "latte")
-    then = f" A denoiser then learned their latents for {latte} steps." if latte else ""
+    kinds = dict.fromkeys(r.network for g in groups for r in g.records if r.stage == "latte")
+    which = f" ({escape(named)})" if (named := ", ".join(filter(None, kinds))) else ""
+    then = f" A denoiser{which} then learned their latents for {latte} steps." if latte else ""
     return f"{_listed(who)} {kind}{trained}.{then}"
+
+
+def _introduced(group: RunGroup) -> str:
+    """A VAE's name, with its network and its size."""
+    size = number(results_of(group), RECONSTRUCTION, "parameters")
+    facts = [escape(group.backbone)] if group.backbone not in ("", group.name) else []
+    facts += [f"{size / 1e6:.2f} million parameters"] if size else []
+    return f"{name(group)} ({', '.join(facts)})" if facts else name(group)
+
+
+def _against_controls(groups: Sequence[RunGroup], *, only_losses: bool = False) -> str:
+    return " ".join(
+        f"{name(group)} {words}."
+        for group in groups
+        for words in control_verdicts(headline_results(group), only_losses=only_losses)
+    )
 
 
 def _validated(groups: Sequence[RunGroup]) -> str:
@@ -201,6 +219,21 @@ def _predicted(groups: Sequence[RunGroup]) -> str:
         f"{shown if observed else ''}{_listed(parts)} than repeating the last observed frame. "
         f"At this size {verdict}."
     )
+
+
+def _predicted_motion(groups: Sequence[RunGroup]) -> str:
+    """Blurring lowers the error of a prediction too, so only its motion shows that it works."""
+    sentences = []
+    for group in groups:
+        motion = number(results_of(group), RECONSTRUCTION, "predicted_motion_explained")
+        if motion is not None:
+            hardly = ": it hardly predicts motion, and any lower error may come from blurring"
+            amount = f"{motion:z.2f}".replace("-", "−")
+            sentences.append(
+                f"The prediction of {name(group)} explains <b>{amount}</b> of the motion, where a "
+                f"frozen frame has 0{hardly if motion < LEAST_MOTION else ''}."
+            )
+    return " ".join(sentences)
 
 
 def _generated(groups: Sequence[RunGroup]) -> str:

@@ -91,6 +91,7 @@ SCORES = (
     measured(RECONSTRUCTION, "repeated_mse"),
     _computed("against_repeating", against_repeating),
     measured(RECONSTRUCTION, "moving_error_ratio"),
+    measured(RECONSTRUCTION, "predicted_motion_explained"),
     _latent_distance(),
     measured(GENERATION, "fvd"),
     replace(measured(GENERATION, "kvd"), beside=counts_of(GENERATION)),

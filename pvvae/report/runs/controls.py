@@ -1,0 +1,81 @@
+"""An evaluation's scores beside those of its controls, such as step 0 and the PCA."""
+
+from collections.abc import Mapping
+
+from pvvae.report.tables.scores import GENERATION, RECONSTRUCTION, Found, Score, at, measured
+from pvvae.report.tables.table import ScoredSubject, Table, make_table
+
+CONTINUATION = "evaluate_continuation"
+STEP_ZERO, PCA = "untrained_", "pca_"
+CONTROLS = {
+    STEP_ZERO: "At step 0",
+    PCA: "PCA of patches",
+    "repeated_": "Last frame repeated",
+    "frozen_": "Frozen frame",
+    "reconstruction_": "Reconstructions",
+}
+"""The name of each control's row, by the prefix of its metrics."""
+CONTROLLED = {
+    RECONSTRUCTION: ("psnr", "ssim", "lpips", "rfvd", "predicted_mse"),
+    GENERATION: ("fvd",),
+    CONTINUATION: ("motion_explained", "fvd"),
+}
+"""By stage, the metrics that can have controls."""
+ALIASES = {"repeated_predicted_mse": "repeated_mse"}
+"""Metrics of controls whose names do not follow the rule."""
+
+
+def control_table(subject: ScoredSubject) -> Table | None:
+    """A row for the subject's one evaluation and for each of its controls; None without any."""
+    (stage,) = subject.found
+    rows = [
+        ScoredSubject(name=name, found=found)
+        for prefix, name in CONTROLS.items()
+        if (found := _of_control(subject.found, stage, prefix))
+    ]
+    return make_table(_scores(stage), [subject, *rows], differences={}) if rows else None
+
+
+def control_verdicts(found: Found, *, only_losses: bool = False) -> list[str]:
+    """Predicates such as "loses to the PCA of patches in ...", one for each control."""
+    verdicts = []
+    for stage, prefix, control in (
+        (RECONSTRUCTION, PCA, "the PCA of patches"),
+        (RECONSTRUCTION, STEP_ZERO, "its own step 0"),
+        (GENERATION, STEP_ZERO, "an untrained denoiser"),
+    ):
+        theirs = _of_control(found, stage, prefix)
+        compared: dict[str, list[str]] = {"loses to": [], "only ties": [], "beats": []}
+        for score in _scores(stage):
+            if verb := _verb(score, found, theirs):
+                values = f"{score.text(found)} against {score.text(theirs)} {score.unit}"
+                compared[verb].append(f"{score.title} ({values.strip()})")
+        clauses: list[str] = []
+        for verb, scores in compared.items():
+            if scores and not (only_losses and verb != "loses to"):
+                words = f"{verb} {'it' if clauses else control}"
+                emphasised = words if verb == "beats" else f"<b>{words}</b>"
+                clauses.append(f"{emphasised} in {', '.join(scores)}")
+        verdicts += ["; it ".join(clauses)] if clauses else []
+    return verdicts
+
+
+def _verb(score: Score, found: Found, control: Found) -> str:
+    ours, theirs = score.value(found), score.value(control)
+    if ours is None or theirs is None:
+        return ""
+    if score.text(found) == score.text(control):
+        return "only ties"
+    return "beats" if (ours > theirs) == (score.better == "higher") else "loses to"
+
+
+def _scores(stage: str) -> list[Score]:
+    return [measured(stage, name) for name in CONTROLLED[stage]]
+
+
+def _of_control(found: Found, stage: str, prefix: str) -> Found:
+    """A control's metrics, under the names of the network's own; empty if it has none."""
+    metrics: Mapping[str, object] = at(stage, "metrics")(found) or {}
+    keys = {name: ALIASES.get(prefix + name, prefix + name) for name in CONTROLLED[stage]}
+    own = {name: metrics[key] for name, key in keys.items() if key in metrics}
+    return {stage: {**found[stage], "metrics": own}} if own else {}

@@ -1,0 +1,70 @@
+"""The page of runs shows each figure beside its controls, and says who loses."""
+
+import json
+import re
+import shutil
+
+import pytest
+import yaml
+
+from pvvae.report.runs import summary as summary_module
+from pvvae.report.runs.measurements import control_tables
+from pvvae.report.runs.run_records import find_groups
+from pvvae.report.runs.summary import summary
+
+
+def add(run, **values):
+    results = json.loads((run / "results.json").read_text())
+    results["metrics"] |= {name: {"value": value} for name, value in values.items()}
+    (run / "results.json").write_text(json.dumps(results))
+
+
+def text(html):
+    return re.sub(r"<[^>]+>", "", html)
+
+
+@pytest.fixture
+def cnn(runs, tmp_path):
+    """It has a PSNR of 22.5, an LPIPS of 0.3 and a gFVD of 1,234.5."""
+    folder = shutil.copytree(runs / "cnn", tmp_path / "cnn")
+    controls = {"untrained_psnr": 9.0, "pca_psnr": 24.0, "pca_lpips": 0.4}
+    add(folder / "evaluate_reconstruction", **controls, predicted_motion_explained=0.02)
+    add(folder / "evaluate_generation", untrained_fvd=1000.0, reconstruction_fvd=500.0)
+    return folder
+
+
+def test_each_figure_stands_above_those_of_its_controls(cnn):
+    page = re.sub("<thead>.*?</thead>", "", control_tables(find_groups(cnn)))
+    rows = re.findall(r"<tr><th>(.*?)</th><td.*?<span>(.*?)</span>", page)
+    assert [(text(name), value) for name, value in rows] == [
+        ("cnn", "22.50"),
+        ("At step 0", "9.00"),
+        ("PCA of patches", "24.00"),
+        ("Last frame repeated", "–"),
+        ("cnn", "1,234.50"),
+        ("At step 0", "1,000.00"),
+        ("Reconstructions", "500.00"),
+    ]
+
+
+def test_the_summary_says_where_the_network_loses(cnn, monkeypatch):
+    monkeypatch.setattr(summary_module, "HANDFUL", 16)
+    words = text(summary(find_groups(cnn)))
+    assert (
+        "cnn loses to the PCA of patches in PSNR (22.50 against 24.00 dB); it beats it in LPIPS "
+        "(0.3000 against 0.4000). cnn beats its own step 0 in PSNR (22.50 against 9.00 dB). "
+        "cnn loses to an untrained denoiser in FVD (1,234.50 against 1,000.00)."
+    ) in words
+    assert "explains 0.02 of the motion, where a frozen frame has 0: it hardly predicts" in words
+
+
+@pytest.mark.parametrize(
+    ("backbone", "called"),
+    [("cnn", "cnn (0.41"), ("lapped_cnn", "lapped_cnn (0.41"), ("wan", "cnn (wan, 0.41")],
+)
+def test_a_network_is_called_by_its_registered_name(cnn, backbone, called):
+    for stage in ("image_pretrain", "predictive", "decoder_finetune"):
+        path = cnn / stage / "config.yaml"
+        config = yaml.safe_load(path.read_text()) | {"backbone": {"name": backbone}}
+        path.write_text(yaml.safe_dump(config))
+    assert text(summary(find_groups(cnn))).startswith(called)
