@@ -11,6 +11,8 @@ from pvvae.data.clip_shape import ClipShape
 from pvvae.data.crop_shards import crop_parts, index_crops, write_crops
 from pvvae.data.held_out import HeldOutClips, held_out_clips
 from pvvae.data.random_crops import RandomCrops
+from pvvae.errors import ConfigError
+from pvvae.evaluation.moving_camera import cramped, no_room, with_room
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run, RunConfig
@@ -20,14 +22,16 @@ from pvvae.run.run import Run, RunConfig
 class Config(ClipShape, RunConfig):
     """Each clip gives one random crop, which is stored uncompressed."""
 
-    train: str
-    """Shards of the training clips."""
+    train: str | None
+    """Shards of the training clips; null stores only held-out ones."""
     held_out: str
     """Shards of the held-out clips."""
     num: Count | None = None
     """Maximum number of training clips, taken evenly from the videos; null takes all."""
     num_held_out: Count | None = None
     """The same for the held-out clips."""
+    repeat: bool = False
+    """Whether a folder with fewer clips than asked for gives several crops of each."""
     min_scale: Annotated[float, Range(0.0, 1.0, above=True)] = 0.7
     """Smallest side of a crop, relative to the largest that fits."""
     camera_motion: Share = 1.0
@@ -42,20 +46,38 @@ class Config(ClipShape, RunConfig):
         self.splits()
 
     def splits(self) -> dict[str, HeldOutClips]:
-        """The crops of both folders."""
+        """The crops of both folders.
+
+        Raises:
+            ConfigError: if a folder's frames leave the camera no room.
+        """
         folders = {"train": (self.train, self.num), "held_out": (self.held_out, self.num_held_out)}
-        size = {"frames": self.frames, "height": self.height, "width": self.width}
         return {
-            name: RandomCrops(
-                held_out_clips(folder, **size, limit=limit, partly=True, seed=self.seed),
-                per_clip=1,
-                min_scale=self.min_scale,
-                camera_motion=self.camera_motion,
-                flips=False,
-                seed=self.seed + (name == "held_out"),  # or clip i of both would move alike
-            )
+            name: self._crops(name, folder, limit)
             for name, (folder, limit) in folders.items()
+            if folder is not None
         }
+
+    def _crops(self, name: str, folder: str, limit: int | None) -> HeldOutClips:
+        def clips_of(height: int, width: int) -> HeldOutClips:
+            size = {"frames": self.frames, "height": height, "width": width}
+            return held_out_clips(folder, **size, limit=limit, partly=True, seed=self.seed)
+
+        clips = clips_of(self.height, self.width)
+        if self.camera_motion and self.frames > 1 and (small := cramped(clips)):
+            if 2 * len(small) > len(clips):
+                raise ConfigError(f"{name}: {no_room(clips, small[0])}")
+            # A few small videos are left out, with a line that says so.
+            shape, clips = clips.shape, clips_of(*with_room(self.height, self.width))
+            clips.shape = shape
+        return RandomCrops(
+            clips,
+            per_clip=-(-limit // len(clips)) if self.repeat and limit else 1,
+            min_scale=self.min_scale,
+            camera_motion=self.camera_motion,
+            flips=False,
+            seed=self.seed + (name == "held_out"),  # or clip i of both would move alike
+        )
 
 
 def run(config: Config) -> None:

@@ -15,6 +15,7 @@ from pvvae.data.loading.ahead import read_all
 from pvvae.data.video.pixels import in_8_bits
 from pvvae.denoiser.rollout import check_continued, frames_of
 from pvvae.evaluation.moving_camera import MovingCameraConfig
+from pvvae.evaluation.predicted_motion import predicted_flow_errors, predicted_motion
 from pvvae.evaluation.stage import finish_with_results
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.linear_share import linear_share, moment_matrices
@@ -92,11 +93,14 @@ def _row(
     predicted = in_8_bits(vae(x, latents[1].shape[2] - config.known, pad_noise=noise)[0])
     observed = frames_of(config.known, vae.backbone)
     row["moving"] = moving_errors(to_unit(predicted), real, observed=observed)[None]
+    row |= predicted_flow_errors(predicted, x, seen=observed)
     return {name: values.cpu() for name, values in row.items()}
 
 
 def _metrics(rows: Sequence[ItemRow], control: PredictiveVAE, *, seed: int) -> dict[str, Value]:
-    joined = {name: torch.cat([row[name] for row in rows]) for name in rows[0]}
+    # A run that an earlier release began has rows without motion.
+    names = [name for name in rows[0] if all(name in row for row in rows)]
+    joined = {name: torch.cat([row[name] for row in rows]) for name in names}
     psnr = {"psnr": joined["psnr"], "psnr_lost": joined["control_psnr"] - joined["psnr"]}
     metrics = {
         name: Value(value=float(values.double().mean()), interval=mean_interval(values, seed=seed))
@@ -104,6 +108,7 @@ def _metrics(rows: Sequence[ItemRow], control: PredictiveVAE, *, seed: int) -> d
     }
     still = Value(value=None, note="nothing moves in these clips; set camera_motion=1")
     metrics["moving_error_ratio"] = pooled_ratio(joined["moving"], seed=seed) or still
+    metrics |= predicted_motion(rows, seed=seed)
     metrics["linear_share"] = Value(value=None, note="the two VAEs have different latent grids")
     if "moments" in joined:
         share = linear_share(joined["moments"], source_channels=control.backbone.latent_channels)

@@ -17,6 +17,7 @@ from pvvae.data.video.pixels import in_8_bits, to_uint8
 from pvvae.denoiser.rollout import frames_of
 from pvvae.denoiser.sampling import Generation
 from pvvae.evaluation.judges import Judges, distance
+from pvvae.evaluation.predicted_motion import predicted_flow_errors, predicted_motion
 from pvvae.metrics.cached_features import KnownFeatures
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.intervals import mean_interval
@@ -102,6 +103,7 @@ class Scorer:
             pairs = zip(to_unit(clips["prediction"]), real, strict=True)
             errors = [moving_errors(a[None], b[None], observed=self._seen) for a, b in pairs]
             columns["moving"] = torch.stack(errors)
+            columns |= predicted_flow_errors(clips["prediction"], clips["real"], seen=self._seen)
         return [
             {name: values[i : i + 1].clone() for name, values in columns.items()}
             for i in range(len(real))
@@ -136,7 +138,7 @@ class Scorer:
         if "moving" in rows[0]:
             ratio = pooled_ratio(torch.cat([row["moving"] for row in rows]), seed=seed)
             metrics |= {} if ratio is None else {"moving_error_ratio": ratio}
-        return metrics
+        return metrics | predicted_motion(rows, seed=seed)
 
 
 def is_complete(row: ItemRow) -> bool:

@@ -1,5 +1,6 @@
 """Base of the evaluations that can add camera motion to their held-out clips."""
 
+import math
 from dataclasses import dataclass
 from typing import Annotated, Any
 
@@ -7,8 +8,36 @@ from arch.ranges import Range, Several, Share, Weight
 from pvvae.data.clips import HeldOutClips, held_out_clips
 from pvvae.data.panned_crops import PannedCrops
 from pvvae.data.random_crops import RandomCrops
+from pvvae.data.shards.samples import Sample
 from pvvae.errors import ConfigError
+from pvvae.run.progress_bar import say
 from pvvae.run.run import RunConfig
+
+ROOM = 1.1
+"""How much larger than its crop a frame must be, in both directions, for the crop to pan and zoom.
+Ours: a crop is never enlarged, and with less room a pan covers under 3% of its side."""
+
+
+def with_room(height: int, width: int) -> tuple[int, int]:
+    """The smallest frame in which a crop of this size can move."""
+    return math.ceil(ROOM * height), math.ceil(ROOM * width)
+
+
+def cramped(clips: HeldOutClips) -> list[Sample]:
+    """Those of the clips whose stored frames leave a crop no room to move."""
+    rows, columns = with_room(*clips.shape[1:3])
+    samples = (clips.sample(i) for i in range(len(clips)))
+    return [one for one in samples if 0 < one.height < rows or 0 < one.width < columns]
+
+
+def no_room(clips: HeldOutClips, sample: Sample) -> str:
+    """What is wrong with a cramped clip, and the remedy."""
+    _, height, width, _ = clips.shape
+    return (
+        f"{clips.index.where} has frames of {sample.width} x {sample.height}, which leave a crop "
+        f"of {width} x {height} no room to pan and zoom; prepare the videos with --short-side "
+        f"{2 * max(height, width)}, or ask for a smaller height and width"
+    )
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -68,6 +97,8 @@ class MovingCameraConfig(RunConfig):
             return PannedCrops(clips, speed=self.pan_speed, seed=0)
         if not self.camera_motion:
             return clips
+        if small := cramped(clips):
+            say(f"camera_motion: {len(small)} of {len(clips)} clips: {no_room(clips, small[0])}")
         return RandomCrops(
             clips,
             per_clip=1,

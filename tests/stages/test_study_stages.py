@@ -59,6 +59,23 @@ def test_stored_crops_are_the_drawn_ones_and_keep_their_videos(shards, tmp_path)
     assert (tmp_path / "train/index.json").read_bytes() == index
 
 
+def test_frames_that_leave_the_camera_no_room_are_refused_unless_it_stands_still(shards, tmp_path):
+    words = [f"train={shards}/train", f"held_out={shards}/held_out", "num=2", "height=48"]
+    with pytest.raises(ConfigError, match=r"^train: .* 48 x 48, .* no room .* --short-side 96"):
+        run_shared("add_camera_motion", tmp_path / "moving", *words)
+    run_shared("add_camera_motion", tmp_path / "still", *words, "camera_motion=0")
+    assert len(ShardIndex.open(tmp_path / "still/train")) == 2
+
+
+def test_few_held_out_clips_give_several_different_crops_each(shards, tmp_path):
+    num = len(ShardIndex.open(shards / "held_out"))
+    words = ["train=null", f"held_out={shards}/held_out", f"num_held_out={2 * num}", "repeat=true"]
+    run_shared("add_camera_motion", tmp_path, *words)
+    stored = held_out_clips(tmp_path / "held_out", **SIZE)
+    assert len({clip.frames.tobytes() for clip in stored}) == 2 * num
+    assert not (tmp_path / "train").exists()
+
+
 def test_a_subset_of_latents_is_what_encoding_the_subset_gives(shards, whole, half, tmp_path):
     run_stage("extract_latents", shards, whole, f"run={tmp_path}", f"train={half}")
     own, everything = (CachedLatents(run, DEMAND) for run in (tmp_path, whole / "extract_latents"))
@@ -109,4 +126,5 @@ def test_the_effect_of_no_change_is_none_and_that_of_a_change_is_signed(shards, 
     assert (same["psnr_lost"], same["linear_share"]) == (0, pytest.approx(1, abs=1e-3))
     assert changed["psnr_lost"] == pytest.approx(same["psnr"] - changed["psnr"], abs=1e-4)
     assert changed["psnr_lost"] != 0
+    assert changed["predicted_motion_explained"] < 0.1
     assert changed["moving_error_ratio"] > 1  # an untrained VAE predicts worse than a blur

@@ -1,0 +1,33 @@
+"""The motion that a VAE's own prediction explains. Blurring lowers its error, but not this."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+import torch
+from torch import Tensor
+
+from pvvae.data.video.pixels import to_uint8
+from pvvae.metrics.motion_explained import LAST, flow_errors, future_flow, motion_explained
+from pvvae.metrics.results import Value
+from pvvae.metrics.verdict import LEAST_MOTION
+from pvvae.run.item_results import ItemRow
+
+KEY = "predicted_flow_errors"
+
+
+def predicted_flow_errors(predicted: Tensor, x: Tensor, *, seen: int) -> dict[str, Tensor]:
+    """The measurement of clips (B, 3, T, H, W); empty if too few frames follow the ``seen``."""
+    if x.shape[2] - seen <= LAST:
+        return {}
+    futures = (torch.from_numpy(to_uint8(clip[:, :, seen:])) for clip in (predicted, x))
+    return {KEY: flow_errors(*map(future_flow, futures))}
+
+
+def predicted_motion(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
+    """The metric, with a warning where it is near zero; empty unless all rows were measured."""
+    if not all(KEY in row for row in rows):
+        return {}
+    found = motion_explained(torch.cat([row[KEY].cpu() for row in rows]), seed=seed)
+    if found.value is not None and found.value < LEAST_MOTION:
+        found = replace(found, note="the VAE hardly predicts motion, whatever its error")
+    return {"predicted_motion_explained": found}
