@@ -11,12 +11,13 @@ import numpy as np
 from arch.interface import PeerConfig
 from arch.ranges import Number
 from pvvae import distributed
+from pvvae.config.reading import read_object
 from pvvae.data.clips import to_pixels, to_uint8
 from pvvae.data.evaluation.clip_set import EvaluationClips
 from pvvae.data.loading.ahead import read_all
 from pvvae.errors import ConfigError
 from pvvae.evaluation.judges import Judges
-from pvvae.evaluation.reconstruction import JUDGE, Examiner, Summary, summarise
+from pvvae.evaluation.reconstruction import JUDGE, PCA, UNTRAINED, Examiner, Summary, summarise
 from pvvae.evaluation.stage import EvaluationConfig, finish_with_results
 from pvvae.evaluation.temporal_fvd import check_inner_frames
 from pvvae.evaluation.timing.load import Load, spread
@@ -26,17 +27,19 @@ from pvvae.metrics.lpips import check_side
 from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.psnr import frame_psnr
 from pvvae.metrics.released_weights import weights_digest
-from pvvae.metrics.results import Results, Value
+from pvvae.metrics.results import FILE, Results, Value
 from pvvae.metrics.weight_catalog import I3D_KINETICS, LPIPS_ALEX
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.baseline import FIT_CLIPS, fit_crops, read_baseline, write_baseline
 from pvvae.pretrained.encoded_clips import EncodedClips
 from pvvae.pretrained.runs import load_vae
 from pvvae.pretrained.trained_clips import say_if_trained_on
+from pvvae.run.folder import is_run
 from pvvae.run.item_results import ItemResults
-from pvvae.run.progress_bar import progress
+from pvvae.run.progress_bar import progress, say
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run
+from pvvae.vae.step_zero import untrained_vae
 
 ROUNDS = Rounds(warmup=2, timed=5)
 """A rough timing of one clip. Table 2's ISpeed comes from stage measure_reconstruction."""
@@ -63,6 +66,9 @@ class Config(EncodedClips, EvaluationConfig):
     """Number of clips saved for the report."""
     tfvd: bool | None = None
     """Whether to measure tFVD, of clips decoded from interpolated latents; null is false."""
+    controls: bool = False
+    """Also give every score to the PCA (``pca_...``) and to the VAE before the first update of its
+    first stage (``untrained_...``). I3D then processes twice as many clips."""
 
     def check(self, processes: int) -> None:
         self.check_length(self.frames, where="frames")
@@ -74,6 +80,8 @@ def run(config: Config) -> None:
     """Measure, and write RUN/results.json and the clips to show."""
     record = Run(config, stage="evaluate_reconstruction")
     if record.finished:
+        if config.controls:
+            _require_controls(record.folder, config)
         return
     config.check(distributed.world_size())
     vae = config.opened_vae()
@@ -86,6 +94,8 @@ def run(config: Config) -> None:
     kept = ItemResults(record.folder / "measured")
     _measure(vae, predictor, judges, clips, config, record, kept)
     rows = kept.rows(range(len(clips)))
+    if len(rows) == 1:
+        say(f"{config.clips}: rFVD is left out, since it needs at least two clips")
     found = summarise(
         rows,
         frames=config.frames,
@@ -97,6 +107,29 @@ def run(config: Config) -> None:
     found.protocol.update(judges.protocol)
     _conclude(record, config, vae, clips, found)
     kept.discard()
+
+
+def _require_controls(folder: Path, config: Config) -> None:
+    if _is_own_run(config) and f"{UNTRAINED}_psnr" not in read_object(folder / FILE)["metrics"]:
+        raise ConfigError(
+            f"controls: {folder} was finished without them; name another run folder, or set "
+            "controls=false"
+        )
+
+
+def _is_own_run(config: Config) -> bool:
+    return isinstance(config.vae, str) and is_run(Path(config.vae))
+
+
+def _controls(config: Config, baseline: PredictiveVAE | None) -> dict[str, PredictiveVAE]:
+    """The controls that can be had, by name; a collective call."""
+    if not config.controls:
+        return {}
+    found = {} if baseline is None else {PCA: baseline}
+    if _is_own_run(config):
+        return found | {UNTRAINED: untrained_vae(Path(str(config.vae)))}
+    say("controls: step 0 is left out, since vae names no run folder")
+    return found
 
 
 def _predictor(config: Config, vae: PredictiveVAE) -> PredictiveVAE | None:
@@ -141,6 +174,8 @@ def _measure(
 ) -> None:
     """Measure this process's clips into ``kept``, and save the first ones for the report."""
     device = distributed.device()
+    baseline = distributed.from_main(lambda: _baseline(config, vae, record.folder))
+    controls = _controls(config, baseline)
     examiner = Examiner(
         vae,
         predictor,
@@ -148,11 +183,16 @@ def _measure(
         fvd_frames=config.fvd_frames,
         seed=config.seed,
         real_features=config.features_folder,
-        baseline=distributed.from_main(lambda: _baseline(config, vae, record.folder)),
+        baseline=baseline,
         judges=judges,
         tfvd=bool(config.tfvd),
+        controls=controls,
     )
-    items = ResumableItems(record, range(len(clips)), kept=kept.has)
+
+    def measured(index: int) -> bool:
+        return kept.has(index) and all(f"{name}_ssim" in kept.row(index) for name in controls)
+
+    items = ResumableItems(record, range(len(clips)), kept=measured)
     with closing(read_all(clips, items.mine(), workers=config.workers or 0)) as ahead:
         for index, clip in zip(items, ahead, strict=True):
             x = to_pixels(clip.frames).to(device)

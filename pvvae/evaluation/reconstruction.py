@@ -1,6 +1,6 @@
 """Scores of one reconstructed clip, and their summary over all clips."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -11,12 +11,13 @@ from torch import Tensor
 from pvvae.data.video.pixels import in_8_bits, to_uint8
 from pvvae.evaluation.judges import Judges
 from pvvae.evaluation.judges import distance as judged_distance
+from pvvae.evaluation.predicted_motion import predicted_flow_errors, predicted_motion
 from pvvae.evaluation.temporal_fvd import PROTOCOL as TFVD_PROTOCOL
 from pvvae.evaluation.temporal_fvd import inner_frames, interpolated
 from pvvae.metrics.cached_features import KnownFeatures
 from pvvae.metrics.curve import Curve
 from pvvae.metrics.frame_protocol import FRAME_PROTOCOL, PREDICTION_PROTOCOL
-from pvvae.metrics.fvd import FVD
+from pvvae.metrics.fvd import FVD, VideoDistance
 from pvvae.metrics.latent_distance import LatentDistance
 from pvvae.metrics.lpips import LPIPS
 from pvvae.metrics.moving_error import moving_errors
@@ -38,6 +39,8 @@ PREDICTION, FEATURES, ERROR = "prediction_", "features_of_", "error_of_"
 """How the measurements of a clip are called: see :meth:`Examiner.examine`."""
 INNER, INTERPOLATED = f"{FEATURES}inner_frames", f"{FEATURES}interpolated"
 """The two sides of tFVD."""
+UNTRAINED, PCA = "untrained", "pca"
+"""Names of the controls, which are the prefixes of their metrics."""
 
 
 class Examiner:
@@ -55,6 +58,7 @@ class Examiner:
         baseline: PredictiveVAE | None = None,
         judges: Judges | None = None,
         tfvd: bool = False,
+        controls: Mapping[str, PredictiveVAE] | None = None,
     ) -> None:
         """Load what judges.
 
@@ -68,12 +72,14 @@ class Examiner:
             baseline: the PCA of the same latent shape, to be scored beside ``vae``.
             judges: further ones, for original and reconstruction.
             tfvd: whether to decode interpolated latents too.
+            controls: VAEs under the names UNTRAINED and PCA, to be given all scores of ``vae``.
 
         Raises:
             ConfigError: if weights are missing or not the released ones.
         """
         self.vae, self.predictor, self._seed = vae, predictor, seed
         self._baseline = None if baseline is None else baseline.to(device)
+        self._controls = {name: one.to(device) for name, one in (controls or {}).items()}
         self._perceptual = LPIPS(JUDGE).to(device)
         self._videos = FVD(device=str(device), frames=fvd_frames)
         self._judges = judges
@@ -121,7 +127,21 @@ class Examiner:
             noise = self.predictor.draw_pad(x, seed=self._seed, clips=[number])
             pictures["prediction"] = in_8_bits(self.predictor(x, dropped, pad_noise=noise)[0])
             row |= self._judged(pictures["prediction"], x, seen)
+        for name in self._controls:
+            row |= self._control(name, x, number=number, predicts="prediction" in pictures)
         return row, pictures
+
+    def _control(self, name: str, x: Tensor, *, number: int, predicts: bool) -> dict[str, Tensor]:
+        vae = self._controls[name]
+        recon = in_8_bits(vae(x)[0])
+        row = {f"{name}_{key}": value for key, value in self._frames(recon, x).items()}
+        row[f"{FEATURES}{name}"] = self._videos.features_of(_bytes(recon))
+        if predicts and name == UNTRAINED:
+            dropped, seen = vae.latter_half(x.shape[2])
+            noise = vae.draw_pad(x, seed=self._seed, clips=[number])
+            predicted = in_8_bits(vae(x, dropped, pad_noise=noise)[0])
+            row[f"{ERROR}{name}"] = prediction_error(to_unit(predicted), to_unit(x), seen)
+        return row
 
     def _frames(self, made: Tensor, x: Tensor) -> dict[str, Tensor]:
         return {
@@ -137,6 +157,7 @@ class Examiner:
         for name, clip in (("predicted", prediction), ("repeated", repeated)):
             row[f"{ERROR}{name}"] = prediction_error(to_unit(clip), to_unit(x), seen)
         row["moving_errors"] = moving_errors(to_unit(prediction), to_unit(x), observed=seen)
+        row |= predicted_flow_errors(prediction, x, seen=seen)
         return {**row, "observed": torch.tensor(seen)}
 
 
@@ -171,16 +192,23 @@ def summarise(
         measure = _measured(row[name] for row in rows)
         metrics |= measure.values(name, seed=seed)
         curves[name] = measure.curve(group=group, larger_is_better=SCORES[name].better == "higher")
-    videos = FVD(frames=fvd_frames)
-    for row in rows:
-        for name in ("original", "reconstruction"):
-            videos.add(row[f"{FEATURES}{name}"], frames=frames, real=name == "original")
-    distance = videos.compute(paired=True, seed=seed)
-    metrics |= distance.values() | _against_baselines(rows, seed=seed)
+
+    def rfvd(made: str) -> VideoDistance | None:
+        videos = FVD(frames=fvd_frames)
+        for row in rows:
+            for name in ("original", made):
+                videos.add(row[f"{FEATURES}{name}"], frames=frames, real=name == "original")
+        return videos.compute(paired=True, seed=seed) if len(rows) > 1 else None
+
+    distance = rfvd("reconstruction")
+    metrics |= (distance.values() if distance else {}) | _against_baselines(rows, seed=seed)
+    for control in (UNTRAINED, PCA):
+        if all(f"{FEATURES}{control}" in row for row in rows):
+            metrics |= _of_control(control, rows, rfvd(control), seed=seed)
     facts: dict[str, Any] = {
         "curves": {name: curve.frames for name, curve in curves.items()},
         "flicker": {name: _flicker(curve) for name, curve in curves.items()},
-        "floor": {"fvd": distance.floor, "clips": distance.num_floor},
+        "floor": {"fvd": distance and distance.floor, "clips": len(rows) // 2},
     }
     if f"{PREDICTION}psnr" in rows[0]:
         metrics |= _predictions(rows, seed=seed)
@@ -190,7 +218,9 @@ def summarise(
                 name: _predicted(rows, name).curve(larger_is_better=True).frames for name in FRAMES
             },
         }
-    protocol: dict[str, Any] = {**FRAME_PROTOCOL, "fvd": distance.protocol}
+    protocol: dict[str, Any] = {**FRAME_PROTOCOL, "fvd": FVD(frames=fvd_frames).protocol()}
+    if distance is not None:
+        protocol["fvd"] = distance.protocol
     if INNER in rows[0]:
         sides = (torch.cat([row[key] for row in rows]) for key in (INNER, INTERPOLATED))
         metrics["tfvd"] = judged_distance(*sides, paired=True, seed=seed)
@@ -215,6 +245,21 @@ def _against_baselines(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value
         if all(key in row for row in rows):
             ratio = pooled_ratio(torch.stack([row[key].cpu() for row in rows]), seed=seed)
             found |= {} if ratio is None else {name: ratio}
+    return found | predicted_motion(rows, seed=seed)
+
+
+def _of_control(
+    control: str, rows: Sequence[ItemRow], distance: VideoDistance | None, *, seed: int
+) -> dict[str, Value]:
+    """The scores of a control, under names that begin with its own."""
+    found: dict[str, Value] = {}
+    for name in (f"{control}_{name}" for name in FRAMES):
+        found |= _measured(row[name] for row in rows).values(name, seed=seed)
+    if distance is not None:
+        found[f"{control}_rfvd"] = distance.values()["rfvd"]
+    if f"{ERROR}{control}" in rows[0]:
+        errors = (row[f"{ERROR}{control}"].reshape(1, 1) for row in rows)
+        found |= _measured(errors).values(f"{control}_predicted_mse", seed=seed)
     return found
 
 

@@ -43,7 +43,7 @@ from pvvae.vae.objective import (
 )
 from pvvae.vae.plugins import Draws
 from pvvae.vae.regularized import regularized
-from pvvae.vae.teacher import load_teacher
+from pvvae.vae.step_zero import copy_from_teacher
 from pvvae.vae.teacher_comparison import compare_with_teacher
 from pvvae.vae.validation import HeldOut
 
@@ -162,13 +162,7 @@ class VAETrainer:
         fit = DataFit(vae.backbone, self.data)
         if config.init is None:
             fit.initialise(run.checkpoints)
-        if config.teacher is not None:
-            teacher = load_teacher(config.teacher)
-            if config.init is None:
-                vae.backbone.start_from(teacher)
-            if freeze_encoder:
-                vae.backbone.keep_encoder(teacher)
-            del teacher
+        copy_from_teacher(vae, config, freeze_encoder=freeze_encoder)
         if freeze_encoder:
             vae.freeze_encoder()
         vae = regularized(vae, config.objective.active_regularizers, seed=config.seed)
