@@ -7,7 +7,7 @@
 Every command goes on from where it stands, so a killed pipeline does too. ``slurm:`` may hold
 options of sbatch, for :mod:`launchers.machines.slurm`. A pipeline that starts from the project's
 box says under ``without_box:`` which one does not; where the box cannot be opened, that is said
-before anything is run.
+before anything is run. :mod:`launchers.machines.adaptation` applies the command line's keys.
 """
 
 import hashlib
@@ -15,9 +15,9 @@ import os
 import re
 import shlex
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any
 
@@ -48,6 +48,9 @@ class PipelineFile:
     variables: dict[str, str | None] = field(default_factory=dict)
     """Defaults for the words ``{name}`` in the commands, which ``name=value`` on the command line
     replaces; a null one must be given."""
+    sized: bool = False
+    """Whether the commands are the paper's stages, and so take ``videos=``, ``images=``, ``size=``,
+    ``backbone=`` and ``folder=``."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -65,15 +68,28 @@ class Pipeline:
     without_box: str | None = None
     """A pipeline for those who lack the box; None starts from none itself."""
     variables: Mapping[str, str] = field(default_factory=dict)
+    gpu: str | None = None
+    """The GPU that its size is made for, as ``pvvae plan`` names it, or ``cpu``, if known."""
+    notes: tuple[str, ...] = ()
+    """What was changed to suit the data, for the user."""
+    problems: tuple[str, ...] = ()
+    """Faults of the data that were found while it was read."""
 
 
-def run_pipeline(path: Path, overrides: Sequence[str] = (), *, give: Give = give_status) -> int:
+def run_pipeline(
+    path: Path,
+    overrides: Sequence[str] = (),
+    *,
+    give: Give = give_status,
+    before: Callable[[Pipeline], None] = lambda pipeline: None,
+) -> int:
     """Give all commands of the file; the first failing status, or 0.
 
     Args:
         path: the pipeline's YAML.
-        overrides: ``name=value`` for its variables.
+        overrides: as :func:`read_pipeline` takes them.
         give: runs a command and says how it ended.
+        before: called before the first command, unless nothing is left to do.
 
     Raises:
         ConfigError: if the file cannot be read as a pipeline; before the first command is given.
@@ -87,6 +103,7 @@ def run_pipeline(path: Path, overrides: Sequence[str] = (), *, give: Give = give
     if done and not pipeline.variables and not any(map(_has_changed_inputs, commands)):
         print(f"Nothing left to do: every command of {path} is done. See {result}")
         return 0
+    before(pipeline)
     began = time.monotonic()
     status = give_in_order(commands, give=give)
     if status:
@@ -134,8 +151,13 @@ def _placed(place: str) -> Iterator[None]:
 def read_pipeline(path: Path, overrides: Sequence[str] = ()) -> Pipeline:
     """A pipeline's file.
 
+    Args:
+        path: the pipeline's YAML.
+        overrides: ``name=value`` for its variables, its own keys and the keys of its stages.
+
     Raises:
-        ConfigError: if the file cannot be read as a pipeline, or has words that no command has.
+        ConfigError: if the file cannot be read as a pipeline, or has words that no command has; or
+            for an override that nothing takes.
     """
     data = codec.read_yaml(path)
     declared = data.get("variables")
@@ -143,7 +165,11 @@ def read_pipeline(path: Path, overrides: Sequence[str] = ()) -> Pipeline:
     # A variable's value is text as typed, not YAML: a folder may be called "2024" or "a: b".
     pairs = [word.partition("=") for word in overrides]
     given = {name: value for name, _, value in pairs if name in names}
-    data = codec.apply_overrides(data, ["".join(pair) for pair in pairs if pair[0] not in names])
+    own_keys = {one.name for one in fields(PipelineFile)} - {"folder" if data.get("sized") else ""}
+    words = ["".join(pair) for pair in pairs if pair[0] not in names]
+    own = [word for word in words if re.split("[.=]", word)[0] in own_keys]
+    others = [word for word in words if word not in own]
+    data = codec.apply_overrides(data, own)
     del data["plugins"]
     try:
         file = codec.decode(PipelineFile, data)
@@ -161,7 +187,7 @@ def read_pipeline(path: Path, overrides: Sequence[str] = ()) -> Pipeline:
                 f"{path}: every command must begin with pvvae, got {shlex.join(words)!r}"
             )
     _check_box(file.without_box)
-    return Pipeline(
+    pipeline = Pipeline(
         path=path,
         commands=[read_command(words[1:]) for words in lines],
         folder=Path(file.folder),
@@ -169,6 +195,37 @@ def read_pipeline(path: Path, overrides: Sequence[str] = ()) -> Pipeline:
         slurm=file.slurm,
         without_box=file.without_box,
         variables=variables,
+    )
+    if not others:
+        return pipeline
+    stated = codec.apply_overrides({"slurm": {}}, own)["slurm"]
+    return _adapted(pipeline, others, sized=file.sized, slurm=stated)
+
+
+def _adapted(
+    pipeline: Pipeline, words: Sequence[str], *, sized: bool, slurm: Mapping[str, Any]
+) -> Pipeline:
+    """The pipeline with the user's ``words``; the options in ``slurm`` win over those of a size."""
+    from launchers.machines import adaptation  # with torch, which most pipelines begin without
+
+    if not sized:
+        commands = adaptation.with_words(pipeline.commands, words, variables=[*pipeline.variables])
+        return replace(pipeline, commands=commands)
+    found = adaptation.adapt(pipeline.commands, words, folder=pipeline.folder)
+    options, recipe = pipeline.slurm, found.recipe
+    if "size" in found.variables:
+        kept = {name: value for name, value in options.items() if name not in adaptation.RESOURCES}
+        options = codec.merge(kept | recipe.slurm, slurm)
+    return replace(
+        pipeline,
+        commands=found.commands,
+        folder=found.folder,
+        result=adaptation.moved(pipeline.result, pipeline.folder, found.folder),
+        slurm=options,
+        variables={**pipeline.variables, **found.variables},
+        gpu=recipe.gpu,
+        notes=tuple(recipe.notes),
+        problems=tuple(recipe.problems),
     )
 
 

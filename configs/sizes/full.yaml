@@ -1,0 +1,4 @@
+# size=full: the paper, on 16 H800 (section 4.1). The stages' own files hold its numbers, so nothing is set here.
+gpu: h800
+slurm: {nodes: 2, gpus-per-node: 8, cpus-per-task: 40, time: 1-00:00:00}
+store: video

@@ -1,0 +1,106 @@
+"""A pipeline's commands, changed by the variables and keys on its command line."""
+
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from launchers.machines.command import Command, ConsoleCommand, StageCommand, read_command
+from launchers.recipe import Recipe, Stage, apply_recipe, is_variable, recipe_name, with_keys
+from launchers.recipe.keys import dotted
+from pvvae import config as codec
+from pvvae.errors import ConfigError
+
+FOLDER = "folder"
+RESOURCES = ("nodes", "gpus-per-node", "cpus-per-task", "time")
+"""Options of sbatch that a size replaces."""
+EVALUATIONS = ("evaluate_reconstruction", "evaluate_generation")
+"""Stages that also measure step 0, since the paper has no figures for other data or sizes."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Adapted:
+    """The paper's pipeline as the user asked for it."""
+
+    commands: list[Command]
+    folder: Path
+    variables: Mapping[str, str]
+    recipe: Recipe
+
+
+def with_words(
+    commands: Sequence[Command], words: Sequence[str], *, variables: Sequence[str]
+) -> list[Command]:
+    """Any pipeline's commands with ``key.path=value`` words; its ``variables`` are for hints.
+
+    Raises:
+        ConfigError: for a key that no stage has, or a value that one refuses.
+    """
+    keys = codec.read_overrides(words)
+    return _commands(commands, with_keys(_stages(commands), keys, variables=variables))
+
+
+def adapt(commands: Sequence[Command], words: Sequence[str], *, folder: Path) -> Adapted:
+    """The paper's commands, whose runs are in ``folder``, with variables and keys.
+
+    Raises:
+        ConfigError: for a wrong variable, key or value.
+    """
+    # A variable's value is text as typed, not YAML: a folder may be called "2024" or "a: b".
+    pairs = [word.partition("=") for word in words]
+    variables = {
+        name: os.path.expanduser(value)
+        for name, equals, value in pairs
+        if equals and (is_variable(name) or name == FOLDER)
+    }
+    keys = codec.read_overrides(["".join(pair) for pair in pairs if pair[0] not in variables])
+    chosen = {name: value for name, value in variables.items() if name != FOLDER}
+    stages, target = _stages(commands), folder
+    if chosen:
+        target = folder.with_name(recipe_name(stages, chosen))
+        stages = [s.with_sets({"controls": True}) if s.kind in EVALUATIONS else s for s in stages]
+    if FOLDER in variables:
+        if not variables[FOLDER]:
+            raise ConfigError(f"{FOLDER}: needs a value; leave it out for {target}")
+        target = Path(variables[FOLDER])
+    recipe = apply_recipe([_moved_stage(s, folder, target) for s in stages], chosen, keys)
+    rest = [
+        ConsoleCommand(words=tuple(moved(word, folder, target) for word in command.words))
+        if isinstance(command, ConsoleCommand)
+        else command
+        for command in _commands(commands, recipe.stages)
+    ]
+    return Adapted(
+        commands=[*map(read_command, recipe.preparations), *rest],
+        folder=target,
+        variables=variables,
+        recipe=recipe,
+    )
+
+
+def moved(text: str, old: Path, new: Path) -> str:
+    """A path within ``old`` as the same path within ``new``; any other text as it is."""
+    if old == new or not Path(text).is_relative_to(old):
+        return text
+    path = str(new / Path(text).relative_to(old))
+    return f"./{path}" if path.startswith("-") else path
+
+
+def _moved_stage(stage: Stage, old: Path, new: Path) -> Stage:
+    texts = {key: text for key, text in dotted(stage.plain).items() if isinstance(text, str)}
+    paths = {key: moved(text, old, new) for key, text in texts.items()}
+    return stage.with_sets({key: path for key, path in paths.items() if path != texts[key]})
+
+
+def _stages(commands: Sequence[Command]) -> list[Stage]:
+    return [Stage(one.config, one.sets) for one in commands if isinstance(one, StageCommand)]
+
+
+def _commands(commands: Sequence[Command], stages: Sequence[Stage]) -> list[Command]:
+    """``commands`` with the overrides of ``stages``, each of which is checked."""
+    for stage in stages:
+        stage.load()
+    sets = (stage.sets for stage in stages)
+    return [
+        replace(one, sets=next(sets)) if isinstance(one, StageCommand) else one for one in commands
+    ]

@@ -1,0 +1,169 @@
+"""Config keys given for several stages at once: which stages each key reaches."""
+
+import dataclasses
+import difflib
+import types
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from pathlib import Path
+from typing import Annotated, Any, Union, get_args, get_origin
+
+from arch import ranges, registry
+from pvvae import config as codec
+from pvvae.errors import ConfigError, quoted
+from stages import program
+
+SHORT_NAMES = {"image_pretrain": "images", "decoder_finetune": "decoder"}
+"""Further names of stages, as the studies call them."""
+ANY = "*"
+"""Last part of the path of a mapping whose keys the user chooses."""
+
+
+@dataclass(frozen=True)
+class Stage:
+    """A stage's config file, and the overrides that it has so far."""
+
+    config: Path
+    sets: Mapping[str, Any] = field(default_factory=dict)
+    label: str = ""
+    """A further name by which keys can address it."""
+
+    @cached_property
+    def plain(self) -> dict[str, Any]:
+        """The config as plain data, without defaults."""
+        return codec.apply_values(codec.read_yaml(self.config), self.sets)
+
+    @property
+    def kind(self) -> str:
+        """The value of its key ``stage``."""
+        return str(self.plain.get("stage"))
+
+    @property
+    def names(self) -> set[str]:
+        """What ``NAME.key=value`` may call it: its stage, its run folder or its label."""
+        run = Path(str(self.plain.get("run", ""))).name
+        return {self.kind, SHORT_NAMES.get(self.kind, ""), run, self.label} - {""}
+
+    def with_sets(self, sets: Mapping[str, Any]) -> "Stage":
+        """The stage with further overrides, which are applied after those that it has."""
+        kept = {key: value for key, value in self.sets.items() if key not in sets}
+        return replace(self, sets=kept | dict(sets))
+
+    def load(self) -> Any:
+        """The decoded config.
+
+        Raises:
+            ConfigError: for anything wrong with the file or the overrides.
+        """
+        return program.decode(self.plain, self.config)[1]
+
+
+def with_keys(
+    stages: Sequence[Stage], keys: Mapping[str, Any], *, variables: Sequence[str] = ()
+) -> list[Stage]:
+    """Give every key to the stages that it reaches; see :func:`keys_for`.
+
+    Args:
+        stages: all that the keys are for.
+        keys: values by ``key.path`` or ``NAME.key.path``.
+        variables: other words that the command takes, for the hint.
+
+    Raises:
+        ConfigError: naming a key that reaches no stage, and the nearest one that would.
+    """
+    if "run" in keys:
+        raise ConfigError("run: the stages cannot share a run folder; name one, as NAME.run=...")
+    names = {name for stage in stages for name in stage.names}
+    unused, changed = dict(keys), []
+    for stage in stages:
+        reaching = _reaching(stage, keys, names)
+        unused = {key: value for key, value in unused.items() if key not in reaching}
+        changed.append(stage.with_sets({path: keys[key] for key, path in reaching.items()}))
+    if unused:
+        raise ConfigError(_unknown(next(iter(unused)), changed, variables))
+    return changed
+
+
+def keys_for(stage: Stage, keys: Mapping[str, Any], *, names: set[str]) -> dict[str, Any]:
+    """The overrides that ``keys`` give one stage.
+
+    ``key.path`` reaches every stage that has the key, unless the stage turns that section off, as
+    in ``discriminator: null``. ``NAME.key.path``, for one of ``names``, reaches only the stages of
+    that name, and takes precedence there.
+    """
+    return {path: keys[key] for key, path in _reaching(stage, keys, names).items()}
+
+
+def dotted(nested: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
+    """Nested mappings as values by ``key.path``."""
+    flat: dict[str, Any] = {}
+    for key, value in nested.items():
+        if isinstance(value, Mapping) and value:
+            flat |= dotted(value, f"{prefix}{key}.")
+        else:
+            flat[f"{prefix}{key}"] = value
+    return flat
+
+
+def _reaching(stage: Stage, keys: Mapping[str, Any], names: set[str]) -> dict[str, str]:
+    """For each key that reaches the stage, its path there; in the order of precedence."""
+    if not keys:
+        return {}
+    off = tuple(f"{path}." for path, value in dotted(stage.plain).items() if value is None)
+    general, own = {}, {}
+    for key in keys:
+        name, dot, path = key.partition(".")
+        if not (dot and name in names):
+            general |= {} if key.startswith(off) else {key: key}
+        elif name in stage.names:
+            own[key] = path
+    candidates = general | own
+    # A network's keys depend on its name, which may be among the overrides.
+    trial = codec.apply_values(stage.plain, {path: keys[key] for key, path in candidates.items()})
+    known = _known_paths(trial, stage)
+    free = tuple(path.removesuffix(ANY) for path in known if path.endswith(ANY))
+    return {key: path for key, path in candidates.items() if path in known or path.startswith(free)}
+
+
+def _known_paths(plain: Mapping[str, Any], stage: Stage) -> set[str]:
+    if stage.kind not in program.names():
+        stage.load()  # raises, and lists the stages
+    codec.load_plugins(plain)
+    return set(_paths(program.config_class(stage.kind), program.spelled_out(plain), ""))
+
+
+def _paths(target: Any, plain: Any, prefix: str) -> Iterator[str]:
+    """The paths of all keys within a value of type ``target``."""
+    origin, given = get_origin(target), plain if isinstance(plain, Mapping) else {}
+    if origin in (Annotated, Union, types.UnionType):
+        for option in get_args(target)[: 1 if origin is Annotated else None]:
+            yield from _paths(option, plain, prefix)
+    elif origin is dict:
+        yield prefix + ANY
+    elif target in registry.families():
+        yield from (prefix + "name", prefix + program.LIKE)
+        with suppress(ValueError):  # decoding reports an unknown name
+            yield from _field_paths(registry.lookup(target, str(given.get("name"))), given, prefix)
+    elif dataclasses.is_dataclass(target):
+        yield from _field_paths(target, given, prefix)
+
+
+def _field_paths(target: Any, plain: Mapping[str, Any], prefix: str) -> Iterator[str]:
+    hints = ranges.hints_of(target)
+    for name in (one.name for one in dataclasses.fields(target)):
+        yield prefix + name
+        yield from _paths(hints[name], plain.get(name), f"{prefix}{name}.")
+
+
+def _unknown(key: str, stages: Sequence[Stage], variables: Sequence[str]) -> str:
+    known = set(variables)
+    for stage in stages:
+        paths = _known_paths(stage.plain, stage)
+        known |= paths | {f"{name}.{path}" for name in stage.names for path in paths}
+    # A key that is right but lacks its section, such as `lr`, is nearer than any misspelling.
+    ends = sorted((path for path in known if path.endswith(f".{key}")), key=lambda p: (len(p), p))
+    near = ends or difflib.get_close_matches(key, sorted(known - {key}), n=1, cutoff=0.0)
+    hint = f"did you mean {near[0]!r}?" if near else "this pipeline runs no stage"
+    return f"{quoted(key)}: no stage has this key; {hint}"

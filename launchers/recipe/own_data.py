@@ -1,0 +1,157 @@
+"""A user's videos or images: how large they are, and how they become prepared clips."""
+
+import argparse
+import hashlib
+import re
+import shlex
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+
+import numpy as np
+from numpy.typing import NDArray
+
+from launchers import cli
+from pvvae.addresses import is_remote
+from pvvae.data.packing.headers import read_headers
+from pvvae.data.packing.layouts.find import find_any
+from pvvae.data.packing.settings import PackSettings
+from pvvae.data.packing.sources import Source
+from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
+from pvvae.errors import ConfigError
+
+SAMPLE = 256
+"""Sources whose headers are read. Ours: a second or two, and a share of them within 6 points."""
+FEWEST_CLIPS = 3
+"""One clip is held out, and FVD needs two training clips."""
+LISTS = ("columns", "held-out")
+"""Options of ``pvvae data prepare`` that take several words."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class OwnData:
+    """What ``videos=`` or ``images=`` names: a source for ``pvvae data prepare``, or its output."""
+
+    variable: str
+    source: str
+    frames: int
+    """Frames of the longest clips that are needed; 1 for images."""
+    options: Mapping[str, str]
+    """Options of ``pvvae data prepare`` by name, without the leading dashes."""
+
+    @cached_property
+    def prepared(self) -> str | None:
+        """The folder that holds ``train`` and ``held_out``, if the source is prepared already."""
+        if is_remote(self.source):
+            return self.source.rstrip("/")
+        path = Path(self.source)
+        if (path / "train" / PACKED_INDEX).is_file():
+            return str(path)
+        if path.name == "train" and (path / PACKED_INDEX).is_file():
+            return str(path.parent)
+        return None
+
+    def folder(self, short_side: int) -> str:
+        """Where its clips are or will be: the same folder for the same source and settings."""
+        if self.prepared is not None:
+            return self.prepared
+        whole = Path(self.source).resolve()
+        options = self._options(short_side)
+        options.pop("processes", None)
+        digest = hashlib.sha256(repr((str(whole), sorted(options.items()))).encode()).hexdigest()
+        name = re.sub(r"[^A-Za-z0-9]+", "_", whole.stem).strip("_")[:40] or self.variable
+        return f"data/{name}_{digest[:8]}"
+
+    def preparation(self, short_side: int) -> tuple[str, ...] | None:
+        """The command that prepares it, without ``pvvae``; None if it is prepared."""
+        if self.prepared is not None:
+            return None
+        source = f"./{self.source}" if self.source.startswith("-") else self.source
+        words = ["data", "prepare", source, self.folder(short_side)]
+        for name, value in self._options(short_side).items():
+            if value != "false":
+                values = shlex.split(value) if name in LISTS else [value]
+                words += [f"--{name}", *([] if value == "true" else values)]
+        return tuple(words)
+
+    def frame_sizes(self) -> NDArray[np.int64]:
+        """Height and width (N, 2) of its videos, or of a sample of them; nothing is decoded.
+
+        Raises:
+            ConfigError: if it cannot be read, or has too few clips to train and evaluate on.
+        """
+        try:
+            return self._source_sizes() if self.prepared is None else self._prepared_sizes()
+        except (ConfigError, ValueError) as error:
+            raise ConfigError(f"{self.variable}: {error}") from None
+
+    def _options(self, short_side: int) -> dict[str, str]:
+        usual = {"short-side": str(short_side), "no-enlarge": "true", "frames": str(self.frames)}
+        if self.options.get("store") == "file":  # files are kept as they are
+            usual = {"frames": str(self.frames), "min-side": "0"}
+        return usual | dict(self.options)
+
+    def _source_sizes(self) -> NDArray[np.int64]:
+        if not Path(self.source).exists():
+            raise ConfigError(f"{self.source}: no such folder or file")
+        if (Path(self.source) / PACKED_INDEX).is_file():
+            raise ConfigError(_no_held_out(self.source))
+        arguments = cli.parse(self.preparation(PackSettings.short_side) or ())
+        sources = sources_of(arguments)
+        sample = sources[:: -(-len(sources) // SAMPLE) or 1]
+        headers = read_headers(sample, PackSettings(frames=self.frames), processes=0)
+        usable = [one for one in headers if one.clips and one.frames >= self.frames]
+        if not usable:
+            failed = next((one for one in headers if one.reason), None)
+            why = (
+                f"{failed.source.name} {failed.reason}"
+                if failed
+                else "if its images are the frames of videos, add prepare.frame_folders=true"
+            )
+            raise ConfigError(f"{self.source} has no clip of {self.frames} frames; {why}")
+        if len(sample) == len(sources) and sum(one.clips for one in usable) < FEWEST_CLIPS:
+            raise ConfigError(
+                f"{self.source} has fewer than {FEWEST_CLIPS} clips of {self.frames} frames, too "
+                "few to train on some and evaluate on others; add more"
+            )
+        sizes = np.array([one.size for one in usable])
+        if "short-side" in self.options:
+            scale = np.minimum(arguments.short_side / sizes.min(axis=1, keepdims=True).clip(1), 1)
+            sizes = np.rint(sizes * scale).astype(np.int64)
+        return sizes
+
+    def _prepared_sizes(self) -> NDArray[np.int64]:
+        if not is_remote(self.source) and not Path(f"{self.prepared}/held_out").is_dir():
+            raise ConfigError(_no_held_out(self.source))
+        index = ShardIndex.open(f"{self.prepared}/train", cut=True)
+        long = index.column("frames") >= self.frames
+        if not long.any():
+            raise ConfigError(
+                f"{self.source} has no clip of {self.frames} frames; prepare it with "
+                f"--frames {self.frames}, or name the original videos"
+            )
+        return np.stack([index.column("height")[long], index.column("width")[long]], axis=1)
+
+
+def sources_of(arguments: argparse.Namespace) -> Sequence[Source]:
+    """The videos and images that the ``arguments`` of ``pvvae data prepare`` name.
+
+    Raises:
+        ConfigError: if there are none.
+    """
+    return find_any(
+        arguments.source,
+        files=arguments.files,
+        columns=dict(word.partition("=")[::2] for word in arguments.columns),
+        split=arguments.split,
+        frame_folders=arguments.frame_folders,
+        only=arguments.only,
+    ).sources
+
+
+def _no_held_out(folder: str) -> str:
+    return (
+        f"{folder} has no held_out folder to evaluate on; name the original files, or the output "
+        "of `pvvae data prepare`"
+    )

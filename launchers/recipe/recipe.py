@@ -1,0 +1,304 @@
+"""From variables such as ``videos=`` and ``size=`` to the overrides of each stage."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from launchers.recipe.keys import Stage, keys_for, with_keys
+from launchers.recipe.own_data import OwnData
+from launchers.recipe.resolutions import (
+    buckets,
+    clip_resolutions,
+    fills,
+    in_words,
+    resolutions,
+    typical,
+    without_unfilled,
+)
+from launchers.recipe.sizes import LADDER, Size, read_size, size_label
+from pvvae import config as codec
+from pvvae.config.shipped import ROOT, find_config
+from pvvae.errors import ConfigError, quoted
+from stages import program
+
+VARIABLES = ("videos", "images", "size", "backbone")
+PREPARE = "prepare."
+"""Prefix of the options of ``pvvae data prepare``, as in ``prepare.fps=10``."""
+NETWORKS = ("cnn", "vit")
+"""The paper's backbones, which ``backbone=`` takes by name and every size scales."""
+DATA_KEYS: Mapping[str, Mapping[str, str]] = {
+    "image_pretrain": {"data.train": "train", "data.held_out": "held_out"},
+    "predictive": {"data.train": "train", "data.held_out": "held_out"},
+    "decoder_finetune": {"data.train": "train", "data.held_out": "held_out"},
+    "extract_latents": {"train": "train", "held_out": "held_out"},
+    "evaluate_reconstruction": {"clips": "held_out"},
+    "evaluate_generation": {"real": "train"},
+}
+"""By stage, the keys that name clips, and which side of the prepared folder each takes."""
+WIDTH_PER_CHANNEL = 4
+"""Least width of Latte for each latent channel. Ours: it learned motion at 6, and none at 2."""
+
+
+@dataclass(kw_only=True)
+class Recipe:
+    """Stages after the variables and keys have been applied, and what else those imply."""
+
+    name: str
+    """``NETWORK_SIZE``."""
+    stages: list[Stage]
+    slurm: dict[str, Any]
+    gpu: str
+    preparations: list[tuple[str, ...]] = field(default_factory=list)
+    """Commands that prepare data, without ``pvvae``."""
+    train: str | None = None
+    """The prepared training clips of ``videos``."""
+    held_out: str | None = None
+    notes: list[str] = field(default_factory=list)
+    """Lines to tell the user."""
+    problems: list[str] = field(default_factory=list)
+    """What is wrong with the data; the stages are complete, but cannot run."""
+
+    @property
+    def sets(self) -> list[dict[str, Any]]:
+        """The overrides of each stage."""
+        return [dict(stage.sets) for stage in self.stages]
+
+
+def is_variable(name: str) -> bool:
+    """Whether ``name=value`` chooses a recipe, and is not a key of a stage."""
+    return name in VARIABLES or name.startswith(PREPARE)
+
+
+def recipe_name(stages: Sequence[Stage], variables: Mapping[str, str]) -> str:
+    """``NETWORK_SIZE``, with the backbone's registered name.
+
+    Raises:
+        ConfigError: for a ``backbone`` that cannot be read.
+    """
+    backbone = variables.get("backbone")
+    holder = _backbone_sets(backbone) if backbone else _backbone_of(stages).plain
+    return f"{holder['backbone'].get('name')}_{size_label(variables.get('size', 'full'))}"
+
+
+def apply_recipe(
+    stages: Sequence[Stage], variables: Mapping[str, str], keys: Mapping[str, Any] | None = None
+) -> Recipe:
+    """Put the paper's stages on other data, at another size, or with another backbone.
+
+    From lowest to highest precedence: a stage's file, the size, the variables, the stage's own
+    overrides, and ``keys``. The result is the same before and after the data is prepared.
+
+    Args:
+        stages: at least one must train a VAE.
+        variables: ``videos``, ``images``, ``size``, ``backbone`` and ``prepare.OPTION``, as typed.
+        keys: values by ``key.path``, as :func:`with_keys` takes them.
+
+    Raises:
+        ConfigError: for a wrong variable, key or value. Faults of the data are ``problems``.
+    """
+    for name, value in variables.items():
+        if not value:
+            raise ConfigError(f"{name}: needs a value; leave it out for the default")
+    size_name = variables.get("size", "full")
+    size = read_size(size_name)
+    sized = _sized(stages, size, variables.get("backbone"), check=size_name not in LADDER)
+
+    def completed(folders: Mapping[str, str]) -> list[Stage]:
+        pairs = zip(sized, stages, strict=True)
+        own = [one.with_sets(_data_sets(one, folders)).with_sets(old.sets) for one, old in pairs]
+        return with_keys(own, keys or {}, variables=VARIABLES)
+
+    draft = completed({})
+    backbone = _backbone_of(draft).load().backbone
+    recipe = Recipe(
+        name=recipe_name(stages, variables), stages=draft, slurm=size.slurm, gpu=size.gpu
+    )
+    sources = _sources(variables, draft, size)
+    users = {
+        name: [i for i, stage in enumerate(draft) if _source_of(stage, sources) == name]
+        for name in sources
+    }
+    folders, sizes = {}, {}
+    for name, source in sources.items():
+        folders[name], sizes[name] = _prepare(recipe, source, [draft[i] for i in users[name]])
+    recipe.stages = completed(folders)
+    for name, found in sizes.items():
+        if found is not None:
+            _drop_resolutions(recipe, users[name], found, source=sources[name])
+    if "videos" in folders:
+        recipe.train, recipe.held_out = (f"{folders['videos']}/{s}" for s in ("train", "held_out"))
+    recipe.stages = [_with_channels(s, backbone.latent_channels, recipe) for s in recipe.stages]
+    return recipe
+
+
+def _sized(
+    stages: Sequence[Stage], size: Size, backbone: str | None, *, check: bool
+) -> list[Stage]:
+    """The stages with the keys of the size and of the backbone, in place of their own overrides."""
+    chosen = {} if backbone is None else _backbone_sets(backbone)
+    bare = [
+        replace(stage, sets={k: v for k, v in chosen.items() if k in stage.plain})
+        for stage in stages
+    ]
+    names, main = set(program.names()), _backbone_of(bare)
+    if check:  # a study may lack stages that the size names
+        absent = names - {stage.kind for stage in stages}
+        keys = size.keys(main.plain["backbone"].get("name"))
+        with_keys(bare, {k: v for k, v in keys.items() if k.partition(".")[0] not in absent})
+
+    def scaled(stage: Stage) -> Stage:
+        network = stage.plain.get("backbone", main.plain["backbone"]).get("name")
+        keys = size.keys(network if backbone in (None, *NETWORKS) else None)
+        return stage.with_sets(keys_for(stage, keys, names=names))
+
+    return [scaled(stage) for stage in bare]
+
+
+def _backbone_sets(backbone: str) -> dict[str, Any]:
+    """The network of a YAML file, and the plugins that register it."""
+    path = ROOT / backbone / "backbone.yaml" if backbone in NETWORKS else find_config(backbone)
+    if not path.is_file():
+        raise ConfigError(
+            f"backbone: must be {' or '.join(NETWORKS)}, or a YAML file like "
+            f"configs/cnn/backbone.yaml; there is no file {quoted(backbone)}"
+        )
+    data = codec.read_yaml(path)
+    if not isinstance(data.get("backbone"), Mapping):
+        raise ConfigError(
+            f"backbone: {path} has no section `backbone:`; see configs/cnn/backbone.yaml"
+        )
+    codec.load_plugins(data)
+    plugins = {"plugins": data["plugins"]} if data["plugins"] else {}
+    return plugins | {"backbone": program.spelled_out(data)["backbone"]}
+
+
+def _backbone_of(stages: Sequence[Stage]) -> Stage:
+    """The last stage that trains a VAE."""
+    found = [stage for stage in stages if isinstance(stage.plain.get("backbone"), Mapping)]
+    if not found:
+        raise ConfigError(f"{', '.join(VARIABLES)}: are for stages that train a VAE; none does")
+    return found[-1]
+
+
+def _sources(
+    variables: Mapping[str, str], stages: Sequence[Stage], size: Size
+) -> dict[str, OwnData]:
+    options = {
+        name.removeprefix(PREPARE).replace("_", "-"): value
+        for name, value in variables.items()
+        if name.startswith(PREPARE)
+    }
+    found = {}
+    if "videos" in variables:
+        configs = [stage.load() for stage in stages]
+        spans = [getattr(config, "frames", None) or 1 for config in configs] + [
+            bucket.span(config.data.frame_stride)
+            for stage, config in zip(stages, configs, strict=True)
+            for bucket in (config.data.buckets if buckets(stage) else ())
+        ]
+        found["videos"] = OwnData(
+            variable="videos",
+            source=variables["videos"],
+            frames=max(spans),
+            options={"store": size.store} | options,
+        )
+    if options and ("videos" not in found or found["videos"].prepared):
+        raise ConfigError(
+            f"{PREPARE}{next(iter(options))}: is for videos= that are not prepared; leave it out"
+        )
+    if "images" in variables:
+        files = {"store": "file", "only": "images"}
+        found["images"] = OwnData(
+            variable="images", source=variables["images"], frames=1, options=files
+        )
+    return found
+
+
+def _source_of(stage: Stage, given: Mapping[str, object]) -> str:
+    return "images" if stage.kind == "image_pretrain" and "images" in given else "videos"
+
+
+def _data_sets(stage: Stage, folders: Mapping[str, str]) -> dict[str, Any]:
+    folder = folders.get(_source_of(stage, folders))
+    if folder is None:
+        return {}
+    if stage.kind == "latte":
+        return {"denoiser.num_classes": None}  # as many as the latents have
+    return {key: f"{folder}/{side}" for key, side in DATA_KEYS.get(stage.kind, {}).items()}
+
+
+def _prepare(
+    recipe: Recipe, source: OwnData, stages: Sequence[Stage]
+) -> tuple[str, NDArray[np.int64] | None]:
+    """Plan a source's preparation; return its folder and its frame sizes, if they are usable."""
+    wanted = resolutions(stages).union(*(clip_resolutions(stage).values() for stage in stages))
+    sizes: NDArray[np.int64] | None = None
+    try:
+        found = source.frame_sizes()
+        _require_a_resolution(stages, found, source)
+        sizes, wanted = found, {one for one in wanted if fills(found, one)}
+    except ConfigError as error:
+        recipe.problems.append(str(error))
+    side = max((max(one) for one in wanted), default=1)
+    if (words := source.preparation(side)) is not None:
+        recipe.preparations.append(words)
+    return source.folder(side), sizes
+
+
+def _require_a_resolution(
+    stages: Sequence[Stage], sizes: NDArray[np.int64], source: OwnData
+) -> None:
+    """Refuse data that fills none of a stage's buckets, and name the largest size that it can."""
+    for stage in stages:
+        own = resolutions([stage])
+        if own and not any(fills(sizes, one) for one in own):
+            smaller = (name for name in LADDER[-2::-1] if _can_fill(sizes, name, stage))
+            fitting = next(smaller, None)
+            remedy = f"size={fitting}" if fitting else f"larger {source.variable}"
+            raise ConfigError(
+                f"{source.variable}: those in {source.source} have about "
+                f"{in_words([typical(sizes)])} pixels, but {stage.kind} needs at least "
+                f"{in_words([min(own)])} and nothing is enlarged; use {remedy}"
+            )
+
+
+def _can_fill(sizes: NDArray[np.int64], name: str, stage: Stage) -> bool:
+    sets = keys_for(stage, read_size(name).keys(None), names=set(program.names()))
+    return any(fills(sizes, one) for one in resolutions([stage.with_sets(sets)]))
+
+
+def _drop_resolutions(
+    recipe: Recipe, users: Sequence[int], sizes: NDArray[np.int64], *, source: OwnData
+) -> None:
+    stages = [recipe.stages[i] for i in users]
+    clips = {one for stage in stages for one in clip_resolutions(stage).values()}
+    dropped = {one for one in resolutions(stages) | clips if not fills(sizes, one)}
+    if not dropped:
+        return
+    # The last VAE stage trains on videos, so latents and evaluations get a size that it has seen.
+    instead = max(resolutions([_backbone_of(stages)]) - dropped)
+    for i in users:
+        recipe.stages[i] = without_unfilled(recipe.stages[i], sizes, instead=instead)
+    others = f"; clips are evaluated at {in_words([instead])}" if dropped & clips else ""
+    recipe.notes.append(
+        f"{source.variable}: those in {source.source} have about {in_words([typical(sizes)])} "
+        f"pixels and are not enlarged, so {in_words(dropped)} is dropped{others}"
+    )
+
+
+def _with_channels(stage: Stage, channels: int, recipe: Recipe) -> Stage:
+    """A denoiser's stage for latents of ``channels``; any other stage as it is."""
+    denoiser = stage.plain.get("denoiser")
+    if not isinstance(denoiser, Mapping):
+        return stage
+    if denoiser.get("name") == "latte" and denoiser["width"] < WIDTH_PER_CHANNEL * channels:
+        recipe.notes.append(
+            f"denoiser.width: {denoiser['width']} is narrow for latents of {channels} channels, "
+            f"so Latte may learn little; consider denoiser.width={WIDTH_PER_CHANNEL * channels}"
+        )
+    if denoiser.get("latent_channels") == channels:
+        return stage
+    return stage.with_sets({"denoiser.latent_channels": channels})

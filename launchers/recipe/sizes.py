@@ -1,0 +1,58 @@
+"""The ladder of sizes: one file each in configs/sizes."""
+
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Literal
+
+from launchers.recipe.keys import dotted
+from pvvae import config as codec
+from pvvae.config.shipped import ROOT, find_config
+from pvvae.errors import ConfigError, quoted
+
+LADDER = ("tiny", "small", "base", "full")
+"""The shipped sizes, smallest first."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Size:
+    """Keys of a size's file."""
+
+    gpu: str
+    """The GPU that it is made for, as ``pvvae plan --gpu`` names it; or ``cpu``."""
+    slurm: dict[str, Any]
+    """Options of sbatch for its jobs."""
+    store: Literal["frames", "video"]
+    """How prepared clips are stored, as ``pvvae data prepare --store``."""
+    networks: dict[str, dict[str, Any]] = field(default_factory=dict)
+    """By the name of a backbone, keys that apply only with it."""
+    set: dict[str, Any] = field(default_factory=dict)
+    """Keys for every stage that has them, or under a stage's name for that stage."""
+
+    def keys(self, network: str | None) -> dict[str, Any]:
+        """Its overrides by ``key.path``, with those of ``network`` if it has any."""
+        return dotted(self.set) | dotted(self.networks.get(network or "", {}))
+
+
+def read_size(name: str) -> Size:
+    """A size of the ladder, or the one in the YAML file ``name``.
+
+    Raises:
+        ConfigError: if there is no such size, or its file has a wrong key.
+    """
+    path = ROOT / "sizes" / f"{name}.yaml" if name in LADDER else find_config(name)
+    if not (path.suffix in (".yaml", ".yml") and path.is_file()):
+        raise ConfigError(
+            f"size: must be one of {', '.join(LADDER)}, or a YAML file like those in "
+            f"configs/sizes; got {quoted(name)}"
+        )
+    data = codec.read_yaml(path)
+    del data["plugins"]
+    try:
+        return codec.decode(Size, data)
+    except ConfigError as error:
+        raise ConfigError(f"{path}: {error}") from None
+
+
+def size_label(name: str) -> str:
+    """What folders call a size."""
+    return Path(name).stem
