@@ -8,9 +8,11 @@ import argparse
 import shutil
 import tarfile
 import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
-from tests.releases.record import HERE, _python, interrupt
+from tests.releases.record import HERE, _python, hide_folders, interrupt
 
 MODELS = HERE / "models"
 RECORDED = sorted(path.name.removesuffix(".tar.xz") for path in MODELS.glob("*.tar.xz"))
@@ -34,30 +36,35 @@ for name in {EXPORTED}:
 """
 
 
-def record_models(source: Path, name: str, work: Path) -> None:
-    """Write models/NAME.tar.xz, working in the folder ``work``."""
+@contextmanager
+def additions(folder: Path, source: Path, name: str, work: Path) -> Iterator[None]:
+    """Unpack the project NAME and the configs in ``folder``; then store the new files there."""
     with tarfile.open(HERE / f"{name}.tar.xz") as archive:
         archive.extractall(work, filter="data")
     before = set(work.rglob("*"))
-    for config in MODELS.glob("*.yaml"):
+    for config in folder.glob("*.yaml"):
         shutil.copy(config, work)
     (work / "configs").symlink_to(source / "configs")
-    for line in ("train wan.yaml", "export runs/wan exports/wan.safetensors --format wan"):
-        _python(source, work, "-m", "launchers", *line.split())
-    for run in TRAINED:
-        _python(source, work, "-m", "launchers", "train", f"{run}.yaml")
-        shutil.copy(work / "runs" / run / "metrics.jsonl", work / f"expected/{run}.jsonl")
-        interrupt(work / "runs" / run)
-    _python(source, work, "-c", EXPORT)
-
+    yield
     (work / "configs").unlink()
-    shutil.rmtree(work / "runs/wan")
+    hide_folders(source, work)
     added = sorted(path for path in set(work.rglob("*")) - before if path.is_file())
-    with tarfile.open(MODELS / f"{name}.tar.xz", "w:xz") as archive:
+    with tarfile.open(folder / f"{name}.tar.xz", "w:xz") as archive:
         for path in added:
-            if path.name == "provenance.json":
-                path.write_text(path.read_text().replace(f"{source}/", ""))
             archive.add(path, path.relative_to(work))
+
+
+def record_models(source: Path, name: str, work: Path) -> None:
+    """Write models/NAME.tar.xz, working in the folder ``work``."""
+    with additions(MODELS, source, name, work):
+        for line in ("train wan.yaml", "export runs/wan exports/wan.safetensors --format wan"):
+            _python(source, work, "-m", "launchers", *line.split())
+        for run in TRAINED:
+            _python(source, work, "-m", "launchers", "train", f"{run}.yaml")
+            shutil.copy(work / "runs" / run / "metrics.jsonl", work / f"expected/{run}.jsonl")
+            interrupt(work / "runs" / run)
+        _python(source, work, "-c", EXPORT)
+        shutil.rmtree(work / "runs/wan")
 
 
 if __name__ == "__main__":

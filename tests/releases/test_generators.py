@@ -1,0 +1,61 @@
+"""A release's generators sample the same frames from runs and exports, and their runs resume."""
+
+import tarfile
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from launchers import cli
+from pvvae.diffusers import PVPipeline
+from pvvae.run.folder import read_metrics
+from tests.releases.logs import assert_same_training
+from tests.releases.record_generators import GENERATORS, RECORDED, SAMPLE, SOURCES
+from tests.stages.flat_project import clips
+
+pytestmark = pytest.mark.parametrize("release", RECORDED, indirect=True)
+
+
+@pytest.fixture(autouse=True)
+def generators(release):
+    with tarfile.open(GENERATORS / f"{release}.tar.xz") as archive:
+        archive.extractall(filter="data")
+
+
+def assert_as_released(frames: np.ndarray, name: str) -> None:
+    expected = clips(Path(f"expected/{name}/.run"))
+    assert frames.shape == expected.shape
+    assert np.abs(frames.astype(int) - expected).max() <= 1  # processors round differently
+
+
+@pytest.mark.parametrize("name", SOURCES)
+def test_runs_pipelines_and_files_sample_the_released_frames(name):
+    for number, source in enumerate(SOURCES[name]):
+        assert cli.main(f"sample --run {source} --out out{number} {SAMPLE[name]}".split()) == 0
+        assert_as_released(clips(Path(f"out{number}/.run")), name)
+
+
+def test_a_stored_pipeline_opens_in_diffusers():
+    options = {"num_videos": 2, "seed": 0, "guidance_scale": 2, "output_type": "uint8"}
+    made = PVPipeline.from_pretrained("exports/tube")(first="videos/a/0.mp4", **options)
+    assert_as_released(made.frames, "tube")
+    assert (made.classes, made.fps) == (["a", "a"], 25)
+
+
+def test_stored_samples_are_still_current():
+    files = {path: path.stat().st_mtime_ns for path in Path("expected/tube/.run/clips").iterdir()}
+    assert cli.main(f"sample --run runs/tube --out expected/tube {SAMPLE['tube']}".split()) == 0
+    assert {path: path.stat().st_mtime_ns for path in files} == files
+
+
+def test_a_tube_run_continues_with_the_same_numbers(capsys):
+    assert cli.main(["train", "tube.yaml"]) == 0
+    assert "going on from step 2" in capsys.readouterr().out
+    assert_same_training(Path("runs/tube/metrics.jsonl"), Path("expected/tube.jsonl"))
+
+
+def test_a_run_that_stopped_early_stays_at_its_best_step():
+    before = read_metrics(Path("runs/stopped"))
+    assert before[-1]["kind"] == "best" and before[-1]["trained_until"] > before[-1]["step"]
+    assert cli.main(["train", "stopped.yaml"]) == 0
+    assert read_metrics(Path("runs/stopped")) == before
