@@ -27,7 +27,7 @@ def add_packing_options(command: "Parser", *, held_out: float | None) -> None:
         "source",
         type=folder_here,
         metavar="SOURCE",
-        help="videos or images: a folder, a table, or a list of files",
+        help="videos or images: a folder, a table, a list of files, or one video",
     )
     command.add_argument("out", type=Path, metavar="OUT", help="folder for the prepared clips")
     _add_clip_words(command)
@@ -122,10 +122,18 @@ def _add_clip_words(command: "Parser") -> None:
         help=f"length of a clip's shorter side; default: {SHORT_SIDE}",
     )
     command.add_argument(
+        "--no-enlarge",
+        dest="enlarge",
+        action="store_false",
+        default=None,
+        help="smaller videos keep their size, so --short-side is a maximum",
+    )
+    command.add_argument(
         "--min-side",
         type=number(Number),
         metavar="PIXELS",
-        help="leave out videos whose shorter side is below this; default: half of --short-side",
+        help="leave out videos whose shorter side is below this; default: half of --short-side, "
+        "or 16 with --no-enlarge",
     )
     command.add_argument(
         "--max-clips-per-video",

@@ -26,8 +26,8 @@ examples:
   pvvae data inspect data/lapped_cpu --config configs/lapped/cpu/vae.yaml    which clips it can use
   pvvae data inspect s3://bucket/mine/train
 
-The page shows clips, lengths, sizes, rates, aspects, classes, cuts, black bars, repeated frames,
-what looks the same, and what was left out and why. It is written to OUT/index.html.
+The page shows clips, lengths, sizes, rates, aspects, classes, captions, cuts, black bars, repeated
+frames, what looks the same, and what was left out and why. It is written to OUT/index.html.
 """
 
 
@@ -78,7 +78,7 @@ def _run(arguments: argparse.Namespace) -> int:
     )
     parts = [data_facts_of(folder, name=name) for name, folder in folders.items()]
     for part in parts:
-        for line in part.flaws:
+        for line in (part.captions, *part.flaws):
             print(f"{part.name}: {line}")
     if arguments.config is None:
         print(write_page(parts, arguments.out))

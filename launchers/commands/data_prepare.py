@@ -21,13 +21,24 @@ if TYPE_CHECKING:
     from pvvae.data.packing.forecast import Forecast
     from pvvae.data.packing.headers import Header
 
-COLUMNS = ("file", "start", "end", "times", "start_frame", "end_frame", "label", "split", "video")
+COLUMNS = (
+    "file",
+    "start",
+    "end",
+    "times",
+    "start_frame",
+    "end_frame",
+    "label",
+    "split",
+    "video",
+    "caption",
+)
 """What columns of a table can say; ``pvvae.data.packing.layouts.table.Columns`` says how."""
 RULES = """\
 A folder's name is the class of the files in it. Identical files are never split between training
-and held-out data. To continue an interrupted command, run it again; it also adds new videos. Clips
-that were made with other settings are never replaced: delete OUT first. sources.jsonl says what
-became of each file.
+and held-out data. To continue an interrupted command, run it again; it also adds new videos and
+captions, and writes lost shards again. Clips that were made with other settings are never replaced:
+delete OUT first. sources.jsonl says what became of each file.
 """
 PREPARE = f"""\
 examples:
@@ -42,10 +53,11 @@ examples:
 
 SOURCE is a folder of videos, images or .npy clips; LeRobot 2 or 3, UCF101, Kinetics, RealEstate10K
 or ImageNet as downloaded; shards of video2dataset or img2dataset; or a table (CSV, JSON lines,
-parquet) or list of files, with times if each clip is a part of one.
+parquet) or list of files, with times if each clip is a part of one. A table among the
+videos, such as metadata.csv, gives their classes and captions; NAME.txt is the caption of NAME.mp4.
 
 OUT/train is for training. OUT/held_out has whole videos that training never sees: those that the
-data set itself holds out, or a tenth. Copies of them in another size or codec are left out of
+data set itself holds out, or a tenth. Resized, mirrored or trimmed copies of them are left out of
 training, unless the data set itself has them there. configs/lapped/cpu/cnn.yaml reads both from
 data/mine. Clips contain no scene changes. `pvvae data inspect OUT` shows the result.
 
@@ -182,6 +194,7 @@ def _run(arguments: argparse.Namespace) -> int:
             group=settings.group,
             quality=settings.quality,
             drop_cuts=settings.drop_cuts,
+            enlarge=settings.enlarge,
             held_out=arguments.held_out,
             held_out_fraction=arguments.held_out_fraction,
             drop_copies=arguments.drop_copies,

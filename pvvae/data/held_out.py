@@ -33,6 +33,7 @@ class HeldOutClip:
     key: str
     source: str
     label: int | None
+    caption: str = ""
 
 
 class FixedClips(ABC):
@@ -120,6 +121,7 @@ class HeldOutClips(FixedClips):
             key=sample.key,
             source=sample.source,
             label=sample.label if self.classes else None,
+            caption=sample.caption,
         )
 
 

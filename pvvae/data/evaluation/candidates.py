@@ -63,6 +63,10 @@ class Candidates(ABC):
             before[self.sources[i]] += 1
         return sorted(order, key=rounds.__getitem__)
 
+    def caption(self, i: int) -> str:
+        """The caption of clip ``i``; only shards have any."""
+        return ""
+
     @abstractmethod
     def frames(
         self, i: int, *, frames: int, stride: int, choose: Choose | None
@@ -135,6 +139,10 @@ class ShardClips(Candidates):
         self.classes = index.classes
         self.labels = index.column("label").tolist()
         self.rounds = turns(sources).tolist()
+
+    def caption(self, i: int) -> str:
+        """See :class:`Candidates`."""
+        return self._index.sample(i).caption
 
     def frames(
         self, i: int, *, frames: int, stride: int, choose: Choose | None

@@ -63,7 +63,8 @@ class EvaluationClips(FixedClips):
     def with_facts(self, i: int, frames: Frames) -> HeldOutClip:
         """See :class:`FixedClips`."""
         source, label = self.origin(i)
-        return HeldOutClip(frames=frames, key=self.chosen[i].id, source=source, label=label)
+        key, caption = self.chosen[i].id, self._candidates.caption(self._places[i])
+        return HeldOutClip(frames=frames, key=key, source=source, label=label, caption=caption)
 
     def name(self, i: int) -> str:
         """See :class:`FixedClips`."""

@@ -32,6 +32,15 @@ def look(frame: Frames) -> int:
     return int.from_bytes(np.packbits(levels[:, 1:] > levels[:, :-1]).tobytes(), "big") >> 1
 
 
+def mirrored(look: int) -> int:
+    """The look of a frame's mirror image, but for fields of equal luminance; 0 stays."""
+    if not look:
+        return 0
+    rises = np.unpackbits(np.frombuffer((look << 1).to_bytes(8, "big"), np.uint8)).reshape(8, 8)
+    falls = np.packbits((rises[:, ::-1] == 0) & rises.any(axis=1, keepdims=True))  # bars stay flat
+    return int.from_bytes(falls.tobytes(), "big") >> 1
+
+
 def ends_and_middle(looks: Sequence[int]) -> Looks:
     """The three looks that a source is known by; fewer if it has fewer clips."""
     places = {0, len(looks) // 2, len(looks) - 1} if looks else ()

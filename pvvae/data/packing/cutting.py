@@ -7,6 +7,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pvvae.data.packing.alike import look
+from pvvae.data.packing.excerpts import Thumbnails, window_step
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Source, iterate_source
 from pvvae.data.video.flaws import FlawFinder
@@ -28,8 +29,11 @@ class Cutting:
     shows it by then, after clips that its caller has to forget.
     """
 
-    def __init__(self, source: Source, settings: PackSettings, *, fps: float) -> None:
+    def __init__(
+        self, source: Source, settings: PackSettings, *, fps: float, is_held_out: bool = False
+    ) -> None:
         """Nothing is opened yet; ``fps`` is the source's own, 0 if it has none."""
+        self.thumbnails = Thumbnails(every=1 if is_held_out else window_step(fps))
         self.source, self.settings, self.fps = source, settings, fps
         self.frames = 0
         """Frames in all; 0 if it was given up at the first one."""
@@ -67,7 +71,7 @@ class Cutting:
             if made != most and kept % self.settings.stride == 0:
                 begin = begin if clip else at
                 self.flaws.add(frame)
-                clip.append(resize_short_side(frame, self.settings.short_side))
+                clip.append(self.resized(frame))
             kept += 1
             if len(clip) == wanted:
                 self.looks.append(look(clip[0]))
@@ -75,6 +79,10 @@ class Cutting:
                 clip, kept, made, last = [], 0, made + 1, at
                 self._is_enough = made == most and not self.settings.drop_cuts
         self.end()
+
+    def resized(self, frame: Frames) -> Frames:
+        """A frame at the size of the clips."""
+        return resize_short_side(frame, self.settings.stored_side(min(frame.shape[:2])))
 
     def kept(self) -> Iterator[tuple[int, Frames, bool]]:
         """Number, pixels, and whether a shot begins there, of each frame at the settings' rate.
@@ -155,6 +163,8 @@ class Cutting:
             if begins:
                 self.cuts.append(at)
             self.frames = at + 1
+            if not self.source.is_image:
+                self.thumbnails.add(at, frame)
             yield at, frame, begins
 
     def _edges(self) -> list[tuple[int, int]]:

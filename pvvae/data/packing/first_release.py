@@ -18,6 +18,7 @@ from pvvae.data.packing.report import FolderReport
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sides import Wish
 from pvvae.data.packing.sources import Source
+from pvvae.data.shards.foreign_index import changed_shards
 from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.shards.samples import load_contents, read_index
 from pvvae.data.video.images import COMMON_IMAGE_SUFFIXES
@@ -64,10 +65,19 @@ def original_sides(
 
 
 def finished_report(folder: Path) -> FolderReport | None:
-    """The report of a finished folder. Nothing in it is changed."""
+    """The report of a finished folder. Nothing in it is changed.
+
+    Raises:
+        ConfigError: if it has lost a tar.
+    """
     contents = load_contents(folder / PACKED_INDEX)
     if contents is None:
         return None
+    for shard, _ in changed_shards(folder, contents.shards):
+        raise ConfigError(
+            f"{folder / shard.name}: missing or truncated, in a pack of a release that cannot be "
+            "repaired; copy it again, or pack the videos into a new folder"
+        )
     used = {name.decode() for name in contents.columns["source"].tolist()}
     return FolderReport(
         folder=folder,

@@ -2,26 +2,38 @@
 
 import os
 import shutil
-from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, replace
+from dataclasses import replace
+from itertools import count, repeat
 from pathlib import Path
+from typing import Any, NamedTuple
 
 from pvvae import formats
 from pvvae.config import differences
 from pvvae.config.reading import read_object
 from pvvae.data.packing.headers import Header
 from pvvae.data.packing.indexing import fingerprint, write_index
-from pvvae.data.packing.records import RECORDS, Identity, SourceRecord, Unit, read_units, unit_lines
+from pvvae.data.packing.records import (
+    RECORDS,
+    Identity,
+    SourceRecord,
+    Unit,
+    plain_key,
+    read_units,
+    unit_lines,
+)
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Member, Source
-from pvvae.data.packing.writing import UnitWork
+from pvvae.data.packing.writing import AGAIN, UnitWork
 from pvvae.data.shards import tars
+from pvvae.data.shards.captions import captions_digest
+from pvvae.data.shards.foreign_index import FOREIGN_INDEX, changed_shards
 from pvvae.data.shards.index import PACKED_INDEX
-from pvvae.data.shards.samples import check_no_other_index, read_index
+from pvvae.data.shards.samples import Shard, check_no_other_index, lost_side_files, read_index
 from pvvae.errors import ConfigError
-from pvvae.files import write_atomic, write_json
+from pvvae.files import names_in, write_atomic, write_json
 
 UNFINISHED = ".unfinished"
 """In a folder until all of its tars are in place: those that are not, and their records."""
@@ -29,13 +41,22 @@ SETTINGS = "settings.json"
 """In there: what the pack was begun with."""
 LAST = "last"
 """In there: a folder that only one of several calls can make."""
+ANOTHER = "choose another folder or delete this one"
+
+
+class _Finished(NamedTuple):
+    """A unit that is written, and not yet among the folder's records."""
+
+    identities: list[Identity]
+    shards: tuple[Shard, ...]
 
 
 class FolderPacker:
     """The packing of one folder, begun or gone on with.
 
     What it holds is known by content: sources that were read are not read again, whatever their
-    files are called by now, and new ones get tars of their own.
+    files are called by now, and new ones get tars of their own. A unit that has lost a tar is
+    written again under the same names, which leaves the index as it was.
     """
 
     def __init__(
@@ -44,6 +65,8 @@ class FolderPacker:
         sources: Sequence[Source],
         headers: Sequence[Header],
         settings: PackSettings,
+        *,
+        is_same_set: bool = False,
     ) -> None:
         """Look at what is there; nothing is written.
 
@@ -52,48 +75,77 @@ class FolderPacker:
             sources: all that it shall hold.
             headers: one for each.
             settings: of all clips.
+            is_same_set: whether the folder is known to be of this data set, even if it holds none
+                of ``sources``.
 
         Raises:
             ConfigError: if the folder holds something else.
         """
         self.out, self.settings, self._rest = out, settings, out / UNFINISHED
-        self.sources: dict[Identity, Source] = {}
-        self._clips: dict[Identity, int] = {}
         self.headers = {header.source.name: header for header in headers}
-        seen: Counter[Identity] = Counter()
-        for source, header in zip(sources, headers, strict=True):
-            twin = (header.content, source.label)
-            identity = (f"{header.content}#{seen[twin]}" if seen[twin] else twin[0], twin[1])
-            seen[twin] += 1
-            self.sources[identity], self._clips[identity] = source, header.clips
-        self._packed = self._check_folder()
-        self._known, self._shards = set[Identity](), 0
-        self.copies: dict[Identity, str] = {}
+        index = self._check_folder()
+        self._known: dict[Identity, int] = {}
+        """Sources in the records, in order, and how many of their clips are used."""
+        self._names: list[list[str]] = []
+        """Tars of each unit in the records."""
+        self._damaged: dict[int, Unit] = {}
+        self.lost: list[str] = lost_side_files(out, index) if index else []
+        """Files of the folder that are missing or truncated."""
+        copies, renewed = {}, []
+        for place, unit in enumerate(read_units(out / RECORDS)):
+            self._known |= {record.identity: len(record.used) for record in unit.sources}
+            self._names.append([shard.name for shard in unit.shards])
+            copies |= {r.identity: r.copy_of for r in unit.sources if r.copy_of}
+            renewed += [r.name for r in unit.sources if r.name in self.headers][:1]
+            if lost := [shard.name for shard, _ in changed_shards(out, unit.shards)]:
+                self._damaged[place] = unit
+                self.lost += lost
+        if index is None and self._known and not self._rest.exists():
+            self.lost.append(PACKED_INDEX)
+        identities = self._identities(sources, headers)
+        self.sources = dict(zip(identities, sources, strict=True))
+        self._clips = {i: header.clips for i, header in zip(identities, headers, strict=True)}
+        self.copies = {i: name for i, name in copies.items() if i in self.sources}
         """Sources that the index lacks: each looks like the held-out one that is named."""
-        for unit in read_units(out / RECORDS):
-            self._known.update(record.identity for record in unit.sources)
-            self.copies |= {
-                record.identity: record.copy_of
-                for record in unit.sources
-                if record.copy_of and record.identity in self.sources
-            }
-            self._shards += len(unit.shards)
-        if self._known and not self._known & self.sources.keys():
+        if self._known and not is_same_set and self.sources.keys().isdisjoint(self._known):
+            why = f", or {renewed[0]} has changed since it was packed" if renewed else ""
             raise ConfigError(
-                f"{out}: holds another pack, of {len(self._known)} other videos and images; "
-                "choose another folder or delete this one"
+                f"{out}: holds another pack, of {len(self._known)} other videos and images{why}; "
+                f"{ANOTHER}"
             )
-        self.works = self._plan()
-        self.is_done = not self.works and self._packed == fingerprint(self.sources, self.copies)
+        self._finished = self._find_finished()
+        self.works = [*self._repairs(), *self._plan()]
+        self._is_indexed = index is not None
+        self._classes = tuple(index["classes"]) if index else ()
+        packed = index["settings"]["fingerprint"] if index else None
+        self.is_changed = packed != fingerprint(self.sources, self.copies)
+        """Whether the folder's sources are others than those of its index."""
+        is_left = self.works or self._finished or self.lost
+        self.is_done = not (is_left or self.is_changed) and self._has_captions_of(index or {})
 
     def begin(self) -> None:
         """Make the folder."""
-        self._made = [path for path in (self.out, *self.out.parents) if not path.exists()]
         if self.is_done:
             shutil.rmtree(self._rest, ignore_errors=True)  # a kill may have left a part of it
         else:
             self._rest.mkdir(parents=True, exist_ok=True)
-            write_json(self._rest / SETTINGS, asdict(self.settings) | formats.stamp(), shared=True)
+            write_json(self._rest / SETTINGS, self.settings.plain() | formats.stamp(), shared=True)
+
+    def gather(self) -> None:
+        """Take in the units that have been written since this was made.
+
+        Raises:
+            ConfigError: if one has vanished.
+        """
+        self._finished = self._find_finished()
+        if gone := [work.done for work in self.works if work.done not in self._finished]:
+            raise ConfigError(
+                f"{gone[0]}: it or its tars were removed just now; repeat the command"
+            )
+
+    def is_written(self) -> bool:
+        """Whether every unit is there, whichever command wrote it."""
+        return {work.done.name for work in self.works} <= names_in(self._rest)
 
     def claim(self) -> bool:
         """Whether this call, of several that share the work, is the one to put all in place."""
@@ -118,6 +170,7 @@ class FolderPacker:
         Args:
             classes: names of the labels.
         """
+        self.is_done &= classes == self._classes  # training may have gained a class
         if self.is_done:
             return
 
@@ -128,6 +181,8 @@ class FolderPacker:
 
         write_atomic(self.out / RECORDS, write)
         write_index(self.out, self.sources, classes, self.settings)
+        for path in self.out.glob(f"{Path(FOREIGN_INDEX).stem}.*"):  # made while ours was missing
+            path.unlink()
         if self._rest.exists():  # not if all was read and only copies were found
             shutil.rmtree(self._rest)
 
@@ -142,50 +197,146 @@ class FolderPacker:
 
     def records(self) -> Iterator[SourceRecord]:
         """What reading each source showed, those in place first."""
-        for unit in self._units():
+        for unit, _ in self._units():
             yield from unit.sources
 
     def abandon(self) -> None:
         """Leave nothing behind that would be in the way of another pack."""
-        if not self._packed:
+        if not self._is_indexed:
             shutil.rmtree(self._rest, ignore_errors=True)
-            with suppress(OSError):  # another program's files are in it
-                for path in self._made:
-                    path.rmdir()
+            with suppress(OSError):  # other files are in it
+                self.out.rmdir()
 
-    def _check_folder(self) -> str | None:
-        """Refuse a folder with other shards; what its index is of, if it has one."""
+    def _check_folder(self) -> dict[str, Any] | None:
+        """Refuse a folder with other shards; its index, if it has one."""
         index = read_index(self.out / PACKED_INDEX)
-        advice = "choose another folder or delete this one"
-        begun = self._rest / SETTINGS
+        begun, first = self._rest / SETTINGS, next(read_units(self.out / RECORDS), None)
+        anew = f"delete the folder {self.out} and repeat the command"
         if index is not None:
             there = index["settings"]
         elif begun.exists():
             there = formats.check(read_object(begun), begun)
+        elif first is not None and not (self.out / PACKED_INDEX).exists():
+            if first.settings is None:
+                raise ConfigError(
+                    f"{self.out / PACKED_INDEX}: missing, and the release that packed these clips "
+                    f"kept their settings nowhere else; restore it, or {anew}"
+                )
+            there = first.settings
         else:
             check_no_other_index(self.out)
-            if tars.shard_files(self.out):
-                raise ConfigError(f"{self.out}: has shards that another program made; {advice}")
+            if tars.shard_files(self.out) and not self._rest.exists():
+                raise ConfigError(
+                    f"{self.out}: has shards that another program made, or {PACKED_INDEX} and "
+                    f"{RECORDS} are missing; {ANOTHER}"
+                )
             return None
-        asked = asdict(self.settings)
+        usual = {"enlarge": PackSettings.enlarge}
         about = {name: there[name] for name in there if name not in ("sources", "fingerprint")}
-        if changed := differences(about, asked):
-            raise ConfigError(f"{self.out}: holds another pack ({'; '.join(changed)}); {advice}")
-        if index is not None and not (self.out / RECORDS).exists():
+        if changed := differences(usual | about, usual | self.settings.plain()):
+            raise ConfigError(f"{self.out}: holds another pack ({'; '.join(changed)}); {ANOTHER}")
+        if index is not None and first is None:
             raise ConfigError(
-                f"{self.out}: packed by an earlier version, which kept no {RECORDS}; train on it "
-                f"as it is, or {advice}"
+                f"{self.out / RECORDS}: missing, so the folder cannot be checked or extended; "
+                f"training does not need it. To pack it again, {anew}"
             )
-        return None if index is None else str(there["fingerprint"])
+        return index
+
+    def _identities(self, sources: Sequence[Source], headers: Sequence[Header]) -> list[Identity]:
+        """What each source is known by. One that only has another label takes over its record."""
+        seen: Counter[Identity] = Counter()
+        own = []
+        for source, header in zip(sources, headers, strict=True):
+            twin = (header.content, source.label)
+            own.append((f"{header.content}#{seen[twin]}" if seen[twin] else twin[0], twin[1]))
+            seen[twin] += 1
+        wanted, spare = set(own), defaultdict(list)
+        for identity in self._known:
+            if identity not in wanted:
+                spare[plain_key(identity[0])].append(identity)
+        return [
+            others.pop() if i not in self._known and (others := spare[plain_key(i[0])]) else i
+            for i in own
+        ]
+
+    def _has_captions_of(self, index: Mapping[str, Any]) -> bool:
+        """Whether the index has the captions that the sources have now."""
+        used = [(self.sources[i].caption, n) for i, n in self._known.items() if i in self.sources]
+        stored = index.get("details", {}).get("captions")
+        if stored is None:
+            return not any(text and clips for text, clips in used)
+        texts = (text for caption, clips in used for text in repeat(caption, clips))
+        return bool(stored["sha256"] == captions_digest(texts))
+
+    def _find_finished(self) -> dict[Path, _Finished]:
+        """Units that can be put in place, those that replace others first."""
+        found: dict[Path, _Finished] = {}
+        seen = set(self._known)
+        for path in sorted(self._rest.glob("[!.]*.jsonl"), key=lambda p: (p.stem.isdecimal(), p)):
+            for unit in read_units(path):
+                place = _place_of(path)
+                if place is None:
+                    fits = seen.isdisjoint(unit.identities)
+                elif place in self._damaged:
+                    fits = unit.identities == [r.identity for r in self._wanted_of(place)]
+                else:  # a kill came between its tars and the records
+                    fits = place < len(self._names)
+                if fits and unit.settings in (None, self.settings.plain()):
+                    seen.update(unit.identities)
+                    found[path] = _Finished(unit.identities, unit.shards)
+        names = self._final_names(found)
+        moved = {
+            path: [
+                replace(shard, name=name)
+                for shard, name in zip(unit.shards, names[path], strict=True)
+                if any(changed_shards(self._rest, [shard]))
+            ]
+            for path, unit in found.items()
+        }
+        if any(changed_shards(self.out, [shard for some in moved.values() for shard in some])):
+            # A tar is lost. Names will shift, so those that were already moved cannot be kept.
+            return {path: unit for path, unit in found.items() if not moved[path]}
+        return found
+
+    def _final_names(self, finished: Mapping[Path, _Finished]) -> dict[Path, list[str]]:
+        """What the tars of units are called once they are in place."""
+        taken = (int(Path(name).stem) for names in self._names for name in names)
+        numbers = count(max(taken, default=-1) + 1)
+        found = {}
+        for path, (_, shards) in finished.items():
+            place = _place_of(path)
+            old = [] if place is None else self._names[place][: len(shards)]
+            found[path] = old + [f"{next(numbers):05d}.tar" for _ in shards[len(old) :]]
+        return found
+
+    def _wanted_of(self, place: int) -> list[SourceRecord]:
+        return [r for r in self._damaged[place].sources if r.identity in self.sources]
+
+    def _repairs(self) -> Iterator[UnitWork]:
+        """Units that have lost a tar, with the names and labels that give the same bytes."""
+        for place, unit in self._damaged.items():
+            clips = [clip for record in unit.sources for clip in record.clips]
+            records = self._wanted_of(place)
+            work = UnitWork(
+                folder=self._rest,
+                number=place,
+                most=len({clip.offset for clip in clips if clip.shard == 0}),
+                sources=tuple(
+                    replace(self.sources[r.identity], name=r.name, label=r.label, caption=r.caption)
+                    for r in records
+                ),
+                contents=tuple(record.content for record in records),
+                settings=self.settings,
+                clips=len(clips),
+                is_held_out=self.out.name == "held_out",
+                is_again=True,
+            )
+            if work.done not in self._finished:
+                yield work
 
     def _plan(self) -> list[UnitWork]:
-        """Units that are not done."""
-        done = {
-            int(path.stem): [
-                record.identity for unit in read_units(path) for record in unit.sources
-            ]
-            for path in sorted(self._rest.glob("[!.]*.jsonl"))
-        }
+        """Units of new sources that are not done."""
+        done = {int(p.stem): u.identities for p, u in self._finished.items() if p.stem.isdecimal()}
         new = self._by_file(identity for identity in self.sources if identity not in self._known)
         plan = dict(enumerate(self._shared_out(new)))
         if any(plan.get(number, ([], 0))[0] != there for number, there in done.items()):
@@ -202,6 +353,7 @@ class FolderPacker:
                 contents=tuple(content for content, _ in identities),
                 settings=self.settings,
                 clips=sum(self._clips[identity] for identity in identities),
+                is_held_out=self.out.name == "held_out",
             )
             for number, (identities, most) in plan.items()
             if number not in done
@@ -230,7 +382,7 @@ class FolderPacker:
         """Neighbours of about one tar together, and how many clips each tar takes."""
         sizes = self._sizes(identities)
         total = sum(sizes)
-        fewest = max(self.settings.shards - self._shards, 1)
+        fewest = max(self.settings.shards - sum(map(len, self._names)), 1)
         most = max(min(total // fewest, self.settings.clips_per_shard), 1)
         unit: list[Identity] = []
         size = 0
@@ -243,27 +395,32 @@ class FolderPacker:
         if unit:
             yield unit, _even(size, most)
 
-    def _units(self) -> Iterator[Unit]:
-        """All units that were ever read, those in place first."""
-        yield from read_units(self.out / RECORDS)
-        for path in sorted(self._rest.glob("[!.]*.jsonl")):
-            for unit in read_units(path):
-                if not any(record.identity in self._known for record in unit.sources):
-                    yield unit
+    def _units(self) -> Iterator[tuple[Unit, Path | None]]:
+        """All units, those in place first, and the file of each that is not in place."""
+        again = {_place_of(path): path for path in self._finished}
+        for place, unit in enumerate(read_units(self.out / RECORDS)):
+            path = again.get(place)
+            yield (unit if path is None else next(read_units(path))), path
+        for path in self._finished:
+            if _place_of(path) is None:
+                yield next(read_units(path)), path
 
     def _gathered(self) -> Iterator[Unit]:
         """All units, with their tars under the names that they keep."""
-        number = 0
-        for unit in self._units():
-            shards = []
-            for shard in unit.shards:
-                name = f"{number:05d}.tar"
-                if shard.name != name and (self._rest / shard.name).exists():
-                    os.replace(self._rest / shard.name, self.out / name)
-                shards.append(replace(shard, name=name))
-                number += 1
+        names = self._final_names(self._finished)
+        for unit, path in self._units():
+            shards = list(unit.shards)
+            for number, name in enumerate(names[path] if path else ()):
+                if (self._rest / shards[number].name).exists():
+                    os.replace(self._rest / shards[number].name, self.out / name)
+                shards[number] = replace(shards[number], name=name)
             sources = (replace(r, copy_of=self.copies.get(r.identity, "")) for r in unit.sources)
-            yield Unit(tuple(shards), tuple(sources))
+            yield Unit(tuple(shards), tuple(sources), self.settings.plain())
+
+
+def _place_of(path: Path) -> int | None:
+    """The place in the records of the unit that a finished one replaces; None for a new one."""
+    return int(path.stem.removeprefix(AGAIN)) if path.stem.startswith(AGAIN) else None
 
 
 def _even(size: int, most: int) -> int:

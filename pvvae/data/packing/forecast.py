@@ -73,7 +73,7 @@ class Forecast:
     def _enlarged(self) -> list[int]:
         """Shorter sides of the sources that are smaller than their clips."""
         sides = (min(header.size) for header in self._usable())
-        is_resized = self.settings.store != "file"
+        is_resized = self.settings.store != "file" and self.settings.enlarge
         return [side for side in sides if is_resized and side < self.settings.short_side]
 
     def _cheaper(self) -> str:
@@ -103,7 +103,8 @@ def in_units(size: float) -> str:
 
 
 def _clip_bytes(header: Header, settings: PackSettings) -> int:
-    pixels = settings.short_side * round(settings.short_side * max(header.size) / min(header.size))
+    side = settings.stored_side(min(header.size))
+    pixels = side * round(side * max(header.size) / min(header.size))
     if header.source.is_image:
         return 3 * pixels + OVERHEAD
     if settings.store == "frames":

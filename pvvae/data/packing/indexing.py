@@ -3,7 +3,6 @@
 import hashlib
 import json
 from collections.abc import Iterator, Mapping
-from dataclasses import asdict
 from pathlib import Path
 from tempfile import TemporaryFile
 
@@ -25,7 +24,8 @@ def fingerprint(sources: Mapping[Identity, Source], copies: Mapping[Identity, st
     digest = hashlib.sha256()
     for identity, source in sources.items():
         copied = [copies[identity]] if identity in copies else []
-        digest.update(json.dumps([*identity, source.name, *copied]).encode())
+        relabelled = [{"label": source.label}] if source.label != identity[1] else []
+        digest.update(json.dumps([*identity, source.name, *copied, *relabelled]).encode())
     return digest.hexdigest()
 
 
@@ -54,7 +54,7 @@ def write_index(
                 source = sources.get(record.identity)
                 if source is not None:
                     label = -1 if source.label is None else numbers[source.label]
-                    yield from _samples(record, source.name, label, len(shards), settings)
+                    yield from _samples(record, source, label, len(shards), settings)
                     rejects.extend(Reject(source=source.name, reason=r) for r in record.rejected)
                     if record.copy_of:
                         copies[record.identity] = record.copy_of
@@ -66,12 +66,12 @@ def write_index(
             shards=tuple(shards), classes=classes, columns={}, rejects=tuple(rejects)
         )
         identity = {"sources": len(sources), "fingerprint": fingerprint(sources, copies)}
-        made = asdict(settings) | identity
+        made = settings.plain() | identity
         save_contents(folder / PACKED_INDEX, contents, settings=made, columns=columns)
 
 
 def _samples(
-    record: SourceRecord, name: str, label: int, first_shard: int, settings: PackSettings
+    record: SourceRecord, source: Source, label: int, first_shard: int, settings: PackSettings
 ) -> Iterator[Sample]:
     height, width = record.stored
     is_new = settings.store == "video"  # a file of its own begins at its frame 0
@@ -83,7 +83,7 @@ def _samples(
             offset=clip.offset,
             size=clip.size,
             label=label,
-            source=name,
+            source=source.name,
             start=0 if is_new else clip.start,
             frames=clip.frames,
             height=height,
@@ -91,4 +91,5 @@ def _samples(
             fps=settings.stored_rate(record.fps),
             digest=clip.digest,
             key_every=clip.key_every,
+            caption=source.caption,
         )

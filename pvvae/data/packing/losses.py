@@ -47,7 +47,8 @@ class Losses:
         if self.small:
             lines.append(
                 f"{len(self.small)} of {self.total} have less than {settings.smallest_side} pixels "
-                f"on the shorter side: --min-side {min(self.small)} takes them, enlarged"
+                f"on the shorter side: --min-side {min(self.small)} takes them"
+                + (", enlarged" if settings.enlarge else "")
             )
         if fewer := fewer_frames(self.shots, settings):
             lines.append(f"{len(self.shots)} of {self.total} have too few frames in a row: {fewer}")

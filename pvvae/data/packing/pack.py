@@ -14,14 +14,16 @@ from pvvae.data.packing.alike import alike
 from pvvae.data.packing.copies import leave_out_copies
 from pvvae.data.packing.folder import FolderPacker
 from pvvae.data.packing.forecast import Forecast
+from pvvae.data.packing.growth import growth_of
 from pvvae.data.packing.headers import Header, read_headers
 from pvvae.data.packing.layouts.find import find_any
+from pvvae.data.packing.locks import folder_lock
 from pvvae.data.packing.losses import Losses, fewer_frames
-from pvvae.data.packing.records import RECORDS, plain_key, read_units
-from pvvae.data.packing.report import FolderReport, PackReport, folder_report
+from pvvae.data.packing.records import RECORDS, read_units
+from pvvae.data.packing.report import FolderReport, PackReport, folder_report, unseen_classes
 from pvvae.data.packing.settings import PackSettings, Store
 from pvvae.data.packing.shared_headers import forget_headers, read_headers_of_all
-from pvvae.data.packing.sides import Wish, choose_sides
+from pvvae.data.packing.sides import Sides, Wish, choose_sides
 from pvvae.data.packing.sources import Check, FoundSources, Only, Source
 from pvvae.data.packing.writing import UnitWork, do_all
 from pvvae.errors import ConfigError
@@ -32,6 +34,10 @@ BELIEVED = (
     "that look the same are not found"
 )
 """What those are told who have headers believed."""
+PART_DONE = (
+    "this part is done, others are not yet; the last one puts all in place, and so does the same "
+    "command without a part"
+)
 
 
 def pack(
@@ -50,6 +56,7 @@ def pack(
     group: int = PackSettings.group,
     quality: int = PackSettings.quality,
     drop_cuts: bool = False,
+    enlarge: bool = True,
     held_out: Sequence[str] = (),
     held_out_fraction: float | None = 0.0,
     drop_copies: bool = False,
@@ -68,9 +75,9 @@ def pack(
     """Pack ``source`` into ``out``, or into ``out/train`` and ``out/held_out``.
 
     Killed at any point, the same call goes on and ends with the same bytes; once complete it
-    returns at once. Sources that came since are added to what is there. The settings are those
-    of :class:`PackSettings`; the split that of
-    :func:`pvvae.data.packing.sides.choose_sides`.
+    returns at once. Sources that came since are added to what is there, and lost tars are written
+    again. Several calls may run at once. The settings are those of :class:`PackSettings`; the split
+    that of :func:`pvvae.data.packing.sides.choose_sides`.
 
     Args:
         source: a folder or a table in any layout that is known, or sources found otherwise.
@@ -112,6 +119,7 @@ def pack(
         drop_cuts=drop_cuts,
         shards=shards,
         clips_per_shard=clips_per_shard,
+        enlarge=enlarge,
     )
     if check == "headers" and (settings.store != "file" or settings.drop_cuts):
         asked = "--drop-cuts" if settings.store == "file" else f"--store {settings.store}"
@@ -119,7 +127,8 @@ def pack(
     wish = Wish(names=held_out, fraction=held_out_fraction)
     begun = first_release.original_sides(source, out, settings, wish, frame_folders=frame_folders)
     if begun:
-        return _complete(begun, settings, processes=processes, on_progress=on_progress)
+        with folder_lock(out):
+            return _complete(begun, settings, processes=processes, on_progress=on_progress)
     found = (
         find_any(
             Path(source),
@@ -140,48 +149,86 @@ def pack(
         )
     headers = {header.source.name: header for header in read}
     on_headers(tuple(headers.values()))
-    sides = choose_sides(
-        replace(found, sources=tuple(header.source for header in headers.values())),
-        headers,
-        wish,
-        min_side=settings.smallest_side,
-        trained=_contents(out / "train"),
-        measured=_contents(out / "held_out"),
-    )
-    parts = [(out / "train", sides.train), (out / "held_out", sides.held_out)]
-    if not sides.held_out:
-        parts = [(out if held_out_fraction == 0 else out / "train", sides.train)]
-    packers = [_packer(folder, chosen, headers, settings) for folder, chosen in parts]
-    left = [[p.headers[s.name] for s in work.sources] for p in packers for work in p.works]
-    forecast = Forecast(left, settings)
-    forecast.check_space(out)
-    on_forecast(forecast)
+
+    def planned() -> tuple[Sides, list[FolderPacker]]:
+        sides, packers = _planned(found, headers, out, wish, settings)
+        works = (work for packer in packers for work in packer.works)
+        # A unit that is written again has the names that its sources had then.
+        known = {(h.source.whole, h.source.start): h for p in packers for h in p.headers.values()}
+        forecast = Forecast([[known[s.whole, s.start] for s in w.sources] for w in works], settings)
+        forecast.check_space(out)
+        on_forecast(forecast)
+        return sides, packers
+
     try:
-        if _read(packers, processes=processes, part=part, on_progress=on_progress):
+        if part is not None:
+            with folder_lock(out, shared=True):
+                sides, packers = planned()
+                _read(packers, processes=processes, part=part, on_progress=on_progress)
+                if not _is_last(packers):
+                    believed = [BELIEVED] if check == "headers" else []
+                    return PackReport(folders=(), notes=(*sides.notes, PART_DONE, *believed))
+        with folder_lock(out):
+            sides, packers = planned()
+            _read(packers, processes=processes, part=None, on_progress=on_progress)
             _check_clips(packers)
             if drop_copies and sides.held_out and not found.are_episodes:
-                note = leave_out_copies(*packers, is_given=sides.is_given)
-                sides.notes.extend([note] if note else [])
+                sides.notes.extend(leave_out_copies(*packers, is_given=sides.is_given))
             else:
                 packers[0].leave_out({})
             folders = tuple(_finish(packers))
-        else:
-            folders = ()
+            same = () if found.are_episodes else _same(folders)
     except OSError as error:
         raise_if_unwritable(error, out)
         raise ConfigError(f"{error.filename or out}: cannot be written: {error.strerror}") from None
-    if folders:
-        forget_headers(out)
-    else:
-        sides.notes.append(
-            "this part is done, others are not yet; the last one puts all in place, and so does "
-            "the same command without a part"
-        )
+    forget_headers(out)
     if check == "headers" and not all(folder.already_done for folder in folders):
         sides.notes.append(BELIEVED)
     sides.notes.extend(folder.enlarged for folder in folders if folder.enlarged)
-    same = () if found.are_episodes else _same(folders)
-    return PackReport(folders=folders, notes=tuple(sides.notes), same=same)
+    return PackReport(folders=folders, notes=(*sides.notes, *unseen_classes(folders)), same=same)
+
+
+def _planned(
+    found: FoundSources,
+    headers: Mapping[str, Header],
+    out: Path,
+    wish: Wish,
+    settings: PackSettings,
+) -> tuple[Sides, list[FolderPacker]]:
+    """The split, and what is left to do on each side, by what ``out`` holds now."""
+    growth = growth_of(out, headers, settings)
+    sides = choose_sides(
+        replace(found, sources=tuple(header.source for header in headers.values())),
+        growth.headers,
+        wish,
+        min_side=settings.smallest_side,
+        trained=growth.trained,
+        measured=growth.measured,
+    )
+    parts = [(out / "train", sides.train), (out / "held_out", sides.held_out)]
+    if not sides.held_out:
+        parts = [(out if wish.fraction == 0 else out / "train", sides.train)]
+    # A side may have nothing in common with what it held, but not just for another --held-out.
+    is_same_set = growth.is_same_set and bool(growth.changed or growth.is_divided or sides.is_given)
+    packers = [
+        _packer(folder, chosen, growth.headers, settings, is_same_set=is_same_set)
+        for folder, chosen in parts
+    ]
+    if any(packer.is_changed for packer in packers):
+        sides.notes.extend(growth.notes())
+        contents = {s.name: headers[s.name].content for s in sides.held_out if s.name in headers}
+        if seen := [n for n, key in contents.items() if key in growth.trained and headers[n].clips]:
+            sides.notes.append(
+                f"held out now, but in training before: {len(seen)}, such as {seen[0]}; runs that "
+                "began earlier have seen them"
+            )
+    for packer in packers:
+        if packer.lost:
+            more = f" and {len(packer.lost) - 1} more" if len(packer.lost) > 1 else ""
+            sides.notes.append(
+                f"{packer.out / packer.lost[0]}{more}: missing or truncated, so written again"
+            )
+    return sides, packers
 
 
 def _complete(
@@ -212,8 +259,8 @@ def _read(
     processes: int,
     part: tuple[int, int] | None,
     on_progress: Callable[[int, int], None],
-) -> bool:
-    """Read all that is left; whether it is for this call to put everything in place."""
+) -> None:
+    """Read all that is left, or one part of it."""
     for packer in packers:
         packer.begin()
     works = [work for packer in packers for work in packer.works]
@@ -221,11 +268,18 @@ def _read(
     total = sum(len(packer.sources) for packer in packers)
     others = sum(len(work.sources) for work in works) - sum(len(work.sources) for work in own)
     do_all(own, processes=processes, total=total - others, on_progress=on_progress)
+    if part is None:
+        for packer in packers:
+            packer.gather()
+
+
+def _is_last(packers: Sequence[FolderPacker]) -> bool:
+    """Whether it is for this part to put everything in place.
+
+    The claim keeps two parts from doing so where locks do not reach from one machine to another.
+    """
     left = [packer for packer in packers if not packer.is_done]
-    if part is None or not left:
-        return True
-    # The one that is finished last: who comes while another puts them in place finds it claimed.
-    return all(work.done.exists() for work in works) and left[-1].claim()
+    return not left or (all(packer.is_written() for packer in left) and left[-1].claim())
 
 
 def _of_part(packers: Sequence[FolderPacker], k: int, n: int) -> list[UnitWork]:
@@ -238,17 +292,13 @@ def _of_part(packers: Sequence[FolderPacker], k: int, n: int) -> list[UnitWork]:
     ]
 
 
-def _contents(folder: Path) -> frozenset[str]:
-    """Keys of what was packed into a folder."""
-    units = read_units(folder / RECORDS)
-    return frozenset(plain_key(record.content) for unit in units for record in unit.sources)
-
-
 def _packer(
     folder: Path,
     sources: Sequence[Source],
     headers: Mapping[str, Header],
     settings: PackSettings,
+    *,
+    is_same_set: bool,
 ) -> FolderPacker:
     """The packing of one side.
 
@@ -265,7 +315,7 @@ def _packer(
         lengths = [(header.frames, 0.0) for header in own if header.frames]
         advice = "" if settings.fps else fewer_frames(lengths, settings)
         raise _none(folder, len(sources), f"{sources[0].name}: {own[0].reason}", advice)
-    return FolderPacker(folder, sources, own, settings)
+    return FolderPacker(folder, sources, own, settings, is_same_set=is_same_set)
 
 
 def _check_clips(packers: Sequence[FolderPacker]) -> None:

@@ -8,11 +8,9 @@ from typing import Any, NamedTuple
 
 from pvvae import formats
 from pvvae.config.reading import expected_form, parse_json
+from pvvae.data.shards.index import RECORDS as RECORDS
 from pvvae.data.shards.samples import Shard
 from pvvae.data.video.flaws import Flaws
-
-RECORDS = "sources.jsonl"
-"""In a packed folder: a line for the tars of each unit, followed by one for each of its sources."""
 
 COPY = "looks like a held-out video or image"
 """Why the clips of a source are not trained on, though they are there."""
@@ -65,6 +63,11 @@ class SourceRecord:
     """Name of a held-out source that looks the same, for which this one is not trained on."""
     flaws: Flaws = field(default_factory=Flaws)
     """Black bars and repeated frames; only written if there are any."""
+    caption: str = ""
+    """As the tars have it; the index has the one that the source has now."""
+    thumbnails: str = ""
+    thumbnail_every: int = 0
+    """Thumbnails of every so many frames (``excerpts.py``)."""
 
     @property
     def identity(self) -> Identity:
@@ -98,6 +101,9 @@ class SourceRecord:
         """The record as plain data."""
         plain = dict(vars(self))
         flaws = {name: value for name, value in vars(plain.pop("flaws")).items() if value}
+        for name in ("caption", "thumbnails", "thumbnail_every"):
+            if not plain[name]:
+                del plain[name]
         return plain | {"flaws": flaws} if flaws else plain
 
 
@@ -107,6 +113,13 @@ class Unit:
 
     shards: tuple[Shard, ...]
     sources: tuple[SourceRecord, ...]
+    settings: dict[str, Any] | None = None
+    """What its clips were made with; earlier releases noted that in the index alone."""
+
+    @property
+    def identities(self) -> list[Identity]:
+        """Those of its sources, in order."""
+        return [record.identity for record in self.sources]
 
 
 def plain_key(content: str) -> str:
@@ -117,6 +130,7 @@ def plain_key(content: str) -> str:
 def unit_lines(unit: Unit) -> str:
     """The text of a unit in ``sources.jsonl``."""
     head = {"shards": [vars(shard) for shard in unit.shards]} | formats.stamp()
+    head |= {"settings": unit.settings} if unit.settings else {}
     lines = [head, *map(SourceRecord.to_json, unit.sources)]
     return "".join(json.dumps(line) + "\n" for line in lines)
 
@@ -132,13 +146,15 @@ def read_units(path: Path) -> Iterator[Unit]:
     with path.open(encoding="utf-8") as file, expected_form(path):
         shards: tuple[Shard, ...] | None = None
         sources: list[SourceRecord] = []
+        settings = None
         for line in file:
             data = formats.check(parse_json(line, str(path)), path)
             if "shards" in data:
                 if shards is not None:
-                    yield Unit(shards, tuple(sources))
+                    yield Unit(shards, tuple(sources), settings)
+                settings = data.get("settings")
                 shards, sources = tuple(Shard(**shard) for shard in data["shards"]), []
             else:
                 sources.append(SourceRecord.from_json(data))
         if shards is not None:
-            yield Unit(shards, tuple(sources))
+            yield Unit(shards, tuple(sources), settings)

@@ -11,6 +11,7 @@ from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Source
 from pvvae.data.shards.samples import Reject, Shard
 from pvvae.data.video.flaws import Flaws, flaw_lines
+from pvvae.errors import quoted
 
 SHOWN = 20
 """Lines of a kind that are printed. Ours: a screen; all rejects are in the folder."""
@@ -42,6 +43,10 @@ class FolderReport:
     """Sources among the rejects that gave clips: only a part of them is left out."""
     flaws: tuple[str, ...] = ()
     """Lines about black bars and repeated frames."""
+    labels: frozenset[str] = frozenset()
+    """Names of the classes that have a clip in this folder."""
+    num_captioned: int = 0
+    """Clips that have a caption."""
 
     def __str__(self) -> str:
         rejected = {reject.source for reject in self.rejects} - self.partly_used
@@ -52,6 +57,7 @@ class FolderReport:
         return (
             f"{self.folder}: {clips} of {sources} in {shards}, {self.num_bytes / 1e6:.1f} MB, "
             + classes
+            + (f", {self.num_captioned} with a caption" if self.num_captioned else "")
             + (f", {len(rejected)} rejected" if rejected else "")
             + (" (was already packed)" if self.already_done else "")
             + "".join(f"\n  {line}, into a new folder" for line in self.advice)
@@ -85,6 +91,16 @@ class PackReport:
             where = " and ".join(str(folder.folder / RECORDS) for folder in self.folders)
             lines.append(f"  each of them with its reason: {where}")
         return "\n".join(lines)
+
+
+def unseen_classes(folders: Sequence[FolderReport]) -> list[str]:
+    """A line if some classes have held-out clips, and none to train on."""
+    if len(folders) < 2 or not folders[0].labels:
+        return []
+    if not (unseen := sorted(folders[1].labels - folders[0].labels)):
+        return []
+    names = _some([quoted(name) for name in unseen])
+    return [f"classes that are only held out, so a denoiser never learns them: {names}"]
 
 
 def _some(names: Sequence[str]) -> str:
@@ -124,7 +140,8 @@ def folder_report(
     shards: list[Shard] = []
     clips: list[int] = []
     rejects: list[Reject] = []
-    labels: set[str | None] = set()
+    labels: set[str] = set()
+    captioned: list[int] = []
     partly_used: set[str] = set()
     flaws: list[tuple[str, Flaws]] = []
 
@@ -136,7 +153,8 @@ def folder_report(
                     clips.append(len(record.used))
                     rejects.extend(Reject(source=source.name, reason=r) for r in record.rejected)
                     if record.used:
-                        labels.add(source.label)
+                        labels.update([] if source.label is None else [source.label])
+                        captioned.append(len(record.used) if source.caption else 0)
                         partly_used.update([source.name] if record.rejected else [])
                         flaws.append((source.name, record.flaws))
                 yield record
@@ -153,7 +171,9 @@ def folder_report(
         already_done=already_done,
         advice=() if already_done else losses.advice(settings),
         enlarged="" if already_done else losses.enlargement(folder, settings),
-        num_classes=len(labels - {None}),
+        num_classes=len(labels),
+        labels=frozenset(labels),
+        num_captioned=sum(captioned),
         partly_used=frozenset(partly_used),
         flaws=tuple(flaw_lines(flaws)),
     )

@@ -1,13 +1,15 @@
 """Settings of packing: length, size and storage of clips."""
 
-from dataclasses import dataclass
-from typing import Annotated, Literal, get_args
+from dataclasses import asdict, dataclass
+from typing import Annotated, Any, Literal, get_args
 
 from arch.ranges import Count, Length, Pixels, Range
 from pvvae.config import check_ranges
 from pvvae.errors import ConfigError
 
 Store = Literal["frames", "file", "video"]
+SMALLEST = 16
+"""Pixels below which a source is of no use even at its own size: one latent of the paper's VAE."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -43,6 +45,8 @@ class PackSettings:
     """Fewest tars, if there are as many clips; one for each of the paper's 16 processes."""
     clips_per_shard: Count = 256
     """Most clips in a tar: 1.1 GB of arrays at 256 x 340 (ours; 50 MB to 10 GB do)."""
+    enlarge: bool = True
+    """Whether smaller sources are enlarged to ``short_side``; otherwise they keep their size."""
 
     def __post_init__(self) -> None:
         check_ranges(self)
@@ -52,6 +56,14 @@ class PackSettings:
             raise ConfigError(
                 "--fps: needs --store frames or video; --store file keeps files whole"
             )
+
+    def plain(self) -> dict[str, Any]:
+        """As an index stores them. Runs know their data by it, so a later default is left out."""
+        return {k: v for k, v in asdict(self).items() if k != "enlarge" or not self.enlarge}
+
+    def stored_side(self, side: int) -> int:
+        """The shorter side of the clips of a source whose own is ``side``."""
+        return self.short_side if self.enlarge else min(self.short_side, side)
 
     @property
     def span(self) -> int:
@@ -73,4 +85,6 @@ class PackSettings:
     @property
     def smallest_side(self) -> int:
         """The least shorter side that is accepted."""
-        return self.short_side // 2 if self.min_side is None else self.min_side
+        if self.min_side is not None:
+            return self.min_side
+        return self.short_side // 2 if self.enlarge else min(self.short_side // 2, SMALLEST)

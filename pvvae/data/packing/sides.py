@@ -1,5 +1,6 @@
 """The split into training and held-out data, by whole video."""
 
+from collections import Counter
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from fnmatch import fnmatch
@@ -117,8 +118,14 @@ def choose_sides(
             for key, names in counted.items()
             if names and not (key in chosen or old[key] & trained)
         }
-        wanted = round(fraction * len(usable)) - sum(len(counted[key]) for key in chosen)
-        chosen |= _fraction(free, wanted, at_least_one=not chosen)
+        labels = {source.name: source.label for source in sources}
+        chosen |= _fraction(
+            {key: Counter(labels[name] for name in names) for key, names in free.items()},
+            round(fraction * len(usable)),
+            held=sum(len(counted[key]) for key in chosen),
+            left=Counter(labels[name] for name in usable if keys[name] not in chosen),
+            at_least_one=not chosen,
+        )
         # Earlier versions took parts of a file for videos of their own.
         stay = {name for name, content in contents.items() if content in trained}
     held = {name for key in chosen for name in groups[key] if key in named or name not in stay}
@@ -168,17 +175,43 @@ def _together(sources: Sequence[Source], contents: Mapping[str, str]) -> dict[st
     return {source.name: top(contents[source.name]) for source in sources}
 
 
-def _fraction(groups: Mapping[str, Sequence[str]], wanted: int, *, at_least_one: bool) -> set[str]:
-    """Keys of whole groups with ``wanted`` sources together, in the order of the keys."""
+def _fraction(
+    groups: Mapping[str, Counter[str | None]],
+    wanted: int,
+    *,
+    held: int,
+    left: Counter[str | None],
+    at_least_one: bool,
+) -> set[str]:
+    """Keys of whole groups that bring the ``held`` sources up to ``wanted``, in their order.
+
+    A class keeps its last training video, unless less than half would then be held out.
+
+    Args:
+        groups: how many sources of each class each has.
+        wanted: sources to hold out in all.
+        held: those that are held out already.
+        left: sources of each class in training; counted down here.
+        at_least_one: whether a group is chosen even if all are too large.
+    """
     chosen: set[str] = set()
-    size = 0
-    for key in sorted(groups):
-        if size + len(groups[key]) <= wanted:
-            chosen.add(key)
-            size += len(groups[key])
-    if chosen or not (at_least_one and groups):
-        return chosen
-    return {min(groups, key=lambda key: (len(groups[key]), key))}
+
+    def empties_class(key: str) -> bool:
+        return any(name is not None and left[name] <= n for name, n in groups[key].items())
+
+    for spares_classes in (True, False):
+        keys = [key for key in sorted(groups) if key not in chosen]
+        for key in keys:
+            if held + groups[key].total() <= wanted and not (spares_classes and empties_class(key)):
+                chosen.add(key)
+                held += groups[key].total()
+                left.subtract(groups[key])
+        keys = [key for key in keys if not (spares_classes and empties_class(key))]
+        if at_least_one and keys and not chosen:
+            return {min(keys, key=lambda key: (groups[key].total(), key))}
+        if 2 * held >= wanted and (chosen or not at_least_one):
+            break
+    return chosen
 
 
 def _by_time(source: Source, header: Header, notes: list[str]) -> Sides:

@@ -2,8 +2,8 @@
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 from itertools import islice
 from pathlib import Path
 from typing import Literal, NamedTuple
@@ -30,6 +30,8 @@ KINDS: dict[Only, frozenset[str]] = {"videos": VIDEO_SUFFIXES | {NPY}, "images":
 """What each of the two may be called."""
 Check = Literal["frames", "headers"]
 """How a video is known to be whole: all of it is decoded, or its container is believed."""
+LOOSE = "clips have no classes: "
+"""How the note begins that some files lie in no class's folder."""
 
 
 class Member(NamedTuple):
@@ -64,6 +66,7 @@ class Source:
     """Where the file lies in ``path``, if that is a tar."""
     listing: Listing | None = None
     """What its container says of the whole file, if that is believed."""
+    caption: str = ""
 
     @property
     def whole(self) -> tuple[Path, Member | None]:
@@ -116,6 +119,16 @@ class FoundSources:
     are_episodes: bool = False
     """Whether all are views of separate recordings, such as a robot's episodes. Those look alike
     without being copies, and the views of one are never split."""
+    tables: tuple[Path, ...] = ()
+    """Files among the sources that may be tables about them."""
+    passed_over: Counter[str] = field(default_factory=Counter)
+    """The counts that one of the notes tells."""
+
+    def using(self, paths: Iterable[Path]) -> "FoundSources":
+        """The same, with files that turned out to be of use no longer counted as passed over."""
+        rest = self.passed_over - Counter(path.suffix.lower() for path in paths)
+        notes = (told(rest) if note == told(self.passed_over) else note for note in self.notes)
+        return replace(self, notes=tuple(filter(None, notes)), passed_over=rest)
 
 
 def find_sources(
@@ -172,11 +185,14 @@ def find_sources(
     notes = [told(passed_over)] if passed_over else []
     if 0 < inside < len(paths):
         notes.append(
-            f"clips have no classes: {inside} of {len(paths)} files lie in {folder} itself, not in "
+            f"{LOOSE}{inside} of {len(paths)} files lie in {folder} itself, not in "
             "the folder of a class"
         )
     return FoundSources(
-        sources=tuple(sorted(sources, key=lambda source: source.name)), notes=tuple(notes)
+        sources=tuple(sorted(sources, key=lambda source: source.name)),
+        notes=tuple(notes),
+        tables=tree.tables,
+        passed_over=passed_over,
     )
 
 

@@ -11,7 +11,6 @@ from pvvae.data.packing.alike import look
 from pvvae.data.packing.cutting import Cutting
 from pvvae.data.packing.encoding import ShotFile
 from pvvae.data.video.arrays import read_array
-from pvvae.data.video.frames import resize_short_side
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 
@@ -106,7 +105,7 @@ def _videos(cutting: Cutting) -> Iterator[Stored]:
         last = at
         if kept % settings.stride == 0:
             cutting.flaws.add(frame)
-            small = resize_short_side(frame, settings.short_side)
+            small = cutting.resized(frame)
             if file is None:
                 begin = at
                 cutting.looks.append(look(small))

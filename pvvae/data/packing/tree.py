@@ -1,7 +1,7 @@
 """Walking a folder: the files to pack, and a count of those that are skipped."""
 
 import os
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -11,9 +11,11 @@ from pvvae.data.slow_loops import tracked
 from pvvae.data.video.images import is_animation
 from pvvae.errors import ConfigError
 
-HIDDEN, LINKED, CLOSED = "hidden", "linked folders", "folders that cannot be read"
+HIDDEN, CLOSED, BROKEN = "hidden", "folders that cannot be read", "broken links"
+LINKED = "links that loop or repeat a folder"
 SPECIAL, BARE, OUTSIDE = "special files", "without a suffix", "images in no folder"
 """How files are counted that are passed over, where it is not by their suffix."""
+TABLE_SUFFIXES = frozenset((".csv", ".tsv", ".jsonl", ".ndjson", ".json", ".parquet", ".txt"))
 
 
 @dataclass(frozen=True)
@@ -24,13 +26,15 @@ class Tree:
     """Files, and links to files that may be gone: reading those is to show it."""
     passed_over: Counter[str]
     """What is not among them, by kind."""
+    tables: tuple[Path, ...] = ()
+    """Those of them that may be tables, which a file that is named after another is not."""
 
 
 def tree_of(folder: Path, *, suffixes: frozenset[str]) -> Tree:
     """All files below ``folder`` whose names end in one of ``suffixes``, in any case.
 
-    Hidden ones, links to folders and special files (pipes, which would be waited for) are passed
-    over, and so is any file of another kind.
+    Hidden ones and special files (pipes, which would be waited for) are passed over, and so is any
+    file of another kind.
 
     Raises:
         ConfigError: for a missing folder, or one that cannot be read.
@@ -40,27 +44,48 @@ def tree_of(folder: Path, *, suffixes: frozenset[str]) -> Tree:
     if not os.access(folder, os.R_OK | os.X_OK):
         raise ConfigError(f"{folder}: cannot be read; check its permissions")
     paths: list[Path] = []
+    tables: list[Path] = []
     passed_over: Counter[str] = Counter()
-
-    def closed(error: OSError) -> None:
-        passed_over[CLOSED] += 1
-
-    def walk() -> Iterator[Path]:
-        for where, folders, files in os.walk(folder, onerror=closed):
-            hidden = [name for name in folders if is_hidden(name)]
-            linked = [name for name in folders if (Path(where) / name).is_symlink()]
-            folders[:] = sorted({*folders}.difference(hidden, linked))
-            passed_over[HIDDEN] += len(hidden)
-            passed_over[LINKED] += len({*linked}.difference(hidden))
-            yield from map(Path(where).joinpath, files)
-
-    for path in tracked(walk(), "listing files"):
+    for path in tracked(walk(folder, passed_over), "listing files"):
         reason = _passed_over(path, suffixes)
         if reason is None:
             paths.append(path)
         else:
             passed_over[reason] += 1
-    return Tree(tuple(sorted(paths)), +passed_over)
+            tables += [path] if reason in TABLE_SUFFIXES else []
+    names = {str(p)[: -len(p.suffix)] for p in paths} | set(map(str, paths)) if tables else set()
+    tables = [path for path in tables if str(path)[: -len(path.suffix)] not in names]
+    return Tree(tuple(sorted(paths)), +passed_over, tuple(sorted(tables)))
+
+
+def walk(folder: Path, passed_over: Counter[str] | None = None) -> Iterator[Path]:
+    """The files below a folder, also through links, but not those in hidden folders.
+
+    Each folder is read once, under its own name if that is below ``folder``. A link to a folder
+    above itself is a loop, and is not followed. ``passed_over`` counts the folders left out.
+    """
+    counts = Counter[str]() if passed_over is None else passed_over
+    seen: set[str] = set()
+    tops = deque([folder])
+    while tops:
+        for where, folders, files in os.walk(
+            tops.popleft(), onerror=lambda _: counts.update([CLOSED])
+        ):
+            here, real = Path(where), os.path.realpath(where)
+            is_loop = here != folder and any(
+                Path(os.path.realpath(above)).is_relative_to(real)
+                for above in (folder, here.parent)
+            )
+            if is_loop or real in seen:
+                counts[LINKED] += 1
+                folders.clear()
+                continue
+            seen.add(real)
+            shown = sorted(name for name in folders if not is_hidden(name))
+            counts[HIDDEN] += len(folders) - len(shown)
+            tops.extend(here / name for name in shown if (here / name).is_symlink())
+            folders[:] = shown  # os.walk itself enters no link
+            yield from map(here.joinpath, files)
 
 
 def _passed_over(path: Path, suffixes: frozenset[str]) -> str | None:
@@ -72,7 +97,9 @@ def _passed_over(path: Path, suffixes: frozenset[str]) -> str | None:
     suffix = path.suffix.lower()
     if suffix == ".gif" and suffix in suffixes and is_animation(path):
         return "animated .gif"
-    return None if suffix in suffixes else suffix or BARE
+    if suffix in suffixes:
+        return None
+    return (suffix or BARE) if path.exists() else BROKEN
 
 
 def told(passed_over: Counter[str]) -> str:

@@ -19,6 +19,8 @@ from pvvae.data.file_names import printable
 from pvvae.data.shards import tars
 from pvvae.data.shards.samples import Contents, Reject, Sample, Shard, columns_of
 from pvvae.data.shards.scan_record import ScanRecord, TarContents
+from pvvae.data.tables.captions import caption_in
+from pvvae.data.tables.text import lenient_text
 from pvvae.data.video.images import COMMON_IMAGE_SUFFIXES, IMAGE_SUFFIXES, RARE_IMAGE_SUFFIXES
 from pvvae.data.video.listing import read_list
 from pvvae.data.video.video import VIDEO_SUFFIXES
@@ -44,8 +46,8 @@ def scan_foreign(folder: Path, record: ScanRecord) -> Contents:
 
     A label is the number in ``KEY.cls``, or ``label`` (a number or a name) in ``KEY.json``, whose
     ``source``, ``frames``, ``height``, ``width`` and ``fps`` are believed as well. Labels count
-    only if every sample has one; the first without is among the rejects otherwise. Captions
-    (``KEY.txt``) are not used. Broken tars and samples are among the rejects, and named; whole
+    only if every sample has one; the first without is among the rejects otherwise. A caption
+    is ``KEY.txt``, or in the JSON. Broken tars and samples are among the rejects, and named; whole
     samples of a tar that was cut count. Where ``record`` is of headers, MP4 files say what their
     JSON does not.
 
@@ -70,6 +72,8 @@ def scan_foreign(folder: Path, record: ScanRecord) -> Contents:
     for part in found:
         if part.problem is not None:
             say(f"{part.problem}; {len(part.samples)} samples of it are used")
+    if doubts := [doubt for part in found for doubt in part.doubts]:
+        say(f"{folder}/{doubts[0]} (captions in doubt: {len(doubts)})")
     classes, numbers = class_numbers(labels)
     rejects += _partly_labelled([sample.key for sample in samples], labels)
     return Contents(
@@ -116,6 +120,7 @@ def scan_tar(path: Path, number: int, *, headers: bool = False) -> TarContents:
     members_of, problem = tars.list_whole(path)
     samples: list[Sample] = []
     labels: list[int | str | None] = []
+    doubts: list[str] = []
     rejects = [] if problem is None else [Reject(source=path.name, reason=problem)]
     for key, members in members_of.items():
         # KEY.left.png is a PNG: as in WebDataset, the last part says what it is.
@@ -128,11 +133,15 @@ def scan_tar(path: Path, number: int, *, headers: bool = False) -> TarContents:
         try:
             facts = _facts(path, kinds)
             sample = _sample(path, number, key, media, kinds[media], facts)
+            caption, doubt = tars.read_caption(path, members)
+            doubts += [f"{path.name}: the caption of {key} is {doubt}"] if doubt else []
+            if caption := caption or caption_in(facts):
+                sample = replace(sample, caption=caption)
             samples.append(_with_header(sample, path) if headers else sample)
             labels.append(_label(facts))
         except ConfigError as error:
             rejects.append(Reject(source=key, reason=str(error)))
-    return TarContents(tuple(samples), tuple(labels), tuple(rejects), problem)
+    return TarContents(tuple(samples), tuple(labels), tuple(rejects), problem, tuple(doubts))
 
 
 def _facts(path: Path, members: dict[str, tars.Extent]) -> dict[str, Any]:
@@ -140,9 +149,7 @@ def _facts(path: Path, members: dict[str, tars.Extent]) -> dict[str, Any]:
     facts: dict[str, Any] = {}
     try:
         if "json" in members:
-            # Titles that are no UTF-8 are common, and nothing that is used is in them.
-            text = tars.read_extent(path, members["json"]).decode("utf-8-sig", "replace")
-            data = json.loads(text)
+            data = json.loads(lenient_text(tars.read_extent(path, members["json"])))
             facts = data if isinstance(data, dict) else {}
         if "cls" in members:
             facts["label"] = int(tars.read_extent(path, members["cls"]))

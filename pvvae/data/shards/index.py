@@ -17,10 +17,12 @@ from numpy.typing import NDArray
 from pvvae import formats
 from pvvae.addresses import is_remote
 from pvvae.data.shards import tars
+from pvvae.data.shards.captions import Captions
 from pvvae.data.shards.digests import stored_digest
 from pvvae.data.shards.foreign_index import FOREIGN_INDEX, changed_shards, foreign_index
 from pvvae.data.shards.remote import RemoteFolder
 from pvvae.data.shards.samples import (
+    CAPTION,
     Contents,
     Reject,
     Sample,
@@ -33,6 +35,8 @@ from pvvae.run.progress_bar import say
 
 PACKED_INDEX = "index.json"
 """Written by ``pvvae data pack`` when a folder is complete."""
+RECORDS = "sources.jsonl"
+"""Beside it: a line for the tars of each unit, followed by one for each of its sources."""
 SUBSET = "subset.json"
 """What a subset is of; its index has the same under ``settings``."""
 UNFINISHED = {
@@ -59,7 +63,10 @@ class ShardIndex:
         """The folder or its address, for messages."""
         self.cut = tuple(cut)
         """Names of shards that are gone or have lost their end; empty but where that is allowed."""
-        self._contents = contents
+        columns = dict(contents.columns)
+        texts = columns.pop(CAPTION, None)
+        self._captions = contents.captions if texts is None else Captions.of(texts)
+        self._contents = replace(contents, columns=columns)
 
     @classmethod
     def open(cls, folder: Path | str, *, cut: bool = False, headers: bool = False) -> "ShardIndex":
@@ -90,7 +97,7 @@ class ShardIndex:
             if other is not None or len(changed) == len(packed.shards):
                 raise ConfigError(
                     f"{folder / (other or next(iter(changed)))}: missing, or not the size that was "
-                    "packed; copy the folder again or pack it again"
+                    "packed; copy it again, or repeat the command that made the folder"
                 )
             for name in changed:
                 say(f"{folder / name}: missing, or cut; other clips take the places of its own")
@@ -98,6 +105,11 @@ class ShardIndex:
         for name, what in UNFINISHED.items():
             if (folder / name).exists():
                 raise ConfigError(f"{folder}: {what}")
+        if (folder / RECORDS).exists() and not (folder / PACKED_INDEX).exists():
+            say(
+                f"{folder / PACKED_INDEX}: missing, so all clips in the tars are used, even copies "
+                "of held-out videos; to restore it, repeat the command that made the folder"
+            )
         return cls(folder, foreign_index(folder, headers=headers))
 
     @property
@@ -134,7 +146,51 @@ class ShardIndex:
     def only(self, chosen: NDArray[np.int64]) -> Contents:
         """What an index of these samples alone would say, of the same shards."""
         columns = {name: column[chosen] for name, column in self._contents.columns.items()}
-        return replace(self._contents, columns=columns, least={})
+        return replace(self._contents, columns=columns | self.caption_column(chosen), least={})
+
+    def caption(self, i: int) -> str:
+        """The caption of sample ``i``; empty if it has none.
+
+        Raises:
+            ConfigError: if the file of the captions is lost.
+        """
+        return self._captions.text(i)
+
+    def caption_column(self, chosen: NDArray[np.int64]) -> dict[str, NDArray[np.object_]]:
+        """The captions of some samples, as a column for another index."""
+        texts = map(self.caption, chosen.tolist()) if self.num_captioned else [""] * len(chosen)
+        return {CAPTION: np.fromiter(texts, object, len(chosen))}
+
+    @property
+    def num_captioned(self) -> int:
+        """Number of samples that have a caption."""
+        return self._captions.captioned
+
+    @property
+    def captions_digest(self) -> str:
+        """A digest of all captions, which the digest of the index leaves out; empty for none."""
+        return self._captions.digest
+
+    def require_captions(self) -> None:
+        """Refuse samples that cannot be trained on with text.
+
+        Raises:
+            ConfigError: if none has a caption, or their file is lost.
+        """
+        if self._captions.problem:
+            raise ConfigError(self._captions.problem)
+        if self.num_captioned:
+            return
+        remedy = (
+            "put NAME.txt beside each video, or give a table with a column `caption`, and repeat "
+            "`pvvae data prepare`, which adds them without decoding again"
+        )
+        if (self.folder / FOREIGN_INDEX).exists() and not (self.folder / PACKED_INDEX).exists():
+            remedy = (
+                f"tars need a member KEY.txt; if they have it, delete {FOREIGN_INDEX}, which an "
+                "earlier release made"
+            )
+        raise ConfigError(f"{self.where}: none of {len(self)} clips has a caption; {remedy}")
 
     @property
     def class_clips(self) -> tuple[int, ...]:
@@ -153,7 +209,7 @@ class ShardIndex:
         for name, column in self._contents.columns.items():
             value = column[i].item()
             values[name] = value.decode() if isinstance(value, bytes) else value
-        return Sample(**values)
+        return Sample(**values, caption="" if self._captions.problem else self.caption(i))
 
     def name(self, i: int) -> str:
         """Shard and key of sample ``i``, for messages."""
@@ -186,7 +242,7 @@ class ShardIndex:
         if stored_digest(data).encode() != digest:
             raise ConfigError(
                 f"{self.name(i)}: damaged since it was packed (its bytes have another digest than "
-                "the index says); copy the folder again or pack it again"
+                "the index says); copy the tar again, or delete it and pack it again"
             )
 
 
@@ -210,6 +266,8 @@ def _open_remote(remote: RemoteFolder) -> ShardIndex:
         _fetch_columns(remote, facts["samples"], beside=path)
         with suppress(ConfigError):  # a folder may be copied without its details
             _fetch_columns(remote, facts.get("details"), beside=path)
+        with suppress(ConfigError):  # named when a caption is asked for
+            _fetch_columns(remote, facts.get("details", {}).get("captions"), beside=path)
     contents = load_contents(path)
     if contents is None:
         raise ConfigError(f"{remote.url}/{path.name}: made by another program")

@@ -1,7 +1,6 @@
 """Several folders of shards as one: links to their tars, and one index of all samples."""
 
 from collections.abc import Sequence
-from dataclasses import fields
 from pathlib import Path
 from typing import Any
 
@@ -10,11 +9,9 @@ from numpy.typing import NDArray
 
 from pvvae.config import differences
 from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
-from pvvae.data.shards.samples import Contents, Sample, Shard, read_index, save_contents
-from pvvae.data.shards.subset import keys_digest, link_tar
+from pvvae.data.shards.samples import KINDS, Contents, Shard, read_index, save_contents
+from pvvae.data.shards.subset import is_current, keys_digest, link_tar
 from pvvae.errors import ConfigError
-
-COLUMNS = tuple(field.name for field in fields(Sample))
 
 
 def join_shards(sources: Sequence[Path], out: Path) -> int:
@@ -42,15 +39,16 @@ def join_shards(sources: Sequence[Path], out: Path) -> int:
             raise ConfigError(
                 f"{out}: holds something else ({changed[0]}); choose another folder or delete it"
             )
-        return sum(map(len, indexes))
     shards = []
     for number, (source, index) in enumerate(zip(sources, indexes, strict=True)):
         for shard in index.shards:
             name = f"{number:02d}-{shard.name}"
-            link_tar(source / shard.name, out / name)
+            if known is None or not (out / name).exists():
+                link_tar(source / shard.name, out / name)
             shards.append(Shard(name=name, size=shard.size, sha256=shard.sha256))
     contents = Contents(shards=tuple(shards), **_samples(indexes))
-    save_contents(out / PACKED_INDEX, contents, settings=identity)
+    if not is_current(out, known, contents):
+        save_contents(out / PACKED_INDEX, contents, settings=identity)
     return sum(map(len, indexes))
 
 
@@ -62,7 +60,8 @@ def _samples(indexes: Sequence[ShardIndex]) -> dict[str, Any]:
     parts: list[dict[str, NDArray[Any]]] = []
     shards = 0
     for number, index in enumerate(indexes):
-        columns = {name: index.column(name) for name in COLUMNS}
+        columns = {name: index.column(name) for name in KINDS}
+        columns |= index.caption_column(np.arange(len(index)))
         columns["shard"] = columns["shard"] + shards
         columns["key"] = np.char.add(f"{number:02d}-".encode(), columns["key"])
         label = columns["label"]
@@ -72,5 +71,5 @@ def _samples(indexes: Sequence[ShardIndex]) -> dict[str, Any]:
             columns["label"] = np.full_like(label, -1)
         parts.append(columns)
         shards += index.num_shards
-    columns = {name: np.concatenate([part[name] for part in parts]) for name in COLUMNS}
+    columns = {name: np.concatenate([part[name] for part in parts]) for name in parts[0]}
     return {"classes": tuple(names), "columns": columns}

@@ -11,6 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pvvae import formats
+from pvvae.data.shards.captions import Captions, write_captions
 from pvvae.data.shards.columns import Parts, column_texts, map_columns, write_columns
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
@@ -27,6 +28,9 @@ OURS = frozenset(("settings", "classes", "shards", "samples"))
 DETAILS = ("digest", "key_every")
 """Fields of :class:`Sample` that an index may lack. They have a line of their own, which is no part
 of what a run knows its data by (``pvvae/run/data_seen.py``): the clips are the same without."""
+CAPTION = "caption"
+"""The field of :class:`Sample` that has a file of its own. That file is listed among the details,
+so runs still resume after their data has gained captions."""
 _ADVICE = "copy the folder again, or delete it and make it again"
 
 
@@ -53,6 +57,11 @@ class Sample:
     """Digest of the stored bytes (``digests.py``); empty where none was noted."""
     key_every: int = 0
     """Most frames from one key frame to the next, or to the end; 1 of arrays and images."""
+    caption: str = ""
+
+
+KINDS = {f.name: f.type for f in fields(Sample) if f.name != CAPTION}
+"""Types of the fields that an index keeps as columns of a fixed width."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -85,12 +94,17 @@ class Contents:
     rejects: tuple[Reject, ...] = ()
     least: Mapping[str, int] = field(default_factory=dict)
     """Least known number of a column, where the columns are too long to look for it."""
+    captions: Captions = field(default_factory=Captions)
+    """Those of a stored index. Before it is stored, they are the column "caption", of ``str``."""
 
 
 def columns_of(samples: Iterable[Sample]) -> dict[str, NDArray[Any]]:
     """Samples as one array a field."""
     rows = list(samples)
-    return {f.name: _column(f.type, [getattr(row, f.name) for row in rows]) for f in fields(Sample)}
+    columns = {
+        name: _column(kind, [getattr(r, name) for r in rows]) for name, kind in KINDS.items()
+    }
+    return columns | {CAPTION: np.array([row.caption for row in rows], object)}
 
 
 def _column(kind: Any, values: Sequence[Any]) -> NDArray[Any]:
@@ -123,6 +137,9 @@ def save_contents(
     """
     samples = dict(columns or {name: (column,) for name, column in contents.columns.items()})
     inline = sum(map(len, samples["key"])) <= INLINE
+    captions = write_captions(
+        path.with_suffix(".captions"), samples.pop(CAPTION, ()), shared=shared
+    )
     details = {name: samples.pop(name) for name in DETAILS if name in samples}
     details = {name: column for name, column in details.items() if any(map(_says_any, column))}
 
@@ -132,6 +149,12 @@ def save_contents(
         facts = write_columns(path.with_suffix(suffix), columns, shared=shared)
         return iter((json.dumps(facts),))
 
+    def stored_details() -> Iterable[str]:
+        if captions is None:
+            return stored(".details", details)
+        known = json.loads("".join(stored(".details", details))) if details else {}
+        return (json.dumps(known | {"captions": captions}),)
+
     parts = {
         "format": (json.dumps(FORMAT if inline else MAPPED),),
         **{key: (json.dumps(value),) for key, value in formats.stamp().items()},
@@ -139,7 +162,7 @@ def save_contents(
         "classes": (json.dumps(contents.classes),),
         "shards": (json.dumps([vars(shard) for shard in contents.shards]),),
         "rejects": (json.dumps([vars(reject) for reject in contents.rejects]),),
-        **({"details": stored(".details", details)} if details else {}),
+        **({"details": stored_details()} if details or captions else {}),
         "samples": stored(".samples", samples),
     }
 
@@ -180,6 +203,18 @@ def read_index(path: Path) -> dict[str, Any] | None:
     return data
 
 
+def lost_side_files(folder: Path, index: Mapping[str, Any]) -> list[str]:
+    """Names of the files that an index keeps its columns and captions in, and that are gone."""
+    details = index.get("details", {})
+    lost = []
+    for facts in (index["samples"], details, details.get("captions", {})):
+        if "file" in facts:
+            path = folder / facts["file"]
+            size = path.stat().st_size if path.exists() else 0
+            lost += [path.name] if not size or size != facts.get("size", size) else []
+    return lost
+
+
 def check_no_other_index(folder: Path) -> None:
     """Refuse to make shards where another index would be replaced.
 
@@ -205,18 +240,26 @@ def load_contents(path: Path) -> Contents | None:
     try:
         samples, inline = data["samples"], data["format"] == FORMAT
         columns = _stored_columns(path.parent, samples, inline=inline)
+        details, count = dict(data.get("details", {})), len(columns["key"])
+        told = details.pop("captions", None)
         with suppress(FileNotFoundError):  # a folder may be copied without its details
-            columns |= _stored_columns(path.parent, data.get("details", {}), inline=inline)
+            columns |= _stored_columns(path.parent, details, inline=inline)
         contents = Contents(
             shards=tuple(Shard(**shard) for shard in data["shards"]),
             classes=tuple(data["classes"]),
             columns=_all_fields(columns),
             rejects=tuple(Reject(**reject) for reject in data["rejects"]),
             least={} if inline else {name: int(n) for name, n in samples["least"].items()},
+            captions=Captions.open(path.parent, told, samples=count) if told else Captions(),
         )
         _check_names(contents)
         if inline:  # the others are as they were written, or of another size
             _check(contents)
+    except FileNotFoundError as error:
+        remedy = "repeat the `pvvae data` command that made the folder"
+        if path.name != "index.json":
+            remedy = f"delete {path.name}, which is then made again"
+        raise ConfigError(f"{error.filename}: missing; copy it again, or {remedy}") from None
     except (KeyError, TypeError, ValueError, AttributeError, OverflowError, OSError) as error:
         raise _unreadable(path, error) from None
     return contents
@@ -228,7 +271,7 @@ def _stored_columns(
     """Columns as :func:`save_contents` stores them; none if nothing is stored."""
     if stored and not inline:
         return map_columns(folder, stored)
-    return {f.name: _column(f.type, stored[f.name]) for f in fields(Sample) if f.name in stored}
+    return {name: _column(kind, stored[name]) for name, kind in KINDS.items() if name in stored}
 
 
 def _all_fields(columns: Mapping[str, NDArray[Any]]) -> dict[str, NDArray[Any]]:
@@ -243,7 +286,7 @@ def _all_fields(columns: Mapping[str, NDArray[Any]]) -> dict[str, NDArray[Any]]:
         for f in fields(Sample)
         if f.name in DETAILS
     }
-    return {f.name: (unknown | dict(columns))[f.name] for f in fields(Sample)}
+    return {name: (unknown | dict(columns))[name] for name in KINDS}
 
 
 def _says_any(column: NDArray[Any]) -> bool:

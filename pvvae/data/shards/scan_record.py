@@ -14,7 +14,7 @@ from pvvae.data.shards.samples import Reject, Sample
 from pvvae.run.progress_bar import say
 
 COLUMNS = tuple(field.name for field in fields(Sample) if field.name != "digest")
-"""What is kept of a sample. Earlier versions left out the last."""
+"""What is kept of a sample. Earlier versions left out the last ones; their lines count as none."""
 
 
 @dataclass(frozen=True)
@@ -26,6 +26,8 @@ class TarContents:
     rejects: tuple[Reject, ...]
     problem: str | None
     """Why not all of it can be read."""
+    doubts: tuple[str, ...] = ()
+    """A line for each caption that may have been misread, or is not used."""
 
 
 class ScanRecord:
@@ -74,6 +76,7 @@ class ScanRecord:
                 "labels": contents.labels,
                 "rejects": [vars(reject) for reject in contents.rejects],
                 "problem": contents.problem,
+                "doubts": contents.doubts,
             }
             self._write(json.dumps(tar) + "\n")
 
@@ -125,10 +128,11 @@ def _state(path: Path) -> list[int]:
 
 def _read(tar: Mapping[str, Any], number: int) -> TarContents:
     """What :meth:`ScanRecord.add` wrote of a tar that is shard ``number`` now."""
-    rows = (dict(zip(COLUMNS, row, strict=False)) for row in tar["samples"])
+    rows = (dict(zip(COLUMNS, row, strict=True)) for row in tar["samples"])
     return TarContents(
         samples=tuple(Sample(**row | {"shard": number}) for row in rows),
         labels=tuple(tar["labels"]),
         rejects=tuple(Reject(**reject) for reject in tar["rejects"]),
         problem=tar["problem"],
+        doubts=tuple(tar["doubts"]),
     )

@@ -38,4 +38,4 @@ class _StoredColumn:
     def __iter__(self) -> Iterator[NDArray[Any]]:
         for begin in self.begins:
             self.file.seek(begin)
-            yield np.load(self.file)
+            yield np.load(self.file, allow_pickle=True)  # captions; the file is this process's own

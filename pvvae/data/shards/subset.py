@@ -18,8 +18,9 @@ from numpy.typing import NDArray
 
 from pvvae import formats, seeding
 from pvvae.config import differences
+from pvvae.data.shards.captions import Captions
 from pvvae.data.shards.index import PACKED_INDEX, SUBSET, ShardIndex
-from pvvae.data.shards.samples import read_index, save_contents
+from pvvae.data.shards.samples import CAPTION, Contents, lost_side_files, read_index, save_contents
 from pvvae.errors import ConfigError
 from pvvae.files import raise_if_unwritable, write_json
 
@@ -82,12 +83,23 @@ def make_subset(
     known = read_index(out / PACKED_INDEX)
     if known is not None:
         _check_same(out, known["settings"], identity)
-        return subset
     for shard in index.shards:
-        link_tar(source / shard.name, out / shard.name)
-    write_json(out / SUBSET, vars(subset) | formats.stamp())
-    save_contents(out / PACKED_INDEX, index.only(chosen), settings=identity)
+        if known is None or not (out / shard.name).exists():
+            link_tar(source / shard.name, out / shard.name)
+    if known is None or not (out / SUBSET).exists():
+        write_json(out / SUBSET, vars(subset) | formats.stamp())
+    contents = index.only(chosen)
+    if not is_current(out, known, contents):
+        save_contents(out / PACKED_INDEX, contents, settings=identity)
     return subset
+
+
+def is_current(out: Path, known: dict[str, Any] | None, contents: Contents) -> bool:
+    """Whether ``known``, an index in ``out`` of these samples, is whole and has their captions."""
+    if known is None or lost_side_files(out, known):
+        return False
+    stored = known.get("details", {}).get("captions", {}).get("sha256", "")
+    return bool(stored == Captions.of(contents.columns[CAPTION]).digest)
 
 
 def subset_videos(index: ShardIndex) -> int | None:

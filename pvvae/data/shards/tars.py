@@ -11,6 +11,7 @@ from typing import Any, BinaryIO, NamedTuple
 
 from pvvae.addresses import PAUSES
 from pvvae.data.file_names import is_hidden, printable
+from pvvae.data.tables.captions import CAPTION_SUFFIXES, LONGEST, decoded_caption
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
 
@@ -115,6 +116,15 @@ def read_extent(path: Path, extent: Extent) -> bytes:
                 raise ConfigError(f"{path}: cannot be read: {error.strerror}") from None
             time.sleep(pause)
     raise AssertionError("the last try returns or raises")
+
+
+def read_caption(path: Path, members: Mapping[str, Extent]) -> tuple[str, str]:
+    """The caption among a sample's members, and what is doubtful about it; either may be empty."""
+    names = (*CAPTION_SUFFIXES, "caption.txt", "prompt.txt", "prompt")
+    extent = next((members[name] for name in names if name in members), None)
+    if extent is None:
+        return "", ""
+    return decoded_caption(read_extent(path, Extent(extent.offset, min(extent.size, LONGEST + 1))))
 
 
 def _read_once(path: Path, extent: Extent) -> bytes:

@@ -23,6 +23,8 @@ SUFFIX = "(?i:" + "|".join(map(re.escape, sorted(VIDEO_SUFFIXES | IMAGE_SUFFIXES
 NAMES_FILE = re.compile(rf"""\S{SUFFIX}(?:["'\s,;|]|$)""")
 END = "\0"
 """Appended to the input; it ends up inside a cell if a quote is never closed."""
+LONGEST_CELL = 2**24
+"""Characters. Python's own limit of 131,072 would refuse a table for one long caption."""
 
 
 @dataclass(frozen=True)
@@ -58,9 +60,10 @@ def delimited_rows(
             f"{path}: row {header.number} has the column {twice[0]} twice; rename one of them"
         )
     # Unquoted separators are harmless in a last column of free text, if it is the only such column.
-    may_overflow = [name for name in header.names if folded(name) not in known] == header.names[-1:]
+    roles = known - set(map(folded, KNOWN["caption"]))
+    may_overflow = [name for name in header.names if folded(name) not in roles] == header.names[-1:]
     names, width = list(map(unguarded, header.names)), len(header.names)
-    for number, cells in _records(path, chain(head[header.number :], lines), header):
+    for number, cells, text in _records(path, chain(head[header.number :], lines), header):
         if _is_comment(" ".join(cells)):
             note("lines that begin with # are comments")
         elif any(cells) and cells != header.names:
@@ -69,6 +72,8 @@ def delimited_rows(
                     f"{path}: row {number} has {len(cells)} cells and the header has {width}; put "
                     f"double quotes around cells that contain {header.separator!r}"
                 )
+            if may_overflow and len(cells) >= width:
+                cells[width - 1] = _last_cell(text, header) or cells[width - 1]
             named = dict(zip_longest(names, map(unguarded, cells[:width]), fillvalue=""))
             yield Row(path, number, named, decimal_comma=header.separator == ";")
 
@@ -96,8 +101,19 @@ def _find_header(path: Path, head: Sequence[str], known: set[str]) -> _Header | 
     return best
 
 
-def _records(path: Path, lines: Iterable[str], header: _Header) -> Iterator[tuple[int, list[str]]]:
-    reader = csv.reader(chain(lines, [END]), delimiter=header.separator, skipinitialspace=True)
+def _records(
+    path: Path, lines: Iterable[str], header: _Header
+) -> Iterator[tuple[int, list[str], str]]:
+    """The number, the cells and the text of each row."""
+    csv.field_size_limit(max(csv.field_size_limit(), LONGEST_CELL))
+    read: list[str] = []
+
+    def noted() -> Iterator[str]:
+        for line in chain(lines, [END]):
+            read.append(line)
+            yield line
+
+    reader = csv.reader(noted(), delimiter=header.separator, skipinitialspace=True)
     number = header.number + 1
     swallowed_row = re.compile(rf"\n.*{SUFFIX}{re.escape(header.separator)}|{END}")
     for cells in reader:
@@ -105,8 +121,17 @@ def _records(path: Path, lines: Iterable[str], header: _Header) -> Iterator[tupl
             return
         if header.number + reader.line_num > number and any(map(swallowed_row.search, cells)):
             raise ConfigError(f"{path}: row {number} opens a quote that it does not close; add one")
-        yield number, _trimmed(cells)
+        yield number, _trimmed(cells), "".join(read)
+        read.clear()
         number = header.number + reader.line_num + 1
+
+
+def _last_cell(text: str, header: _Header) -> str:
+    """A row from its last column on, as it was typed; empty if that is one properly quoted cell."""
+    gap, in_quotes = re.escape(header.separator), r'"(?:[^"]|"")*+"'
+    before = re.match(rf"(?: *(?:{in_quotes})?+[^{gap}]*{gap}){{{len(header.names) - 1}}}", text)
+    rest = text[before.end() :].strip().rstrip(header.separator).strip() if before else ""
+    return "" if re.fullmatch(in_quotes, rest) else rest
 
 
 def _list_row(path: Path, number: int, line: str) -> Row:

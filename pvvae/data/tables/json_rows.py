@@ -8,6 +8,7 @@ from itertools import chain
 from pathlib import Path
 from typing import Any
 
+from pvvae.data.tables.delimited import NAMES_FILE
 from pvvae.data.tables.names import folded
 from pvvae.data.tables.row import Row
 from pvvae.errors import ConfigError, shown
@@ -23,7 +24,7 @@ def json_rows(path: Path, lines: Iterator[str]) -> Iterator[Row]:
     """
     first_spelling: dict[str, str] = {}
     for line, value in _values(path, lines):
-        for number, item in enumerate(value if isinstance(value, list) else [value], line):
+        for number, item in enumerate(_items(path, value), line):
             if not isinstance(item, dict):
                 raise ConfigError(
                     f"{path}:{number}: must be an object with a path, got {shown(item)}"
@@ -31,6 +32,14 @@ def json_rows(path: Path, lines: Iterator[str]) -> Iterator[Row]:
             cells = {first_spelling.setdefault(folded(k), k.strip()): v for k, v in item.items()}
             if cells:
                 yield Row(path, number, cells)
+
+
+def _items(path: Path, value: Any) -> list[Any]:
+    """The rows in a value. ``captions.json`` may be one object with a key for each file."""
+    if isinstance(value, dict) and value and all(map(NAMES_FILE.search, value)):
+        column = path.stem.removesuffix("s")
+        return [(v if isinstance(v, dict) else {column: v}) | {"path": k} for k, v in value.items()]
+    return value if isinstance(value, list) else [value]
 
 
 def _values(path: Path, lines: Iterator[str]) -> Iterator[tuple[int, Any]]:

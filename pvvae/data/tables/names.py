@@ -16,6 +16,10 @@ KNOWN: dict[str, tuple[str, ...]] = {
     "label": ("label", "class", "category"),
     "split": ("split", "subset"),
     "video": ("youtube_id", "source_video", "video_id", "url", "video_url"),
+    "caption": (
+        *("caption", "captions", "text", "prompt", "video_caption", "sentence"),
+        *("language_instruction", "instruction", "description"),
+    ),
 }
 """Names for each role, in order of preference."""
 

@@ -35,9 +35,10 @@ class TableReader:
             else:
                 yield from delimited_rows(self.path, lines, self._wanted, self.note)
 
-    def load(self) -> tuple[list[str], list[Row]]:
-        """The names of all columns, and all rows without the cells that can have no role."""
-        known = {folded(name) for names in (self._wanted, *KNOWN.values()) for name in names}
+    def load(self, also: Collection[str] = ()) -> tuple[list[str], list[Row]]:
+        """The names of all columns, and all rows without the cells that can have no role,
+        unless they are among ``also``."""
+        known = {folded(name) for names in (also, self._wanted, *KNOWN.values()) for name in names}
         is_kept: dict[str, bool] = {}
         rows = []
         for row in tracked(self, f"reading rows of {self.path.name}"):

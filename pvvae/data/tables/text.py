@@ -39,9 +39,19 @@ def text_lines(path: Path, note: Callable[[str], None]) -> Iterator[str]:
         ) from None
 
 
+def lenient_text(data: bytes) -> str:
+    """Text of metadata that must not fail, where titles that are not UTF-8 are common."""
+    return data.decode(encoding_of(data), "replace").lstrip("\ufeff")
+
+
 def _encoding(path: Path) -> str:
     with path.open("rb") as file:
-        head = file.read(256)
+        return encoding_of(file.read(256))
+
+
+def encoding_of(data: bytes) -> str:
+    """The Unicode encoding that the first bytes of a text suggest."""
+    head = data[:256]
     for encoding, marks in BOMS.items():
         if head.startswith(marks):
             return encoding

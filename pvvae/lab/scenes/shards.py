@@ -21,6 +21,7 @@ from pvvae.data.shards.samples import (
     Shard,
     check_no_other_index,
     columns_of,
+    lost_side_files,
     read_index,
     save_contents,
 )
@@ -90,6 +91,9 @@ def write_scenes(
     identity = {"scenes": VERSION, "pictures": pictures.digest} | plain
     if known is not None:
         _check_same(out, known["settings"], identity)
+        _write(out, scenes, pictures, on_progress)  # tars that were lost
+        if lost_side_files(out, known):
+            _save_index(out, scenes, identity)
     else:
         _begin(out, identity)
         _write(out, scenes, pictures, on_progress)
@@ -108,7 +112,8 @@ def _begin(out: Path, identity: dict[str, Any]) -> None:
     check_no_other_index(out)
     if tars.shard_files(out):
         raise ConfigError(
-            f"{out}: has shards that hold other things than scenes; choose another folder"
+            f"{out}: has shards that hold other things than scenes, or {PACKED_INDEX} is missing; "
+            "choose another folder or delete this one"
         )
     write_json(path, identity | formats.stamp())
 

@@ -57,6 +57,18 @@ class DataFacts:
     flaws: tuple[str, ...] = ()
     """Lines about black bars and repeated frames."""
 
+    @property
+    def captions(self) -> str:
+        """How many clips have a caption, in words."""
+        have, clips = self.index.num_captioned, len(self.index)
+        if not have:
+            return f"none of {clips:,} clips has a caption"
+        try:
+            self.index.require_captions()
+        except ConfigError as error:
+            return str(error)
+        return f"{have:,} of {clips:,} clips have a caption, and {clips - have:,} have none"
+
 
 def data_facts_of(folder: Path | str, *, name: str) -> DataFacts:
     """Count what a folder of shards, or one at an address, holds.

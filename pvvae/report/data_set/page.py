@@ -28,6 +28,8 @@ ROWS = 12
 """Rows of a count. Ours: what is rarer is summed up."""
 REJECTS = 200
 """Rejects that are listed; ``sources.jsonl`` has all."""
+CAPTION = 400
+"""Characters of a caption that are shown. Ours: a paragraph."""
 
 
 def write_page(
@@ -115,10 +117,12 @@ def _sheet(index: ShardIndex) -> str:
             continue  # a damaged clip has no picture, and is named when it is trained on
         picture = resize_short_side(frame, film.STRIP_SIDE)
         label = f" · {index.classes[sample.label]}" if sample.label >= 0 else ""
+        words = sample.caption[:CAPTION] + "…" * (len(sample.caption) > CAPTION)
+        caption = f'<br><q dir="auto" style="white-space: pre-line">{escape(words)}</q>'
         cards.append(
             f'<figure><img src="{film.picture_uri(picture)}" width="{picture.shape[1]}" '
             f'height="{picture.shape[0]}" alt="{escape(sample.source)}"><figcaption>'
-            f"{escape(sample.source + label)}</figcaption></figure>"
+            f"{escape(sample.source + label)}{caption if words else ''}</figcaption></figure>"
         )
     return f'<div class="grid sheet">{"".join(cards)}</div>'
 
@@ -138,7 +142,7 @@ def _counts(part: DataFacts) -> str:
         ("Clips of a class", classes.most_common()),
     )
     body = "".join(_bars(head, rows) for head, rows in tables if rows)
-    lines = ""
+    lines = f"<p>Captions: {escape(part.captions)}.</p>"
     if part.enlarged:
         of = f"{part.enlarged:,} of {part.sources:,}"
         lines += f"<p>{of} videos and images were enlarged when packed.</p>"

@@ -4,16 +4,19 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from pvvae.data.file_names import is_hidden
+from pvvae.data.file_names import is_hidden, printable
+from pvvae.data.packing.layouts.caption_files import with_caption_files
 from pvvae.data.packing.layouts.columns import TABLES, read_rows
 from pvvae.data.packing.layouts.lerobot import lerobot_roots, with_episodes
+from pvvae.data.packing.layouts.metadata import with_tables
 from pvvae.data.packing.layouts.numbered_frames import frame_folder_note
 from pvvae.data.packing.layouts.recordings import with_recordings
 from pvvae.data.packing.layouts.split_folders import side, split_folder
 from pvvae.data.packing.layouts.table import table_sources
 from pvvae.data.packing.layouts.tar_files import tar_sources
 from pvvae.data.packing.layouts.ucf101 import test_clips
-from pvvae.data.packing.sources import FoundSources, Only, Source, find_sources
+from pvvae.data.packing.sources import KINDS, FoundSources, Only, Source, find_sources
+from pvvae.data.packing.tree import walk
 from pvvae.data.tables.names import matching
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.errors import ConfigError
@@ -43,7 +46,7 @@ def find_any(
     """All videos and images of a folder, a table or a list.
 
     Args:
-        place: folders of files, a data set in a known layout, shards, or a table.
+        place: folders of files, a data set in a known layout, shards, a table, or one video.
         files: folder with the files of a table; its own by default.
         columns: names of the table's columns, by field of ``Columns``.
         split: which of UCF101's splits is held out.
@@ -54,17 +57,27 @@ def find_any(
         ConfigError: if there is nothing to pack, or the place has another form than it seems.
     """
     if place.is_file():
-        if place.suffix.lower() not in TABLES:
-            raise ConfigError(f"{place}: name a folder, or a table: {' '.join(sorted(TABLES))}")
-        return with_recordings(table_sources(place, files=files, chosen=columns))
-    tars = tar_sources(place) if place.is_dir() else FoundSources(())
+        if place.suffix.lower() in KINDS["videos"]:
+            found = FoundSources((Source(path=place, name=printable(place.name)),))
+        elif place.suffix.lower() in TABLES:
+            found = table_sources(place, files=files, chosen=columns)
+        else:
+            known = " ".join(sorted(TABLES))
+            raise ConfigError(f"{place}: name a folder, a video, or a table: {known}")
+        return with_caption_files(with_recordings(found))
+    tars = (
+        tar_sources(place, caption=(columns or {}).get("caption"))
+        if place.is_dir()
+        else FoundSources(())
+    )
     if tars.sources:
         return with_recordings(tars)
     try:
         found = _find_files(place, files=files, split=split, frame_folders=frame_folders, only=only)
     except ConfigError as error:
         raise ConfigError("; ".join((str(error), *tars.notes[:1]))) from None
-    return with_recordings(replace(found, notes=(*tars.notes, *found.notes)))
+    found = with_tables(replace(found, notes=(*tars.notes, *found.notes)), place, columns or {})
+    return with_caption_files(with_recordings(found))
 
 
 def _find_files(
@@ -109,7 +122,8 @@ def _find_files(
     images = (s.name for s in sources if s.is_image and s.path.parent not in numbered)
     hint = "" if only == "images" else frame_folder_note(images)
     notes = (*found_there.notes, *filter(None, [hint]))
-    return _by_folders(place, FoundSources(tuple(sources), notes, held_out))
+    found_there = replace(found_there, sources=tuple(sources), notes=notes, held_out=held_out)
+    return _by_folders(place, found_there)
 
 
 def _kinetics(folder: Path) -> list[Path]:
@@ -132,8 +146,8 @@ def _clip_addresses(folder: Path) -> dict[str, str]:
     """
     found: dict[str, str] = {}
     strays = 0
-    for path in folder.rglob("[!.]*.txt"):
-        if is_hidden(str(path.relative_to(folder))):
+    for path in walk(folder):
+        if path.suffix != ".txt" or is_hidden(path.name) or not path.is_file():
             continue
         with path.open(encoding="utf-8", errors="replace") as file:
             address, numbers = file.readline().strip(), file.readline().split()

@@ -14,9 +14,11 @@ from pathlib import Path
 from typing import Any
 
 from pvvae.data.file_names import printable
+from pvvae.data.packing.layouts.episode_times import fitted_to_files
 from pvvae.data.packing.layouts.split_folders import side
 from pvvae.data.packing.sources import FoundSources, Source
 from pvvae.data.slow_loops import tracked
+from pvvae.data.tables.captions import tidied
 from pvvae.data.tables.reader import TableReader
 from pvvae.data.tables.row import Row
 from pvvae.data.tables.text import text_lines
@@ -117,6 +119,7 @@ def _episodes(info: Info, place: Path, here: Path) -> FoundSources:
                 path=place / path.relative_to(here),
                 name=name if info.version == 2 else f"{name} episode {number}",
                 label="; ".join(tasks) or None,
+                caption="; ".join(tasks),
                 seconds=None if info.version == 2 else _times(row, camera),
                 is_part=info.version == 3,
                 video=f"{info.root} episode {number}",
@@ -127,12 +130,15 @@ def _episodes(info: Info, place: Path, here: Path) -> FoundSources:
                 held_out.add(source.name)
     where = "" if here.is_relative_to(info.root) else f" in {info.root.relative_to(here)}"
     notes = [
-        f"LeRobot {info.version}{where}: {len(seen)} episodes, with their tasks as classes; "
-        f"cameras: {', '.join(sorted(cameras)) or 'none'}",
+        f"LeRobot {info.version}{where}: {len(seen)} episodes, with their tasks as classes and "
+        f"captions; cameras: {', '.join(sorted(cameras)) or 'none'}",
         *info.unread,
     ]
     if several:
         notes.append(f"{several} episodes have several tasks, which are joined into one class")
+    if info.version == 3:
+        sources, doubts = fitted_to_files(sources)
+        notes += doubts
     return FoundSources(tuple(sources), tuple(notes), frozenset(held_out))
 
 
@@ -168,10 +174,10 @@ def _cameras(features: Mapping[str, Any]) -> tuple[tuple[str, ...], tuple[str, .
     """The colour cameras that have video files, and notes about the others."""
     cameras, depth, embedded = [], [], []
     for name, feature in sorted(features.items()):
-        facts = feature.get("info") or feature.get("video_info") or {}
+        facts = (feature, feature.get("info") or {}, feature.get("video_info") or {})
         if feature.get("dtype") == "image":
             embedded.append(name)
-        elif facts.get("video.is_depth_map") or facts.get("is_depth_map"):
+        elif any(of.get("video.is_depth_map") or of.get("is_depth_map") for of in facts):
             depth.append(name)
         elif feature.get("dtype") == "video":
             cameras.append(name)
@@ -235,7 +241,7 @@ def _tasks(row: Row) -> list[str]:
     """An episode's distinct tasks, in their order."""
     cell = row.cells.get("tasks")
     tasks = cell if isinstance(cell, list) else [cell]
-    texts = (printable(str(task).strip()) for task in tasks if task is not None)
+    texts = (tidied(str(task)) for task in tasks if task is not None)
     return list(dict.fromkeys(filter(None, texts)))
 
 

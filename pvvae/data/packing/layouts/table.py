@@ -9,10 +9,17 @@ from pvvae.data.packing.layouts.file_lookup import AmbiguousNameError, FileLooku
 from pvvae.data.packing.layouts.split_folders import side
 from pvvae.data.packing.sources import FoundSources, Source
 from pvvae.data.slow_loops import tracked
+from pvvae.data.tables.captions import captions_of, tidied
 from pvvae.data.tables.names import KNOWN, describe, matching
 from pvvae.data.tables.reader import TableReader
 from pvvae.data.tables.row import Row
+from pvvae.data.tables.text import text_lines
 from pvvae.errors import ConfigError
+
+WEBVID = {"videoid", "name"}
+"""Columns of WebVid, where the name is the caption."""
+LISTS, PROMPTS = ("videos.txt", "images.txt"), ("prompts.txt", "prompt.txt", "captions.txt")
+"""Lists of files, and lists beside them that have the caption of each on the same line."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -35,6 +42,8 @@ class Columns:
     """"train", or what data sets call the other side."""
     video: str | None = None
     """The video that clips were cut from: those of one video are on one side of the split."""
+    caption: str | None = None
+    """A text, or a list with one for each pair of ``times``."""
 
 
 def choose_columns(path: Path, names: Sequence[str], chosen: Mapping[str, str]) -> Columns:
@@ -64,7 +73,18 @@ def choose_columns(path: Path, names: Sequence[str], chosen: Mapping[str, str]) 
             f"{path}: which column has the files? There are {', '.join(names)}; "
             "say it with --columns file=NAME"
         )
+    if "caption" not in chosen:
+        if "caption" not in found and len(matching(names, WEBVID)) == len(WEBVID):
+            (found["caption"],) = matching(names, ["name"])
+        if found.get("caption") == found["file"]:
+            del found["caption"]
     return Columns(**found)
+
+
+def prompt_list(path: Path) -> Path | None:
+    """The file with the captions of a list of files, if it has one."""
+    beside = (path.with_name(name) for name in PROMPTS if path.name in LISTS)
+    return next(filter(Path.is_file, beside), None)
 
 
 def table_sources(
@@ -81,9 +101,12 @@ def table_sources(
         ConfigError: if the table cannot be read, or lists nothing.
     """
     table = TableReader(path, [name for name in (chosen or {}).values() if name])
-    names, rows = table.load()
+    names, rows = table.load(also=WEBVID)
     if not rows:
         raise ConfigError(f"{path}: lists nothing")
+    if (prompts := prompt_list(path)) is not None:
+        names, rows = [*names, prompts.name], _with_prompts(rows, prompts, table)
+        chosen = {"caption": prompts.name, **(chosen or {})}
     columns = choose_columns(path, names, chosen or {})
     table.note(describe(names, asdict(columns)))
     listed = (row.text(columns.file) for row in tracked(rows, "collecting file names"))
@@ -108,6 +131,24 @@ def table_sources(
     return FoundSources(tuple(sources.values()), tuple(notes), frozenset(held_out))
 
 
+def _with_prompts(rows: Sequence[Row], path: Path, table: TableReader) -> list[Row]:
+    """The rows of a list, each with its line of ``path``.
+
+    Raises:
+        ConfigError: if the lines are not as many, so that captions would go to the wrong files.
+    """
+    lines = list(map(tidied, text_lines(path, lambda note: table.note(f"{path.name} is {note}"))))
+    if len(texts := list(filter(None, lines))) != len(rows):
+        if len(lines) < rows[-1].number or any(lines[rows[-1].number :]):
+            raise ConfigError(
+                f"{path}: has {len(texts)} captions for the {len(rows)} files of "
+                f"{table.path.name}; write one line for each file"
+            )
+        texts = [lines[row.number - 1] for row in rows]
+    pairs = zip(rows, texts, strict=True)
+    return [replace(row, cells={**row.cells, path.name: text}) for row, text in pairs]
+
+
 def _doubts(rows: Sequence[Row], columns: Columns) -> Iterator[str]:
     """A line for each kind of cell that may not mean what it is taken for."""
     spellings: dict[str, str] = {}
@@ -123,16 +164,34 @@ def _doubts(rows: Sequence[Row], columns: Columns) -> Iterator[str]:
         checked = tracked(rows, f"checking column {column}")
         if column and (found := [row for row in checked if applies(row.text(column))]):
             yield str(found[0].error(column, f"{outcome} ({len(found)} of {len(rows)} rows)"))
+    several = [
+        row for row in rows if len(_captions(row, columns)) > max(len(row.pairs(columns.times)), 1)
+    ]
+    if several:
+        outcome = f"has several captions, of which the first is used ({len(several)} rows)"
+        yield str(several[0].error(columns.caption, outcome))
+
+
+def _captions(row: Row, columns: Columns) -> list[str]:
+    return captions_of(row.cells.get(columns.caption or "")) if columns.caption else []
 
 
 def _sources(row: Row, columns: Columns, files: FileLookup) -> Iterator[Source]:
     """The clips of one row."""
     name, label = row.text(columns.file), row.text(columns.label)
     hints = [hint for hint in (label, row.text(columns.split)) if hint]
-    if label and len(row.cells) == 2 and files.find(f"{name} {label}"):
+    if label and len(row.cells.keys() - PROMPTS) == 2 and files.find(f"{name} {label}"):
         name, label = f"{name} {label}", ""  # a list's "take 2" is the file "take 2.mp4"
     times = _times(row, columns)
-    for start, end in times or [(0.0, None)]:
+    captions = _captions(row, columns) or [""]
+    if len(times) <= 1 or len(captions) == 1:
+        captions = captions[:1] * max(len(times), 1)
+    elif len(captions) != len(times):
+        problem = f"has {len(captions)} captions for {len(times)} pairs of times"
+        raise row.error(
+            columns.caption, f"{problem}; write one for each, or use --columns caption="
+        )
+    for (start, end), caption in zip(times or [(0.0, None)], captions, strict=True):
         # Kinetics' clips are cut already, and say in their names from where.
         cut = None if end is None else files.find(f"{name}_{int(start):06d}_{int(end):06d}", hints)
         path = cut or files.find(name, hints) or files.folder / name
@@ -144,6 +203,7 @@ def _sources(row: Row, columns: Columns, files: FileLookup) -> Iterator[Source]:
             label=printable(label) or None,
             video=row.text(columns.video) or (str(path) if part else None),
             seconds=part,
+            caption=caption,
         )
         yield source if times else _with_frames(source, row, columns)
 

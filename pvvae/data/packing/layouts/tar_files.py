@@ -5,6 +5,7 @@ JSON member of each sample too.
 """
 
 import json
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,8 @@ from pvvae.data.file_names import printable
 from pvvae.data.packing.layouts.recordings import recording_in
 from pvvae.data.packing.sources import FoundSources, Member, Source
 from pvvae.data.shards import tars
+from pvvae.data.tables.captions import caption_in, captions_of
+from pvvae.data.tables.text import lenient_text
 from pvvae.data.video.images import IMAGE_SUFFIXES, RARE_IMAGE_SUFFIXES
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.errors import ConfigError
@@ -20,15 +23,17 @@ from pvvae.errors import ConfigError
 MEDIA = VIDEO_SUFFIXES | IMAGE_SUFFIXES
 
 
-def tar_sources(folder: Path) -> FoundSources:
+def tar_sources(folder: Path, *, caption: str | None = None) -> FoundSources:
     """All videos and images in the tars of a folder; there may be none.
 
-    A label is ``label`` of a sample's JSON; samples of one ``url`` were cut from one video. Damage
+    A label is ``label`` of a sample's JSON; samples of one ``url`` were cut from one video. A
+    caption is the member ``KEY.txt`` or in the JSON, unless ``caption`` names its key there. Damage
     costs what it touches alone, and is among the notes.
     """
     sources: list[Source] = []
     untold: list[Source] = []
     notes: list[str] = []
+    doubts: list[str] = []
     others = 0
     for path in tars.shard_files(folder):
         samples, problem = tars.list_whole(path)
@@ -40,8 +45,19 @@ def tar_sources(folder: Path) -> FoundSources:
                 others += 1
                 continue
             facts = _facts(path, members, is_cut=problem is not None)
-            sources.append(_source(path, key, Member(_suffix(media), members[media]), facts or {}))
+            source = _source(path, key, Member(_suffix(media), members[media]), facts or {})
+            if caption is None:
+                text, doubt = tars.read_caption(path, members)
+                doubts += [f"the caption of {source.name} is {doubt}"] if doubt else []
+            else:
+                text = next(iter(captions_of((facts or {}).get(caption))), "")
+            text = text or (caption_in(facts or {}) if caption is None else "")
+            sources.append(replace(source, caption=text))
             untold += sources[-1:] if facts is None else []
+    if doubts:
+        notes.append(f"{doubts[0]} (captions in doubt: {len(doubts)})")
+    if caption and sources and not any(source.caption for source in sources):
+        raise ConfigError(f"--columns caption={caption}: no sample's JSON in {folder} has that key")
     if sources and others:
         notes.append(f"passed over {others} samples without a video or an image")
     if untold:
@@ -72,8 +88,7 @@ def _facts(path: Path, members: dict[str, tars.Extent], *, is_cut: bool) -> dict
         return None if is_cut else {}
     try:
         with expected_form(path):
-            text = tars.read_extent(path, members["json"]).decode("utf-8-sig", "replace")
-            data = json.loads(text)
+            data = json.loads(lenient_text(tars.read_extent(path, members["json"])))
     except ConfigError:
         return None
     return data if isinstance(data, dict) else {}

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from pathlib import Path, PureWindowsPath
 
 from pvvae.data.packing.sources import Source
+from pvvae.data.packing.tree import walk
 from pvvae.data.tables.reader import TableReader
 from pvvae.errors import ConfigError
 
@@ -31,7 +32,9 @@ def test_clips(folder: Path, sources: Sequence[Source], *, split: int | None) ->
     Raises:
         ConfigError: if the split that is asked for has no list, or lists none of the clips.
     """
-    lists = {int(path.stem[-2:]): path for path in folder.rglob("testlist0[1-9].txt")}
+    lists = {
+        int(m[1]): p for p in walk(folder) if (m := re.fullmatch(r"testlist0([1-9])\.txt", p.name))
+    }
     if split is None and not lists:
         return frozenset()
     path = lists.get(split or SPLIT)

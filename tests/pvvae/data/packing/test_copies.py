@@ -112,8 +112,8 @@ def test_videos_of_one_camera_are_no_copies(tmp_path: Path) -> None:
     report = packed(tmp_path / "videos", tmp_path / "out", "0.mp4")
     assert trained(tmp_path / "out") == ["1.mp4", "2.mp4"]
     assert report.notes == (
-        "2 of 2 videos and images to train on look like held-out ones; they stay, since so large a "
-        "part is no copies",
+        "2 of 2 videos and images to train on look like held-out ones, such as 1.mp4; they stay, "
+        "since so large a part is no copies",
     )
 
 
@@ -123,6 +123,6 @@ def test_the_split_of_the_data_set_itself_is_not_changed(tmp_path: Path) -> None
     report = packed(tmp_path / "videos", tmp_path / "out", held_out_fraction=None)
     assert trained(tmp_path / "out") == ["train/a.mp4", "train/b.mp4"]
     assert report.notes[-1] == (
-        "1 of 2 videos and images to train on look like held-out ones; they stay, as the data set "
-        "itself says"
+        "1 of 2 videos and images to train on look like held-out ones, such as train/a.mp4; they "
+        "stay, as the data set itself says"
     )

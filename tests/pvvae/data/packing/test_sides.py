@@ -107,3 +107,25 @@ def test_sidecars_and_names_keep_clips_together(pattern, source, tmp_path, make_
     pack(folder / source, tmp_path / "out", **SMALL, held_out_fraction=None)
     videos = [[name[:1] for name in side] for side in sources_of(tmp_path / "out")]
     assert sorted(videos) == [[b"a", b"a"], [b"b", b"b"]]
+
+
+def one_video_each(folder, make_video, labels):
+    for number, label in enumerate(labels):
+        make_video(folder / label / f"{number}.mp4", frames=5 + number, size=(16, 16))
+    return {"short_side": 16, "frames": 5, "shards": 1, "held_out_fraction": 0.3}
+
+
+def test_a_class_keeps_its_last_video_for_training(tmp_path, make_video):
+    options = one_video_each(tmp_path / "in", make_video, [*["common"] * 4, *"abcdef"])
+    report = pack(tmp_path / "in", tmp_path / "out", **options)
+    assert [(side.num_sources, side.num_classes) for side in report.folders] == [(7, 7), (3, 1)]
+    assert report.notes == ()
+
+
+def test_classes_that_are_only_held_out_are_named(tmp_path, make_video):
+    options = one_video_each(tmp_path / "in", make_video, "abcd")
+    report = pack(tmp_path / "in", tmp_path / "out", **options)
+    (name,) = report.folders[1].labels
+    assert report.notes == (
+        f"classes that are only held out, so a denoiser never learns them: '{name}'",
+    )

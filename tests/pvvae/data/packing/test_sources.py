@@ -21,8 +21,8 @@ def test_what_is_passed_over_is_counted(dataset, tmp_path, image):
     os.mkfifo(dataset / "cats" / "pipe.mp4")
     report = pack(dataset, tmp_path / "out", **SMALL)
     assert report.notes == (
-        "passed over 12: 4 hidden, 2 .svg, 1 .exr, 1 .json, 1 .psd, 1 linked folders, "
-        "1 special files, 1 without a suffix",
+        "passed over 12: 4 hidden, 2 .svg, 1 .exr, 1 .json, 1 .psd, "
+        "1 links that loop or repeat a folder, 1 special files, 1 without a suffix",
     )
     assert report.folders[0].classes == ("cats", "dogs")
     assert report.notes[0] in str(report)

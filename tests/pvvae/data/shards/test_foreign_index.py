@@ -85,16 +85,16 @@ def test_a_scan_goes_on_from_one_of_its_kind_alone(foreign, headers):
     assert facts(ShardIndex.open(foreign, headers=headers)) == whole
 
 
-def test_a_scan_goes_on_from_one_of_an_earlier_version(foreign):
+def test_a_tar_that_an_earlier_version_scanned_is_read_again_for_its_captions(foreign):
     path, record = foreign / "0.tar", foreign / SCAN
     with scan_record(record) as begun:
         begun.add(path, scan_tar(path, 0))
     tar = json.loads(record.read_text())
-    del tar["headers"]
+    del tar["doubts"]
     tar["samples"] = [row[:-1] for row in tar["samples"]]
     record.write_text(json.dumps(tar) + "\n")
     with scan_record(record) as begun:
-        assert begun.known([path]) == {0: scan_tar(path, 0)}
+        assert begun.known([path]) == {}
 
 
 def test_shards_that_are_added_are_read_as_the_others_were(foreign):

@@ -55,6 +55,14 @@ def test_cut_anywhere_it_goes_on_to_the_same_bytes(tmp_path, noise):
     assert set(contents[0]) == {"00000.tar", "00001.tar", "00002.tar", "index.json"}
 
 
+def test_a_lost_tar_is_written_again(tmp_path, noise):
+    write_scenes(tmp_path, SET, pictures=noise)
+    before = (tmp_path / "00001.tar").read_bytes()
+    (tmp_path / "00001.tar").unlink()
+    write_scenes(tmp_path, SET, pictures=noise)
+    assert (tmp_path / "00001.tar").read_bytes() == before
+
+
 def test_other_scenes_do_not_go_into_the_same_folder(tmp_path, noise, ramps):
     write_scenes(tmp_path, SET, pictures=noise)
     with pytest.raises(ConfigError, match=r"holds something else \(seed: 2 != 3\); choose"):
@@ -66,7 +74,7 @@ def test_other_scenes_do_not_go_into_the_same_folder(tmp_path, noise, ramps):
 def test_shards_of_others_are_not_taken_for_scenes(tmp_path, noise):
     (tmp_path / "a.tar").touch()
     with pytest.raises(
-        ConfigError, match="has shards that hold other things than scenes; choose another"
+        ConfigError, match="has shards that hold other things than scenes, or index"
     ):
         write_scenes(tmp_path, SET, pictures=noise)
 

@@ -9,6 +9,7 @@ import pytest
 
 from pvvae.data.packing.layouts.find import find_any
 from pvvae.data.packing.pack import pack
+from pvvae.data.packing.records import RECORDS, read_units
 from pvvae.data.shards.clip import read_clip
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.video import write_video
@@ -31,12 +32,12 @@ def frames_of(episode, camera):
     return frames
 
 
-def write_data_set(root, version, *, episodes=5, **info):
+def write_data_set(root, version, *, episodes=5, per_file=3, **info):
     rows = [{"episode_index": i, "tasks": [TASKS[i % 2]]} for i in range(episodes)]
     for camera in CAMERAS:
         files = {}
         for i, row in enumerate(rows):
-            slots = {"episode_chunk": i // 3, "chunk_index": 0, "file_index": i // 3}
+            slots = {"episode_chunk": i // 3, "chunk_index": 0, "file_index": i // per_file}
             path = root / PATHS[version].format(video_key=camera, episode_index=i, **slots)
             frames = files.setdefault(path, [])
             slots["from_timestamp"] = float(np.float32(len(frames) / FPS))
@@ -67,6 +68,7 @@ def contents(folder):
         clip = read_clip(index, i, frames=index.sample(i).frames)
         (episode,) = {round(frame[:12].mean() / 40) - 1 for frame in clip}
         camera = round((clip[:, 20:].mean() - 60) / 100)
+        assert index.caption(i) == index.classes[index.sample(i).label]
         found.append((episode, camera, index.classes[index.sample(i).label]))
     return sorted(found)
 
@@ -131,8 +133,60 @@ def test_an_episode_beyond_the_end_of_its_file_does_not_become_the_whole_file(tm
     assert reject.source.endswith("episode 1")
 
 
-def test_depth_is_left_out_with_a_note(tmp_path):
-    depth = {"dtype": "video", "info": {"video.is_depth_map": True}}
+def retimed(root, change):
+    """Apply ``change`` to the times of the episodes in the second file."""
+    table = root / "meta/episodes/chunk-000/file-001.parquet"
+    times = polars.col(r"^.*_timestamp$")
+    late = polars.when(polars.col("episode_index") >= 3).then(change(times)).otherwise(times)
+    polars.read_parquet(table).with_columns(late.name.keep()).write_parquet(table)
+    return root
+
+
+def test_times_that_go_on_from_the_file_before_are_counted_from_their_own(tmp_path):
+    root = write_data_set(tmp_path / "robot", 3)
+    prepared(root, tmp_path / "right", held_out_fraction=0.0)
+    report = prepared(retimed(root, lambda t: t + 7 / FPS), tmp_path / "out", held_out_fraction=0.0)
+    assert contents(tmp_path / "out") == contents(tmp_path / "right")
+    assert "do not fit the file, but begin 0.233333 s late" in str(report)
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [
+        (lambda t: 2 * t + 0.2, "do not fit the file"),
+        (lambda t: t - (polars.col("episode_index") == 4) * LENGTHS[3] / FPS, "overlap"),
+    ],
+)
+def test_times_that_cannot_be_corrected_are_refused(change, message, tmp_path):
+    with pytest.raises(ConfigError, match=rf"file-001.mp4: the times of its episodes {message}"):
+        find_any(retimed(write_data_set(tmp_path, 3), change))
+
+
+def test_a_file_that_has_grown_adds_its_new_episodes_alone(tmp_path):
+    out = tmp_path / "out"
+    prepared(write_data_set(tmp_path / "before", 3, episodes=3, per_file=9), out)
+    before = [contents(out / side) for side in ("train", "held_out")]
+    report = prepared(write_data_set(tmp_path / "after", 3, per_file=9), out)
+    train, held_out = (contents(out / side) for side in ("train", "held_out"))
+    assert [clip for clip in train if clip[0] < 3] == before[0]
+    assert held_out == before[1]
+    assert {episode for episode, _, _ in train + held_out} == set(range(5))
+    units = [unit for side in report.folders for unit in read_units(side.folder / RECORDS)]
+    assert sum(len(unit.sources) for unit in units) == 5 * len(CAMERAS)
+    assert all(side.already_done for side in prepared(tmp_path / "after", out).folders)
+
+
+def test_a_grown_file_that_is_stored_whole_is_named(tmp_path):
+    out = tmp_path / "out"
+    prepared(write_data_set(tmp_path / "before", 3, episodes=2), out, store="file")
+    with pytest.raises(ConfigError, match=r"file-000.mp4 episode \d has changed since it was pack"):
+        prepared(write_data_set(tmp_path / "after", 3, episodes=3), out, store="file")
+
+
+@pytest.mark.parametrize("where", ["info", "video_info"])
+@pytest.mark.parametrize("key", ["video.is_depth_map", "is_depth_map"])
+def test_depth_is_left_out_with_a_note(where, key, tmp_path):
+    depth = {"dtype": "video", "info": {"video.fps": FPS}} | {where: {key: True}}
     features = {CAMERAS[0]: {"dtype": "video"}, CAMERAS[1]: depth}
     found = find_any(write_data_set(tmp_path, 2, episodes=2, features=features))
     assert len(found.sources) == 2

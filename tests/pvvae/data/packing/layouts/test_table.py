@@ -75,7 +75,10 @@ def test_every_form_gives_the_clean_result(name, text, encoding, tmp_path):
 def test_a_single_pair_of_times(pair, tmp_path):
     found = read(tmp_path, f'path,timestamp,caption\na,"{pair}",hello, world\n')
     assert found.sources[0].seconds == (1, 2)
-    assert found.notes == ("t.csv: columns used: file=path times=timestamp; ignored: caption",)
+    assert found.sources[0].caption == "hello, world"
+    assert found.notes == (
+        "t.csv: columns used: file=path times=timestamp caption=caption; ignored: none",
+    )
 
 
 def test_frame_numbers_apply_unless_the_file_is_already_cut(tmp_path, make_video):

@@ -1,0 +1,70 @@
+"""Captions in a file of their own beside a video: ``NAME.txt``, or a key in ``NAME.json``."""
+
+import json
+import re
+from collections import defaultdict
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+
+from pvvae.data.file_names import printable
+from pvvae.data.packing.sources import FoundSources
+from pvvae.data.slow_loops import tracked
+from pvvae.data.tables.captions import CAPTION_SUFFIXES, LONGEST, caption_in, decoded_caption
+from pvvae.data.tables.text import lenient_text
+from pvvae.files import names_in
+
+SUFFIXES = (*CAPTION_SUFFIXES, "json")
+NUMBERS = re.compile(r"[-+.\de]+(?:[\s,]+[-+.\de]+){3,}")
+"""A line of RealEstate10K's cameras or of YOLO's boxes, which lie beside their clips too."""
+
+
+def with_caption_files(found: FoundSources) -> FoundSources:
+    """Give each source that has no caption yet the one that lies beside it."""
+    listed = cache(_caption_files)
+    used: set[Path] = set()
+    doubts: dict[str, list[Path]] = defaultdict(list)
+    sources = []
+    for source in tracked(found.sources, "reading captions"):
+        caption, folder = source.caption, source.path.parent
+        if not caption and source.member is None and (there := listed(folder)):
+            stems = [source.path.name] if source.is_folder else [source.path.name, source.path.stem]
+            names = (there.get((stem, suffix)) for suffix in SUFFIXES for stem in stems)
+            for path in (folder / name for name in names if name):
+                caption, doubt = _read(path)
+                if doubt:
+                    doubts[doubt].append(path)
+                if caption:
+                    used.add(path)
+                    break
+        sources.append(source if caption == source.caption else replace(source, caption=caption))
+    notes = [
+        f"{printable(str(paths[0]))}: this caption is {doubt} (files: {len(paths)})"
+        for doubt, paths in doubts.items()
+    ]
+    return replace(found, sources=tuple(sources), notes=(*found.notes, *notes)).using(used)
+
+
+def _caption_files(folder: Path) -> dict[tuple[str, str], str]:
+    """Names in a folder that may hold captions, by their stem and their suffix in lower case."""
+    parts = ((name, *name.rpartition(".")) for name in sorted(names_in(folder)))
+    return {(stem, end.lower()): name for name, stem, _, end in parts if end.lower() in SUFFIXES}
+
+
+def _read(path: Path) -> tuple[str, str]:
+    """A file's caption, and what is doubtful about it; either may be empty."""
+    if path.exists() and not path.is_file():
+        return "", ""
+    try:
+        with path.open("rb") as file:
+            data = file.read(LONGEST + 1)
+    except OSError as error:
+        return "", f"not used, since it cannot be read ({error.strerror})"
+    if path.suffix.lower() == ".json":
+        try:
+            facts = json.loads(lenient_text(data))
+        except (ValueError, RecursionError):
+            return "", ""  # `with_recordings` names it
+        return caption_in(facts) if isinstance(facts, dict) else "", ""
+    caption, doubt = decoded_caption(data)
+    return ("", "") if NUMBERS.fullmatch(caption.rpartition("\n")[2]) else (caption, doubt)

@@ -1,0 +1,121 @@
+"""The captions of an index, in one memory-mapped file beside it.
+
+The file holds the texts in UTF-8, then the offset and length of each sample's text as int64.
+Consecutive samples with the same caption, such as the clips of one video, share its bytes.
+"""
+
+import hashlib
+from array import array
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from pvvae.config.reading import file_digest
+from pvvae.errors import ConfigError
+from pvvae.files import write_atomic
+
+SPAN = 16
+"""Bytes of one sample's offset and length."""
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Captions:
+    """The caption of each sample; the default has none."""
+
+    data: NDArray[np.uint8] | None = None
+    samples: int = 0
+    captioned: int = 0
+    """Samples whose caption is not empty."""
+    digest: str = ""
+    problem: str = ""
+    """Why the file cannot be read. It is raised on use, since most training needs no text."""
+
+    @classmethod
+    def of(cls, texts: NDArray[np.object_]) -> "Captions":
+        """Captions that are held in memory."""
+        if not (captioned := sum(map(bool, texts))):
+            return cls()
+        data = b"".join(_encoded(texts))
+        return cls(
+            data=np.frombuffer(data, np.uint8),
+            samples=len(texts),
+            captioned=captioned,
+            digest=hashlib.sha256(data).hexdigest(),
+        )
+
+    @classmethod
+    def open(cls, folder: Path, facts: Mapping[str, Any], *, samples: int) -> "Captions":
+        """Map the file that :func:`write_captions` described with ``facts``."""
+        path = folder / Path(facts["file"]).name
+        data: NDArray[np.uint8] | None
+        try:
+            data = np.asarray(np.memmap(path, np.uint8, "r"))
+            problem = "" if len(data) == facts["size"] else "not the size that the index says"
+        except FileNotFoundError:
+            data, problem = None, "missing"
+        except (OSError, ValueError) as error:
+            data, problem = None, f"cannot be read ({error})"
+        remedy = "copy it again, or repeat the `pvvae data` command that made the folder"
+        return cls(
+            data=None if problem else data,
+            samples=samples,
+            captioned=int(facts["captioned"]),
+            digest=str(facts["sha256"]),
+            problem=problem and f"{path}: {problem}; {remedy}",
+        )
+
+    def text(self, i: int) -> str:
+        """The caption of sample ``i``; empty if it has none.
+
+        Raises:
+            ConfigError: if the file is lost.
+        """
+        if self.problem:
+            raise ConfigError(self.problem)
+        if self.data is None:
+            return ""
+        spans = self.data[len(self.data) - SPAN * self.samples :].view("<i8").reshape(-1, 2)
+        offset, length = spans[i].tolist()
+        return self.data[offset : offset + length].tobytes().decode(errors="replace")
+
+
+def write_captions(
+    path: Path, parts: Iterable[NDArray[Any]], *, shared: bool = False
+) -> dict[str, Any] | None:
+    """Write a column of captions, and return what :meth:`Captions.open` needs; None if all are
+    empty. ``parts`` is iterated twice, and ``shared`` is as for ``write_atomic``."""
+    if not (captioned := sum(bool(text) for part in parts for text in part)):
+        return None
+
+    def write(partial: Path) -> None:
+        with partial.open("wb") as file:
+            file.writelines(_encoded(text for part in parts for text in part))
+
+    write_atomic(path, write, shared=shared)
+    size = path.stat().st_size
+    return {"file": path.name, "size": size, "sha256": file_digest(path), "captioned": captioned}
+
+
+def captions_digest(texts: Iterable[str]) -> str:
+    """The digest that an index with these captions, one for each sample, would have."""
+    digest = hashlib.sha256()
+    for piece in _encoded(texts):
+        digest.update(piece)
+    return digest.hexdigest()
+
+
+def _encoded(texts: Iterable[str]) -> Iterator[bytes]:
+    spans = array("q")
+    last, offset, length = "", 0, 0
+    for text in texts:
+        if text != last:
+            data = text.encode(errors="replace")
+            last, offset, length = text, offset + length, len(data)
+            yield data
+        spans.extend((offset, length))
+    yield bytes(-(offset + length) % SPAN)
+    yield np.asarray(spans, "<i8").tobytes()

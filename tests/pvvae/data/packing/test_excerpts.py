@@ -1,0 +1,48 @@
+"""Trimmed and mirrored copies of held-out videos are not trained on."""
+
+import numpy as np
+from PIL import Image
+
+from pvvae.data.packing.pack import pack
+from pvvae.data.video.video import write_video
+
+
+def pan(seed, frames=60):
+    """A camera that moves along a smooth random picture."""
+    coarse = np.random.default_rng(seed).integers(0, 255, (4, 4 + frames // 10, 3), dtype=np.uint8)
+    wide = np.asarray(Image.fromarray(coarse).resize((64 + frames, 48), Image.Resampling.BICUBIC))
+    return np.stack([wide[:, at : at + 64] for at in range(frames)])
+
+
+def prepared(tmp_path, held_out, train):
+    others = {f"other{seed}": pan(seed, 20) for seed in range(10, 14)}
+    for side, videos in (("test", held_out), ("rest", train | others)):
+        for name, frames in videos.items():
+            write_video(tmp_path / f"in/{side}/{name}.mp4", np.ascontiguousarray(frames), fps=25)
+    options = {"short_side": 32, "frames": 9, "shards": 1, "drop_copies": True}
+    return pack(tmp_path / "in", tmp_path / "out", held_out=["test/*"], **options)
+
+
+def test_excerpts_and_mirror_images_are_left_out(tmp_path):
+    one, two = pan(0), pan(1)
+    train = {
+        "trim": one[21:50],
+        "mirror": one[:, :, ::-1],
+        "both": one[5:30, :, ::-1],
+        "whole": two,
+    }
+    report = prepared(tmp_path, {"one": one, "part": two[11:41]}, train)
+    assert {reject.source for reject in report.rejects} == {f"rest/{name}.mp4" for name in train}
+
+
+def test_the_same_scene_with_other_motion_stays(tmp_path):
+    one = pan(0)
+    train = {"slow": one[10:25].repeat(2, axis=0), "still": one[[40] * 30], "back": one[50:20:-1]}
+    assert prepared(tmp_path, {"one": one}, train).rejects == ()
+
+
+def test_a_common_opening_is_named_and_costs_no_video(tmp_path):
+    one, two = (np.concatenate([pan(0, 20), pan(seed, 70)]) for seed in (1, 2))
+    report = prepared(tmp_path, {"one": one}, {"two": two})
+    assert report.rejects == ()
+    assert "share a short stretch with a held-out one, such as rest/two.mp4 with" in str(report)
