@@ -309,7 +309,8 @@ class DenoiserConfig(_AnywhereAlias, ABC):
     """Channels c of the latents; if omitted, the stage reads it from its latents."""
 
     num_classes: Annotated[int, Range(0, 1_000_000)]
-    """Number of class labels; 0 is unconditional. The null label is ``num_classes``."""
+    """Number of class labels; 0 is unconditional, and null takes the number from the latents. The
+    null label is ``num_classes``."""
 
     @property
     def fixed_groups(self) -> int | None:
@@ -334,7 +335,9 @@ class Denoiser(Shareable, ABC):
 
     num_classes: Annotated[int, Range(0, 1_000_000)]
     starts_from_data: bool = False
-    """Whether a run without ``init`` is initialised with :meth:`fitted_weights`."""
+    """Whether a run starts from :meth:`fitted_weights`; with ``init``, only its buffers do."""
+    fitted_parameters: tuple[str, ...] = ()
+    """Names of the fitted weights that are then trained."""
 
     def fitted_weights(self, z: Tensor, decode: Decode) -> dict[str, Tensor]:
         """Initial values of some parameters, fitted to training latents (B, c, t, h, w)."""

@@ -26,7 +26,7 @@ from pvvae.metrics.inception_score import I3D_K400, Classifier, InceptionScore
 from pvvae.metrics.released_weights import weights_digest
 from pvvae.metrics.results import FILE, Results, Value
 from pvvae.metrics.weight_catalog import I3D_KINETICS
-from pvvae.run.folder import is_run, read_config
+from pvvae.run.folder import is_run, read_config, read_metrics
 from pvvae.run.item_results import ItemResults, ItemRow
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run
@@ -201,7 +201,11 @@ def _sampling(samples: Path) -> dict[str, Any]:
     if not is_run(samples):
         return {}
     plain = read_config(samples)
-    return {"sampling": {key: plain.get(key) for key in ("sampler", "classes", "known")}}
+    sampling = {key: plain.get(key) for key in ("sampler", "classes", "known")}
+    # Absent for equal shares, so those figures stay comparable with earlier releases'.
+    for line in read_metrics(samples, "samples"):
+        sampling |= {key: line[key] for key in ("class_shares",) if key in line}
+    return {"sampling": sampling}
 
 
 def _classes(samples: Path) -> list[str]:

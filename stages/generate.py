@@ -14,11 +14,17 @@ from arch.ranges import Count, Length, Number, Pixels
 from pvvae import distributed
 from pvvae.config import check_ranges
 from pvvae.data.clips import HeldOutClips, held_out_clips, to_pixels, to_uint8
-from pvvae.denoiser.beginnings import Beginnings, FileBeginnings, ShardBeginnings, media_files
+from pvvae.denoiser.beginnings import (
+    Beginnings,
+    FileBeginnings,
+    ShardBeginnings,
+    is_same_rate,
+    media_files,
+)
 from pvvae.denoiser.classes import class_choices, continued_label
 from pvvae.denoiser.generator import Generator, open_generator
 from pvvae.denoiser.rectified_flow import SamplerConfig
-from pvvae.denoiser.rollout import check_room, frames_of, window_shape
+from pvvae.denoiser.rollout import check_frame, check_room, frames_of, window_shape
 from pvvae.denoiser.samples import FIRSTS, LABELS, Shown, clip_path, read_sample, show_samples
 from pvvae.denoiser.sampling import Done, Generation, Labels
 from pvvae.distributed.slots import check_sharing, check_teams
@@ -26,6 +32,7 @@ from pvvae.engine import KernelFlags, compile_whole, share_clips
 from pvvae.errors import ConfigError, said_of
 from pvvae.evaluation import nearest_clips
 from pvvae.files import write_array, write_json
+from pvvae.pretrained.clip_rate import stored_rate
 from pvvae.pretrained.vae_source import check_trained
 from pvvae.run.item_results import BackgroundWorker
 from pvvae.run.progress_bar import say
@@ -57,6 +64,9 @@ class Config(RunConfig):
     if the last batch is smaller. Results differ in the last bits."""
     classes: tuple[str, ...] = ()
     """Class names to draw from; none means all."""
+    class_shares: Literal["data", "equal"] = "data"
+    """How often each class is drawn: as often as in the training data, like the real clips that FVD
+    compares the samples with, or equally often, as in Latte's public code and before pvvae 0.4."""
     formats: tuple[Shown, ...] = ("sheet",)
     """Formats to write to samples/: mp4, gif or a folder of PNG frames for each sample, and a
     contact sheet of the first ones. The arrays for evaluation are always written to clips/."""
@@ -85,6 +95,7 @@ class Config(RunConfig):
         if self.vae is not None:
             check_trained(self.vae)
         check_ranges(self)
+        check_frame(self.height or 1, self.width or 1)
         if self.compile and self.sequence_parallel > 1:
             raise ConfigError("compile: not possible with sequence_parallel; set compile=false")
         if len(set(self.classes)) < len(self.classes):
@@ -161,7 +172,13 @@ class _Maker:
         self.training_clips = _training_clips(config, generator, backbone, shape, self._frames)
         self.first = _beginnings(config, generator, backbone, shape, frames=self._frames)
         given = None if self.first is None else _own_labels(config, generator, self.first)
-        self.labels = Labels(seed=config.seed, choices=choices, given=given)
+        clips = generator.facts.class_clips if config.class_shares == "data" else ()
+        self.labels = Labels(seed=config.seed, choices=choices, clips=clips, given=given)
+        if config.class_shares == "data" and not clips and given is None and len(choices) > 1:
+            say(
+                f"{config.latte}: does not know how many training clips each class had, so classes "
+                "are drawn equally often"
+            )
         dtype = torch.bfloat16 if config.precision == "bf16" else torch.float32
         self._generation = Generation(
             denoiser=_denoiser(config, generator).to(device, dtype),
@@ -173,7 +190,15 @@ class _Maker:
             labels=self.labels,
             seed=config.seed,
             device=device,
+            history_groups=generator.facts.history_groups,
         )
+        batch = min(config.batch, config.num)
+        self._generation.check_memory(batch, frames=self._frames, remedy="num or batch")
+        if config.known:
+            generator.say_if_drifting(self._frames, backbone)
+            counts = {config.known} if self.first is None else self.first.group_counts(config.num)
+            for count in sorted(counts):
+                generator.say_if_unlearned(count, backbone)
 
     def begin(self, block: range, *, done: Done) -> Callable[[], Tensor]:
         """Generate latents, and return a function that decodes them to (B, 3, T, H, W).
@@ -231,8 +256,7 @@ def _beginnings(
             size=(height, width),
             from_end=config.from_end,
         )
-        for i in range(min(config.num, len(media))):  # find a damaged file before the long work
-            files.frames(i)
+        files.say_rates(config.num)
         return files
     if config.from_end:
         raise ConfigError(f"from_end: needs video files, and {config.first} has shards")
@@ -249,7 +273,13 @@ def _beginnings(
             f"first: {config.first} has {len(clips)} clips, num asks for {config.num}; set "
             f"num={len(clips)} or fewer"
         )
-    return ShardBeginnings(clips)
+    rate, own = None if facts.fps else stored_rate(clips.index), facts.playback_fps
+    if rate and own and not is_same_rate(rate / facts.frame_stride, own):
+        say(
+            f"first: {config.first} gives {rate / facts.frame_stride:.4g} frames a second and the "
+            f"generator has learned {own:.4g}, so motion has another speed; name the videos instead"
+        )
+    return ShardBeginnings(clips, groups=config.known)
 
 
 def _training_clips(
@@ -299,5 +329,7 @@ def _conclude(record: Run, config: Config, generator: Generator, maker: _Maker) 
             found = nearest_clips.write_nearest(record.folder, made, maker.training_clips)
             say(f"{out}: {nearest_clips.copies_sentence(found)}")
     line = {"step": 0, "kind": "samples", "clips": config.num, "times": {}}
+    if maker.labels.is_uneven:  # for the protocol of evaluate_generation
+        line["class_shares"] = config.class_shares
     record.write_metrics([line])
     record.finish({"clips": config.num})

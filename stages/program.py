@@ -139,7 +139,7 @@ def spelled_out(plain: Mapping[str, Any]) -> dict[str, Any]:
     if isinstance(data.get("denoiser"), Mapping) and "latents" in data:
         from pvvae.denoiser.latent_shape import with_latent_shape  # imports torch
 
-        data["denoiser"] = with_latent_shape(data["denoiser"], data["latents"])
+        data["denoiser"] = with_latent_shape(data["denoiser"], data["latents"], run=data.get("run"))
     return data
 
 

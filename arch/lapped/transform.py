@@ -42,7 +42,9 @@ def whitening(channels: int, *, level: int) -> Tensor:
     In natural video, the deviation of component k falls roughly as k^-0.9. Powers of two are exact
     in every float type.
     """
-    deviation = 10 * 2**level * torch.arange(1.0, channels + 1, device="cpu") ** -0.9
+    # diffusers builds a network under another default dtype, whose rounding would change a factor.
+    index = torch.arange(1, channels + 1, device="cpu", dtype=torch.float32)
+    deviation = 10 * 2**level * index**-0.9
     return torch.exp2(-deviation.clamp(min=1.0).log2().round())
 
 

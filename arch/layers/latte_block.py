@@ -132,6 +132,8 @@ class Block(nn.Module):
         shift, scale, gate, mlp_shift, mlp_scale, mlp_gate = parts
         # Naming a weight here would make ZeRO 3 gather it.
         dtype = next(self.attention.parameters()).dtype
+        if dtype.itemsize == 1:  # only stored so; each layer casts to what it computes in
+            dtype = x.dtype
         normed = modulated_norm(x, shift=shift, scale=scale, dtype=dtype)
         x = gated_sum(x, gate, self.attention(normed, angle))
         normed = modulated_norm(x, shift=mlp_shift, scale=mlp_scale, dtype=dtype)

@@ -38,6 +38,19 @@ def cosines(rows: int, columns: int, *, terms: int, device: torch.device) -> Ten
     return (down[:, None, :, None] * across[:, None]).reshape(terms * terms, -1)
 
 
+class Neighbours(nn.Conv2d):
+    """Mixes each channel over 3 x 3 cells.
+
+    It casts its input itself: weights that are stored in 8 bits get their dtype during the call.
+    """
+
+    def __init__(self, width: int) -> None:
+        super().__init__(width, width, 3, padding=1, groups=width, bias=False)
+
+    def forward(self, input: Tensor) -> Tensor:
+        return super().forward(input.to(self.weight.dtype))
+
+
 class Block(nn.Module):
     """Optional attention, then a gated MLP of a cell, its neighbours and the frame's mean."""
 
@@ -47,7 +60,7 @@ class Block(nn.Module):
         self.attention = Attention(widths, SPACE) if widths.heads else None
         self.modulation = ZeroLinear(condition, (3 if widths.heads else 2) * width)
         self.pooled = Linear(width, width)
-        self.neighbours = nn.Conv2d(width, width, 3, padding=1, groups=width, bias=False)
+        self.neighbours = Neighbours(width)
         self.enter = Linear(width, 2 * widths.hidden)
         self.leave = ZeroLinear(widths.hidden, width)
 
@@ -60,7 +73,7 @@ class Block(nn.Module):
             x = torch.addcmul(x, gate[0], attended.view(x.shape))
         y = normalized(x)
         shift = shift + self.pooled(y.mean(dim=(1, 2), keepdim=True))
-        around = self.neighbours(y.movedim(3, 1).to(self.neighbours.weight.dtype)).movedim(1, 3)
+        around = self.neighbours(y.movedim(3, 1)).movedim(1, 3)
         # An unbounded scale drifts upwards under Adam, until the residual path no longer counts.
         modulated = torch.addcmul(shift.tanh(), y + around, 1 + scale.tanh())
         gates, values = self.enter(modulated).chunk(2, dim=-1)

@@ -95,6 +95,7 @@ class Tube(Denoiser):
     """Velocity of a noisy latent clip, whose leading groups may be given."""
 
     starts_from_data = True
+    fitted_parameters = ("log_scale",)
 
     def __init__(self, config: TubeConfig) -> None:
         super().__init__()

@@ -1,8 +1,9 @@
-"""A learned warp of the last given latent.
+"""A warp of the last given latent along classical optical flow, with learned corrections.
 
 Moving a picture by a few pixels mixes a latent's channels in a way that takes long to learn. So a
 linear layer expands the latent to a finer feature map, a predicted displacement field moves it, and
-linear layers reduce it to latents again. The displacements start at zero: all motion is learned.
+linear layers reduce it to latents again. The field mixes Lucas-Kanade flows, measured between the
+last two given latents, with a free part. Extrapolating those flows alone explains most motion.
 The linear layers are fitted once and not trained, since the loss would turn them into a blur.
 """
 

@@ -2,6 +2,8 @@
 
 import argparse
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -10,6 +12,7 @@ from launchers.arguments import add_command, clip_of, number
 from launchers.generator_options import add_generator_options, check_generator_options
 from launchers.outputs import add_overwrite, check_ending, check_output
 from pvvae.errors import ConfigError
+from pvvae.files import names_in, raise_if_unwritable
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
@@ -50,6 +53,8 @@ OPTIONS = {
     "--vae": PIPELINES,
 }
 """Options that not every format has."""
+UNFINISHED = ".unfinished"
+"""In a folder while it is being exported."""
 
 
 def add(commands: "Commands") -> None:
@@ -125,21 +130,51 @@ def _export(arguments: argparse.Namespace) -> int:
     check_output(
         arguments.out,
         sources=[arguments.run, arguments.latents, arguments.vae],
-        overwrite=arguments.overwrite,
+        overwrite=arguments.overwrite or _is_unfinished(arguments.out, generates=generates),
         whole=arguments.format not in ("safetensors", "wan"),
     )
     if arguments.format == "safetensors":
         return _weights(arguments, generates=generates)
     check_generator_options(arguments, generates=generates)
-    if generates and arguments.format in PIPELINES:
-        return _pipeline(arguments)
     if arguments.format == "wan":
         return _wan(arguments)
-    if arguments.format == "pretrained":
-        return _pretrained(arguments)
-    if arguments.format == "diffusers":
-        return _backbone(arguments)
-    return _graphs(arguments)
+    if arguments.format in GRAPHS:
+        return _graphs(arguments)
+    with _unfinished(arguments.out):
+        if generates:
+            return _pipeline(arguments)
+        return _pretrained(arguments) if arguments.format == "pretrained" else _backbone(arguments)
+
+
+def _is_unfinished(out: Path, *, generates: bool) -> bool:
+    """Whether ``out`` is what a killed export left, which the same command may replace."""
+    names = names_in(out)
+    # Before 0.4.0 there was no mark, but a pipeline's index was written last.
+    return UNFINISHED in names or (generates and names == {"vae", "denoiser"})
+
+
+@contextmanager
+def _unfinished(out: Path) -> Iterator[None]:
+    """Mark a folder while it is filled. An export that fails before it writes leaves nothing."""
+    if out.is_file():
+        raise ConfigError(f"{out}: is a file; name a folder")
+    existed, before = out.exists(), names_in(out) | {UNFINISHED}
+    marked = (out / UNFINISHED).exists()
+    try:
+        out.mkdir(parents=True, exist_ok=True)
+        (out / UNFINISHED).touch()
+    except OSError as error:
+        raise_if_unwritable(error, out)
+        raise
+    try:
+        yield
+    except BaseException:
+        if not marked and names_in(out) == before:
+            (out / UNFINISHED).unlink()
+            if not existed:
+                out.rmdir()
+        raise
+    (out / UNFINISHED).unlink()
 
 
 def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:

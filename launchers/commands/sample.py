@@ -2,6 +2,7 @@
 
 import argparse
 import shutil
+import tempfile
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
@@ -95,7 +96,7 @@ def add(commands: "Commands") -> None:
             f"--{side}",
             type=number(Pixels),
             metavar="N",
-            help=f"frame {side} in pixels; default: as in training",
+            help=f"frame {side}, up to 4096 x 4096 pixels in all; default: as in training",
         )
     sample.add_argument(
         "--fps",
@@ -112,7 +113,7 @@ def add(commands: "Commands") -> None:
         "--classes",
         default="",
         metavar="A,B",
-        help="names of the classes to generate; default: all",
+        help="classes to draw equally often; default: all, in the shares of the data",
     )
     sample.add_argument(
         "--steps",
@@ -155,7 +156,7 @@ def add(commands: "Commands") -> None:
         "--out",
         type=Path,
         metavar="FOLDER",
-        help="folder for the videos; default: beside RUN, named by the settings",
+        help="folder for the videos; default: beside RUN, or here if that is read-only",
     )
     add_overwrite(sample)
 
@@ -207,13 +208,15 @@ def _make_room(config: "Config", *, overwrite: bool) -> "Config":
     """
     from pvvae.denoiser.samples import sample_stems
     from pvvae.run.fingerprints import recorded
-    from pvvae.run.folder import is_begun
+    from pvvae.run.folder import is_begun, read_config
     from pvvae.run.progress_bar import say
     from stages import program
 
     work = Path(config.run)
     unrecorded = is_begun(work) and not recorded(work)
     if not overwrite:
+        if is_begun(work):  # samples of earlier releases keep their classes
+            config = replace(config, class_shares=read_config(work).get("class_shares", "equal"))
         if unrecorded and config.vae is None:  # earlier releases wrote the default VAE out
             config = replace(config, vae=program.load(work / "config.yaml", [])[1].vae)
         if why := _other_samples(config):
@@ -290,6 +293,7 @@ def _config(a: argparse.Namespace, generator: "Generator") -> "Config":
         num=a.num or (len(files[0]) if files else NUM),
         sampler=sampler,
         classes=split_classes(a.classes, generator.classes),
+        class_shares="data" if generator.facts.class_clips and not a.classes else "equal",
         formats=(),
         frames=a.frames,
         height=a.height,
@@ -298,7 +302,31 @@ def _config(a: argparse.Namespace, generator: "Generator") -> "Config":
         first=a.first,
         from_end=a.from_end,
     )
-    return replace(config, run=str((a.out or _folder(a, config)) / WORK))
+    return replace(config, run=str(_writable(a, config) / WORK))
+
+
+def _writable(a: argparse.Namespace, config: "Config") -> Path:
+    """``--out``, or the default folder; that moves to the working folder if the run's is not ours.
+
+    Raises:
+        ConfigError: if it cannot be written.
+    """
+    beside = a.out or _folder(a, config)
+    places = [beside] if a.out else [beside, Path(*beside.parts[-2:])]
+    for place in places:
+        if can_write(place) and can_write(place / WORK):
+            return place
+    raise ConfigError(f"{beside}: cannot be written; name another folder with --out")
+
+
+def can_write(folder: Path) -> bool:
+    """Whether files can be made in ``folder``, or it can be made itself; nothing is left behind."""
+    try:
+        there = next(p for p in (folder.absolute(), *folder.absolute().parents) if p.exists())
+        with tempfile.TemporaryFile(dir=there):
+            return True
+    except OSError:
+        return False
 
 
 def _folder(a: argparse.Namespace, config: "Config") -> Path:

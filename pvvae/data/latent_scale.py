@@ -23,6 +23,8 @@ class LatentScale:
         classes: Sequence[str],
         encoder: str,
         class_clips: Sequence[int] | None = None,
+        data_deviation: Sequence[float] | None = None,
+        recoding: float = 0.0,
     ) -> None:
         """Keep the facts.
 
@@ -33,13 +35,21 @@ class LatentScale:
             classes: names of their labels.
             encoder: digest of the weights that made them, empty where it was not noted.
             class_clips: latents of each class; None where that was not noted.
+            data_deviation: the measured one, if ``deviation`` includes a weighting of channels.
+            recoding: radians for each unit of the normalised channel 0, by which it rotates pairs
+                of the other channels.
         """
+        self.data_deviation = torch.tensor(data_deviation or deviation)
+        self.recoding = recoding
         self.mean, self.deviation = torch.tensor(mean), torch.tensor(deviation)
         self.shape, self.classes, self.encoder = shape, tuple(classes), encoder
 
-        counts = [1] * len(classes) if class_clips is None else class_clips
-        self.learned = tuple(i for i, count in enumerate(counts) if count)
+        self.class_clips = tuple([1] * len(classes) if class_clips is None else class_clips)
+
+    @property
+    def learned(self) -> tuple[int, ...]:
         """Classes that have latents: a part of a data set can lack some."""
+        return tuple(i for i, count in enumerate(self.class_clips) if count)
 
     @classmethod
     def from_facts(cls, facts: Mapping[str, Any]) -> "LatentScale":
@@ -67,14 +77,29 @@ class LatentScale:
 
     def normalize(self, z: Tensor) -> Tensor:
         """Latents (..., c, t, h, w) to mean 0 and deviation 1 in each channel."""
-        return (z - self._broadcast(self.mean, z)) / self._broadcast(self.deviation, z)
+        z = (z - self._broadcast(self.mean, z)) / self._broadcast(self.deviation, z)
+        return _recoded(z, self.recoding)
 
     def denormalize(self, z: Tensor) -> Tensor:
         """The inverse of :meth:`normalize`."""
+        z = _recoded(z, -self.recoding)
         return z * self._broadcast(self.deviation, z) + self._broadcast(self.mean, z)
 
     def _broadcast(self, value: Tensor, z: Tensor) -> Tensor:
         return to_device(value.to(z.dtype), z.device)[:, None, None, None]
+
+
+def _recoded(z: Tensor, radians: float) -> Tensor:
+    """Rotate channels (1, 2), (3, 4), ... of (..., c, t, h, w) by ``radians`` times channel 0."""
+    if not radians:
+        return z
+    end = 1 + (z.shape[-4] - 1) // 2 * 2
+    angle = radians * z[..., :1, :, :, :]
+    u, v = z[..., 1:end:2, :, :, :], z[..., 2:end:2, :, :, :]
+    turned = z.clone()
+    turned[..., 1:end:2, :, :, :] = u * angle.cos() - v * angle.sin()
+    turned[..., 2:end:2, :, :, :] = u * angle.sin() + v * angle.cos()
+    return turned
 
 
 def encoder_digest(encoder: nn.Module) -> str:

@@ -280,6 +280,11 @@ class LatentDataset(LatentScale):
         found: list[int] = np.bincount(labels[labels >= 0], minlength=classes).tolist()
         return found
 
+    def count_classes(self, indices: NDArray[np.int64]) -> tuple[int, ...]:
+        """How many of these latents each class has."""
+        labels = self._labels.numpy()[indices]
+        return tuple(np.bincount(labels[labels >= 0], minlength=len(self.classes)).tolist())
+
     def __len__(self) -> int:
         return int(self._ends[-1])
 

@@ -1,7 +1,9 @@
 """The frames that samples begin with: of clips in shards, or of video and image files."""
 
+import math
 from abc import ABC, abstractmethod
 from collections import deque
+from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
@@ -17,8 +19,12 @@ from pvvae.data.video.video import VIDEO_SUFFIXES, Frames, iterate_video, probe
 from pvvae.denoiser.samples import read_sample
 from pvvae.errors import ConfigError
 from pvvae.pretrained.generator_facts import GeneratorFacts
+from pvvae.run.progress_bar import say
 
 SUFFIXES = VIDEO_SUFFIXES | IMAGE_SUFFIXES | {".npy"}
+BLENDED_BELOW = 0.8
+"""A video slower than this share of the generator's rate gets frames blended in between. Ours: it
+leaves 24 and 25 frames a second sharp for a generator of 30."""
 
 
 class Beginnings(ABC):
@@ -36,12 +42,24 @@ class Beginnings(ABC):
     def name(self, index: int) -> str:
         """Where they come from."""
 
+    @abstractmethod
+    def group_counts(self, num: int) -> set[int]:
+        """The numbers of groups that the first ``num`` samples begin with.
+
+        Raises:
+            ConfigError: for a damaged file, which is thus found before the long work.
+        """
+
 
 @dataclass(frozen=True)
 class ShardBeginnings(Beginnings):
     """Sample i continues clip i."""
 
     clips: HeldOutClips
+    groups: int
+
+    def group_counts(self, num: int) -> set[int]:
+        return {self.groups}
 
     def frames(self, index: int) -> Frames:
         return self.clips.frames(index)
@@ -79,48 +97,104 @@ class FileBeginnings(Beginnings):
     def name(self, index: int) -> str:
         return str(self.files[index % len(self.files)])
 
+    def group_counts(self, num: int) -> set[int]:
+        numbers = range(min(num, len(self.files)))
+        return {1 + (len(self.frames(i)) - 1) // self.group for i in numbers}
+
+    def say_rates(self, num: int) -> None:
+        """Name the first video whose frames cannot be picked at the generator's rate."""
+        own = self.facts.playback_fps
+        if not own or self.wanted == 1:
+            return
+        rates = {path: probe(path).fps for path in self.files[:num] if _is_video(path)}
+        others = [
+            (path, rate)
+            for path, rate in rates.items()
+            if rate and not is_same_rate(rate / max(self._step(rate), 1), own)
+        ]
+        if others:
+            (path, rate), more = others[0], len(others) - 1
+            step = self._step(rate)
+            then = "frames are blended in between"
+            if step >= 1:
+                then = f"its motion plays at {step * own / rate:.2g} times its speed"
+            say(
+                f"first: {path} has {rate:.4g} frames a second and the generator {own:.4g}, so "
+                f"{then}{f'; {more} more videos have another rate' if more else ''}"
+            )
+
+    def _step(self, rate: float) -> float:
+        """Frames of a video of this rate for each frame of a sample."""
+        step = rate / self.facts.playback_fps if rate and self.facts.playback_fps else 1.0
+        if step < BLENDED_BELOW:
+            return step
+        # Without a rate of its own, training took evenly spaced frames.
+        return round(step) if self.facts.fps is None else max(step, 1.0)
+
     def _read(self, path: Path) -> Frames:
-        suffix = path.suffix.lower()
-        if suffix in IMAGE_SUFFIXES and not is_animation(path):
-            return read_image(path)[None]
-        clip = read_sample(path) if suffix == ".npy" else self._video(path)
+        if _is_video(path):
+            clip = self._video(path)
+        else:
+            clip = read_sample(path) if path.suffix.lower() == ".npy" else read_image(path)[None]
         if not len(clip):
             raise ConfigError(f"first: {path} has no frames; name a video or an image")
         return clip
 
     def _video(self, path: Path) -> Frames:
-        """Frames at one end of a video, at the generator's rate if the video is long enough."""
-        rate = self.facts.playback_fps
-        step = max(1.0, probe(path).fps / rate) if rate else 1.0
-        if self.facts.fps is None:  # training took evenly spaced frames
-            step = round(step)
-        wanted = [round(i * step) for i in range(self.wanted)]
-        span, frames = wanted[-1] + 1, iterate_video(path)
+        """Up to ``wanted`` frames at one end of a video, at the generator's rate."""
+        step = self._step(probe(path).fps)
+        places = np.arange(self.wanted) * step
+        if step >= 1:
+            places = places.round()
+        span, frames = math.ceil(places[-1]) + 1, iterate_video(path)
         clip = np.array(deque(frames, span) if self.from_end else list(islice(frames, span)))
-        return clip[wanted] if len(clip) == span else clip
+        places = places[places <= len(clip) - 1]
+        if not len(places):
+            return clip
+        if self.from_end:
+            places = len(clip) - 1 - (places[-1] - places if step >= 1 else places[::-1])
+        later = (places % 1)[:, None, None, None].astype(np.float32)
+        before, after = clip[np.floor(places).astype(int)], clip[np.ceil(places).astype(int)]
+        blended: Frames = ((1 - later) * before + later * after).round().astype(np.uint8)
+        return blended
 
 
 @dataclass(frozen=True)
-class FrameBeginning(Beginnings):
-    """Every sample continues the same frames, which have no class."""
+class MixedBeginnings(Beginnings):
+    """The samples take these in turn, each ``repeats`` times: files, or frames without a class."""
 
-    clip: Frames
-
-    @classmethod
-    def of(
-        cls, clip: Frames, *, wanted: int, group: int, size: tuple[int, int], from_end: bool
-    ) -> "FrameBeginning":
-        """Take of ``clip`` what :class:`FileBeginnings` takes of a file."""
-        return cls(fitted(whole_groups(clip, wanted, group=group, from_end=from_end), size))
+    parts: Sequence[FileBeginnings | Frames]
+    group: int
+    repeats: int = 1
 
     def frames(self, index: int) -> Frames:
-        return self.clip
+        part = self._part(index)
+        return part.frames(0) if isinstance(part, FileBeginnings) else part
 
     def class_of(self, index: int) -> str | None:
-        return None
+        part = self._part(index)
+        return part.class_of(0) if isinstance(part, FileBeginnings) else None
 
     def name(self, index: int) -> str:
-        return "first"
+        part = self._part(index)
+        return part.name(0) if isinstance(part, FileBeginnings) else "first"
+
+    def group_counts(self, num: int) -> set[int]:
+        numbers = range(0, min(num, len(self.parts) * self.repeats), self.repeats)
+        return {1 + (len(self.frames(i)) - 1) // self.group for i in numbers}
+
+    def _part(self, index: int) -> FileBeginnings | Frames:
+        return self.parts[index // self.repeats % len(self.parts)]
+
+
+def is_same_rate(one: float, other: float) -> bool:
+    """Whether two frame rates are within 5% of each other, as 29.97 and 30 are."""
+    return math.isclose(one, other, rel_tol=0.05)
+
+
+def _is_video(path: Path) -> bool:
+    suffix = path.suffix.lower()
+    return is_animation(path) if suffix in IMAGE_SUFFIXES else suffix != ".npy"
 
 
 def media_files(first: str) -> tuple[list[Path], list[Path]] | None:

@@ -36,7 +36,8 @@ class DenoiserTrainingConfig(RunConfig):
     """The network that learns to generate latents."""
     init: str | None = None
     """Run, export or ``box:NAME`` of a denoiser to take the initial weights from; null trains from
-    scratch. Classes are matched by name, and a new one starts from the null label's embedding."""
+    scratch. Classes are matched by name, and a new one starts from the null label's embedding.
+    Fitted maps that are not trained, such as those of the tube's warp, are fitted again."""
     latents: str | OnlineConfig
     """Run folder of extract_latents; or clips and a VAE, to encode them during training."""
     subset: str | None = None
@@ -61,10 +62,14 @@ class DenoiserTrainingConfig(RunConfig):
     """Scale each normalised channel by its effect on the decoded pixels, raised to this power, so
     that important channels get more of the loss and less of the noise. 0, as in the paper, leaves
     every channel at standard deviation 1."""
+    recoding: Annotated[float, Range(0.0, 10.0)] = 0.0
+    """A planted defect, as the positive control of a study: channel 0 of the normalised latents
+    rotates pairs of the others by this many radians per deviation. It loses nothing, and is undone
+    before decoding."""
     loss: LossConfig = PLAIN
     history: Share = 0.0
     """Probability that a clip's first groups are given without noise, which teaches the denoiser to
-    continue videos. This is our addition; keep the paper's 0 when comparing VAEs."""
+    continue videos. The paper trains without it, and generates only from noise."""
     sampler: SamplerConfig | None = None
     """The sampler that ``pvvae sample`` and the exported pipeline use by default; null is the
     paper's. It does not affect training, and can be set on a finished run."""
@@ -138,11 +143,16 @@ class DenoiserTrainingConfig(RunConfig):
         )
 
 
+def fresh_denoiser(config: DenoiserConfig, *, seed: int) -> Denoiser:
+    """The network with the random weights of a run with this seed."""
+    with torch.random.fork_rng(devices=[]):
+        torch.manual_seed(seeding.key(seed, "weights", "denoiser"))
+        return config.build()
+
+
 def build_denoiser(config: DenoiserTrainingConfig, *, classes: tuple[str, ...] = ()) -> Denoiser:
     """Build the denoiser and load ``init``, if any. ``classes`` are the names of its labels."""
-    with torch.random.fork_rng(devices=[]):
-        torch.manual_seed(seeding.key(config.seed, "weights", "denoiser"))
-        denoiser = config.denoiser.build()
+    denoiser = fresh_denoiser(config.denoiser, seed=config.seed)
     if config.init is not None:
         with _at_init():
             start_denoiser(denoiser, config.denoiser, Path(config.init), classes=classes)

@@ -45,30 +45,23 @@ class DenoiserFit:
         def deviations() -> tuple[float, ...]:
             if self._resumed:
                 return latent_record(self._run).latents.std
-            z = self._latents.preview_of_all(self._clips_with(EFFECT_CELLS))
+            z = self._latents.preview_of_all(clips_with(EFFECT_CELLS, scale))
             weights = channel_effects(self._backbone, z, scale) ** exponent
             return tuple((scale.deviation * weights.square().mean().sqrt() / weights).tolist())
 
         return replace(latents_of(scale), std=distributed.from_main(deviations)).scale
 
-    def initialise(self, denoiser: Denoiser) -> None:
-        """Give the denoiser its fitted start, unless a checkpoint will replace it."""
+    def initialise(self, denoiser: Denoiser, *, trained: bool) -> None:
+        """Give the denoiser its :func:`fitted_start`, unless a checkpoint will replace it."""
         if not denoiser.starts_from_data or self._resumed:
             return
         scale = self._latents.scale
 
-        @torch.no_grad()
         def start() -> dict[str, Tensor]:
-            z = scale.normalize(self._latents.preview(self._clips_with(FIT_CELLS)))
-            return denoiser.fitted_weights(
-                z, lambda z: _decode(self._backbone, scale.denormalize(z))
-            )
+            z = self._latents.preview(clips_with(FIT_CELLS, scale))
+            return fitted_start(denoiser, z, scale, self._backbone, trained=trained)
 
         denoiser.load_state_dict(distributed.from_main(start), strict=False)
-
-    def _clips_with(self, cells: int) -> int:
-        _, t, h, w = self._latents.scale.shape
-        return -(-cells // (t * h * w))
 
     @cached_property
     def _backbone(self) -> Backbone:
@@ -76,7 +69,29 @@ class DenoiserFit:
         vae = open_vae(source)
         name = source if isinstance(source, str) else source.name
         check_decoder(vae, self._latents.scale, key="latents", name=name)
-        return vae.backbone.to(distributed.device())
+        return vae.backbone
+
+
+def clips_with(cells: int, scale: LatentScale) -> int:
+    """The number of latents that have this many cells."""
+    _, t, h, w = scale.shape
+    return -(-cells // (t * h * w))
+
+
+@torch.no_grad()
+def fitted_start(
+    denoiser: Denoiser, z: Tensor, scale: LatentScale, backbone: Backbone, *, trained: bool
+) -> dict[str, Tensor]:
+    """The weights that a denoiser fits to the latents ``z``, which are not yet normalised.
+
+    One that is ``trained`` already keeps its parameters. Its buffers are fitted again, since they
+    belong to one VAE and one scale, and training cannot adapt them.
+    """
+    found = denoiser.fitted_weights(
+        scale.normalize(z), lambda z: _decode(backbone, scale.denormalize(z))
+    )
+    kept = dict(denoiser.named_parameters()) if trained else {}
+    return {name: value for name, value in found.items() if name not in kept}
 
 
 @torch.no_grad()
@@ -94,4 +109,6 @@ def channel_effects(backbone: Backbone, z: Tensor, scale: LatentScale) -> Tensor
 
 def _decode(backbone: Backbone, z: Tensor) -> Tensor:
     """Pixels on the CPU, decoded clip by clip."""
-    return torch.cat([backbone.decode(one[None].to(distributed.device())).cpu() for one in z])
+    device = distributed.device()
+    backbone.to(device)
+    return torch.cat([backbone.decode(one[None].to(device)).cpu() for one in z])

@@ -47,12 +47,17 @@ def export_generator(
             "the denoiser alone, to a .safetensors file"
         )
     facts = generator.facts
+    if not facts.data_std:
+        say(
+            f"{generator.name}: the deviations of its latents are unknown, so the exported VAE has "
+            "latents_mean 0 and latents_std 1; the pipeline does not use them"
+        )
     config = describe(
         network,
         vae_config(Path(source))[0],
-        mean=facts.mean,
-        std=facts.std,
-        measured_on="the generator's training clips",
+        mean=facts.mean if facts.data_std else None,
+        std=facts.data_std,
+        measured_on="the generator's training clips" if facts.data_std else None,
         trained_frames=trained_frames(Path(source)),
     )
     write_pipeline(

@@ -11,7 +11,7 @@ from pvvae.data.latent_scale import LatentScale, encoder_digest
 from pvvae.data.video.video import SAMPLE_FPS
 from pvvae.denoiser.latte_latents import check_decoder, check_guided, latte_vaes
 from pvvae.denoiser.rectified_flow import SamplerConfig
-from pvvae.denoiser.rollout import frames_of
+from pvvae.denoiser.rollout import frames_of, learned_groups
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import located
@@ -72,6 +72,30 @@ class Sampleable:
                 f"{key}: {self.name} was trained with history: 0, so it cannot continue a video; "
                 "train one with history=0.2 or more"
             )
+
+    def say_if_drifting(self, frames: int, backbone: Backbone) -> None:
+        """Say that a rollout of ``frames`` drifts, if it is over three training clips long."""
+        window = frames_of(self.facts.shape[1], backbone)
+        if frames > 3 * window:
+            say(
+                f"{frames} frames are made in windows of {window}, each from the last; long videos "
+                "drift in colour and lose detail"
+            )
+
+    def say_if_unlearned(self, groups: int, backbone: Backbone) -> None:
+        """Say what happens to a beginning of ``groups`` if training never gave that many."""
+        learned = self.facts.history_groups
+        if learned is None or groups in learned:
+            return
+        used = learned_groups(groups, learned)
+        then = "expect poor videos"
+        if used != groups:
+            then = f"it continues from the last {frames_of(used, backbone)}"
+        frames = " or ".join(str(frames_of(count, backbone)) for count in learned)
+        say(
+            f"{self.name} has learned to continue from {frames} frames, not from "
+            f"{frames_of(groups, backbone)}; {then}"
+        )
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -10,39 +10,56 @@ from arch.interface import DenoiserConfig
 from arch.registry import lookup
 from pvvae import config as codec
 from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.shards.index import ShardIndex
 from pvvae.denoiser.online_latents import OnlineConfig
 from pvvae.errors import ConfigError
 from pvvae.pretrained.vae_source import fresh_vae
+from pvvae.run.folder import is_begun, read_config
 
-PAPER = (64, 5)
-"""Channels and groups of the paper's latents (section 3.1), assumed until latents exist."""
+ASSUMED = {"latent_channels": 64, "groups": 5, "num_classes": 0}
+"""Until the latents exist: the paper's channels and groups (section 3.1), and no classes."""
 
 
-def with_latent_shape(denoiser: Mapping[str, Any], latents: Any) -> dict[str, Any]:
-    """The plain config ``denoiser`` with ``latent_channels``, and ``groups`` if it has that key.
+def with_latent_shape(
+    denoiser: Mapping[str, Any], latents: Any, *, run: Any = None
+) -> dict[str, Any]:
+    """The plain config ``denoiser`` with those keys of ``ASSUMED`` that it has.
 
     Args:
-        denoiser: keys that it sets are kept.
+        denoiser: keys that it sets are kept, unless they are null.
         latents: the plain value of the stage's key of that name.
+        run: the stage's folder. If the latents are gone, a run there still knows these keys.
     """
     try:
         keys = {field.name for field in fields(lookup(DenoiserConfig, str(denoiser.get("name"))))}
     except ValueError:  # decoding the config reports it
         return dict(denoiser)
-    missing = keys & {"latent_channels", "groups"} - denoiser.keys()
+    missing = {key for key in keys & ASSUMED.keys() if denoiser.get(key) is None}
     if not missing:
         return dict(denoiser)
-    channels, groups = _shape(latents)
-    found = {"latent_channels": channels, "groups": groups}
-    return {**{key: found[key] for key in missing}, **denoiser}
+    found = ASSUMED | (_of_latents(latents, missing) or _of_run(Path(str(run))))
+    return {**denoiser, **{key: found[key] for key in missing}}
 
 
-def _shape(latents: Any) -> tuple[int, int]:
+def _of_latents(latents: Any, keys: set[str]) -> dict[str, int]:
+    found = {}
     with suppress(ConfigError):  # the stage says what is missing when it opens them
         if isinstance(latents, str):
-            return LatentDataset(Path(latents) / "train").shape[:2]
+            cached = LatentDataset(Path(latents) / "train")
+            return dict(zip(ASSUMED, (*cached.shape[:2], len(cached.classes)), strict=True))
         online: OnlineConfig = codec.decode(OnlineConfig, latents)
-        if isinstance(online.vae, str):
-            return online.shape_in(Path(online.vae))[:2]
-        return online.latent_shape(fresh_vae(online.vae).backbone)[:2]
-    return PAPER
+        if "num_classes" in keys:
+            with suppress(ConfigError):
+                found["num_classes"] = len(ShardIndex.open(online.train, cut=True).classes)
+        if keys - {"num_classes"}:
+            if isinstance(online.vae, str):
+                shape = online.shape_in(Path(online.vae))
+            else:
+                shape = online.latent_shape(fresh_vae(online.vae).backbone)
+            found |= {"latent_channels": shape[0], "groups": shape[1]}
+    return found
+
+
+def _of_run(run: Path) -> dict[str, int]:
+    stored = read_config(run).get("denoiser") if is_begun(run) else None
+    return stored if isinstance(stored, dict) else {}

@@ -151,6 +151,7 @@ class CachedLatents(LatentSource):
         if subset is not None:
             part = distributed.from_main(lambda: latent_subset(self._train, subset))
             self._chosen, self.unique, self.videos = part.indices.tolist(), part.clips, part.videos
+            self._train.class_clips = self._train.count_classes(part.indices)
         self.held_out = 0 if self._held_out is None else len(self._held_out)
         # Damage affects whole files, so count shards. One may be damaged even if there are few.
         self.quarantine = Quarantine(
@@ -251,10 +252,14 @@ class CachedLatents(LatentSource):
         return self._spread(range(len(self._train)), count)
 
     def _spread(self, among: Sequence[int], count: int) -> Tensor:
-        total = len(among)
-        count = min(count, total)
-        found = [self._latent(among[i * total // count], i, lambda _: None) for i in range(count)]
+        found = [self._latent(n, i, lambda _: None) for i, n in enumerate(spread(among, count))]
         return torch.stack([mean for mean, *_ in found])
+
+
+def spread(among: Sequence[int], count: int) -> list[int]:
+    """Up to ``count`` of them, evenly spaced."""
+    count = min(count, len(among))
+    return [among[i * len(among) // count] for i in range(count)]
 
 
 def _copied(stored: Tensor) -> Tensor:

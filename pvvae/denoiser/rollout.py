@@ -2,10 +2,11 @@
 
 A window is generated given its first groups (``rectified_flow.continuing``). These come from
 encoding the last frames of the video so far, so every window starts with a one-frame group, like
-the training clips. The paper generates only single clips; rollouts are our addition.
+the training clips. The VAE's error in that round trip would add up over the windows, so it is
+measured and subtracted. The paper generates only single clips; rollouts are our addition.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 import torch
 from torch import Tensor
@@ -16,6 +17,9 @@ from pvvae.data.latent_scale import LatentScale
 from pvvae.errors import ConfigError
 from pvvae.metrics.i3d import MIN_FRAMES
 from pvvae.pretrained.generator_facts import GeneratorFacts
+
+MOST_PIXELS = 4096 * 4096
+"""Of a sample's frame. Ours: twice a frame of 4K video, and 256 times one of the paper."""
 
 Denoise = Callable[[Tensor | None, int], Tensor]
 """(known (B, c, k, h, w) or None, window index) -> (B, c, t, h, w), both normalised."""
@@ -64,11 +68,21 @@ def window_shape(
     """
     c, t, h, w = latents.shape
     size = height or h * backbone.stride.space, width or w * backbone.stride.space
+    check_frame(*size)
     grid = latent_grid(backbone, clip=(frames or frames_of(t, backbone), *size))
     if not known:
         return c, *grid
     check_window(known, groups=t)
     return c, t, *grid[1:]
+
+
+def check_frame(height: int, width: int) -> None:
+    """Raise ConfigError if samples of this size have more than ``MOST_PIXELS`` a frame."""
+    if height * width > MOST_PIXELS:
+        raise ConfigError(
+            f"height and width: {height} x {width} is too large; a sample's frame has at most "
+            f"4096 x 4096 = {MOST_PIXELS:,} pixels"
+        )
 
 
 def check_room(frames: int, *, given: int) -> None:
@@ -81,12 +95,18 @@ def check_room(frames: int, *, given: int) -> None:
 
 
 def default_known(facts: GeneratorFacts, *, first: bool, frames: int | None) -> int:
-    """Default number of given groups: two, the fewest that show motion, if the window has room.
+    """Default number of given groups: two, the fewest that show motion, or the nearest it learned.
 
     0 if there is no ``first`` to continue, unless ``frames`` is set and the generator can roll out.
     """
     rolls_out = first or (frames is not None and facts.history > 0)
-    return max(1, min(2, facts.shape[1] - 1)) if rolls_out else 0
+    learned = facts.history_groups or range(1, max(2, facts.shape[1]))
+    return min(learned, key=lambda count: (abs(count - 2), -count)) if rolls_out else 0
+
+
+def learned_groups(groups: int, learned: Sequence[int] | None) -> int:
+    """The most of ``groups`` that a denoiser was ever given; all of them if it knows no fewer."""
+    return max((count for count in learned or () if count <= groups), default=groups)
 
 
 def roll_out(
@@ -97,6 +117,7 @@ def roll_out(
     frames: int,
     known: int,
     first: Tensor | None = None,
+    learned: Sequence[int] | None = None,
 ) -> Tensor:
     """A video (B, 3, frames, H, W), generated window by window.
 
@@ -107,15 +128,19 @@ def roll_out(
         frames: length of the whole video.
         known: number of groups that each window is given.
         first: initial frames (B, 3, T, H, W), of at most ``known`` groups.
+        learned: the numbers of groups that the denoiser was given in training; None for any.
     """
-    seen = frames_of(known, backbone)
     video = first
     window = 0
     while video is None or video.shape[2] < frames:
         given, taken = None, 0
         if video is not None:
-            taken = min(seen, video.shape[2])
-            given = latents.normalize(backbone.encode(video[:, :, -taken:]).mean)
+            groups = min(known, 1 + (video.shape[2] - 1) // backbone.stride.time)
+            taken = frames_of(learned_groups(groups, learned), backbone)
+            z = backbone.encode(video[:, :, -taken:]).mean
+            if window:  # these frames were decoded, so they carry the error of a round trip
+                z = 2 * z - backbone.encode(backbone.decode(z)).mean
+            given = latents.normalize(z)
         made = backbone.decode(latents.denormalize(denoise(given, window))).clamp(-1.0, 1.0)
         video = made if video is None else torch.cat([video, made[:, :, taken:]], dim=2)
         window += 1

@@ -4,9 +4,12 @@ Sample i depends only on (seed, i), so any number of processes makes the same sa
 batch size changes only the rounding.
 """
 
+import os
+from bisect import bisect
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from itertools import groupby
+from functools import cached_property
+from itertools import accumulate, groupby
 
 import torch
 from torch import Tensor
@@ -14,11 +17,13 @@ from torch import Tensor
 from arch.interface import Backbone, Denoiser
 from pvvae import seeding
 from pvvae.data.latent_scale import LatentScale
-from pvvae.denoiser.rectified_flow import OnStep, SamplerConfig, continuing, guided, sample
+from pvvae.denoiser.rectified_flow import SamplerConfig, continuing, guided, sample
 from pvvae.denoiser.rollout import roll_out
+from pvvae.errors import ConfigError
 
 Done = Callable[[float], None]
 """Called with the fraction of a batch that is done, from 0 to 1."""
+GOLDEN = (5**0.5 - 1) / 2
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -28,14 +33,29 @@ class Labels:
     seed: int
     choices: Sequence[int]
     """Classes to draw from; empty if the data have none."""
+    clips: Sequence[int] = ()
+    """Training clips of each class, by label, in whose shares it draws; none for equal shares."""
     given: Sequence[int] | None = None
     """The class of each sample, if they are fixed instead of drawn."""
+    purpose: str = "label"
+    """Keeps the draws of different users of one seed apart."""
+
+    @cached_property
+    def is_uneven(self) -> bool:
+        """Whether some classes are drawn more often than others."""
+        counts = {self.clips[label] for label in self.choices} if self.clips else set()
+        return self.given is None and len(counts) > 1
 
     def of(self, index: int) -> int:
         """The class of sample ``index``; 0 if there are no classes."""
         if self.given is not None:
             return self.given[index]
-        generator = seeding.numpy_generator(self.seed, "label", index)
+        if self.is_uneven:
+            # Steps of the golden ratio cover [0, 1) evenly, so few samples have the shares too.
+            start = seeding.numpy_generator(self.seed, self.purpose).random()
+            ends = list(accumulate(self.clips[label] for label in self.choices))
+            return self.choices[bisect(ends, (start + index * GOLDEN) % 1 * ends[-1])]
+        generator = seeding.numpy_generator(self.seed, self.purpose, index)
         drawn = int(generator.integers(max(len(self.choices), 1)))
         return self.choices[drawn] if self.choices else 0
 
@@ -56,6 +76,22 @@ class Generation:
     labels: Labels
     seed: int
     device: torch.device
+    history_groups: Sequence[int] | None = None
+    """The numbers of groups that the denoiser has learned to continue; None for any."""
+
+    def check_memory(self, batch: int, *, frames: int, remedy: str) -> None:
+        """Raise ConfigError if the device cannot even hold two copies of a batch's pixels."""
+        height, width = (cells * self.backbone.stride.space for cells in self.shape[2:])
+        needed = 2 * batch * 3 * frames * height * width * torch.float32.itemsize
+        total = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+        if self.device.type == "cuda":
+            total = torch.cuda.get_device_properties(self.device).total_memory
+        if needed > total:
+            raise ConfigError(
+                f"frames, height and width: {batch} videos of {frames} x {height} x {width} need "
+                f"over {needed / 2**30:.0f} GiB, and the {self.device.type} has "
+                f"{total / 2**30:.0f}; ask for less, or lower {remedy}"
+            )
 
     def begin(self, block: range, *, done: Done) -> Callable[[], Tensor]:
         """Denoise ``block``, and return a function that decodes it to (B, 3, T, H, W)."""
@@ -74,6 +110,7 @@ class Generation:
                 frames=frames,
                 known=known,
                 first=None if first is None else first.to(self.device),
+                learned=self.history_groups,
             )
 
     def videos(
@@ -118,10 +155,17 @@ class Generation:
             null_label=self.denoiser.num_classes,
             config=self.sampler,
         )
-        on_step: OnStep = lambda step, _: done(step / self.sampler.steps)  # noqa: E731
+
+        def on_step(step: int, x: Tensor) -> None:
+            done(step / self.sampler.steps)
+            self._after_step(step, x)
+
         with torch.inference_mode():
             z = sample(velocity, noise, self.sampler, on_step=on_step)
         return z if known is None else torch.cat([known, z[:, :, known.shape[2] :]], dim=2)
+
+    def _after_step(self, step: int, x: Tensor) -> None:
+        """For subclasses, which may change ``x`` in place."""
 
     def _noise(self, index: int, window: int) -> Tensor:
         place = [window] if window else []

@@ -1,6 +1,7 @@
 """The training step of the denoiser: rectified flow on normalised latents (section 4.1)."""
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -22,6 +23,7 @@ from pvvae.denoiser.times import TIME_LAWS, shift_of, shifted
 from pvvae.denoiser.validation_fvd import SampleFVD
 from pvvae.distributed.slots import map_over_teams, once, process_slots, teams_of
 from pvvae.engine import Engine, KernelFlags, share_clips, step_all_or_none
+from pvvae.pretrained.generator_facts import latents_of
 from pvvae.pretrained.learned_latents import keep_latents
 from pvvae.run import checkpoints
 from pvvae.run.folder import read_metrics
@@ -77,9 +79,12 @@ class DenoiserTrainer:
         fit = DenoiserFit(self.latents, folder)
         if config.channel_weighting:
             self.latents.scale = fit.weighted_scale(config.channel_weighting)
+        if config.recoding:
+            self.latents.scale = replace(
+                latents_of(self.latents.scale), recoding=config.recoding
+            ).scale
         network = build_denoiser(config, classes=self.latents.scale.classes)
-        if config.init is None:
-            fit.initialise(network)
+        fit.initialise(network, trained=config.init is not None)
         share_clips(network, team=config.sequence_parallel)
         self.engine = Engine(
             network, config=config.engine, optimizer=config.optimizer, accumulation=len(self.slots)

@@ -23,6 +23,7 @@ from pvvae.denoiser.latent_source import LatentSource
 from pvvae.denoiser.latte_latents import check_decoder
 from pvvae.denoiser.rectified_flow import LabelledVelocity, SamplerConfig, continuing, sample
 from pvvae.denoiser.rollout import check_continued, frames_of
+from pvvae.denoiser.sampling import Labels
 from pvvae.denoiser.steps_to_fvd import HIGH, LOW
 from pvvae.distributed.slots import map_over_teams
 from pvvae.errors import ConfigError
@@ -94,6 +95,8 @@ class _RealBlock:
     """Features of their reconstructions."""
     given: Tensor | None = None
     """Their first groups (N, c, k, h, w), normalised, where samples continue them."""
+    classes: tuple[str, ...] = ()
+    """Their classes; "" for none."""
 
 
 class SampleFVD:
@@ -125,6 +128,7 @@ class SampleFVD:
         blocks = map_over_teams(self._blocks, lambda block: self._known(clips, block), team=team)
         say_left_out([why for block in blocks for why in block.problems], of=config.num)
         self._given = [block.given for block in blocks]
+        self._classes = [block.classes for block in blocks]
         self._real = torch.cat([block.real for block in blocks if block.real is not None])
         recon = torch.cat([block.recon for block in blocks if block.recon is not None])
         self.floor = frechet_distance(self._real, recon)
@@ -199,7 +203,11 @@ class SampleFVD:
         given = None
         if self._seen:
             given = self._latents.normalize(self._backbone.encode(x[:, :, : self._seen]).mean).cpu()
-        return _RealBlock(problems, torch.cat(real), self._features(to_uint8(recon)), given)
+        labels = (clip.label for clip in found if not isinstance(clip, ConfigError))
+        classes = tuple("" if label is None else clips.classes[label] for label in labels)
+        return _RealBlock(
+            problems, torch.cat(real), self._features(to_uint8(recon)), given, classes
+        )
 
     @torch.no_grad()
     def _sample(
@@ -224,15 +232,9 @@ class SampleFVD:
                 for i in indices
             ]
         ).to(distributed.device())
-        learned = self._latents.learned if classes else ()
-        labels = [
-            learned[
-                int(seeding.numpy_generator(self._seed, "early label", i).integers(len(learned)))
-            ]
-            for i in indices
-            if learned
-        ]
-        label = torch.tensor(labels, device=noise.device) if classes else None
+        label = None
+        if classes:
+            label = torch.tensor(self._labels(indices, block), device=noise.device)
         z = sample(lambda x, time: denoiser(x, time, label), noise, self._config.sampler)
         if given is not None:
             z[:, :, : given.shape[2]] = given
@@ -240,6 +242,17 @@ class SampleFVD:
         left = max(0, self._config.shown - block * self._config.batch)
         shown = torch.from_numpy(clips[:left].copy())  # a view would be sent with all that it is of
         return shown, self._features(clips)
+
+    def _labels(self, indices: range, block: int) -> list[int]:
+        """A continued clip's own class, or none; otherwise classes in the shares of the data."""
+        scale = self._latents
+        if self._seen:
+            learned = {scale.classes[label]: label for label in scale.learned}
+            return [learned.get(name, len(scale.classes)) for name in self._classes[block]]
+        drawn = Labels(
+            seed=self._seed, choices=scale.learned, clips=scale.class_clips, purpose="early label"
+        )
+        return [drawn.of(i) for i in indices]
 
     def _features(self, clips: object) -> Tensor:
         return self._videos.features_of(torch.as_tensor(clips)[:, self._seen :])

@@ -1,6 +1,6 @@
 """``PVPipeline``, a generator as a diffusers pipeline that makes the frames of ``pvvae sample``."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -16,28 +16,33 @@ from torch import Tensor
 
 from arch.interface import Backbone, Posterior
 from arch.offline import hub_follows_offline
+from pvvae import seeding
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import Frames
 from pvvae.denoiser.beginnings import (
     Beginnings,
     FileBeginnings,
-    FrameBeginning,
-    media_files,
+    MixedBeginnings,
+    fitted,
+    whole_groups,
 )
 from pvvae.denoiser.classes import class_choices, continued_label
 from pvvae.denoiser.export import export_generator
 from pvvae.denoiser.generator import Sampleable, open_generator
 from pvvae.denoiser.rollout import check_room, default_known, frames_of, window_shape
-from pvvae.denoiser.sampling import Generation, Labels
+from pvvae.denoiser.sampling import Done, Generation, Labels
+from pvvae.denoiser.times import grid, shift_of
 from pvvae.diffusers.autoencoder_pv import AutoencoderPV
 from pvvae.diffusers.denoiser_pv import DenoiserPV
+from pvvae.diffusers.given_frames import Given, given_first, given_images, given_videos
 from pvvae.errors import ConfigError
 from pvvae.pretrained.box import located
 from pvvae.pretrained.pipeline_folder import is_pipeline
 
 BATCH = 16
 """Videos that are made at once, as by ``pvvae sample``: other batches round differently."""
-First = str | Path | Image.Image | Sequence[Image.Image] | Frames
+OUTPUTS = ("np", "pt", "pil", "uint8", "latent")
+Callback = Callable[[Any, int, Tensor, dict[str, Tensor]], dict[str, Tensor] | None]
 
 
 @dataclass
@@ -56,6 +61,8 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
     """Generates videos, continues them, and animates images."""
 
     model_cpu_offload_seq = "denoiser->vae"
+    _callback_tensor_inputs = ["latents"]  # noqa: RUF012
+    _interrupt, _guidance_scale, _num_timesteps = False, 1.0, 0
 
     def __init__(self, denoiser: DenoiserPV, vae: AutoencoderPV) -> None:
         """Join a denoiser and the VAE whose latents it learned."""
@@ -81,14 +88,34 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
         pipeline.vae.requires_grad_(False)
         return pipeline
 
+    @property
+    def interrupt(self) -> bool:
+        """Whether a callback has set ``_interrupt``, which skips the remaining steps."""
+        return self._interrupt
+
+    @property
+    def guidance_scale(self) -> float:
+        """The guidance of the current call."""
+        return self._guidance_scale
+
+    @property
+    def num_timesteps(self) -> int:
+        """The number of steps of the current call."""
+        return self._num_timesteps
+
     @torch.no_grad()
     def __call__(
         self,
         classes: str | Sequence[str] = (),
         *,
-        first: First | None = None,
+        first: Any = None,
+        image: Any = None,
+        video: Any = None,
         num_videos: int | None = None,
-        seed: int = 0,
+        num_videos_per_prompt: int = 1,
+        seed: int | None = None,
+        generator: torch.Generator | Sequence[torch.Generator] | None = None,
+        latents: Tensor | None = None,
         num_inference_steps: int | None = None,
         guidance_scale: float | None = None,
         time_shift: int | None = None,
@@ -97,107 +124,315 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
         width: int | None = None,
         known: int | None = None,
         from_end: bool = False,
-        output_type: Literal["np", "pt", "pil", "uint8"] = "np",
+        output_type: Literal["np", "pt", "pil", "uint8", "latent"] = "np",
         return_dict: bool = True,
+        callback_on_step_end: Callback | None = None,
+        callback_on_step_end_tensor_inputs: Sequence[str] = ("latents",),
     ) -> Any:
-        """Sample videos. Each depends only on ``seed`` and its number.
+        """Sample videos. A list is a batch, with one video for each of its items, in order.
 
         Args:
-            classes: a name, or names to draw from; none means all.
-            first: what to continue: a video, an image or a folder of them by its path; a PIL image
-                or a list of them; or uint8 frames (T, H, W, 3).
-            num_videos: None is one, or one for each file of ``first``.
-            seed: of the noise and the classes.
+            classes: a name, or a list of them; none draws from all, in the shares of the data.
+            first: what to continue: a video, an image or their folder, or a list of these. Each is
+                a path, a PIL image, an array (T, H, W, 3) or a tensor (T, 3, H, W), of uint8 or in
+                [0, 1]. Five or more images of one size are taken as a video, with a warning.
+            image, video: like ``first``, but a list of images is always a batch, or always a video.
+            num_videos: in all. If it is not the length of the lists, beginnings are taken in turn,
+                and classes are drawn from their list.
+            num_videos_per_prompt: consecutive videos for each item of the lists.
+            seed: gives the videos of ``pvvae sample --seed``. None draws one from ``generator``, or
+                from torch's global generator.
+            generator: one for all videos, or one for each.
+            latents: the initial noise (B, c, t, h, w), instead of drawn noise.
             num_inference_steps, guidance_scale, time_shift: None is what the generator recommends.
             num_frames, height, width: None is as in training.
             known: latent frames to continue from; None is two.
-            from_end: whether to continue from the last frames of ``first``.
+            from_end: whether to continue from the last frames of a video.
             output_type: ``np`` is (B, T, H, W, 3) in [0, 1] and ``uint8`` the same in levels;
-                ``pt`` is (B, T, 3, H, W) in [0, 1]; ``pil`` is a list of images for each video.
+                ``pt`` is (B, T, 3, H, W) in [0, 1]; ``pil`` is a list of images for each video;
+                ``latent`` is (B, c, t, h, w), normalised by the statistics in the VAE's config.
             return_dict: False returns a tuple.
+            callback_on_step_end: called with the pipeline, the step's index, its time (1,000 is
+                noise) and a mapping of tensors; ``latents`` in its result replace the current ones.
+            callback_on_step_end_tensor_inputs: the names in that mapping.
 
         Raises:
             ConfigError: for whatever ``pvvae sample`` would refuse.
         """
-        if output_type not in ("np", "pt", "pil", "uint8"):
-            raise ConfigError(f"output_type: must be np, pt, pil or uint8, got {output_type!r}")
-        if num_videos is not None and num_videos < 1:
-            raise ConfigError(f"num_videos: must be at least 1, got {num_videos}")
+        if output_type not in OUTPUTS:
+            raise ConfigError(f"output_type: must be {', '.join(OUTPUTS)}, got {output_type!r}")
         model = Sampleable(name="this generator", facts=self.denoiser.facts)
+        backbone = cast(Backbone, self.vae.backbone)
         asked = (classes,) if isinstance(classes, str) else tuple(classes)
-        labels = Labels(seed=seed, choices=class_choices(model, asked))
-        given = {"steps": num_inference_steps, "guidance": guidance_scale, "time_shift": time_shift}
-        changes: dict[str, Any] = {key: value for key, value in given.items() if value is not None}
+        given = _given(first, image, video, group=backbone.stride.time, from_end=from_end)
+        lists = {"classes": len(asked), "first": len(given)}
+        drawn = len(generator) if isinstance(generator, Sequence) else 0
+        noises = {"generator": drawn, "latents": 0 if latents is None else len(latents)}
+        batch = _Batch.of(lists, noises, num=num_videos, repeats=num_videos_per_prompt)
+
+        stated = {
+            "steps": num_inference_steps,
+            "guidance": guidance_scale,
+            "time_shift": time_shift,
+        }
+        changes: dict[str, Any] = {key: value for key, value in stated.items() if value is not None}
         sampler = replace(model.sampler, **changes)
         if sampler.guidance != 1:
             model.check_guidance(key="guidance_scale")
-        known = known or default_known(model.facts, first=first is not None, frames=num_frames)
+        known = known or default_known(model.facts, first=bool(given), frames=num_frames)
         if known:
-            model.check_history(key="known" if first is None else "first")
-        backbone = self.vae.backbone
+            model.check_history(key="first" if given else "known")
         frames = num_frames or frames_of(model.scale.shape[1], backbone)
         shape = window_shape(
             backbone, model.scale, frames=frames, height=height, width=width, known=known
         )
         model.check_groups(shape[1], backbone, key="num_frames")
-        begun, num = None, num_videos or 1
-        if first is not None:
+        if output_type == "latent" and frames > frames_of(shape[1], backbone):
+            raise ConfigError(
+                f"output_type: {frames} frames are made in several windows, which have no common "
+                f"latents; ask for pixels, or for {frames_of(shape[1], backbone)} frames"
+            )
+        if latents is not None and latents.shape[1:] != shape:
+            raise ConfigError(f"latents: must be {(batch.num, *shape)}, got {tuple(latents.shape)}")
+        begun = None
+        if given:
             check_room(frames, given=frames_of(known, backbone))
-            begun = self._beginnings(first, model, shape, known=known, from_end=from_end)
-            num = num_videos or (len(begun.files) if isinstance(begun, FileBeginnings) else 1)
-            own = [(begun.class_of(i), begun.name(i)) for i in range(num)]
-            found = [continued_label(model, name, asked=asked, where=at) for name, at in own]
-            labels = replace(labels, given=found)
-        generation = Generation(
+            begun = self._beginnings(given, model, shape, batch, known=known, from_end=from_end)
+        if known:
+            model.say_if_drifting(frames, backbone)
+            for count in sorted(begun.group_counts(batch.num) if begun else [known]):
+                model.say_if_unlearned(count, backbone)
+
+        seeds = _seeds(seed, generator)
+        is_folder = isinstance(first, str | Path) and len(given) > 1  # its files have their classes
+        each = None if is_folder else batch.items(asked)
+        self._interrupt, self._guidance_scale = False, sampler.guidance
+        self._num_timesteps = sampler.steps
+        generation = _CalledGeneration(
             denoiser=self.denoiser,
             dtype=self.denoiser.dtype,
             backbone=cast(Backbone, _ThroughVAE(self.vae)),
             scale=model.scale,
             shape=shape,
             sampler=sampler,
-            labels=labels,
-            seed=seed,
+            labels=_labels(model, asked, begun, seeds, each=each, num=batch.num),
+            seed=seeds[0],
             device=self._execution_device,
+            history_groups=model.facts.history_groups,
+            pipeline=self,
+            seeds=seeds,
+            start=latents,
+            callback=callback_on_step_end,
+            shown=self._callback_inputs(callback_on_step_end, callback_on_step_end_tensor_inputs),
+            kept=[] if output_type == "latent" else None,
         )
-        videos = self._videos(generation, begun, num=num, frames=frames, known=known)
+        videos = self._videos(generation, begun, num=batch.num, frames=frames, known=known)
         self.maybe_free_model_hooks()
-        names = [(*model.classes, "")[labels.of(i)] for i in range(num)]
-        output = PVPipelineOutput(frames=_as(output_type, videos), classes=names, fps=model.fps)
+        names = [(*model.classes, "")[generation.labels.of(i)] for i in range(batch.num)]
+        made = videos if isinstance(videos, Tensor) else _as(output_type, videos)
+        output = PVPipelineOutput(frames=made, classes=names, fps=model.fps)
         return output if return_dict else output.to_tuple()
 
+    def _callback_inputs(self, callback: Callback | None, names: Sequence[str]) -> Sequence[str]:
+        names = getattr(callback, "tensor_inputs", names)  # diffusers' PipelineCallback has its own
+        if unknown := [name for name in names if name not in self._callback_tensor_inputs]:
+            raise ConfigError(
+                f"callback_on_step_end_tensor_inputs: only latents can be given, got {unknown[0]!r}"
+            )
+        return names
+
     def _beginnings(
-        self, first: First, model: Sampleable, shape: Sequence[int], *, known: int, from_end: bool
+        self,
+        given: Sequence[Given],
+        model: Sampleable,
+        shape: Sequence[int],
+        batch: "_Batch",
+        *,
+        known: int,
+        from_end: bool,
     ) -> Beginnings:
         stride, wanted = self.vae.backbone.stride, frames_of(known, self.vae.backbone)
         size = shape[2] * stride.space, shape[3] * stride.space
-        if not isinstance(first, str | Path):
-            return FrameBeginning.of(
-                _frames(first), wanted=wanted, group=stride.time, size=size, from_end=from_end
-            )
-        if (found := media_files(str(first))) is None:
-            raise ConfigError(f"first: {first} has shards; name a video, an image or their folder")
-        return FileBeginnings(
-            files=found[0],
+        files = FileBeginnings(
+            files=[one for one in given if isinstance(one, Path)],
             facts=model.facts,
             wanted=wanted,
             group=stride.time,
             size=size,
             from_end=from_end,
         )
+        files.say_rates(batch.num)
+        parts = [
+            replace(files, files=[one])
+            if isinstance(one, Path)
+            else fitted(whole_groups(one, wanted, group=stride.time, from_end=from_end), size)
+            for one in given
+        ]
+        return MixedBeginnings(parts, group=stride.time, repeats=batch.repeats)
 
     def _videos(
-        self, generation: Generation, begun: Beginnings | None, *, num: int, frames: int, known: int
-    ) -> Frames:
-        """Levels (B, T, H, W, 3) of all samples."""
+        self,
+        generation: "_CalledGeneration",
+        begun: Beginnings | None,
+        *,
+        num: int,
+        frames: int,
+        known: int,
+    ) -> Frames | Tensor:
+        """Levels (B, T, H, W, 3) of all samples, or their latents if ``generation`` keeps them."""
+        size = num if generation.callback else min(num, BATCH)  # a callback sees the whole batch
+        if generation.kept is None:
+            generation.check_memory(size, frames=frames, remedy="num_videos")
         made = []
         with self.progress_bar(total=num) as bar:
-            for start in range(0, num, BATCH):
-                block = range(start, min(start + BATCH, num))
+            for start in range(0, num, size):
+                block = range(start, min(start + size, num))
                 firsts = None if begun is None else [to_pixels(begun.frames(i)) for i in block]
                 pixels = generation.videos(block, firsts, frames=frames, known=known, done=_unheard)
-                made.append(to_uint8(pixels()))
+                if generation.kept is None:
+                    made.append(to_uint8(pixels()))
                 bar.update(len(block))
-        return np.concatenate(made)
+        if generation.kept is None:
+            return np.concatenate(made)
+        z = generation.scale.denormalize(torch.cat(generation.kept))
+        z = z[:, :, : self.vae.backbone.latent_frames(frames)]
+        config = self.vae.config
+        mean, std = (
+            z.new_tensor(v).view(-1, 1, 1, 1) for v in (config.latents_mean, config.latents_std)
+        )
+        return (z - mean) / std
+
+
+@dataclass(frozen=True)
+class _Batch:
+    """How many videos a call makes, and which item of its lists each one takes."""
+
+    num: int
+    repeats: int
+
+    @classmethod
+    def of(
+        cls, lists: dict[str, int], noises: dict[str, int], *, num: int | None, repeats: int
+    ) -> "_Batch":
+        """From the lengths of the arguments that have an item for each prompt, or for each video.
+
+        Raises:
+            ConfigError: if they do not fit together.
+        """
+        for key, value in (("num_videos", num), ("num_videos_per_prompt", repeats)):
+            if value is not None and value < 1:
+                raise ConfigError(f"{key}: must be at least 1, got {value}")
+        if num is None:
+            # Several classes beside beginnings may also be those that the beginnings have.
+            longest = lists["first"] if lists["first"] > 1 else max(lists.values())
+            num = longest * repeats if longest > 1 else max(*noises.values(), repeats)
+        for key, length in noises.items():
+            if length and length != num:
+                raise ConfigError(f"{key}: has {length} items for {num} videos; give one for each")
+        return cls(num, repeats)
+
+    def items(self, values: Sequence[str]) -> list[str] | None:
+        """The value of each video, if there is exactly one for each prompt."""
+        if len(values) * self.repeats != self.num:
+            return None
+        return [value for value in values for _ in range(self.repeats)]
+
+
+def _given(first: Any, image: Any, video: Any, *, group: int, from_end: bool) -> list[Given]:
+    """The beginnings of a call; none if it starts from noise."""
+    stated = [value for value in (first, image, video) if value is not None]
+    if len(stated) > 1:
+        raise ConfigError("first, image and video: each names what to continue; give only one")
+    if first is not None:
+        found = given_first(first, group=group, from_end=from_end)
+    elif image is not None:
+        found = given_images(image)
+    else:
+        found = [] if video is None else given_videos(video)
+    if stated and not found:
+        raise ConfigError("first: the list is empty; give at least one image or video")
+    return found
+
+
+def _seeds(
+    seed: int | None, generator: torch.Generator | Sequence[torch.Generator] | None
+) -> list[int]:
+    """One seed for all videos, or one for each."""
+    if seed is not None and generator is not None:
+        raise ConfigError("seed and generator: both choose the noise; give only one")
+    if seed is not None:
+        return [seed]
+    sources = list(generator) if isinstance(generator, Sequence) else [generator]
+    return [
+        int(torch.randint(2**31, (), generator=one, device="cpu" if one is None else one.device))
+        for one in sources or [None]
+    ]
+
+
+def _labels(
+    model: Sampleable,
+    asked: Sequence[str],
+    begun: Beginnings | None,
+    seeds: Sequence[int],
+    *,
+    each: Sequence[str] | None,
+    num: int,
+) -> Labels:
+    clips = () if asked else model.facts.class_clips
+    labels = Labels(seed=seeds[0], choices=class_choices(model, asked), clips=clips)
+    if each is not None:
+        return replace(labels, given=[model.classes.index(name) for name in each])
+    if begun is not None:
+        own = [(begun.class_of(i), begun.name(i)) for i in range(num)]
+        found = [continued_label(model, name, asked=asked, where=at) for name, at in own]
+        return replace(labels, given=found)
+    if len(seeds) > 1:
+        return replace(labels, given=[replace(labels, seed=seed).of(0) for seed in seeds])
+    return labels
+
+
+@dataclass(frozen=True, kw_only=True)
+class _CalledGeneration(Generation):
+    """A generation with the caller's noise and callback."""
+
+    pipeline: PVPipeline
+    seeds: Sequence[int]
+    start: Tensor | None
+    """Noise of the first window."""
+    callback: Callback | None
+    shown: Sequence[str]
+    """Names of the tensors that the callback gets."""
+    kept: list[Tensor] | None
+    """Collects the latents, if they are the output."""
+
+    def latents(self, block: range, known: Tensor | None, window: int, *, done: Done) -> Tensor:
+        z = super().latents(block, known, window, done=done)
+        if self.kept is not None:
+            self.kept.append(z)
+        return z
+
+    def _noise(self, index: int, window: int) -> Tensor:
+        if self.start is not None and not window:
+            return self.start[index].float()
+        if len(self.seeds) == 1:
+            return super()._noise(index, window)
+        place = [window] if window else []
+        generator = seeding.torch_generator(self.seeds[index], "sample", 0, *place)
+        return torch.randn(self.shape, generator=generator)
+
+    def _velocity(self, x: Tensor, time: Tensor, label: Tensor | None) -> Tensor:
+        if self.pipeline.interrupt:
+            return torch.zeros_like(x)
+        return super()._velocity(x, time, label)
+
+    def _after_step(self, step: int, x: Tensor) -> None:
+        if self.callback is None or self.pipeline.interrupt:
+            return
+        shift = shift_of(self.shape, base=self.sampler.time_shift)
+        time = torch.tensor(1000 * grid(self.sampler.steps, shift=shift)[step - 1][0])
+        tensors = {name: x.clone() for name in self.shown}
+        changed = self.callback(self.pipeline, step - 1, time, tensors) or {}
+        x.copy_(changed.get("latents", x))
 
 
 class _ThroughVAE:
@@ -217,17 +452,6 @@ class _ThroughVAE:
 
 def _unheard(_share: float) -> None:
     """The progress bar counts videos, not steps."""
-
-
-def _frames(first: Image.Image | Sequence[Image.Image] | Frames) -> Frames:
-    """Images or an array as frames (T, H, W, 3)."""
-    if not isinstance(first, np.ndarray):
-        images = [first] if isinstance(first, Image.Image) else first
-        first = np.array([np.asarray(image.convert("RGB")) for image in images])
-    clip = first[None] if first.ndim == 3 else first
-    if clip.dtype != np.uint8 or clip.ndim != 4 or clip.shape[3] != 3 or not clip.size:
-        raise ConfigError(f"first: must be uint8 (T, H, W, 3), got {first.dtype} {first.shape}")
-    return clip
 
 
 def _as(output_type: str, videos: Frames) -> Any:

@@ -62,6 +62,10 @@ class BoxedLatte:
     """What its training had, for the sampler to have too."""
     continues: bool = False
     """Whether it learned only to continue a video from its first frames (``history: 1``)."""
+    history_groups: tuple[Count, ...] | None = None
+    """With ``data_std``, facts that its own file lacks. They stand here because changing that file
+    would make its users' samples out of date."""
+    data_std: tuple[float, ...] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -199,9 +203,11 @@ def latte_facts(folder: Path) -> GeneratorFacts:
         ConfigError: if they cannot be read.
     """
     plain = read_object(folder / LATTE)
-    if "history" not in plain and (about := listed_latte(folder)) is not None:
-        # Earlier releases kept these two in the manifest alone.
-        plain |= {"history": float(about.continues), "sampler": {"time_shift": about.time_shift}}
+    if "data_std" not in plain and (about := listed_latte(folder)) is not None:
+        plain |= {"history_groups": about.history_groups, "data_std": about.data_std}
+        if "history" not in plain:  # these releases did not weight channels
+            plain |= {"history": float(about.continues), "data_std": plain.get("std")}
+            plain |= {"sampler": {"time_shift": about.time_shift}}
     return codec.decode(GeneratorFacts, plain, f"{folder.name}/{LATTE}")
 
 

@@ -88,6 +88,7 @@ def generator_facts(source: Path) -> GeneratorFacts:
         **vars(latent_record(folder).latents),
         denoiser=denoiser_config(folder),
         history=plain.get("history") or 0.0,
+        history_groups=tuple(sorted(set(plain.get("history_groups") or ()))) or None,
         null_label=plain.get("label_dropout") != 0,
         sampler=plain.get("sampler") or {},
     )

@@ -4,6 +4,7 @@ Runs of earlier releases have no such file. Theirs are looked up in the folder o
 as that still holds the ones that they were trained on.
 """
 
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -68,8 +69,21 @@ def latent_record(run: Path) -> LatentRecord:
         )
     load_run_plugins(run, plain)
     if path.is_file():
-        return codec.decode(LatentRecord, formats.check(read_object(path), path), str(path))
+        record = codec.decode(LatentRecord, formats.check(read_object(path), path), str(path))
+        return record if record.latents.data_std else _completed(record, run, plain)
     return _looked_up(run, _scale(run, plain[LATENTS]))
+
+
+def _completed(record: LatentRecord, run: Path, plain: dict[str, Any]) -> LatentRecord:
+    """A record of pvvae 0.3.0 with the measured deviations and class sizes, if they are known."""
+    known = record.latents
+    if not plain.get("channel_weighting"):
+        known = replace(known, data_std=known.std)
+    with suppress(ConfigError):
+        found = latents_of(_scale(run, plain[LATENTS]))
+        if (found.mean, found.classes) == (known.mean, known.classes):
+            known = replace(known, data_std=found.std, class_clips=found.class_clips)
+    return replace(record, latents=known)
 
 
 def scale_of(run: Path) -> LatentScale:

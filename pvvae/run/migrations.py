@@ -22,6 +22,8 @@ def _is_first_release(stored: Mapping[str, Any]) -> bool:
 
 def migrated_settings(folder: Path, stored: Mapping[str, Any]) -> dict[str, Any]:
     """The values, by path, under which this release trains a run as it was begun."""
+    if stored.get("stage") == "generate" and "class_shares" not in stored:  # before 0.4.0
+        return _equivalents(stored)
     if not _is_first_release(stored):
         recorded = read_provenance(folder).get(MIGRATED)
         return recorded if isinstance(recorded, dict) else {}
@@ -41,6 +43,8 @@ def _equivalents(plain: Mapping[str, Any]) -> dict[str, Any]:
         found["objective.drop"] = "slot"
     if value_at(plain, "backbone.name") == "cnn":
         found["backbone.single_frame_taps"] = "all"
+    if plain.get("stage") == "generate":
+        found["class_shares"] = "equal"
     return found
 
 

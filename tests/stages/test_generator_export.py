@@ -60,7 +60,7 @@ def test_the_pipeline_continues_saves_and_loads_as_diffusers_does():
     expected = sample("--first", "in.mp4", "--frames", 13, "--classes", "green")
     export("pipeline")
     DiffusionPipeline.from_pretrained("pipeline").save_pretrained("saved")
-    options = {"num_frames": 13, "num_inference_steps": 2, "output_type": "uint8"}
+    options = {"num_frames": 13, "seed": 0, "num_inference_steps": 2, "output_type": "uint8"}
     for source, first in (("saved", "in.mp4"), ("runs/latte", read_video("in.mp4"))):
         made = PVPipeline.from_pretrained(source)("green", first=first, **options)
         assert np.array_equal(made.frames, expected)

@@ -91,7 +91,9 @@ def test_another_decoder_of_the_same_encoder_is_welcome(runs, shards, tmp_path):
 
 def test_a_class_without_clips_is_neither_drawn_nor_accepted(runs):
     found = open_generator(runs / "latte")
-    facts = dataclasses.replace(found.facts, classes=("ant", "bee", "cat"), empty_classes=("bee",))
+    facts = dataclasses.replace(
+        found.facts, classes=("ant", "bee", "cat"), empty_classes=("bee",), class_clips=()
+    )
     generator = dataclasses.replace(found, facts=facts)
     assert class_choices(generator, ()) == [0, 2]
     assert class_choices(generator, ("cat",)) == [2]

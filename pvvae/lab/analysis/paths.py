@@ -37,7 +37,8 @@ def sampled_paths(
     Noise and class are those that stage generate draws for these numbers and this seed.
     """
     device = distributed.device()
-    labels = Labels(seed=seed, choices=scale.learned if denoiser.num_classes else ())
+    choices = scale.learned if denoiser.num_classes else ()
+    labels = Labels(seed=seed, choices=choices, clips=scale.class_clips)
     rows = []
     with progress("paths", num) as bar:
         for first in range(0, num, BATCH):

@@ -73,3 +73,16 @@ def test_a_window_must_take_over_some_and_make_some(known):
         ConfigError, match=r"known: videos of 3 groups of frames can continue 1 to 2 of them, got"
     ):
         check_window(known, groups=3)
+
+
+def test_the_error_of_the_vae_does_not_add_up_over_the_windows():
+    class Brightening(Last):
+        def decode(self, z: Tensor) -> Tensor:
+            return super().decode(z) + 0.02
+
+    def still(known: Tensor, window: int) -> Tensor:
+        return known[:, :, -1:].expand(-1, -1, GROUPS, -1, -1)
+
+    first = torch.zeros(1, 1, 1, 1, 1)
+    video = roll_out(Brightening(), Halved(), still, frames=101, known=2, first=first)
+    assert video.max() == pytest.approx(0.02)
