@@ -1,7 +1,8 @@
 """Plans of the stages that encode clips and sample videos, from their configs."""
 
-from dataclasses import replace
-from math import ceil, prod
+from collections.abc import Mapping
+from dataclasses import fields, replace
+from math import ceil, inf, prod
 from pathlib import Path
 from typing import Any
 
@@ -9,12 +10,12 @@ from arch.interface import Backbone, DenoiserConfig, PeerConfig
 from pvvae import config as codec
 from pvvae.addresses import is_remote
 from pvvae.data.clip_shape import latent_grid
-from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.latte_latents import latte_scale, latte_vae
 from pvvae.denoiser.rollout import check_window, frames_of
 from pvvae.errors import ConfigError
-from pvvae.planning.denoiser_rehearsal import PAPER_GRID
+from pvvae.planning.denoiser_rehearsal import PAPER_GRID, latent_bucket
 from pvvae.planning.encoding_and_sampling import (
     ItemPlan,
     Part,
@@ -33,27 +34,34 @@ from stages import extract_latents, generate, program
 
 MOMENTS, HALF = 2, 2
 """A mean and a log-variance are kept of each latent element, both as float16."""
+Earlier = Mapping[Path, Any]
+"""What a pipeline makes before a stage, by absolute folder: the config of a run, or the expected
+number of prepared clips."""
+Grid = tuple[int, int, int]
 
 
-def planned_items(config: object, path: Path, machines: Machines) -> ItemPlan | None:
+def planned_items(
+    config: object, path: Path, machines: Machines, earlier: Earlier | None = None
+) -> ItemPlan | None:
     """The plan of a stage that encodes clips or samples videos; None of any other.
 
     Args:
         config: of the stage.
         path: of its file; of runs that are not there yet, the configs beside it are read.
         machines: that work.
+        earlier: what is known of runs that are not there yet, in place of those configs.
 
     Raises:
         ConfigError: if neither a run nor a config beside this one says what the networks are.
     """
     if isinstance(config, extract_latents.Config):
-        return _encoded(config, path, machines)
+        return _encoded(config, path, machines, earlier or {})
     if isinstance(config, generate.Config):
-        return _sampled(config, path, machines)
+        return _sampled(config, path, machines, earlier or {})
     return None
 
 
-def clip_encoder(config: object, path: Path) -> Backbone | None:
+def clip_encoder(config: object, path: Path, earlier: Earlier | None = None) -> Backbone | None:
     """The VAE's network, on the meta device, where a denoiser has its clips encoded on the way.
 
     None where it has not, or if neither a run nor a config beside ``path`` says what the VAE is.
@@ -64,27 +72,52 @@ def clip_encoder(config: object, path: Path) -> Backbone | None:
     if not isinstance(config, DenoiserTrainingConfig) or isinstance(config.latents, str):
         return None
     try:
-        return _backbone(config.latents.vae, path)
+        return _backbone(config.latents.vae, path, earlier or {})
     except ConfigError:
         if isinstance(config.latents.vae, PeerConfig):
             raise
         return None
 
 
-def _encoded(config: extract_latents.Config, path: Path, machines: Machines) -> ItemPlan:
-    network = _backbone(config.vae, path)
+def coming_latents(
+    config: DenoiserTrainingConfig, path: Path, earlier: Earlier
+) -> tuple[DenoiserTrainingConfig, Grid | None]:
+    """A denoiser's config fitted to the latents that earlier runs will make, and their (t, h, w).
+
+    The config as it is, and None, if no earlier run makes them.
+
+    Raises:
+        ConfigError: if their VAE is not known.
+    """
+    if isinstance(config.latents, str):
+        making = earlier.get(Path(config.latents).absolute())
+        if not isinstance(making, extract_latents.Config):
+            return config, None
+        network = _backbone(making.vae, path, earlier)
+        grid = making.grid(network)
+    elif (encoder := clip_encoder(config, path, earlier)) is not None:
+        network, grid = encoder, config.latents.latent_shape(encoder)[1:]
+    else:
+        return config, None
+    shape: dict[str, Any] = {"latent_channels": network.latent_channels, "groups": grid[0]}
+    keys = {field.name for field in fields(config.denoiser)} & shape.keys()
+    denoiser = replace(config.denoiser, **{key: shape[key] for key in keys})
+    return replace(config, denoiser=denoiser), grid
+
+
+def _encoded(
+    config: extract_latents.Config, path: Path, machines: Machines, earlier: Earlier
+) -> ItemPlan:
+    network = _backbone(config.vae, path, earlier)
     clip = config.frames, config.height, config.width
     stored = [folder for folder in (config.train, config.held_out) if folder is not None]
-    there = [is_remote(folder) or Path(folder).is_dir() for folder in stored]
-    numbers = [
-        len(ShardIndex.open(folder)) if here else 0
-        for folder, here in zip(stored, there, strict=True)
-    ]
+    numbers = [min(_clips_in(folder, earlier), config.num or inf) for folder in stored]
+    copies = config.crops or (1 if config.camera_motion else 1 + config.flips)
     cells = prod(config.grid(network))
     return ItemPlan(
         machines=machines,
         kind="clips",
-        count=numbers[0] * (1 + config.flips) + sum(numbers[1:]),
+        count=int(numbers[0] * copies + sum(numbers[1:])),
         batch=config.batch,
         parts={"encoder": encoding(network, clip, batch=config.batch)},
         disk_bytes=MOMENTS * HALF * network.latent_channels * cells,
@@ -93,11 +126,26 @@ def _encoded(config: extract_latents.Config, path: Path, machines: Machines) -> 
     )
 
 
-def _sampled(config: generate.Config, path: Path, machines: Machines) -> ItemPlan:
+def _clips_in(folder: str, earlier: Earlier) -> int:
+    """Clips that are there or expected; 0 if that is not known."""
+    expected = earlier.get(Path(folder).absolute())
+    if isinstance(expected, int) and not (Path(folder) / PACKED_INDEX).is_file():
+        return expected
+    return len(ShardIndex.open(folder)) if is_remote(folder) or Path(folder).is_dir() else 0
+
+
+def _sampled(config: generate.Config, path: Path, machines: Machines, earlier: Earlier) -> ItemPlan:
     latte = Path(config.latte)
-    trained = holds_denoiser(latte)
-    network = _backbone(config.vae or latte_vae(latte), path)
-    learned = latte_scale(latte).shape[1:] if trained else PAPER_GRID
+    trained, training = holds_denoiser(latte), earlier.get(latte.absolute())
+    if not trained and isinstance(training, DenoiserTrainingConfig):
+        training, coming = coming_latents(training, path, earlier)
+        bucket = latent_bucket(training, grid=coming)
+        learned = bucket.frames, bucket.height, bucket.width
+        vae = config.vae or _vae_of(training, earlier)
+    else:
+        training, vae = None, config.vae or latte_vae(latte)
+        learned = latte_scale(latte).shape[1:] if trained else PAPER_GRID
+    network = _backbone(vae, path, earlier)
     space, frames = network.stride.space, config.frames or frames_of(learned[0], network)
     height, width = config.height or learned[1] * space, config.width or learned[2] * space
     grid = latent_grid(network, clip=(frames, height, width))
@@ -105,6 +153,8 @@ def _sampled(config: generate.Config, path: Path, machines: Machines) -> ItemPla
         grid = (learned[0], *grid[1:])
     if trained:
         plain = {"denoiser": codec.encode(denoiser_config(latte))}
+    elif training is not None:
+        plain = {"denoiser": codec.encode(training.denoiser)}
     else:
         plain = _beside(config.latte, path, key="latte")
     denoiser = denoising(
@@ -153,13 +203,24 @@ def _rolled_out(
     return {"denoiser": replace(denoiser, flops=windows * denoiser.flops), "VAE": vae}
 
 
-def _backbone(vae: str | PeerConfig, path: Path) -> Backbone:
+def _vae_of(training: DenoiserTrainingConfig, earlier: Earlier) -> str | PeerConfig:
+    """The VAE that makes a denoiser's latents."""
+    if not isinstance(training.latents, str):
+        return training.latents.vae
+    folder = Path(training.latents)
+    making = earlier.get(folder.absolute()) or program.load(folder / "config.yaml", ())[1]
+    vae: str | PeerConfig = making.vae
+    return vae
+
+
+def _backbone(vae: str | PeerConfig, path: Path, earlier: Earlier) -> Backbone:
     """The VAE's network on the meta device."""
     if isinstance(vae, PeerConfig) or is_run(located(vae)) or is_published(located(vae)):
         with META:
             return fresh_vae(vae).backbone
-    plain = _beside(vae, path, key="vae")
-    _, config = program.decode(plain, path)
+    config = earlier.get(Path(vae).absolute())
+    if config is None:
+        _, config = program.decode(_beside(vae, path, key="vae"), path)
     with META:
         network: Backbone = config.backbone.build().eval().requires_grad_(False)
     return network

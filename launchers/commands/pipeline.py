@@ -3,6 +3,7 @@
 import argparse
 import sys
 from collections.abc import Mapping
+from contextlib import redirect_stdout
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -13,6 +14,7 @@ from pvvae.errors import ConfigError, one_line
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
+    from launchers.machines.job_costs import JobCost
     from launchers.machines.pipeline import Pipeline
 
 EXAMPLE = """\
@@ -24,7 +26,8 @@ examples:
 
 The file lists the commands under `commands:`. If one fails, the pipeline stops. Run it again to
 continue from there. key.path=value reaches every stage that has the key, and STAGE.key.path=value
-only that stage.
+only that stage. Before anything starts, its data, metric weights, disk and memory are checked, and
+a table shows what each job takes.
 
 The paper's pipelines, in configs/cnn and configs/vit, also take these:
   videos=DIR      anything that `pvvae data prepare` reads, or a prepared folder
@@ -35,8 +38,9 @@ The paper's pipelines, in configs/cnn and configs/vit, also take these:
   prepare.X=Y     option --X of `pvvae data prepare`, such as prepare.fps=10
 
 With --slurm, every command is a job that starts when the runs that it needs are finished. Set
-options of sbatch under `slurm:` in the file, or on the command line as slurm.option=value. Run the
-same command again to submit what is neither finished nor queued. `pvvae status` shows the progress.
+options of sbatch under `slurm:` in the file, or on the command line as slurm.option=value, and
+those of jobs without GPUs as slurm.cpu.option=value. Run the same command again to submit what is
+neither finished nor queued. `pvvae status` shows the progress.
 """
 
 
@@ -66,7 +70,12 @@ def add(commands: "Commands") -> None:
     )
     pipeline.add_argument("--slurm", action="store_true", help="submit every command as a job")
     pipeline.add_argument(
-        "--dry-run", action="store_true", help="print the scripts of --slurm; submit nothing"
+        "--dry-run",
+        action="store_true",
+        help="print problems, the table of jobs and, with --slurm, the scripts; start nothing",
+    )
+    pipeline.add_argument(
+        "--no-check", action="store_true", help="start without checking data, disk and memory"
     )
     pipeline.add_argument(
         "--with-parent", action="store_true", help="end when the calling process does (for make)"
@@ -74,7 +83,7 @@ def add(commands: "Commands") -> None:
 
 
 def _pipeline(arguments: argparse.Namespace) -> int:
-    from launchers.machines.pipeline import run_pipeline
+    from launchers.machines.pipeline import read_pipeline, run_pipeline
     from pvvae.config import read_yaml
     from pvvae.run.process_lifetime import end_with_parent
 
@@ -83,7 +92,9 @@ def _pipeline(arguments: argparse.Namespace) -> int:
     if arguments.slurm:
         return _submit(arguments)
     if arguments.dry_run:
-        raise ConfigError("pipeline: --dry-run is for Slurm; add --slurm, or leave it out")
+        _begin(arguments, read_pipeline(arguments.file, arguments.overrides))
+        arguments.made = ""
+        return 0
     if arguments.with_parent:
         end_with_parent()
     plain = read_yaml(arguments.file)
@@ -91,10 +102,38 @@ def _pipeline(arguments: argparse.Namespace) -> int:
     return run_pipeline(arguments.file, arguments.overrides, before=partial(_begin, arguments))
 
 
-def _begin(arguments: argparse.Namespace, pipeline: "Pipeline") -> None:
+def _begin(arguments: argparse.Namespace, pipeline: "Pipeline") -> "list[JobCost]":
+    """Print the table of jobs, and all problems.
+
+    Raises:
+        ConfigError: if a job would fail, unless this is a dry run.
+    """
     arguments.result, arguments.folder = pipeline.result, pipeline.folder
     for note in pipeline.notes:
         print(f"pvvae: {one_line(note)}", file=sys.stderr)
+    if arguments.no_check:
+        if pipeline.problems and not arguments.dry_run:  # its commands are no more than a guess
+            raise ConfigError("; ".join(pipeline.problems))
+        return []
+    with redirect_stdout(sys.stderr):  # DeepSpeed prints as it is imported, and checks may too
+        from launchers.machines.job_costs import job_costs, place_of
+        from launchers.machines.job_problems import problems_of
+        from launchers.machines.job_table import job_table
+
+        place = place_of(pipeline, slurm=arguments.slurm, dry_run=arguments.dry_run)
+        jobs = job_costs(pipeline, place)
+        problems = problems_of(pipeline, jobs, place, fetch=not arguments.dry_run)
+    certain = [] if arguments.dry_run else [one.text for one in problems if one.is_certain]
+    if len(certain) == 1:
+        raise ConfigError(certain[0])
+    if not certain:
+        is_script = arguments.slurm and arguments.dry_run
+        print(*job_table(jobs, place), sep="\n", file=sys.stderr if is_script else None, flush=True)
+    for problem in problems:
+        print(f"{'problem' if problem.is_certain else 'warning'}: {problem.text}", file=sys.stderr)
+    if certain:
+        raise ConfigError(f"nothing was started, because of the {len(certain)} problems above")
+    return jobs
 
 
 def _check_overrides(arguments: argparse.Namespace, plain: Mapping[str, Any]) -> None:
@@ -112,10 +151,18 @@ def _check_overrides(arguments: argparse.Namespace, plain: Mapping[str, Any]) ->
 def _submit(arguments: argparse.Namespace) -> int:
     from launchers.machines import slurm
     from launchers.machines.pipeline import read_pipeline
+    from launchers.machines.queue import need_sbatch
 
     pipeline = read_pipeline(arguments.file, arguments.overrides)
-    _begin(arguments, pipeline)
-    jobs = slurm.plan(pipeline)
+    if not arguments.dry_run and not pipeline.problems:
+        need_sbatch()
+    slurm.check(pipeline)
+    costs = list(enumerate(_begin(arguments, pipeline)))
+    jobs = slurm.plan(
+        pipeline,
+        hours={k: job.cost.hours for k, job in costs if job.gpus and job.cost.hours is not None},
+        preparations={k: job.preparation for k, job in costs if job.preparation is not None},
+    )
     if arguments.dry_run:
         print("\n".join(slurm.script(jobs, pipeline)))
         arguments.made = ""  # a script, and nothing else

@@ -81,7 +81,7 @@ def run_pipeline(
     overrides: Sequence[str] = (),
     *,
     give: Give = give_status,
-    before: Callable[[Pipeline], None] = lambda pipeline: None,
+    before: Callable[[Pipeline], object] = lambda pipeline: None,
 ) -> int:
     """Give all commands of the file; the first failing status, or 0.
 

@@ -59,15 +59,30 @@ def queued_jobs() -> dict[str, Queued]:
     return {job: Queued(state, reason) for job, state, reason in parts}
 
 
-def submitted(command: Sequence[str]) -> str:
+def submitted(command: Sequence[str], *, with_gpu: Sequence[str] = ()) -> str:
     """Give a command of sbatch; the job's id.
+
+    Args:
+        command: in words.
+        with_gpu: options that ask for a GPU, for a second try if a job without one is refused.
 
     Raises:
         ConfigError: if Slurm refuses the job.
     """
     # A login node mostly has no GPU, and what was chosen there would go to the job's nodes.
     environment = {name: value for name, value in os.environ.items() if name != CHOSEN}
-    return told(command, environment).strip().split(";")[0]
+    try:
+        answer = told(command, environment)
+    except ConfigError as error:
+        if not with_gpu:
+            raise
+        answer = told([command[0], *with_gpu, *command[1:]], environment)
+        print(
+            f"pvvae: a job without GPUs was refused ({error}), so it takes one; "
+            "slurm.cpu.partition=NAME sends such jobs elsewhere",
+            file=sys.stderr,
+        )
+    return answer.strip().split(";")[0]
 
 
 def told(command: Sequence[str], environment: Mapping[str, str] | None = None) -> str:

@@ -11,7 +11,9 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
+from launchers.machines import resources
 from launchers.machines.nodes import check_nodes, cores_option
 from launchers.machines.queue import JOBS, need_sbatch, queued_jobs, read_jobs, submitted
 from launchers.machines.slurm import (
@@ -87,7 +89,8 @@ def submit(asked: StudyRequest) -> None:
             continue
         write_text(array.path, "".join(f"{line}\n" for line in array.lines))
         after = [job for stage in array.after for job in jobs.get(stage, [])]
-        job = submitted(_sbatch(asked, array, after))
+        with_gpu = resources.one_gpu_instead(asked.study.slurm, _options(asked, array)[0])
+        job = submitted(_sbatch(asked, array, after), with_gpu=with_gpu)
         jobs.setdefault(array.stage, []).append(job)
         for number, task in enumerate(array.tasks):
             facts = {"stage": task.stage, "steps": task.plain.get("steps")}
@@ -96,7 +99,8 @@ def submit(asked: StudyRequest) -> None:
         write_json(path, list(records.values()))
         print(f"{array.stage}: job {job}, {counted(len(array.tasks), 'task')}", flush=True)
     everything = [job for ids in jobs.values() for job in ids]
-    print(f"{REPORT}: job {submitted(_report(asked, everything))}", flush=True)
+    with_gpu = resources.one_gpu_instead(asked.study.slurm, resources.for_cpus(asked.study.slurm))
+    print(f"{REPORT}: job {submitted(_report(asked, everything), with_gpu=with_gpu)}", flush=True)
 
 
 def script(asked: StudyRequest) -> Iterator[str]:
@@ -155,22 +159,30 @@ def _in_order(needs: Mapping[str, set[str]]) -> list[str]:
     return order
 
 
+def _options(asked: StudyRequest, array: Array) -> tuple[dict[str, Any], int | None]:
+    """What the tasks of an array use of the study's options, and their processes on a node."""
+    slurm = {key: value for key, value in asked.study.slurm.items() if key != "at_once"}
+    if array.command:
+        return resources.for_command(slurm, asked.command(array.tasks[0]).words), None
+    largest = max(array.tasks, key=lambda task: task.plain.get("sequence_parallel", 1))
+    return resources.for_stage(slurm, largest.plain, processes=None)
+
+
 def _sbatch(asked: StudyRequest, array: Array, after: Sequence[str]) -> list[str]:
-    slurm = dict(asked.study.slurm)
-    at_once = slurm.pop("at_once", AT_ONCE)
+    at_once = asked.study.slurm.get("at_once", AT_ONCE)
     if not isinstance(at_once, int) or at_once < 1:
         raise ConfigError(f"slurm.at_once: must be 1 or more, got {at_once}")
-    name = f"{asked.folder.name}/{array.stage}"
-    log = log_path(asked.folder, array.stage, array="%A", task="%a")
+    slurm, processes = _options(asked, array)
+    variables = [f"PVVAE_PROCESSES={processes}"] if processes else []
     return sbatch_command(
-        [*(["--nodes=1"] if array.command else []), str(SCRIPT), "--tasks", str(array.path)],
-        name=name,
-        log=log,
-        restart=restart_options(slurm),
+        [str(SCRIPT), "--tasks", str(array.path)],
+        name=f"{asked.folder.name}/{array.stage}",
+        log=log_path(asked.folder, array.stage, array="%A", task="%a"),
+        restart=restart_options(slurm, variables=variables),
         resources=[
             f"--array=0-{len(array.tasks) - 1}%{at_once}",
             *options(slurm),
-            *cores_option((task.plain for task in array.tasks), slurm, None),
+            *cores_option((task.plain for task in array.tasks), slurm, processes),
         ],
         after=after,
         when="afterany",
@@ -178,14 +190,13 @@ def _sbatch(asked: StudyRequest, array: Array, after: Sequence[str]) -> list[str
 
 
 def _report(asked: StudyRequest, after: Sequence[str]) -> list[str]:
-    command = shlex.join(asked.asking(asked.seeds, "--report").line)
+    command = asked.asking(asked.seeds, "--report")
     slurm = {key: value for key, value in asked.study.slurm.items() if key != "at_once"}
-    log = (asked.folder / JOBS).parent / f"{REPORT}-%j.log"
     return sbatch_command(
-        ["--nodes=1", f"--wrap={command}"],
+        [f"--wrap={shlex.join(command.line)}"],
         name=f"{asked.folder.name}/{REPORT}",
-        log=log,
-        resources=options(slurm),
+        log=(asked.folder / JOBS).parent / f"{REPORT}-%j.log",
+        resources=options(resources.for_command(slurm, command.words)),
         after=after,
         when="afterany",
     )

@@ -90,8 +90,13 @@ class DenoiserRehearsal:
         encoder.encode(torch.empty(batch, 3, clip.frames, clip.height, clip.width, device=META))
 
 
-def latent_bucket(config: DenoiserTrainingConfig, *, encoder: Backbone | None = None) -> Bucket:
-    """The one shape of a denoiser's batch: of its latents, or the paper's if those are not there.
+def latent_bucket(
+    config: DenoiserTrainingConfig,
+    *,
+    encoder: Backbone | None = None,
+    grid: tuple[int, int, int] | None = None,
+) -> Bucket:
+    """The one shape of a denoiser's batch: ``grid``, else that of its latents, else the paper's.
 
     Clips that are encoded on the way have the shape that ``encoder`` gives them, if it is known.
 
@@ -102,7 +107,7 @@ def latent_bucket(config: DenoiserTrainingConfig, *, encoder: Backbone | None = 
         raise ConfigError(
             f"batch: {config.batch} latents cannot be shared evenly by {config.slots} slots"
         )
-    t, h, w = _grid(config.latents, encoder)
+    t, h, w = grid or _grid(config.latents, encoder)
     return Bucket(frames=t, height=h, width=w, batch=config.batch // config.slots)
 
 

@@ -235,6 +235,18 @@ def make_plan(stage: Stage, machines: Machines) -> Plan:
     )
 
 
+def configured_memory(stage: Stage, *, processes: int) -> tuple[int, int]:
+    """Bytes that a process needs on its device and beside it, with the config's own options."""
+    (_, main), *_ = stage.engines.values()
+    held, work = _states(stage, main.zero_stage, processes).values(), stage.rehearsal
+    peak = max(
+        memory_of(functools.partial(work.phases, bucket), work.networks).peak
+        for bucket in stage.buckets
+    )
+    helper = 0 if stage.helper is None else FP32 * stage.helper.total
+    return helper + sum(each.total for each in held) + peak, sum(each.host for each in held)
+
+
 def _states(stage: Stage, zero: int, processes: int) -> dict[str, States]:
     """The first engine at ``zero``, the others as they are configured."""
     found: dict[str, States] = {}

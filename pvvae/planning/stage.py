@@ -75,7 +75,12 @@ class Stage:
 
 
 def stage_of(
-    config: object, *, freeze_encoder: bool, processes: int, encoder: Backbone | None = None
+    config: object,
+    *,
+    freeze_encoder: bool,
+    processes: int,
+    encoder: Backbone | None = None,
+    grid: tuple[int, int, int] | None = None,
 ) -> Stage:
     """The stage of a config.
 
@@ -85,6 +90,7 @@ def stage_of(
         processes: that share the work.
         encoder: the VAE's network on the meta device, for a denoiser that has clips encoded on the
             way; without it that work counts nothing.
+        grid: (t, h, w) of a denoiser's latents, where they are yet to be made; None is the paper's.
 
     Raises:
         ConfigError: for a stage that trains nothing, or more processes than a step has clips.
@@ -93,7 +99,7 @@ def stage_of(
     if isinstance(config, VAETrainingConfig):
         return _vae_stage(config, freeze_encoder=freeze_encoder)
     if isinstance(config, DenoiserTrainingConfig):
-        return _denoiser_stage(config, encoder)
+        return _denoiser_stage(config, encoder, grid)
     name = type(config).__module__.removeprefix("stages.")
     raise ConfigError(
         f"stage {name} trains nothing; name a config of image_pretrain, predictive, "
@@ -171,13 +177,15 @@ def _vae_stage(config: VAETrainingConfig, *, freeze_encoder: bool) -> Stage:
     )
 
 
-def _denoiser_stage(config: DenoiserTrainingConfig, encoder: Backbone | None) -> Stage:
+def _denoiser_stage(
+    config: DenoiserTrainingConfig, encoder: Backbone | None, grid: tuple[int, int, int] | None
+) -> Stage:
     rehearsal = DenoiserRehearsal.of(config, encoder=encoder)
     clips = config.latents if isinstance(config.latents, OnlineConfig) else None
     return Stage(
         rehearsal=rehearsal,
         rehearsals=_levels(config, rehearsal.denoiser, freeze_encoder=False, encoder=encoder),
-        buckets=(latent_bucket(config, encoder=encoder),),
+        buckets=(latent_bucket(config, encoder=encoder, grid=grid),),
         image_ratio=0.0,
         slots=config.slots,
         team=config.sequence_parallel,

@@ -1,12 +1,17 @@
-"""A real Slurm on this machine: munge, a controller and two nodes, in a folder of its own."""
+"""A real Slurm on this machine: munge, a controller and two nodes, in a folder of its own.
+
+By hand, ``python -m tests.launchers.slurm_cluster FOLDER`` keeps one running until Ctrl-C.
+"""
 
 import os
 import shutil
+import signal
 import socket
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import psutil
@@ -46,15 +51,15 @@ SlurmdTimeout=5
 KillWait=5
 MinJobAge=600
 SchedulerParameters=sched_interval=1,bf_interval=1,batch_sched_delay=0,sched_min_interval=0
-NodeName=n[1-2] NodeHostname={host} NodeAddr=127.0.0.1 Port=[{ports[1]}-{ports[2]}] CPUs=1
+NodeName=n[1-2] NodeHostname={host} NodeAddr=127.0.0.1 Port=[{ports[1]}-{ports[2]}] CPUs={cpus}
 PartitionName=all Nodes=ALL Default=YES MaxTime=INFINITE State=UP
 """
 
 
 class Cluster:
-    """Two nodes with one processor each."""
+    """Two nodes, by default with one processor each."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, *, cpus: int = 1) -> None:
         """Write the settings; nothing runs yet."""
         self.folder = folder
         self.settings = folder / "slurm.conf"
@@ -62,7 +67,7 @@ class Cluster:
         host = socket.gethostname().partition(".")[0]
         ports = _free_ports()
         (folder / "state").mkdir()
-        self.settings.write_text(SETTINGS.format(host=host, folder=folder, ports=ports))
+        self.settings.write_text(SETTINGS.format(host=host, folder=folder, ports=ports, cpus=cpus))
 
     def start(self) -> None:
         """Bring everything up."""
@@ -91,6 +96,14 @@ class Cluster:
                 if parent is not None and parent.name().startswith("slurmstepd"):
                     parent.kill()
                 process.kill()
+
+    def kill_job(self, job: str) -> None:
+        """SIGKILL for all processes of a job, its batch script too; Slurm's daemons live on."""
+        for process in self._processes():
+            is_own = process.info["environ"].get("SLURM_JOB_ID") == job
+            with suppress(psutil.NoSuchProcess):
+                if is_own and not process.name().startswith("slurmstepd"):
+                    process.kill()
 
     def stop(self) -> None:
         """End all jobs, then all daemons, whatever state they are in."""
@@ -170,19 +183,21 @@ class Cluster:
         ]
 
 
-def until(done: Callable[[], bool], what: str, *, more: Callable[[], str] = str) -> None:
-    """Look until it is so."""
-    deadline = time.monotonic() + PATIENCE
+def until(
+    done: Callable[[], bool], what: str, *, more: Callable[[], str] = str, times: int = 1
+) -> None:
+    """Look until it is so; ``times`` as long as for one job."""
+    deadline = time.monotonic() + times * PATIENCE
     while not done():
         assert time.monotonic() < deadline, f"waited in vain for {what} {more()}"
         time.sleep(0.2)
 
 
 @contextmanager
-def running_cluster(folder: Path) -> Iterator[Cluster]:
+def running_cluster(folder: Path, *, cpus: int = 1) -> Iterator[Cluster]:
     """A cluster that is gone afterwards; skips where it cannot be had."""
     _install()
-    cluster = Cluster(folder)
+    cluster = Cluster(folder, cpus=cpus)
     with ExitStack() as stack:
         stack.callback(cluster.stop)
         cluster.start()
@@ -235,3 +250,11 @@ def _free_ports() -> tuple[int, int, int]:
                 continue
             return controller, first, first + 1
     raise AssertionError("no two free ports")
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    (place := Path(sys.argv[1]).absolute()).mkdir(parents=True)
+    with suppress(KeyboardInterrupt), running_cluster(place, cpus=2) as running:
+        print(f"export SLURM_CONF={running.settings}", flush=True)
+        signal.pause()

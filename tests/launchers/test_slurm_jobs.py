@@ -10,6 +10,7 @@ import yaml
 from launchers import cli
 from launchers.machines.nodes import SWITCH
 from launchers.machines.queue import job_of, read_jobs
+from tests.launchers.recipe.conftest import write_videos
 from tests.launchers.slurm_cluster import Cluster, until
 from tests.processes import ROOT
 from tests.stages.short import overrides, run_stage
@@ -244,3 +245,32 @@ def test_two_jobs_of_one_run_do_not_write_it_together(
     assert cluster.job(other)["ExitCode"] == "2:0"
     cluster.tell("scancel", one)
     cluster.wait(one, "CANCELLED")
+
+
+@pytest.mark.usefixtures("trusted")
+def test_a_tiny_pipeline_takes_videos_to_a_page_although_a_job_is_killed(
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    videos, runs = 'Bob\'s "best" videos, 100%j', Path('my "runs", 50%j\'s')
+    write_videos(videos, count=4, frames=34)
+    words = [f"videos={videos}", f"folder={runs}", "size=tiny", "slurm.cpus-per-task=1"]
+    words += ["steps=2", "num=2", "held_out.clips=1", "sampler.steps=1", "controls=false"]
+    assert cli.main(["pipeline", str(CONFIGS / "cnn/pipeline.yaml"), *words, "--slurm"]) == 0
+
+    def jobs() -> dict[str, str]:
+        return {r.get("stage", ""): r["job"] for r in read_jobs(runs / "slurm/jobs.json")}
+
+    def logs() -> str:
+        return "".join(f"{log}:\n{log.read_text()}" for log in sorted(runs.glob("slurm/*.log")))
+
+    killed = jobs()["predictive"]
+    until(lambda: job_of(runs / "predictive") == killed, "predictive training", more=logs, times=4)
+    cluster.kill_job(killed)
+    until(lambda: not cluster.tell("squeue", "--noheader"), "all jobs to end", more=logs, times=12)
+
+    assert (runs / "report/index.html").is_file(), logs()
+    assert f"job {killed} was killed" in logs()
+    assert {cluster.job(job)["JobState"] for job in jobs().values()} == {"COMPLETED"}
+    assert len(list(runs.glob("slurm/01_data_prepare-*_[12].log"))) == 2
+    assert len(list(runs.glob("*/finished.json"))) == 8

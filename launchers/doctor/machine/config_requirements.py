@@ -18,8 +18,9 @@ from pvvae.engine import check_precision
 from pvvae.errors import ConfigError
 from pvvae.evaluation.stage import EvaluationConfig
 from pvvae.metrics.weight_catalog import I3D_KINETICS, LPIPS_ALEX, LPIPS_VGG
-from pvvae.planning.plan import Machines, Plan, make_plan
-from pvvae.planning.stage import stage_of
+from pvvae.planning.cost import training_cost
+from pvvae.planning.plan import Machines
+from pvvae.pretrained.encoded_clips import EncodedClips
 from pvvae.run.run import RunConfig
 from pvvae.training.monitoring.flops import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
@@ -75,20 +76,17 @@ def with_plan(
         device=known or DEVICES["h800"],
         fraction=fraction,
     )
-    stage = stage_of(
-        config, freeze_encoder=freeze_encoder, processes=machines.processes, encoder=encoder
+    cost = training_cost(
+        config, machines, freeze_encoder=freeze_encoder, timed=known is not None, encoder=encoder
     )
-    level = next(iter(stage.engines.values()))[1].activation_checkpointing
-    rehearsals = {level: stage.rehearsals[level]}  # the config's alone: a third of the time
-    plan = make_plan(replace(stage, rehearsals=rehearsals), machines)
-    needed, host = plan.needed(plan.zero_stage, plan.level), _host(plan)
+    needed, host = cost.memory or 0, cost.host_memory
     on_gpu = torch.cuda.is_available()
     return replace(
         wanted,
         device_bytes=needed if on_gpu else None,
         host_bytes=processes * (host if on_gpu else needed + host),
-        disk_bytes=plan.checkpoint_bytes * plan.checkpoints,
-        hours=plan.hours if known else None,
+        disk_bytes=cost.disk,
+        hours=cost.hours,
     )
 
 
@@ -132,11 +130,11 @@ def _weights(config: RunConfig) -> tuple[str, ...]:
     """Names of the weights that the stage's numbers need."""
     found = []
     if isinstance(config, VAETrainingConfig) and config.objective.weight_lpips:
-        found.append(LPIPS_VGG.name)
+        found.append(LPIPS_ALEX.name if config.objective.lpips_net == "alex" else LPIPS_VGG.name)
     samples = isinstance(config, DenoiserTrainingConfig) and config.early.num > 0
     if samples or isinstance(config, EvaluationConfig):
         found.append(I3D_KINETICS.name)
-    if isinstance(config, EvaluationConfig):
+    if isinstance(config, EvaluationConfig) and isinstance(config, EncodedClips):
         found.append(LPIPS_ALEX.name)
     return tuple(found)
 
@@ -158,8 +156,3 @@ def _device() -> Device | None:
         return None
     name = torch.cuda.get_device_name().lower()
     return next((device for word, device in DEVICES.items() if word in name), None)
-
-
-def _host(plan: Plan) -> int:
-    """Bytes of the CPU's memory that a process keeps its optimizer in."""
-    return sum(each.host for each in plan.states[plan.zero_stage].values())

@@ -145,7 +145,7 @@ def test_two_runs_in_one_folder_are_refused(
     chain: Callable[..., Path], told: Callable[..., str], tmp_path: Path
 ) -> None:
     path = chain(f"run={tmp_path}/a", f"run={tmp_path}/./a steps=3")
-    assert told("pipeline", path, "--slurm", "--dry-run") == (
+    assert told("pipeline", path, "--slurm", "--dry-run", "--no-check") == (
         f"{path}: commands 1 and 2 write one run folder, {tmp_path}/./a; give one of them another "
         "run=..."
     )
@@ -155,11 +155,11 @@ def test_two_runs_in_one_folder_are_refused(
     ("words", "message"),
     [
         (["--slurm"], "--slurm: there is no sbatch here; give the command on a login node"),
-        (["--dry-run"], "pipeline: --dry-run is for Slurm; add --slurm"),
         (["slurm.nodes=2"], "pipeline: slurm.nodes=2 is for Slurm; add --slurm"),
         (["--slurm", "nodes=2"], "'nodes': no stage has this key; did you mean"),
         (["--slurm", "--dry-run", "slurm.time=24:00:00"], "slurm.time: YAML reads 24:00:00 as a"),
         (["--slurm", "--dry-run", "slurm.nodes=[1]"], "slurm.nodes: must be one value"),
+        (["--slurm", "--dry-run", "slurm.cpu=4"], "slurm.cpu: takes options of sbatch, as in"),
     ],
 )
 def test_what_cannot_be_submitted_gets_one_line(

@@ -1,0 +1,229 @@
+"""Everything that would stop a pipeline, found before it starts: data, weights, disk and memory."""
+
+import os
+import re
+import shutil
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from launchers import cli
+from launchers.doctor.machine.config_requirements import wanted_by
+from launchers.doctor.machine.file_system import nearest
+from launchers.doctor.machine.memory import MEMINFO, available
+from launchers.doctor.machine.wanted import Wanted
+from launchers.doctor.machine.weights import weights
+from launchers.machines.command import ConsoleCommand
+from launchers.machines.job_costs import JobCost, Place
+from launchers.machines.job_table import gib
+from launchers.machines.pipeline import Pipeline
+from pvvae.addresses import is_remote
+from pvvae.data.packing.forecast import in_units
+from pvvae.data.shards.index import ShardIndex
+from pvvae.errors import ConfigError, one_line
+from pvvae.metrics import weight_catalog
+from pvvae.metrics.released_weights import load
+from pvvae.pretrained.box import HUB, located
+from pvvae.run.data_seen import LATENTS, data_named
+from pvvae.run.folder import check_same_config, checkpoint_folders
+from pvvae.run.inputs import PASSING, inputs_named
+from pvvae.training.monitoring.flops import DEVICES, usable
+from pvvae.vae.config import VAETrainingConfig
+from stages import program
+
+CLIPS = ("clips", "real", "first", "nearest", "early.real")
+MADE = ("vae", "predictor", "latte", "teacher", "init", "samples", "latents.vae", "early.vae")
+"""Keys that name a folder which must be there, beside those of shards and latents."""
+
+
+@dataclass(frozen=True)
+class Problem:
+    """One line about what is wrong."""
+
+    text: str
+    is_certain: bool = True
+    """Whether a job would fail for sure; if not, the pipeline may start."""
+
+
+def problems_of(
+    pipeline: Pipeline, jobs: Sequence[JobCost], place: Place, *, fetch: bool
+) -> list[Problem]:
+    """All problems, each once; with ``fetch``, missing metric weights are downloaded."""
+    left = [job for job in jobs if not job.done]
+    found = [
+        *map(Problem, pipeline.problems),
+        *_inputs(pipeline, jobs),
+        *_weights(left, fetch=fetch),
+        *_disk(left),
+        *(problem for job in left for problem in _memory(job, place)),
+    ]
+    if place.device is None and pipeline.gpu in DEVICES and any(job.config for job in left):
+        lacking = "this size is made for GPUs, and there is none here; size=tiny suits CPUs"
+        found.append(Problem(lacking, is_certain=False))
+    return list(dict.fromkeys(replace(one, text=one_line(one.text)) for one in found))
+
+
+def _inputs(pipeline: Pipeline, jobs: Sequence[JobCost]) -> Iterator[Problem]:
+    """What an earlier command makes counts as present."""
+    coming: list[Path] = []
+    missing: dict[str, list[str]] = defaultdict(list)  # STAGE.KEY, by folder
+    for command, job in zip(pipeline.commands, jobs, strict=True):
+        if job.problem:
+            yield Problem(job.problem)
+        if (found := job.preparation) and found.problem:
+            is_said = any(str(found.source) in said for said in pipeline.problems)
+            if not is_said and not _is_coming(found.source, coming):
+                yield Problem(found.problem)
+        if job.config is not None:
+            try:
+                _check_stage(job, coming, missing)
+            except ConfigError as error:
+                named = str(error).startswith(f"{job.name}: ")
+                yield Problem(str(error) if named else f"{job.name}: {error}")
+        if isinstance(command, ConsoleCommand) and not job.done:
+            coming += _outputs(command)
+        elif not job.done:
+            coming.append(Path(job.name).resolve())
+    for name, users in missing.items():
+        is_run = users[0].endswith((*MADE, LATENTS))
+        remedy = "train it first" if is_run else "make it with `pvvae data prepare`"
+        keys = ", ".join(dict.fromkeys(users))
+        yield Problem(f"{name}: no such folder; {remedy}, or change {keys}")
+
+
+def _is_coming(path: Path, coming: Sequence[Path]) -> bool:
+    path = path.resolve()
+    return any(path.is_relative_to(out) or out.is_relative_to(path) for out in coming)
+
+
+def _outputs(command: ConsoleCommand) -> list[Path]:
+    """Where a command writes; any of its paths, if it does not say."""
+    given = vars(cli.parse(command.words))
+    named = [given["out"]] if given.get("out") else given.values()
+    return [Path(value).resolve() for value in named if isinstance(value, Path | str) and value]
+
+
+def _check_stage(job: JobCost, coming: Sequence[Path], missing: dict[str, list[str]]) -> None:
+    """Add the folders that a stage lacks to ``missing``, and check what it has.
+
+    Raises:
+        ConfigError: as the stage would.
+    """
+    config, plain = job.config, program.resolved(job.config)
+    check_same_config(Path(config.run), plain, config)
+    if job.done:
+        return
+    absent = set()
+    for key, name in _needed(config, plain).items():
+        if is_remote(name) or name.startswith(HUB):
+            continue
+        path = located(name)
+        if _is_coming(path, coming):
+            absent.add(key)
+        elif not path.exists():
+            absent.add(key)
+            missing[name].append(f"{plain['stage']}.{key}")
+    processes = job.nodes * job.processes
+    if not absent:
+        config.check(processes)
+    elif isinstance(config, VAETrainingConfig) and absent == {"init"}:
+        replace(config, init=None).check(processes)
+    else:
+        if isinstance(config, VAETrainingConfig):
+            config.check_shapes()
+        for key, name in data_named(plain).items():
+            if key not in (*absent, LATENTS) and not is_remote(name):
+                ShardIndex.open(name, cut=True)
+
+
+def _needed(config: Any, plain: dict[str, Any]) -> dict[str, str]:
+    """The inputs that a stage will open, by their keys."""
+    keys = {*CLIPS, *MADE, *data_named(plain)}
+    if not plain.get("early", {}).get("num"):
+        keys -= {"early.real", "early.vae"}
+    if checkpoint_folders(Path(config.run) / "checkpoints"):
+        keys -= set(PASSING)
+    return {key: name for key, name in inputs_named(plain).items() if key in keys}
+
+
+def _weights(jobs: Sequence[JobCost], *, fetch: bool) -> Iterator[Problem]:
+    """Compute nodes are often offline, so the weights are put into the cache from here."""
+    wanted = (wanted_by(job.config, processes=1) for job in jobs if job.config is not None)
+    names = {name for each in wanted for name in each.weights or ()}
+    if not fetch:
+        for finding in weights(Wanted(weights=tuple(names))):
+            if finding.right is False:
+                yield Problem(f"{finding.name}: {finding.found}; {finding.advice}")
+        return
+    for source in weight_catalog.ALL:
+        if source.name in names and isinstance(source, weight_catalog.WeightFile):
+            try:
+                load(source)
+            except ConfigError as error:
+                yield Problem(str(error))
+
+
+def _disk(jobs: Sequence[JobCost]) -> Iterator[Problem]:
+    """Room for all that the jobs write, on each file system."""
+    sharing: dict[int, list[tuple[Path, JobCost]]] = defaultdict(list)
+    for job in jobs:
+        if job.config is None and job.preparation is None:
+            continue
+        out = Path(job.name) if job.preparation is None else job.preparation.out
+        folder = nearest(out).absolute()
+        if not os.access(folder, os.W_OK) and not (job.preparation and folder == out.absolute()):
+            yield Problem(f"{folder}: cannot be written; start elsewhere, or name another folder")
+        sharing[folder.stat().st_dev].append((folder, job))
+    for writers in sharing.values():
+        folder, own = writers[0][0], [job for _, job in writers]
+        usage = shutil.disk_usage(folder)
+        most = sum(max((job.cost.disk or 0) - _written(job), 0) for job in own)
+        least = sum(max(job.cost.least_disk - _written(job), 0) for job in own)
+        if usage.total and most > usage.free:  # some file systems do not say how large they are
+            yield Problem(
+                f"{folder}: the pipeline writes up to {in_units(most)}, but only "
+                f"{in_units(usage.free)} are free; make room, or start on another disk",
+                is_certain=least > usage.free,
+            )
+
+
+def _written(job: JobCost) -> int:
+    """Bytes of the checkpoints that a run has already, which later ones replace."""
+    if job.config is None:
+        return 0
+    files = (Path(job.name) / "checkpoints").rglob("*")
+    with suppress(OSError):  # a running job removes old ones
+        return sum(path.stat().st_size for path in files if path.is_file())
+    return job.cost.disk or 0
+
+
+def _memory(job: JobCost, place: Place) -> Iterator[Problem]:
+    needed, device = job.cost.memory, place.device
+    if needed is None:
+        return
+    remedy = "choose a smaller size or batch"
+    if job.cost.zero_stage is not None:
+        remedy += ", or engine.activation_checkpointing=all; `pvvae plan` shows what fits"
+    if device is not None and needed > usable(device):
+        # Devices are listed in GB, as they are sold, and have about as many GiB.
+        whole = device.memory if place.slurm is None else device.memory * 2**30 / 1e9
+        which = "the GPU" if place.slurm is None else f"an {device.name}"
+        yield Problem(
+            f"{job.name}: needs {gib(needed)} on each GPU, and {which} has "
+            f"{gib(usable(device))} for tensors; {remedy}",
+            is_certain=place.is_known and needed > whole,
+        )
+    host = job.processes * (job.cost.host_memory + (needed if device is None else 0))
+    if place.slurm is None and (free := available()) is not None and host > free:
+        yield Problem(
+            f"{job.name}: needs {gib(host)} of memory, and {gib(free)} are free; {remedy}",
+            is_certain=host > free + _free_swap(),
+        )
+
+
+def _free_swap() -> int:
+    found = re.search(r"SwapFree:\s*(\d+)", MEMINFO.read_text())
+    return int(found[1]) * 1024 if found else 0

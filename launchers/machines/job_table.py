@@ -1,0 +1,62 @@
+"""The table of a pipeline's jobs: GPUs, ZeRO stage, memory, hours and disk, and their totals."""
+
+from collections.abc import Sequence
+
+from launchers.machines.job_costs import JobCost, Place
+from pvvae.data.packing.forecast import in_units
+from pvvae.errors import one_line
+from pvvae.planning.table import GIB, columns
+
+HEADS = ("Job", "GPUs", "ZeRO", "memory", "hours", "GPU-hours", "disk")
+UNKNOWN = "-"
+
+
+def job_table(jobs: Sequence[JobCost], place: Place) -> list[str]:
+    """Lines of the table, and of what it rests on."""
+    left = [job for job in jobs if not job.done]
+    timed = [job for job in left if job.cost.hours is not None]
+    hours = sum(job.cost.hours or 0.0 for job in timed)
+    is_timed = place.device is not None and any(job.gpus for job in timed)
+    total = [
+        "total",
+        str(max((job.gpus for job in left), default=0)),
+        "",
+        gib(max((job.cost.memory or 0 for job in left), default=0) or None),
+        _hours(hours if is_timed else None),
+        _hours(sum(job.gpus * (job.cost.hours or 0.0) for job in timed) if is_timed else None),
+        in_units(sum(job.cost.disk or 0 for job in left)),
+    ]
+    lines = columns(HEADS, [*map(_row, jobs), total]).splitlines()
+    if place.device is None:
+        lines.append("On CPUs, where only a preparation's hours are estimated.")
+    else:
+        assumed = "" if place.is_known else " (assumed)"
+        lines.append(f"Estimates of `pvvae plan` for {place.device.name} GPUs{assumed}.")
+    lines[-1] += f" Memory is for each process; {UNKNOWN} is not estimated."
+    return lines + [one_line(f"{job.name}: not estimated: {job.note}") for job in left if job.note]
+
+
+def gib(size: int | None) -> str:
+    """Bytes of memory."""
+    return UNKNOWN if size is None else f"{size / GIB:,.{1 if size >= GIB else 2}f} GiB"
+
+
+def _row(job: JobCost) -> list[str]:
+    if job.done:
+        return [one_line(job.name), "finished", *[""] * (len(HEADS) - 2)]
+    cost = job.cost
+    return [
+        one_line(job.name),
+        f"{job.nodes} x {job.processes}" if job.gpus and job.nodes > 1 else str(job.gpus),
+        "" if cost.zero_stage is None else str(cost.zero_stage),
+        gib(cost.memory),
+        _hours(cost.hours),
+        _hours(None if cost.hours is None else cost.hours * job.gpus) if job.gpus else "",
+        UNKNOWN if cost.disk is None else in_units(cost.disk),
+    ]
+
+
+def _hours(hours: float | None) -> str:
+    if hours is None:
+        return UNKNOWN
+    return "<0.1" if hours < 0.05 else f"{hours:,.1f}"

@@ -1,0 +1,176 @@
+"""What each job asks Slurm for: the part that it uses of a pipeline's or study's ``slurm:``.
+
+The options describe a training job. Other jobs get one node, one GPU or none, and a shorter time
+limit. No job asks for more than the options do, so what fits a partition still fits it.
+"""
+
+import math
+import os
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from launchers.machines.nodes import COUNT, gpus_per_node
+from pvvae.errors import ConfigError
+
+Options = Mapping[str, Any]
+
+CPU = "cpu"
+"""Key of ``slurm:`` with options for the jobs that need no GPU."""
+GPU_REQUESTS = ("gpus-per-node", "gpus-per-task", "gres", "gpus")
+WITH_GPUS = ("cpus-per-gpu", "mem-per-gpu", "ntasks-per-gpu", "gpus-per-socket", "gres-flags")
+"""Options that sbatch refuses in a job without GPUs; so are those that begin with ``gpu-``."""
+OF_PARTITION = ("constraint", "nodelist", "reservation")
+"""Options that choose among the nodes of a partition, and do not hold in another."""
+CPU_STAGES = ("add_camera_motion",)
+CPU_COMMANDS = ("data", "report", "export", "push", "status", "weights")
+ONE_GPU_COMMANDS = ("probe", "analyze", "sample", "reconstruct", "predict", "metrics", "compare")
+SHORT_COMMANDS = (("report",), ("status",), ("data", "subset"), ("data", "list"))
+CORES = 8
+"""Most cores of a job without GPUs. Ours: such a job fits beside a training on most nodes."""
+CPU_MEMORY = "32G"
+"""In place of a node's whole memory. Ours: 4 GB for each of ``CORES``."""
+SHORT_HOURS = 2.0
+"""Time limit of reports and subsets. Ours: they take minutes."""
+EVALUATION_HOURS = 4.0
+"""Time limit of an evaluation. Ours: the paper's 2,048 clips should take one GPU less than one."""
+
+
+def asks_for_gpus(slurm: Options) -> bool:
+    """Whether the options request a GPU."""
+    return bool(_gpu_requests(slurm))
+
+
+def fewest_nodes(slurm: Options) -> int:
+    """The number of nodes, or the lower end of a range."""
+    found = COUNT.fullmatch(str(slurm.get("nodes", 1)))
+    return int(found[1]) if found else 1
+
+
+def processes_per_node(slurm: Options) -> int:
+    """Processes that a job with these options starts on each node, unless its command says."""
+    exported = os.environ.get("PVVAE_PROCESSES", "")
+    return int(exported) if exported.isdecimal() else gpus_per_node(slurm)
+
+
+def for_stage(
+    slurm: Options, plain: Mapping[str, Any], *, processes: int | None, hours: float | None = None
+) -> tuple[dict[str, Any], int | None]:
+    """A stage's options, and its processes on each node (None is one for each GPU).
+
+    Args:
+        slurm: the options of the pipeline or study.
+        plain: the stage's resolved config.
+        processes: on each node, if the command names a number.
+        hours: that the stage is expected to take. It gets twice as long and one hour more, and
+            queues itself again if that is too little.
+    """
+    stage, own = str(plain["stage"]), _without(slurm, CPU)
+    if stage in CPU_STAGES and asks_for_gpus(slurm):
+        cores = cores_of(slurm)
+        processes = min(processes or gpus_per_node(slurm), cores)
+        # The doctor would hold it against a GPU node that the job sees no GPU.
+        return for_cpus(slurm, cores=cores) | {"doctor": False}, processes
+    if stage.startswith("measure_"):
+        return limited(_one_node(own, gpus=1), EVALUATION_HOURS), 1
+    if stage.startswith(("evaluate_", "show_")):
+        gpus = processes or (None if "PVVAE_PROCESSES" in os.environ else 1)
+        return limited(_one_node(own, gpus=gpus), EVALUATION_HOURS), processes
+    if "steps" not in plain and plain.get("sequence_parallel", 1) == 1:
+        own = _one_node(own, gpus=processes)
+    return (own if hours is None else limited(own, 2 * hours + 1)), processes
+
+
+def for_command(slurm: Options, words: Sequence[str]) -> dict[str, Any]:
+    """The options of a command that is no stage; ``words`` are without ``pvvae``."""
+    is_page = words[0] == "study" and "--report" in words
+    if is_page or any(tuple(words[: len(short)]) == short for short in SHORT_COMMANDS):
+        return for_cpus(slurm, hours=SHORT_HOURS)
+    if words[0] in CPU_COMMANDS:
+        return for_cpus(slurm)
+    return _one_node(_without(slurm, CPU), gpus=1 if words[0] in ONE_GPU_COMMANDS else None)
+
+
+def for_cpus(
+    slurm: Options, *, cores: int | None = None, hours: float | None = None
+) -> dict[str, Any]:
+    """The options of a job on one node without GPUs; those under ``cpu`` come last.
+
+    Raises:
+        ConfigError: if ``cpu`` is no mapping.
+    """
+    chosen = slurm.get(CPU, {})
+    if not isinstance(chosen, Mapping):
+        raise ConfigError(f"slurm.{CPU}: takes options of sbatch, as in slurm.{CPU}.partition=NAME")
+    dropped = [CPU, "exclusive", "tres-per-task", *WITH_GPUS, *_gpu_requests(slurm)]
+    dropped += [name for name in slurm if name.startswith("gpu-")]
+    own = _without(slurm, *dropped, *(OF_PARTITION if "partition" in chosen else ()))
+    own |= {"nodes": 1, "cpus-per-task": cores or min(CORES, cores_of(slurm))}
+    if str(own.get("mem")) == "0":
+        own["mem"] = CPU_MEMORY
+    return (own if hours is None else limited(own, hours)) | dict(chosen)
+
+
+def one_gpu_instead(slurm: Options, own: Options) -> list[str]:
+    """Words that add a GPU to a job that has lost its own, for partitions that insist on one."""
+    if asks_for_gpus(own) or "partition" in slurm.get(CPU, {}):
+        return []
+    return [f"--{name}={_with_gpus(slurm[name], 1)}" for name in _gpu_requests(slurm)]
+
+
+def limited(slurm: Options, hours: float) -> dict[str, Any]:
+    """The options with a time limit of at most ``hours``, if they have one at all."""
+    asked, minutes = minutes_of(slurm.get("time")), 30 * math.ceil(2 * hours)
+    if asked is None or asked <= minutes or "time-min" in slurm:
+        return dict(slurm)
+    return {**slurm, "time": f"{minutes // 1440}-{minutes // 60 % 24:02d}:{minutes % 60:02d}:00"}
+
+
+def minutes_of(time: object) -> float | None:
+    """A time limit in one of sbatch's forms; None for anything else."""
+    if not isinstance(time, str) or not re.fullmatch(r"(\d+-)?\d+(:\d+){0,2}", time):
+        return None
+    days, _, clock = time.rpartition("-")
+    parts = [int(part) for part in clock.split(":")]
+    units = (60, 1, 1 / 60) if days or len(parts) == 3 else (1, 1 / 60)
+    return 1440 * int(days or 0) + sum(n * unit for n, unit in zip(parts, units, strict=False))
+
+
+def _one_node(slurm: Options, *, gpus: int | None) -> dict[str, Any]:
+    """One of the nodes, with at most ``gpus`` of its GPUs and their share of its cores."""
+    each = gpus_per_node(slurm)
+    # With --exclusive, the job has the whole node anyway.
+    kept = each if gpus is None or slurm.get("exclusive") else min(gpus, each)
+    own = {**slurm, "nodes": 1}
+    own |= {name: _with_gpus(slurm[name], kept) for name in _gpu_requests(slurm)}
+    if str(slurm.get("cpus-per-task")).isdecimal():
+        own["cpus-per-task"] = max(int(slurm["cpus-per-task"]) * kept // each, 1)
+    return own
+
+
+def _gpu_requests(slurm: Options) -> list[str]:
+    given = [name for name in GPU_REQUESTS if slurm.get(name) and str(slurm[name]) != "0"]
+    return [name for name in given if name != "gres" or "gpu" in str(slurm[name])]
+
+
+def _with_gpus(request: object, gpus: int) -> int | str:
+    """``8``, ``h100:8`` or ``gpu:h100:8`` with another number; other resources keep theirs."""
+    if isinstance(request, int):
+        return gpus
+    parts = str(request).split(",")
+    return ",".join(
+        re.sub(r"(?<![^:])\d+$", str(gpus), part) if len(parts) == 1 or "gpu" in part else part
+        for part in parts
+    )
+
+
+def cores_of(slurm: Options) -> int:
+    """Cores that a training job has on a node, at least."""
+    if str(slurm.get("cpus-per-task")).isdecimal():
+        return int(slurm["cpus-per-task"])
+    each = str(slurm.get("cpus-per-gpu"))
+    return gpus_per_node(slurm) * (int(each) if each.isdecimal() else 1)
+
+
+def _without(slurm: Options, *names: str) -> dict[str, Any]:
+    return {name: value for name, value in slurm.items() if name not in names}

@@ -1,0 +1,180 @@
+"""Submitting a pipeline to programs that stand in for Slurm's: preparations, and killed jobs."""
+
+import json
+import os
+import shlex
+import shutil
+from pathlib import Path
+
+import pytest
+import yaml
+
+from launchers import cli
+from launchers.machines import slurm
+from launchers.machines.pipeline import read_pipeline
+from launchers.machines.queue import JOBS, read_jobs
+from launchers.machines.submission import REVIVALS, revive
+from tests.launchers.recipe.conftest import write_videos
+from tests.launchers.shell import submitted
+
+PROGRAMS = {
+    "sbatch": """\
+[ -e needs_gpu ] && [[ $* != *--gpus-per-node* ]] && { echo 'error: QOSMinGRES' >&2; exit 1; }
+job=$(($(ls calls | wc -l) + 1)); printf '%s\\0' "$@" > calls/$job; touch queue/$job; echo $job""",
+    "squeue": "ls queue | sed 's/$/|PENDING|None/'",
+    "scancel": "rm queue/$1",
+    "scontrol": "cat ended/$3",
+    "sacct": "cat accounted/${@: -1:1}",
+}
+AWKWARD = 'it\'s "50%j", $x'
+
+
+class FakeSlurm:
+    def __init__(self, folder):
+        self.folder = folder
+
+    def words(self, job):
+        return (self.folder / "calls" / str(job)).read_text().split("\0")[:-1]
+
+    def option(self, job, name):
+        found = [word for word in self.words(job) if word.startswith(f"--{name}=")]
+        return found[-1].partition("=")[2] if found else None
+
+    @property
+    def count(self):
+        return len(os.listdir(self.folder / "calls"))
+
+    def end(self, job, state, code="0:0"):
+        (self.folder / "queue" / str(job)).unlink()
+        said = f"JobId={job}\n   JobState={state} Reason=None\n   Requeue=1 ExitCode={code}\n"
+        (self.folder / "ended" / str(job)).write_text(said)
+
+    def start_guard(self):
+        guard = json.loads(Path("runs/slurm/guard.json").read_text())["job"]
+        (self.folder / "queue" / guard).unlink()
+        *_, path = words = shlex.split(self.option(guard, "wrap"))[:6]
+        revive(Path(path), shlex.split(self.option(guard, "wrap"))[len(words) :])
+
+
+@pytest.fixture
+def fake(tmp_path, monkeypatch):
+    folder = tmp_path / "slurm"
+    for name in ("bin", "calls", "queue", "ended", "accounted"):
+        (folder / name).mkdir(parents=True)
+    for name, body in PROGRAMS.items():
+        (folder / "bin" / name).write_text(f"#!/bin/bash\ncd {folder}\n{body}\n")
+        (folder / "bin" / name).chmod(0o755)
+    monkeypatch.setenv("PATH", str(folder / "bin"), prepend=os.pathsep)
+    monkeypatch.chdir(tmp_path)
+    return FakeSlurm(folder)
+
+
+def pipeline_of(*commands, folder="runs"):
+    options = {"gpus-per-node": 2, "cpus-per-task": 10, "time": "1-00:00:00"}
+    data = {"folder": folder, "result": "x", "commands": list(commands), "slurm": options}
+    Path("pipeline.yaml").write_text(yaml.safe_dump(data))
+    return read_pipeline(Path("pipeline.yaml"))
+
+
+def submit(*commands, folder="runs"):
+    pipeline = pipeline_of(*commands, folder=folder)
+    slurm.submit(slurm.plan(pipeline), pipeline)
+
+
+def prepare(source):
+    return f"pvvae data prepare {shlex.quote(str(source))} data/mine --short-side 32 --processes 1"
+
+
+def test_a_preparation_is_an_array_and_a_joining_job_that_two_pipelines_share(fake, videos, config):
+    for name in ("cnn", "vit"):
+        submit(prepare(videos), f"pvvae train {config} run={name}/run", folder=name)
+    array, join, cnn, _, vit, _ = range(1, fake.count + 1)
+    assert fake.option(array, "array") == "1-2"
+    assert fake.option(array, "wrap").endswith(' --part "$SLURM_ARRAY_TASK_ID/2"')
+    assert fake.option(join, "dependency") == f"afterany:{array}"
+    assert [fake.option(job, "gpus-per-node") for job in (array, join, cnn)] == [None, None, "2"]
+    assert fake.option(cnn, "dependency") == fake.option(vit, "dependency") == f"afterok:{join}"
+
+
+def test_a_finished_preparation_is_submitted_again_only_if_something_changed(fake):
+    write_videos(own := "videos")
+    assert cli.main(shlex.split(prepare(own))[1:]) == 0
+
+    def job(more=""):
+        (found,) = slurm.plan(pipeline_of(prepare(own) + more))
+        return found.done, found.parts
+
+    assert job() == (True, 0)
+    assert job(" --frames 9") == (False, 0)  # the command itself says that this is another pack
+    shutil.copy("videos/64_0.mp4", "videos/new.mp4")
+    assert job() == (False, 0)
+    Path("videos/new.mp4").unlink()
+    assert job() == (True, 0)
+    next(Path("data/mine/train").glob("*.tar")).unlink()
+    assert job() == (False, 0)
+
+
+def test_names_survive_the_script_and_the_paths_of_logs(videos, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    pipeline = pipeline_of(prepare(shutil.copytree(videos, AWKWARD)), folder=AWKWARD)
+    array, join = submitted("\n".join(slurm.script(slurm.plan(pipeline), pipeline)), tmp_path)
+    assert "--dependency=afterany:1" in join
+    assert AWKWARD in shlex.split(array[-1]) and AWKWARD in shlex.split(join[-1])
+    assert '--output=it\'s "50%%j", $x/slurm/01_data_prepare-%A_%a.log' in array
+
+
+def test_a_partition_that_insists_on_a_gpu_gets_one(fake, capsys):
+    (fake.folder / "needs_gpu").touch()
+    submit("pvvae report runs")
+    assert fake.option(1, "gpus-per-node") == "1"
+    assert "slurm.cpu.partition=NAME" in capsys.readouterr().err
+
+
+@pytest.fixture
+def chain(fake, config):
+    """Jobs 1 and 2 are a chain, 3 is beside them, 4 is the report, and 5 the guard."""
+    train = f"pvvae train {config} run=runs/"
+    commands = [f"{train}a", f"{train}b init=runs/a", f"{train}c", "pvvae report runs"]
+    submit(*commands)
+    return commands
+
+
+def ids():
+    return [int(record["job"]) for record in read_jobs(Path("runs") / JOBS)]
+
+
+def test_a_killed_job_is_submitted_again_with_all_that_it_held_up(fake, chain):
+    assert fake.option(5, "dependency") == "afternotok:1?afternotok:2?afternotok:3?afternotok:4"
+    fake.end(1, "FAILED", "0:9")
+    fake.end(2, "CANCELLED")  # Slurm has not come to the report yet
+    fake.start_guard()
+    assert ids() == [6, 7, 3, 8]
+    assert fake.words(6) == fake.words(1)
+    assert [fake.option(job, "dependency") for job in (7, 8)] == ["afterok:6", "afterok:6:7:3"]
+    assert sorted(os.listdir(fake.folder / "queue")) == ["3", "6", "7", "8", "9"]
+    submit(*chain)
+    assert fake.count == 9
+
+
+@pytest.mark.parametrize(("state", "code"), [("CANCELLED", "0:15"), ("FAILED", "2:0")])
+def test_a_cancelled_job_or_a_mistake_is_not_and_the_others_stay_guarded(state, code, fake, chain):
+    fake.end(1, state, code)
+    fake.start_guard()
+    assert (ids(), fake.count) == ([1, 2, 3, 4], 6)
+    assert fake.option(6, "dependency") == "afternotok:3"
+
+
+def test_a_job_that_is_killed_again_and_again_is_given_up(fake):
+    submit("pvvae report runs")
+    for _ in range(REVIVALS + 1):
+        fake.end(ids()[0], "FAILED", "0:9")
+        fake.start_guard()
+    assert fake.count == 2 * (REVIVALS + 1) and not os.listdir(fake.folder / "queue")
+
+
+def test_a_report_that_ran_out_of_time_gets_more_even_if_only_the_accounts_know(fake):
+    submit("pvvae report runs")
+    (fake.folder / "queue/1").unlink()
+    (fake.folder / "accounted/--jobs=1").write_text("TIMEOUT|0:0\n")
+    fake.start_guard()
+    assert [fake.option(job, "time") for job in (1, 3)] == ["0-02:00:00", "1-00:00:00"]
