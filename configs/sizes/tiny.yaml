@@ -31,19 +31,19 @@ set:                           # keys as on the command line: for every stage th
   discriminator_engine: {precision: fp32}
   loop: {log_every: 20, evaluate_every: 100, checkpoint_every: 100}
   image_pretrain:
-    steps: 400
+    steps: 300
     data:
       buckets: [{frames: 1, height: 32, width: 32, batch: 64}, {frames: 1, height: 64, width: 64, batch: 16}]
-  predictive: {steps: 500, objective: {gan_start: 450, lpips_frames: 2}}
-  decoder_finetune: {steps: 100, objective: {lpips_frames: 2}, optimizer: {lr: 5e-4, warmup: 10}}
-  extract_latents: {num: 1024}
+  predictive: {steps: 400, objective: {gan_start: 360, lpips_frames: 2}}
+  decoder_finetune: {steps: 60, objective: {lpips_frames: 2}, optimizer: {lr: 5e-4, warmup: 10}}
+  extract_latents: {num: 512}
   latte:
-    steps: 1000
+    steps: 750
     batch: 16
     slots: 1
     denoiser: {depth: 4, width: 128, heads: 4}  # eight times as wide as the latents
     engine: {ema_decay: 0.999, ema_warmup: true}
     loop: {log_every: 50, evaluate_every: 250, checkpoint_every: 250}
-  generate: {num: 32}
-  evaluate_reconstruction: {num: 32}
-  evaluate_generation: {num: 32}
+  generate: {num: 24}
+  evaluate_reconstruction: {num: 24}
+  evaluate_generation: {num: 24}
