@@ -268,8 +268,12 @@ class FolderPacker:
         texts = (text for caption, clips in used for text in repeat(caption, clips))
         return bool(stored["sha256"] == captions_digest(texts))
 
-    def _find_finished(self) -> dict[Path, _Finished]:
-        """Units that can be put in place, those that replace others first."""
+    def _find_finished(self, *, unmoved: bool = False) -> dict[Path, _Finished]:
+        """Units that can be put in place, those that replace others first.
+
+        A kill may have come after some of their tars were moved; with ``unmoved`` such units do
+        not count.
+        """
         found: dict[Path, _Finished] = {}
         seen = set(self._known)
         for path in sorted(self._rest.glob("[!.]*.jsonl"), key=lambda p: (p.stem.isdecimal(), p)):
@@ -281,21 +285,19 @@ class FolderPacker:
                     fits = unit.identities == [r.identity for r in self._wanted_of(place)]
                 else:  # a kill came between its tars and the records
                     fits = place < len(self._names)
+                fits &= not (unmoved and any(changed_shards(self._rest, unit.shards)))
                 if fits and unit.settings in (None, self.settings.plain()):
                     seen.update(unit.identities)
                     found[path] = _Finished(unit.identities, unit.shards)
         names = self._final_names(found)
-        moved = {
-            path: [
-                replace(shard, name=name)
-                for shard, name in zip(unit.shards, names[path], strict=True)
-                if any(changed_shards(self._rest, [shard]))
-            ]
+        moved = [
+            replace(shard, name=name)
             for path, unit in found.items()
-        }
-        if any(changed_shards(self.out, [shard for some in moved.values() for shard in some])):
-            # A tar is lost. Names will shift, so those that were already moved cannot be kept.
-            return {path: unit for path, unit in found.items() if not moved[path]}
+            for shard, name in zip(unit.shards, names[path], strict=True)
+            if any(changed_shards(self._rest, [shard]))
+        ]
+        if not unmoved and any(changed_shards(self.out, moved)):
+            return self._find_finished(unmoved=True)  # a tar is lost, so final names will shift
         return found
 
     def _final_names(self, finished: Mapping[Path, _Finished]) -> dict[Path, list[str]]:

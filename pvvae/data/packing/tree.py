@@ -65,18 +65,19 @@ def walk(folder: Path, passed_over: Counter[str] | None = None) -> Iterator[Path
     above itself is a loop, and is not followed. ``passed_over`` counts the folders left out.
     """
     counts = Counter[str]() if passed_over is None else passed_over
-    seen: set[str] = set()
+    seen: set[Path] = set()
     tops = deque([folder])
     while tops:
-        for where, folders, files in os.walk(
-            tops.popleft(), onerror=lambda _: counts.update([CLOSED])
+        top = tops.popleft()
+        target = top.resolve()
+        if top != folder and any(
+            up.resolve().is_relative_to(target) for up in (folder, top.parent)
         ):
-            here, real = Path(where), os.path.realpath(where)
-            is_loop = here != folder and any(
-                Path(os.path.realpath(above)).is_relative_to(real)
-                for above in (folder, here.parent)
-            )
-            if is_loop or real in seen:
+            counts[LINKED] += 1
+            continue
+        for where, folders, files in os.walk(top, onerror=lambda _: counts.update([CLOSED])):
+            here = Path(where)
+            if (real := target / here.relative_to(top)) in seen:  # os.walk itself enters no link
                 counts[LINKED] += 1
                 folders.clear()
                 continue
@@ -84,7 +85,7 @@ def walk(folder: Path, passed_over: Counter[str] | None = None) -> Iterator[Path
             shown = sorted(name for name in folders if not is_hidden(name))
             counts[HIDDEN] += len(folders) - len(shown)
             tops.extend(here / name for name in shown if (here / name).is_symlink())
-            folders[:] = shown  # os.walk itself enters no link
+            folders[:] = shown
             yield from map(here.joinpath, files)
 
 

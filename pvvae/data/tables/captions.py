@@ -26,16 +26,17 @@ def decoded_caption(data: bytes) -> tuple[str, str]:
     try:
         text = data.decode(encoding)
     except UnicodeError:
-        text = data.decode("cp1252", "replace") if encoding == "utf-8" else "\0"
+        text = data.decode("cp1252", "replace") if encoding == "utf-8" else "\x01"
         doubt = "not UTF-8, so read as Windows-1252; save it as UTF-8 if the text looks wrong"
-    if CONTROL.search(text.rstrip("\x1a")):
+    if CONTROL.search(text := tidied(text)):
         return "", "not text in a known encoding, so not used; save it as UTF-8"
-    return tidied(text), doubt
+    return text, doubt
 
 
 def tidied(text: str) -> str:
-    """Text with plain line breaks, and without byte order marks and surrounding space."""
-    text = re.sub(r"\r\n?", "\n", text).replace("\ufeff", "").rstrip("\x1a").strip()
+    """Text with plain line breaks, and without byte order marks, colour codes and padding."""
+    text = re.sub(r"\r\n?", "\n", text)
+    text = re.sub(r"\ufeff|\x1b\[[\d;]*m", "", text).strip().rstrip("\0\x1a").strip()
     return text.encode(errors="replace").decode()  # JSON can spell half of an emoji
 
 

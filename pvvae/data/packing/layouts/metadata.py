@@ -28,9 +28,6 @@ def with_tables(found: FoundSources, place: Path, chosen: Mapping[str, str]) -> 
         found: in the folder.
         place: the folder.
         chosen: names of columns that are not found by themselves.
-
-    Raises:
-        ConfigError: if columns were chosen and no table has them.
     """
     if not (found.tables or chosen):
         return found
@@ -55,7 +52,7 @@ def with_tables(found: FoundSources, place: Path, chosen: Mapping[str, str]) -> 
         elif _is_metadata(path):
             problems.append(f"{path}: lists none of the files beside it, and is not used")
     if any(chosen.values()) and not tables:
-        raise ConfigError(f"--columns: {problems[0] if problems else f'{place} has no such table'}")
+        problems.append(f"--columns is not used: no table in {place} has them and lists its files")
     found = replace(found, notes=(*found.notes, *problems))
     return _described(found, tables) if tables else found
 

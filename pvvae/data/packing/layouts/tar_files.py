@@ -57,7 +57,7 @@ def tar_sources(folder: Path, *, caption: str | None = None) -> FoundSources:
     if doubts:
         notes.append(f"{doubts[0]} (captions in doubt: {len(doubts)})")
     if caption and sources and not any(source.caption for source in sources):
-        raise ConfigError(f"--columns caption={caption}: no sample's JSON in {folder} has that key")
+        notes.append(f"--columns caption={caption}: no sample's JSON has that key")
     if sources and others:
         notes.append(f"passed over {others} samples without a video or an image")
     if untold:

@@ -42,7 +42,7 @@ def test_the_same_scene_with_other_motion_stays(tmp_path):
 
 
 def test_a_common_opening_is_named_and_costs_no_video(tmp_path):
-    one, two = (np.concatenate([pan(0, 20), pan(seed, 70)]) for seed in (1, 2))
+    one, two = (np.concatenate([pan(0, 28), pan(seed, 80)]) for seed in (1, 2))
     report = prepared(tmp_path, {"one": one}, {"two": two})
     assert report.rejects == ()
     assert "share a short stretch with a held-out one, such as rest/two.mp4 with" in str(report)

@@ -82,6 +82,15 @@ def test_a_tar_that_is_lost_before_the_pack_is_finished_is_written_again(dataset
     assert files(tmp_path / "out") == files(tmp_path / "whole")
 
 
+def test_so_it_is_where_sources_have_come_meanwhile(dataset, tmp_path, make_video):
+    out = tmp_path / "out"
+    pack(dataset, out, **SMALL, part=(1, 2))
+    (out / ".unfinished/000000-000.tar").unlink()
+    make_video(dataset / "birds/new.mp4", frames=18)
+    assert pack(dataset, out, **SMALL).folders[0].num_clips == 7
+    assert len(set(ShardIndex.open(out).column("key").tolist())) == 7
+
+
 @pytest.mark.parametrize("side", ["train", "held_out"])
 def test_lost_records_are_named_with_a_remedy_that_keeps_the_split(side, dataset, tmp_path):
     out, options = tmp_path / "out", SMALL | {"held_out_fraction": None}

@@ -5,7 +5,6 @@ import json
 import pytest
 
 from pvvae.data.packing.layouts.find import find_any
-from pvvae.errors import ConfigError
 
 ROWS = [
     {"file_name": "0.mp4", "label": "dog", "text": "it runs"},
@@ -78,8 +77,7 @@ def test_columns_can_be_chosen(tmp_path):
     table = {"mine.csv": CSV.replace("file_name,label,text", "id,kind,words")}
     columns = {"file": "id", "label": "kind", "caption": "words"}
     assert said(found_in(tmp_path, table, columns=columns)) == SAID
-    with pytest.raises(ConfigError, match=r"^--columns: .* has no such table"):
-        find_any(tmp_path, columns={"caption": "story"})
+    assert "--columns is not used" in find_any(tmp_path, columns={"caption": "story"}).notes[-1]
 
 
 def test_other_files_are_still_passed_over(tmp_path):
