@@ -91,7 +91,8 @@ class FolderPacker:
         self._damaged: dict[int, Unit] = {}
         self.lost: list[str] = lost_side_files(out, index) if index else []
         """Files of the folder that are missing or truncated."""
-        copies, renewed = {}, []
+        copies: dict[Identity, str] = {}
+        renewed: list[str] = []
         for place, unit in enumerate(read_units(out / RECORDS)):
             self._known |= {record.identity: len(record.used) for record in unit.sources}
             self._names.append([shard.name for shard in unit.shards])

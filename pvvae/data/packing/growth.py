@@ -95,7 +95,7 @@ def _unchanged_parts(
             starts = (clip.start for clip in record.clips)
             if all(source.start <= start < source.stop for start in starts):
                 files[source.path].append(name)
-    same = {}
+    same: dict[str, Header] = {}
     for names in files.values():
         names.sort(key=lambda name: headers[name].source.start)
         probed = {names[0], names[len(names) // 2], names[-1]}

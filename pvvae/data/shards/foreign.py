@@ -19,7 +19,6 @@ from pvvae.data.file_names import printable
 from pvvae.data.shards import tars
 from pvvae.data.shards.samples import Contents, Reject, Sample, Shard, columns_of
 from pvvae.data.shards.scan_record import ScanRecord, TarContents
-from pvvae.data.tables.captions import caption_in
 from pvvae.data.tables.text import lenient_text
 from pvvae.data.video.images import COMMON_IMAGE_SUFFIXES, IMAGE_SUFFIXES, RARE_IMAGE_SUFFIXES
 from pvvae.data.video.listing import read_list
@@ -133,9 +132,9 @@ def scan_tar(path: Path, number: int, *, headers: bool = False) -> TarContents:
         try:
             facts = _facts(path, kinds)
             sample = _sample(path, number, key, media, kinds[media], facts)
-            caption, doubt = tars.read_caption(path, members)
+            caption, doubt = tars.read_caption(path, members, facts)
             doubts += [f"{path.name}: the caption of {key} is {doubt}"] if doubt else []
-            if caption := caption or caption_in(facts):
+            if caption:
                 sample = replace(sample, caption=caption)
             samples.append(_with_header(sample, path) if headers else sample)
             labels.append(_label(facts))

@@ -11,7 +11,7 @@ from typing import Any, BinaryIO, NamedTuple
 
 from pvvae.addresses import PAUSES
 from pvvae.data.file_names import is_hidden, printable
-from pvvae.data.tables.captions import CAPTION_SUFFIXES, LONGEST, decoded_caption
+from pvvae.data.tables.captions import CAPTION_SUFFIXES, LONGEST, caption_in, decoded_caption
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
 
@@ -118,13 +118,16 @@ def read_extent(path: Path, extent: Extent) -> bytes:
     raise AssertionError("the last try returns or raises")
 
 
-def read_caption(path: Path, members: Mapping[str, Extent]) -> tuple[str, str]:
-    """The caption among a sample's members, and what is doubtful about it; either may be empty."""
+def read_caption(path: Path, members: Mapping[str, Extent], facts: Mapping[str, Any]) -> tuple[str, str]:
+    """A sample's caption, from a member or else its JSON ``facts``, and any doubt about it."""
     names = (*CAPTION_SUFFIXES, "caption.txt", "prompt.txt", "prompt")
-    extent = next((members[name] for name in names if name in members), None)
-    if extent is None:
-        return "", ""
-    return decoded_caption(read_extent(path, Extent(extent.offset, min(extent.size, LONGEST + 1))))
+    caption = doubt = ""
+    if extent := next((members[name] for name in names if name in members), None):
+        data = read_extent(path, Extent(extent.offset, min(extent.size, LONGEST + 1)))
+        caption, doubt = decoded_caption(data)
+    if not caption and "\ufffd" in (caption := caption_in(facts)):
+        doubt = "not UTF-8 in its JSON, so some characters are lost"
+    return caption, doubt
 
 
 def _read_once(path: Path, extent: Extent) -> bytes:

@@ -89,7 +89,7 @@ def _described(found: FoundSources, tables: Mapping[Path, FoundSources]) -> Foun
     captions: dict[str, str] = {}
     videos: dict[str, str] = {}
     held_out: set[str] = set()
-    notes = []
+    notes: list[str] = []
     for path, table in tables.items():
         rows = {n: row for row in table.sources if (n := places.get(os.path.abspath(row.path)))}
         said = {name: row.label for name, row in rows.items() if row.label is not None}

@@ -14,7 +14,7 @@ from pvvae.data.file_names import printable
 from pvvae.data.packing.layouts.recordings import recording_in
 from pvvae.data.packing.sources import FoundSources, Member, Source
 from pvvae.data.shards import tars
-from pvvae.data.tables.captions import caption_in, captions_of
+from pvvae.data.tables.captions import captions_of
 from pvvae.data.tables.text import lenient_text
 from pvvae.data.video.images import IMAGE_SUFFIXES, RARE_IMAGE_SUFFIXES
 from pvvae.data.video.video import VIDEO_SUFFIXES
@@ -47,11 +47,10 @@ def tar_sources(folder: Path, *, caption: str | None = None) -> FoundSources:
             facts = _facts(path, members, is_cut=problem is not None)
             source = _source(path, key, Member(_suffix(media), members[media]), facts or {})
             if caption is None:
-                text, doubt = tars.read_caption(path, members)
+                text, doubt = tars.read_caption(path, members, facts or {})
                 doubts += [f"the caption of {source.name} is {doubt}"] if doubt else []
             else:
                 text = next(iter(captions_of((facts or {}).get(caption))), "")
-            text = text or (caption_in(facts or {}) if caption is None else "")
             sources.append(replace(source, caption=text))
             untold += sources[-1:] if facts is None else []
     if doubts:

@@ -118,6 +118,14 @@ def test_members_of_tars_are_read_in_place_and_when_prepared(dataset, tmp_path):
         assert index.num_captioned == len(TEXTS)
 
 
+def test_a_member_in_another_encoding_gets_a_line(tmp_path, capsys):
+    members = {"mp4": b"", "json": '{"caption": "café"}'.encode("cp1252")}
+    write_tar(tmp_path / "0.tar", [("a", members)])
+    assert "the caption of 0.tar/a.mp4 is not UTF-8" in find_any(tmp_path).notes[0]
+    ShardIndex.open(tmp_path)
+    assert "the caption of a is not UTF-8" in "".join(capsys.readouterr())
+
+
 def test_captions_are_added_without_decoding_and_runs_still_resume(dataset, tmp_path, monkeypatch):
     out = tmp_path / "out"
     pack(dataset, out, **SMALL)
