@@ -118,7 +118,9 @@ def read_extent(path: Path, extent: Extent) -> bytes:
     raise AssertionError("the last try returns or raises")
 
 
-def read_caption(path: Path, members: Mapping[str, Extent], facts: Mapping[str, Any]) -> tuple[str, str]:
+def read_caption(
+    path: Path, members: Mapping[str, Extent], facts: Mapping[str, Any]
+) -> tuple[str, str]:
     """A sample's caption, from a member or else its JSON ``facts``, and any doubt about it."""
     names = (*CAPTION_SUFFIXES, "caption.txt", "prompt.txt", "prompt")
     caption = doubt = ""
