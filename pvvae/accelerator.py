@@ -9,6 +9,8 @@ M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3
 """glibc's names (malloc.h) for mallopt."""
 NEVER = 2**31 - 1
 """Bytes, as mallopt takes an int: no tensor on a CPU of ours is larger."""
+OLD_LIMIT = 2**25
+"""The largest mmap threshold that glibc before 2.35 accepts."""
 
 
 VISIBLE = "CUDA_VISIBLE_DEVICES"
@@ -83,6 +85,7 @@ def limit_spinning() -> None:
     """
     if "OMP_WAIT_POLICY" not in os.environ:
         os.environ.setdefault("GOMP_SPINCOUNT", str(SPINS))
+        os.environ.setdefault("KMP_BLOCKTIME", "0")  # LLVM's and Intel's runtimes; milliseconds
 
 
 def keep_freed_memory() -> None:
@@ -96,5 +99,7 @@ def keep_freed_memory() -> None:
         mallopt = ctypes.CDLL(None).mallopt
     except AttributeError:  # another C library: slower, and nothing else
         return
-    mallopt(M_TRIM_THRESHOLD, NEVER)
-    mallopt(M_MMAP_THRESHOLD, NEVER)
+    # Setting either stops glibc from adapting the mmap threshold. With the trim threshold alone,
+    # every tensor above 128 KB would be mapped anew.
+    if mallopt(M_MMAP_THRESHOLD, NEVER) or mallopt(M_MMAP_THRESHOLD, OLD_LIMIT):
+        mallopt(M_TRIM_THRESHOLD, NEVER)

@@ -2,11 +2,12 @@
 
 PyTorch uses MKL for them, which on AMD processors is less than half as fast as oneDNN; on Intel's
 it is a little faster (docs/performance.md). So :class:`Linear` and :func:`matmul` use oneDNN on AMD
-only. Latte calls :func:`linear`, which uses it on every processor, as its stored runs did. On a
-GPU, in bfloat16 and under a compiler nothing changes.
+only. Latte calls :func:`linear`, which uses it on every x86 processor, as its stored runs did.
+On a GPU, in bfloat16 and under a compiler nothing changes.
 """
 
 import math
+import platform
 from typing import Any
 
 import torch
@@ -16,6 +17,8 @@ from torch.autograd.function import once_differentiable
 
 from arch.layers import eager_cpu
 
+X86 = ("x86_64", "AMD64")
+"""On Arm, oneDNN's fast kernels need weights in a layout of their own, which ours are not."""
 LARGE = 2**27
 """Multiplications of a product from which on oneDNN is taken: 128 rows of a 1024 x 1024 layer.
 Ours: below it the time of a call weighs, and tiny networks stay as they are."""
@@ -78,6 +81,7 @@ def _suits(*factors: Tensor, sides: tuple[int, ...]) -> bool:
         all(t.device.type == "cpu" and t.dtype == torch.float32 for t in factors)
         and math.prod(sides) >= LARGE
         and min(sides) >= THIN
+        and platform.machine() in X86
         and torch.backends.mkldnn.is_available()  # type: ignore[no-untyped-call]
     )
 
@@ -94,10 +98,10 @@ class _Linear(torch.autograd.Function):
     @once_differentiable  # type: ignore[untyped-decorator]
     def backward(ctx: Any, grad: Tensor) -> tuple[Tensor | None, ...]:
         rows, weight = ctx.saved_tensors
-        pulls = grad.flatten(0, -2)  # (rows, out)
+        grads = grad.flatten(0, -2)  # (rows, out)
         of_x, of_weight, of_bias = ctx.needs_input_grad
         return (
-            product(pulls, weight.T).view(ctx.shape) if of_x else None,
-            product(pulls.T, rows.T) if of_weight else None,
-            pulls.sum(0) if of_bias else None,
+            product(grads, weight.T).view(ctx.shape) if of_x else None,
+            product(grads.T, rows.T) if of_weight else None,
+            grads.sum(0) if of_bias else None,
         )

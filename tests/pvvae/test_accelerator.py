@@ -5,10 +5,19 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from pvvae.accelerator import DRIVER, GIVEN, VISIBLE, given_devices, kernel_line, settle_accelerator
+from pvvae.accelerator import (
+    DRIVER,
+    GIVEN,
+    VISIBLE,
+    given_devices,
+    keep_freed_memory,
+    kernel_line,
+    settle_accelerator,
+)
 from tests.processes import ROOT, run_python
 
 PAGES = """
@@ -77,3 +86,23 @@ def test_threads_spin_briefly_unless_the_user_has_chosen(given, spins, monkeypat
     monkeypatch.setattr(os, "environ", dict(given))
     settle_accelerator()
     assert os.environ.get("GOMP_SPINCOUNT") == spins
+    assert os.environ.get("KMP_BLOCKTIME") == (spins and "0")
+
+
+@pytest.mark.parametrize(
+    ("limit", "expected"),
+    [(2**31, {-3: 2**31 - 1, -1: 2**31 - 1}), (2**25, {-3: 2**25, -1: 2**31 - 1}), (0, {})],
+    ids=["glibc 2.35", "glibc 2.28", "refuses all"],
+)
+def test_the_trim_threshold_is_only_set_after_an_mmap_threshold(limit, expected, monkeypatch):
+    accepted = {}
+
+    def mallopt(option, value):
+        if option == -3 and value > limit:
+            return 0
+        accepted[option] = value
+        return 1
+
+    monkeypatch.setattr(ctypes, "CDLL", lambda name: SimpleNamespace(mallopt=mallopt))
+    keep_freed_memory()
+    assert accepted == expected
