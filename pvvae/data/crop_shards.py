@@ -15,6 +15,8 @@ from pvvae.data.loading.ahead import read_all
 from pvvae.data.shards import tars
 from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.shards.samples import Contents, Shard, columns_of, save_contents
+from pvvae.distributed.life import alive
+from pvvae.files import write_text
 
 CLIPS_PER_SHARD = 256
 """As when videos are packed."""
@@ -43,7 +45,20 @@ def write_crops(clips: HeldOutClips, path: Path, part: range, *, workers: int) -
             facts = json.dumps({"source": clip.source, "clip": clip.key}).encode()
             yield f"{i:09d}", {"npy": file.getvalue(), "json": facts}
 
+    _digest_path(path).unlink(missing_ok=True)
     tars.write_tar(path, samples())
+    write_text(_digest_path(path), file_digest(path))  # here, so that all processes share the work
+
+
+def _digest_path(tar: Path) -> Path:
+    return tar.with_name(f".{tar.name}.sha256")
+
+
+def _digest(tar: Path) -> str:
+    """The sha256 of a tar, as noted when it was written if that note exists."""
+    alive()
+    note = _digest_path(tar)
+    return note.read_text() if note.is_file() else file_digest(tar)
 
 
 def index_crops(clips: HeldOutClips, paths: Sequence[Path], settings: Mapping[str, Any]) -> None:
@@ -66,6 +81,6 @@ def index_crops(clips: HeldOutClips, paths: Sequence[Path], settings: Mapping[st
         for number, path in enumerate(paths)
         for key, members in tars.list_tar(path).items()
     ]
-    shards = (Shard(name=p.name, size=p.stat().st_size, sha256=file_digest(p)) for p in paths)
+    shards = (Shard(name=p.name, size=p.stat().st_size, sha256=_digest(p)) for p in paths)
     contents = Contents(shards=tuple(shards), classes=clips.classes, columns=columns_of(samples))
     save_contents(paths[0].with_name(PACKED_INDEX), contents, settings=settings)

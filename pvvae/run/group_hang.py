@@ -1,6 +1,8 @@
 """Ending a run whose processes all wait for one another, whatever it is doing."""
 
 import faulthandler
+import itertools
+import math
 import os
 import sys
 import threading
@@ -18,13 +20,41 @@ from pvvae.distributed import life
 HUNG = 1
 """Exit status of a process that hung."""
 STEPS = 2.0
-"""Time without a sign of life that ends a run, in longest steps. Ours: loading and compiling a
-network, reading a checkpoint and copying one give none, and may take longer than any step; three
-would be the half hour after which collective calls give up, and take the stacks along."""
+"""Time without a sign of life that ends a run, in longest steps. Ours: a single call, such as
+reading a file, may take longer than any step; three would be the half hour after which collective
+calls give up, and take the stacks along."""
 PULSE = ".alive"
 """In the run folder: touched by every process that has done something."""
 LOOKS = 10
 """Looks in that time. Ours: a hang is noticed a tenth later than it could be."""
+SAMPLE_EVERY = 1.0
+"""Seconds between samples of where the main thread is. Ours: each takes microseconds."""
+
+
+class Movement:
+    """Gives a sign of life whenever a thread is at another place in the code than last time.
+
+    So hashing, fitting or measuring counts as life without having to say so. A thread that hangs in
+    a collective call, on its GPU or on a lock stays at one instruction.
+    """
+
+    def __init__(self, thread: threading.Thread) -> None:
+        self._ident = thread.ident or 0
+        self._place = self._stack()
+
+    def sample(self) -> None:
+        """Look at the thread once."""
+        before, self._place = self._place, self._stack()
+        if self._place != before:
+            life.alive()
+
+    def _stack(self) -> list[tuple[int, int]]:
+        """Function and instruction of each frame. Frames are not kept: they hold tensors."""
+        frame, stack = sys._current_frames().get(self._ident), []
+        while frame is not None:
+            stack.append((id(frame.f_code), frame.f_lasti))
+            frame = frame.f_back
+        return stack
 
 
 class GroupHang:
@@ -96,9 +126,16 @@ class GroupHang:
     def start(self) -> None:
         """Check from a thread of its own until :meth:`stop`."""
 
+        movement, between = Movement(threading.current_thread()), self._seconds / LOOKS
+        samples = math.ceil(between / SAMPLE_EVERY)
+
         def watch() -> None:
-            while not self._end.wait(self._seconds / LOOKS):
-                self.check()
+            for number in itertools.count(1):
+                if self._end.wait(between / samples):
+                    return
+                movement.sample()
+                if number % samples == 0:
+                    self.check()
 
         threading.Thread(target=watch, name="group", daemon=True).start()
 

@@ -1,13 +1,15 @@
 """A hang outside of training's steps ends a run in minutes, and long work does not."""
 
 import os
+import sys
+import threading
 from pathlib import Path
 
 import pytest
 
 from pvvae.distributed import life
 from pvvae.distributed.slots import map_over_teams
-from pvvae.run.group_hang import PULSE, GroupHang
+from pvvae.run.group_hang import PULSE, GroupHang, Movement
 from pvvae.run.progress_bar import progress
 
 
@@ -95,3 +97,30 @@ def test_without_a_run_folder_it_watches_all_the_same(tmp_path, clock):
     for clock.now in (1200.0, 1320.0):
         one.check()
     assert left == [1]
+
+
+def test_silent_work_gives_signs_and_a_thread_that_waits_gives_none():
+    first, second = threading.Lock(), threading.Lock()
+
+    def work():
+        first.acquire()
+        second.acquire()
+
+    def reach(line):
+        while (frame := sys._current_frames()[thread.ident]).f_code is not work.__code__ or (
+            frame.f_lineno != work.__code__.co_firstlineno + line
+        ):
+            thread.join(0.001)
+
+    first.acquire(), second.acquire()
+    thread = threading.Thread(target=work, daemon=True)
+    thread.start()
+    reach(1)
+    movement, before = Movement(thread), life.signs()
+    movement.sample()
+    assert life.signs() == before
+    first.release()
+    reach(2)
+    movement.sample()
+    assert life.signs() > before
+    second.release()
