@@ -22,7 +22,7 @@ OWN = frozenset(
         *("checkpoints", "samples", "clips", "measured", "train", "held_out", "wandb", "wandb_id"),
         *("data_seen.json", "quarantine.jsonl", "ranks.jsonl", "stalls", "profile", ".lock"),
         *(".alive", "inherited.json", "baseline", "generator.json", "rate.json", "first.json"),
-        *("inputs.json", "samples.mp4"),
+        *("inputs.json", "samples.mp4", ".files.json"),
     )
 )
 """Names in a run folder that are the run's."""

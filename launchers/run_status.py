@@ -14,6 +14,8 @@ from launchers.closing import fitted
 from launchers.machines.queue import JOBS, Queued, job_of, queued_jobs, read_jobs
 from pvvae.config.reading import read_text
 from pvvae.errors import ConfigError, one_line
+from pvvae.files import find_below
+from pvvae.run.completeness import lost_file, lost_weights
 from pvvae.run.folder import is_finished, read_config, runs_below
 from pvvae.run.newest_metrics import NewestMetrics
 from pvvae.run.progress_file import FILE, ItemProgress
@@ -161,7 +163,7 @@ def hours(seconds: float) -> str:
 def _submitted(runs: Path) -> list[dict[str, Any]]:
     """What pipelines whose folder is at or below ``runs`` have submitted to Slurm."""
     records = []
-    for path in sorted(runs.rglob(JOBS)):
+    for path in find_below(runs, JOBS):
         try:
             records += read_jobs(path)
         except ConfigError as error:
@@ -185,9 +187,11 @@ def _not_begun(record: Mapping[str, Any], queue: Mapping[str, Queued]) -> tuple[
 
 def _state(run: Path, job: str | None, queue: Mapping[str, Queued]) -> str:
     if is_finished(run):
-        return "finished"
+        return f"incomplete, {lost} is missing" if (lost := lost_weights(run)) else "finished"
     if job is not None and job in queue:
         return _queued(job, queue[job])
+    if lost := lost_file(run):
+        return f"incomplete, {lost} is missing"
     return ("running" if _is_held(run) else "interrupted") + _quiet(run)
 
 

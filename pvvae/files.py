@@ -77,8 +77,43 @@ def names_in(folder: Path) -> set[str]:
         return set()
 
 
+def find_below(folder: Path, name: str) -> list[Path]:
+    """Sorted paths of the files called ``name`` at or below ``folder``.
+
+    Links to folders are followed, but not those that lead back up. A folder that can be reached in
+    several ways is listed once, by its own path if it has one below ``folder``.
+    """
+    found, seen, tops = [], set(folder.resolve().parents), [folder]
+    for top in tops:  # grows by the links that are met
+        for root, folders, files in os.walk(top):
+            here = Path(root)
+            if (real := here.resolve()) in seen:
+                folders.clear()
+                continue
+            seen.add(real)
+            folders.sort()
+            tops += [here / inner for inner in folders if (here / inner).is_symlink()]
+            if name in files:
+                found.append(here / name)
+    return sorted(found)
+
+
+def can_write(folder: Path) -> bool:
+    """Whether this user may create files in ``folder``, or create it if it does not exist."""
+    whole = folder.absolute()
+    nearest = next(path for path in (whole, *whole.parents) if os.path.exists(path))
+    return os.access(nearest, os.W_OK | os.X_OK)
+
+
 def apply_umask(path: Path) -> None:
-    """Give a file for its owner alone, as safetensors writes them, the mode of new files there."""
+    """Give a file, or all files below a folder, the mode of new files there.
+
+    safetensors writes files for their owner alone, whatever the umask.
+    """
+    if path.is_dir():
+        for file in [inner for inner in path.rglob("*") if inner.is_file()]:
+            apply_umask(file)
+        return
     if stat.S_IMODE(path.stat().st_mode) & 0o077:
         return
     # Asking for the umask means to set it, for all threads; a new file tells without.

@@ -12,6 +12,7 @@ import stages
 from pvvae import config as codec
 from pvvae.config.defaults import with_defaults
 from pvvae.errors import ConfigError, one_line
+from pvvae.run.completeness import FINISHED, lost_weights
 from pvvae.run.folder import check_same_config, is_begun, is_done, read_config
 from pvvae.run.inputs import notes_on_inputs
 from pvvae.run.migrations import former_folders, migrate
@@ -62,7 +63,13 @@ class Start:
                 print(self.note)
             for line in notes_on_inputs(folder, plain):
                 print(line)
-            print(f"{folder}: is finished; `pvvae report` shows it")
+            if lost := lost_weights(folder):
+                print(
+                    f"{folder}: was trained, but {lost} is missing and no other checkpoint is "
+                    f"whole; restore it, or delete {folder / FINISHED} to train again from step 0"
+                )
+            else:
+                print(f"{folder}: is finished; `pvvae report` shows it")
         return done
 
 

@@ -6,4 +6,4 @@ data:
   train: data/mine/train
   held_out: data/mine/held_out
   slots: 8
-loop: {checkpoint_minutes: 30}   # ours: what an interruption costs at most; 1,000 steps may take hours
+loop: {checkpoint_minutes: 30, keep_older: 0}   # ours: what an interruption costs at most; 1,000 steps may take hours, and the disk may be small

@@ -19,3 +19,4 @@ objective:
 discriminator: null            # ours: the GAN's step 5,000 counts in the video stage
 optimizer: {lr: 5e-5, schedule: cosine, final_ratio: 0.1, warmup: 1000}  # section 4.1; warmup SSVAE
 engine: {zero_stage: 2, precision: bf16}
+loop: {min_checkpoint_minutes: 30, keep_older: 5}  # ours: 1,000 steps take under two minutes, and a checkpoint up to 15 GB

@@ -7,3 +7,4 @@ slots: 16
 label_dropout: 0.1             # Latte's public code
 optimizer: {lr: 1e-4, schedule: constant, warmup: 0}
 engine: {zero_stage: 1, precision: bf16, ema_decay: 0.9999}
+loop: {min_checkpoint_minutes: 30, keep_older: 5}  # ours: 1,000 steps take a minute, and a checkpoint 11 GB

@@ -23,3 +23,4 @@ objective:
 optimizer: {lr: 5e-5, schedule: cosine, final_ratio: 0.1, warmup: 1000}  # section 4.1; warmup SSVAE
 discriminator_optimizer: {lr: 5e-5, schedule: cosine, final_ratio: 0.1, warmup: 1000}  # ours: the same
 engine: {zero_stage: 2, precision: bf16}
+loop: {min_checkpoint_minutes: 30, keep_older: 3}  # ours: 1,000 steps take five minutes or less

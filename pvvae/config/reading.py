@@ -48,6 +48,9 @@ def expected_form(path: Path | str, *others: type[Exception]) -> Iterator[None]:
     except ConfigError:
         raise
     except MISTAKES + others as error:
+        if isinstance(error, FileNotFoundError):
+            remedy = "restore it, or repeat the command that wrote it"
+            raise ConfigError(f"{error.filename or path}: is missing; {remedy}") from None
         what = f"no {error}" if isinstance(error, KeyError) else str(error) or type(error).__name__
         raise ConfigError(
             f"{path}: damaged, or not of the form that this version writes ({shown(what, 200)})"

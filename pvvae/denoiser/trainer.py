@@ -58,7 +58,13 @@ def train_denoiser(config: DenoiserTrainingConfig, *, stage: str, count: CountFl
             record()
             keep_latents(run.folder, latents.scale)
         run_loop(
-            trainer, run, steps=config.steps, config=config.loop, watch=config.watch, ended=record
+            trainer,
+            run,
+            steps=config.steps,
+            config=config.loop,
+            watch=config.watch,
+            ended=record,
+            warmup=config.optimizer.warmup,
         )
     if config.early.target is not None and distributed.is_main():
         print(steps_to_fvd(read_metrics(run.folder, "held_out"), config.early.target), flush=True)

@@ -27,6 +27,7 @@ from pvvae.pretrained.vae_folder import (
 )
 from pvvae.run import checkpoints
 from pvvae.run.checkpoints import Checkpoint
+from pvvae.run.completeness import FINISHED, lost_file, lost_weights
 from pvvae.run.folder import read_config
 from pvvae.run.inputs import changed_inputs, in_words
 from pvvae.run.places import path_in_run
@@ -42,6 +43,13 @@ def checkpoint_of(run: Path, step: int | None = None) -> Checkpoint:
     read_config(run)
     if step is not None:
         return checkpoints.at_step(run / "checkpoints", step)
+    if lost := lost_weights(run):
+        raise ConfigError(
+            f"{run}: its weights are lost, since {lost} is missing; restore it, or delete "
+            f"{run / FINISHED} and train the run again"
+        )
+    if lost := lost_file(run):
+        say(f"{run}: {lost} is missing; `pvvae train {run / 'config.yaml'}` makes it again")
     found = checkpoints.newest(run / "checkpoints", warn=say)
     if found is None:
         raise ConfigError(f"{run}: this run has no checkpoint yet; train it first (pvvae train)")

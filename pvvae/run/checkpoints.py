@@ -12,7 +12,7 @@ import re
 import shutil
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -22,6 +22,7 @@ from pvvae import distributed
 from pvvae.distributed.life import alive
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, raise_if_unwritable
+from pvvae.run.completeness import missing_part
 from pvvae.run.folder import checkpoint_folders, step_of_folder
 from pvvae.run.manifest import damage, description, read_manifest, write_manifest
 
@@ -60,9 +61,19 @@ class Writer:
     takes part in a collective call, so training never waits for a disk.
     """
 
-    def __init__(self, folder: Path, *, keep_last: int) -> None:
-        """Write into ``folder``; of what is there the ``keep_last`` newest stay, and the best."""
-        self._folder, self._keep_last, self._rank = folder, keep_last, distributed.rank()
+    def __init__(
+        self, folder: Path, *, keep_last: int, marks: Sequence[int] = (), best_since: int = 0
+    ) -> None:
+        """Write into ``folder``.
+
+        Args:
+            folder: of the checkpoints.
+            keep_last: number of the newest that stay.
+            marks: steps; the first checkpoint at or after each stays too.
+            best_since: so does the best from this step on.
+        """
+        self._folder, self._rank = folder, distributed.rank()
+        self._keep_last, self._marks, self._best_since = keep_last, marks, best_since
         self._thread: threading.Thread | None = None
         self._error: BaseException | None = None
         self._given_up = threading.Event()
@@ -149,7 +160,7 @@ class Writer:
                 _tell(partial / LISTS / f"{self._rank}.json", files)
                 if self._rank == 0:
                     self._collect(partial, step, facts)
-                    _prune(self._folder, self._keep_last, step)
+                    self._prune(step)
         except BaseException as error:  # raised by check(), where it can be handled
             self._error = error
 
@@ -159,6 +170,21 @@ class Writer:
             if not partial.exists() or self._given_up.wait(LOOK_EVERY):
                 return  # another process could not write, and says so
         _complete(partial, step, facts, lists)
+
+    def _prune(self, step: int) -> None:
+        """Remove the checkpoints before ``step``, which was just written, that need not stay.
+
+        Later ones are damaged leftovers from before the run went back, so they do not count.
+        """
+        done = [path for path in checkpoint_folders(self._folder) if step_of_folder(path) <= step]
+        kept = set(done[-self._keep_last :])
+        for mark in self._marks:
+            kept.update([path for path in done if step_of_folder(path) >= mark][:1])
+        if champion := best(self._folder, since=self._best_since, until=step):
+            kept.add(champion.folder)
+        for path in done:
+            if path not in kept:
+                _remove(path)
 
 
 def newest(folder: Path, *, warn: Callable[[str], None]) -> Checkpoint | None:
@@ -170,15 +196,19 @@ def newest(folder: Path, *, warn: Callable[[str], None]) -> Checkpoint | None:
         problem = damage(path)
         if problem is None:
             return _read(path)
-        warn(f"{path}: damaged ({problem}); going on from the checkpoint before it")
+        state = "incomplete" if missing_part(path) else "damaged"
+        warn(f"{path}: {state} ({problem}); going on from the checkpoint before it")
     return None
 
 
-def best(folder: Path, *, until: float = math.inf) -> Checkpoint | None:
-    """The checkpoint with the highest score up to step ``until``, the newest among equals."""
-    readable = [c for c in map(_read, checkpoint_folders(folder)) if c and c.step <= until]
-    scored = [c for c in readable if not math.isnan(_score(c))]
-    return max(scored, key=lambda c: (c.facts["score"], c.step), default=None)
+def best(folder: Path, *, since: int = 0, until: float = math.inf) -> Checkpoint | None:
+    """The checkpoint with the highest score between two steps, the oldest among equals.
+
+    One that has lost a file does not count.
+    """
+    readable = [c for c in map(_read, checkpoint_folders(folder)) if c and since <= c.step <= until]
+    scored = [c for c in readable if not math.isnan(_score(c)) and not missing_part(c.folder)]
+    return max(scored, key=lambda c: (c.facts["score"], -c.step), default=None)
 
 
 def _score(checkpoint: Checkpoint) -> float:
@@ -274,38 +304,41 @@ def _read(path: Path) -> Checkpoint | None:
     return Checkpoint(path, int(manifest["step"]), manifest["facts"])
 
 
-def _prune(folder: Path, keep_last: int, step: int) -> None:
-    """Remove all but the ``keep_last`` newest up to ``step``, which was just written, and the best.
-
-    Later checkpoints are damaged leftovers from before the run went back, so they do not count.
-    """
-    done = [path for path in checkpoint_folders(folder) if step_of_folder(path) <= step]
-    kept = set(done[-keep_last:])
-    champion = best(folder, until=step)
-    if champion is not None:
-        kept.add(champion.folder)
-    for path in done:
-        if path not in kept:
-            _remove(path)
-
-
 class CheckpointClock:
-    """Asks for a checkpoint when the last one is old; all processes get the same answer."""
+    """Tells whether the last checkpoint is old; all processes get the same answer."""
 
     def __init__(
-        self, minutes: float | None, *, clock: Callable[[], float] = time.monotonic
+        self,
+        minutes: float | None,
+        *,
+        least: float | None = None,
+        clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        """Count from now; without ``minutes`` none is ever due. ``clock`` tells seconds."""
-        self._seconds, self._clock = None if minutes is None else 60 * minutes, clock
-        self._last = clock()
+        """Count from now.
+
+        Args:
+            minutes: after which a checkpoint is due; with None, none ever is.
+            least: minutes after a checkpoint in which another is too early.
+            clock: tells seconds.
+        """
+        self._minutes, self._least, self._clock = minutes, least, clock
+        self._last, self._has_saved = clock(), False
 
     def saved(self) -> None:
         """A checkpoint begins now."""
-        self._last = self._clock()
+        self._last, self._has_saved = self._clock(), True
 
     def due(self) -> bool:
-        """Whether one should; a collective call, if there is a clock at all."""
-        if self._seconds is None:
-            return False
-        late = distributed.is_main() and self._clock() - self._last >= self._seconds
+        """Whether ``minutes`` have passed; a collective call if they were given."""
+        return self._minutes is not None and self._passed(self._minutes)
+
+    def too_early(self) -> bool:
+        """Whether the ``least`` minutes since a checkpoint have yet to pass; likewise collective.
+
+        The first of a start never is, so a job that keeps failing still makes progress.
+        """
+        return self._least is not None and self._has_saved and not self._passed(self._least)
+
+    def _passed(self, minutes: float) -> bool:
+        late = distributed.is_main() and self._clock() - self._last >= 60 * minutes
         return not distributed.agree(not late)

@@ -7,7 +7,7 @@ and are known by their names, their sizes and a bounded sample of their bytes.
 import hashlib
 import json
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,14 +17,18 @@ from pvvae import formats
 from pvvae.addresses import is_remote
 from pvvae.config.reading import expected_form, read_object, read_yaml_text
 from pvvae.errors import ConfigError
+from pvvae.run.completeness import FINISHED, lost_file
 from pvvae.run.data_seen import digest_of_index, index_digest
 
 INPUTS = "inputs.json"
 """In a run folder: the fingerprint of each input, by the key that names it."""
 BOXES = Path(__file__).parents[1] / "pretrained" / "models"
 SAMPLED, BLOCK = 2**23, 2**12
-"""Bytes that are read of one input at most, and at a time. Ours: milliseconds of work, and blocks
-so dense in a file of weights that training any part of the network changes some."""
+"""Bytes that are read of one input, and at a time. Ours: milliseconds of work, and blocks so dense
+in a file of weights that training any part of the network changes some."""
+FEWEST = 3
+"""Blocks that are read of each file, however many there are: its first, middle and last. Samples
+all have one size, and continuations of the same clips also begin alike."""
 NOTES = (".json", ".jsonl", ".txt", ".md", ".yaml", ".csv", ".html", ".log", ".samples", ".details")
 """Endings of files that may come and go beside clips or weights without changing them."""
 SETTINGS = ("config.json", "latte.json")
@@ -40,12 +44,14 @@ class Fingerprint:
     """Of the checkpoint, if the input is a training run."""
 
 
-def fingerprint(name: str, *, encoder: bool = False) -> Fingerprint | None:
+def fingerprint(name: str, *, encoder: bool = False, former: bool = False) -> Fingerprint | None:
     """The fingerprint of a path, an address, ``box:NAME`` or ``hub:NAME``; None if it has none.
 
     Args:
         name: as a config gives it.
         encoder: whether only the encoder of a VAE is used.
+        former: as release 0.3 computed it, to compare with what that recorded. It read less of
+            many files, and did not follow links to folders.
     """
     with suppress(ConfigError, OSError):  # whoever opens the input says what is wrong with it
         if is_remote(name):
@@ -54,10 +60,10 @@ def fingerprint(name: str, *, encoder: bool = False) -> Fingerprint | None:
         if path is None or not path.exists():
             return None
         if (path / "config.yaml").is_file():
-            return _of_run(path, encoder=encoder)
+            return _of_run(path, encoder=encoder, former=former)
         if (path / "index.json").is_file():
             return _known(digest_of_index(path / "index.json"))
-        return _of_files(path)
+        return _of_files(path, former=former)
     return None
 
 
@@ -102,13 +108,15 @@ def _local(name: str) -> Path | None:
     return None
 
 
-def _of_run(run: Path, *, encoder: bool) -> Fingerprint | None:
+def _of_run(run: Path, *, encoder: bool, former: bool) -> Fingerprint | None:
     plain = read_yaml_text(run / "config.yaml")
     stage = plain.get("stage") if isinstance(plain, dict) else None
     if stage == "extract_latents":
         return _known(index_digest(run))
+    if lost_file(run):  # what is gone has not changed
+        return None
     if stage == "generate":
-        return _of_files(run / "clips") if (run / "finished.json").exists() else None
+        return _of_files(run / "clips", former=former) if (run / FINISHED).exists() else None
     if encoder and stage == "decoder_finetune":  # its encoder stays as it was given
         given = [recorded(run).get(key) for key in ("init", "teacher")]
         return _known(digest_of([one and one.digest for one in given]) if any(given) else None)
@@ -119,26 +127,32 @@ def _of_run(run: Path, *, encoder: bool) -> Fingerprint | None:
     return None
 
 
-def _of_files(path: Path) -> Fingerprint | None:
-    files = [path] if path.is_file() else sorted(_files(path))
+def _of_files(path: Path, *, former: bool) -> Fingerprint | None:
+    files = [path] if path.is_file() else sorted(_files(path, links=not former))
     if not files:
         return None
     digest, blocks = hashlib.sha256(), SAMPLED // len(files) // BLOCK
     for file in files:
         size = file.stat().st_size
         digest.update(os.fsencode(f"{file.relative_to(path)}\0{size}\0"))
-        if blocks:
+        offsets: Sequence[int] = (0, size // 2, max(0, size - BLOCK))
+        if former or blocks >= FEWEST:
+            offsets = range(0, size, max(BLOCK, -(-size // blocks))) if blocks else ()
+        if offsets:
             with file.open("rb") as opened:
-                for offset in range(0, size, max(BLOCK, -(-size // blocks))):
+                for offset in offsets:
                     digest.update(os.pread(opened.fileno(), BLOCK, offset))
     return Fingerprint(digest.hexdigest())
 
 
-def _files(folder: Path) -> Iterator[Path]:
+def _files(folder: Path, *, links: bool) -> Iterator[Path]:
     """Files below ``folder``, without hidden ones, notes and runs."""
-    for root, folders, names in os.walk(folder):
+    for root, folders, names in os.walk(folder, followlinks=links):
         here = Path(root)
         folders[:] = [f for f in folders if f[0] != "." and not (here / f / "config.yaml").exists()]
+        if links:  # but none that leads back up
+            above = {path.resolve() for path in (here, *here.absolute().parents)}
+            folders[:] = [f for f in folders if (here / f).resolve() not in above]
         for name in names:
             counts = name in SETTINGS or not (name[0] == "." or name.endswith(NOTES))
             if counts and (here / name).is_file():

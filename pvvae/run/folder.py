@@ -11,6 +11,8 @@ from pvvae import config as codec
 from pvvae.config.defaults import restricted, with_defaults
 from pvvae.config.reading import parse_json, read_text, read_yaml_text
 from pvvae.errors import ConfigError, quoted
+from pvvae.files import find_below
+from pvvae.run.completeness import CHECKPOINT, FINISHED, lost_file
 from pvvae.run.data_seen import DATA, data_seen, index_digest, is_accepted, value_at
 from pvvae.run.fingerprints import INPUTS
 from pvvae.run.inputs import GENERATOR, check_inputs, check_latents_current, has_moved
@@ -33,6 +35,7 @@ FREE_WITHIN: Mapping[str, Sequence[str]] = {
         ),
     ),
     "early": ("real_features",),
+    "loop": ("min_checkpoint_minutes", "keep_older"),
 }
 """By part of a config, its keys that only say where things are, or how the same is computed: a run
 goes on under others. They change results by rounding at most."""
@@ -63,11 +66,11 @@ FREE_GOING_ON = (
 )
 """Paths of keys that decide what a run writes and when, not what it learns: it may go on with
 others, but they are part of what a run of a study is found again by."""
+MICRO_BATCHES = ("slots", "data.slots", "data.buckets")
+"""Paths of keys that cut a step into micro-batches. They may change if the step keeps its size."""
 QUARANTINE = "quarantine.jsonl"
 """In the run folder: clips that could not be used, and which took their places."""
 STAGE = re.compile(rb"^stage:", re.MULTILINE)
-CHECKPOINT = re.compile(r"step_\d{8}")
-"""Name of a checkpoint's folder: its step in eight digits, so that names sort as steps do."""
 
 
 def checkpoint_folders(folder: Path) -> list[Path]:
@@ -82,8 +85,8 @@ def step_of_folder(path: Path) -> int:
 
 
 def is_finished(folder: Path) -> bool:
-    """Whether ``folder`` holds a complete run."""
-    return (folder / "finished.json").exists()
+    """Whether ``folder`` holds a run that has ended, and has no file to make again."""
+    return (folder / FINISHED).exists() and lost_file(folder) is None
 
 
 def is_run(folder: Path) -> bool:
@@ -196,10 +199,14 @@ def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None
     found = codec.differences(bound(with_defaults(then, config)), bound(now))
     other = [line for line in found if not _may_change(line.partition(": ")[0], folder, plain)]
     if other:
+        if other[0].startswith("batch: ") and "slots" in plain:
+            other[0] += " (batch counts a whole step; to need less memory, raise only slots)"
+        has_weights = "init" in plain and checkpoint_folders(folder / "checkpoints")
+        keeping = f" (with init={folder} to keep its weights)" if has_weights else ""
         raise ConfigError(
             f"{folder}: this run folder was made with another config: {other[0]}"
             f"{f' and {len(other) - 1} more' if len(other) > 1 else ''}; "
-            f"choose another run=..., or continue it as it began: "
+            f"choose another run=...{keeping}, or continue it as it began: "
             f"pvvae train {folder / 'config.yaml'} run={folder}"
         )
     check_inputs(folder, plain, done=is_finished(folder) and not is_longer(folder, plain))
@@ -243,6 +250,8 @@ def _may_change(path: str, folder: Path, plain: Mapping[str, Any]) -> bool:
         return is_longer(folder, plain) and _any_length(plain)
     if path.partition(".")[0] == "sampler" and _recommends(plain):
         return True
+    if path in MICRO_BATCHES:
+        return _clips_per_step(plain) == _clips_per_step(read_config(folder))
     if path in DATA:
         where = value_at(plain, path)
         seen = data_seen(folder).get(path)
@@ -257,6 +266,14 @@ def _may_change(path: str, folder: Path, plain: Mapping[str, Any]) -> bool:
         return (value_at(read_config(folder), path), value_at(plain, path)) == ("batch", "slot")
     migrated = migrated_settings(folder, read_config(folder))
     return path in FREE_GOING_ON or (path, value_at(plain, path)) in migrated.items()
+
+
+def _clips_per_step(plain: Mapping[str, Any]) -> Any:
+    """A denoiser's batch, or a VAE's buckets as if each step were a single slot."""
+    slots, buckets = value_at(plain, "data.slots"), value_at(plain, "data.buckets")
+    with suppress(TypeError, KeyError):
+        return [bucket | {"batch": slots * bucket["batch"]} for bucket in buckets]
+    return plain.get("batch")
 
 
 def _any_length(plain: Mapping[str, Any]) -> bool:
@@ -284,7 +301,8 @@ def runs_below(folder: Path) -> list[Path]:
         raise ConfigError(
             f"{folder}: no such folder; name the one that holds your runs, usually `runs`"
         )
-    found = sorted(path.parent for path in folder.rglob("config.yaml") if _is_shown(path, folder))
+    configs = find_below(folder, "config.yaml")
+    found = sorted(path.parent for path in configs if _is_shown(path, folder))
     runs = [path for path in found if _may_be_run(path)]
     if not runs:
         raise ConfigError(f"{folder}: no runs in it yet; `pvvae train CONFIG` makes one")

@@ -18,6 +18,7 @@ from safetensors.torch import save_file
 from torch import Tensor
 
 from pvvae.config.reading import expected_form
+from pvvae.files import apply_umask
 
 WEIGHT, AVERAGE = "weight", "average"
 """Kinds of values of a parameter: fp32 weights and their moving average; the others are the
@@ -58,6 +59,7 @@ def write_fragments(
     about = {"steps": steps, "shapes": {name: list(shape) for name, shape in shapes.items()}}
     path.parent.mkdir(parents=True, exist_ok=True)
     save_file(tensors, path, metadata={"about": json.dumps(about)})
+    apply_umask(path)
 
 
 class FragmentReader:

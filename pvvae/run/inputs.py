@@ -22,7 +22,19 @@ from pvvae.run.places import found_at, path_in_run
 
 GENERATOR = "generator.json"
 """In a run of stage latte: the latents that it learns, and where their VAE is."""
-WEIGHTS = ("vae", "weights", "predictor", "latte", "teacher", "init", "model")
+WEIGHTS = (
+    "vae",
+    "weights",
+    "predictor",
+    "latte",
+    "teacher",
+    "init",
+    "model",
+    "control",
+    "c3d",
+    "c3d_mean",
+    "judges",
+)
 KEYS = (*WEIGHTS, "clips", "real", "first", "manifest", "samples", "nearest", "subset")
 """Keys that name an input, at any depth of a config; so do those of ``data_seen.DATA``."""
 PASSING = ("init", "early.vae", "early.real")
@@ -46,7 +58,7 @@ class Change:
         steps = ""
         if None not in (self.then.step, self.now.step) and self.then.step != self.now.step:
             steps = f" from the checkpoint of step {self.then.step} to that of {self.now.step}"
-        if self.key.rpartition(".")[2] in WEIGHTS:
+        if self.key.rpartition(".")[2].partition("[")[0] in WEIGHTS:
             what = "the encoder of {} has" if self.encoder else "the weights of {} have"
         else:
             what = f"the {self.key if self.key in MADE else 'clips'} in {{}} have"
@@ -96,7 +108,7 @@ def keep_inputs(folder: Path, plain: Mapping[str, Any], *, only_new: bool = Fals
 def has_moved(key: str, folder: Path, plain: Mapping[str, Any]) -> bool:
     """Whether ``key`` names the input that the run recorded, in whatever place."""
     name, then = inputs_named(plain).get(key), recorded(folder).get(key)
-    now = None if name is None or then is None else _fingerprint(key, name, plain)
+    now = None if name is None or then is None else _fingerprint(key, name, plain, then=then)
     return now is not None and then is not None and now.digest == then.digest
 
 
@@ -112,7 +124,7 @@ def changed_inputs(folder: Path, plain: Mapping[str, Any] | None = None) -> list
         if is_remote(name):  # only a run that goes on asks a server (``other_data``)
             continue
         if then is not None:
-            now = _fingerprint(key, name, plain)
+            now = _fingerprint(key, name, plain, then=then)
         elif key in seen and (digest := index_digest(name)):  # all that earlier releases recorded
             then, now = Fingerprint(seen[key]), Fingerprint(digest)
         if then is not None and now is not None and now.digest != then.digest:
@@ -197,6 +209,8 @@ def _named(part: Any, where: str) -> Iterator[tuple[str, str]]:
         path = f"{where}.{key}" if where else key
         if key in KEYS and isinstance(value, str) and value:
             yield path, value
+        elif key == "judges" and isinstance(value, list | tuple):
+            yield from ((f"{path}[{i}]", str(name)) for i, name in enumerate(value))
         else:
             yield from _named(value, path)
 
@@ -205,5 +219,12 @@ def _only_encodes(key: str, plain: Mapping[str, Any]) -> bool:
     return key == "latents.vae" or (key, plain.get("stage")) == ("vae", "extract_latents")
 
 
-def _fingerprint(key: str, name: str, plain: Mapping[str, Any]) -> Fingerprint | None:
-    return fingerprint(name, encoder=_only_encodes(key, plain))
+def _fingerprint(
+    key: str, name: str, plain: Mapping[str, Any], *, then: Fingerprint | None = None
+) -> Fingerprint | None:
+    """The input's fingerprint now; ``then`` if that is how an earlier release recorded the same."""
+    encoder = _only_encodes(key, plain)
+    now = fingerprint(name, encoder=encoder)
+    if None not in (then, now) and now != then:
+        return then if fingerprint(name, encoder=encoder, former=True) == then else now
+    return now

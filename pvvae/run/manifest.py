@@ -8,10 +8,10 @@ from typing import Any
 
 from pvvae import formats
 from pvvae.config.reading import file_digest, read_object
+from pvvae.distributed.life import alive
 from pvvae.errors import ConfigError
+from pvvae.run.completeness import MANIFEST
 from pvvae.run.folder import step_of_folder
-
-MANIFEST = "manifest.json"
 
 
 def read_manifest(path: Path) -> dict[str, Any] | None:
@@ -53,6 +53,7 @@ def damage(path: Path) -> str | None:
             return f"{name} is missing"
         if part.stat().st_size != size or file_digest(part) != digest:
             return f"{name} is not what was written"
+        alive()
     return None
 
 

@@ -79,7 +79,8 @@ class Quarantine:
         if self._gone > self._allowed(share):
             raise ConfigError(
                 f"{self._gone} of {self._samples} {self._unit} are missing or cut, more than "
-                f"{self._allowed(share)}; copy the shards again, or raise {self._bound}"
+                f"{self._allowed(share)}; copy the shards again, repeat the command that wrote "
+                f"them, or raise {self._bound}"
             )
 
     def is_overrun(self, folder: Path, *, share: float) -> bool:

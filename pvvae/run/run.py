@@ -22,6 +22,7 @@ from arch.ranges import Seed
 from pvvae import config as codec
 from pvvae import distributed, formats
 from pvvae.files import raise_if_unwritable, write_json, write_text
+from pvvae.run.completeness import FINISHED, lost_file, record_results
 from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, other_data, value_at
 from pvvae.run.fingerprints import INPUTS
 from pvvae.run.folder import (
@@ -47,6 +48,8 @@ from pvvae.run.tracking import Tracker, TrackingConfig
 HANG_SECONDS = 600.0
 """Seconds that a step of training may take on several GPUs. Ours: the slowest step compiles kernels
 for minutes."""
+BEST = '"kind": "best"'
+"""Marks the line of metrics.jsonl with which early stopping ends a run."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -112,7 +115,11 @@ class Run:
 
     def _open(self, config: RunConfig, *, goes_on: bool) -> None:
         """Take the folder, on the main process."""
+        if lost := lost_file(self.folder):
+            say(f"{self.folder}: {lost} is missing, so it is made again")
         self._lock = lock_folder(self.folder)
+        if lost:
+            (self.folder / FINISHED).unlink(missing_ok=True)
         if not is_begun(self.folder):  # what a failed start left may be of another config
             for name in (DATA_SEEN, PROVENANCE, INHERITED, GENERATOR, INPUTS):
                 (self.folder / name).unlink(missing_ok=True)
@@ -153,7 +160,7 @@ class Run:
         for key in changed:
             say(f"{self.folder}: goes on with another {key}")
         if is_longer(self.folder, self._plain):
-            (self.folder / "finished.json").unlink(missing_ok=True)
+            (self.folder / FINISHED).unlink(missing_ok=True)
 
     def _see_data(self) -> None:
         """Note which shards these are, so that the run knows them again elsewhere."""
@@ -199,12 +206,15 @@ class Run:
             self._tracker.video(step, name, path)
 
     def rewind(self, step: int) -> None:
-        """Forget the metrics and unusable clips after ``step``: they will be met again."""
+        """Forget the metrics and unusable clips after ``step``: they will be met again.
+
+        A line of kind ``best`` goes too, since it is written when the run ends.
+        """
         for path in (self.folder / "metrics.jsonl", self.folder / QUARANTINE):
             if distributed.is_main() and path.exists():
                 lines = path.read_text().splitlines(keepends=True)
                 kept = [line for line in lines if (at := step_of(line)) is not None and at <= step]
-                write_text(path, "".join(kept))
+                write_text(path, "".join(line for line in kept if BEST not in line))
 
     def write_metrics(self, lines: list[dict[str, Any]]) -> None:
         """Replace metrics.jsonl by ``lines``: for stages whose lines come out of order."""
@@ -215,7 +225,8 @@ class Run:
         """Mark the run complete, with the facts worth keeping."""
         if distributed.is_main():
             keep_inputs(self.folder, self._plain, only_new=True)  # such as downloaded weights
-            write_json(self.folder / "finished.json", facts)
+            record_results(self.folder, facts)
+            write_json(self.folder / FINISHED, facts)
         self.close()
 
     def close(self) -> None:

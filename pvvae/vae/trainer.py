@@ -73,7 +73,14 @@ def train(
         if distributed.is_main():
             record()
         run_loop(
-            trainer, run, steps=config.steps, config=config.loop, watch=config.watch, ended=record
+            trainer,
+            run,
+            steps=config.steps,
+            config=config.loop,
+            watch=config.watch,
+            ended=record,
+            warmup=config.optimizer.warmup,
+            gan_start=None if trainer.discriminator is None else config.objective.gan_start,
         )
         if config.teacher is not None and distributed.is_main():
             compare_with_teacher(config)

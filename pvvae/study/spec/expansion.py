@@ -31,11 +31,12 @@ _ENGINE_KEYS = tuple(
     for engine in ("engine", "discriminator_engine")
     for key in ("autotune", "tf32", "deterministic", "reduce_precision")
 )
+_LOOP_KEYS = ("loop.checkpoint_minutes", "loop.min_checkpoint_minutes", "loop.keep_older")
 LATER_KEYS: Mapping[str, Sequence[str]] = {
     **dict.fromkeys(
         ("image_pretrain", "predictive", "decoder_finetune"),
         (
-            *("loop.checkpoint_minutes", "objective.mean_over"),
+            *(*_LOOP_KEYS, "objective.mean_over"),
             *("data.fps", "data.more", "data.bucket_per", "data.resize"),
             "backbone.patch_values",
             *("objective.lpips_precision", *_ENGINE_KEYS),
@@ -44,7 +45,7 @@ LATER_KEYS: Mapping[str, Sequence[str]] = {
     "latte": (
         *("init", "time_shift", "early.sampler.time_shift", "early.target"),
         *("early.real_features", "early.random_start"),
-        *("loop.checkpoint_minutes", "latents.fps"),
+        *(*_LOOP_KEYS, "latents.fps"),
         *_ENGINE_KEYS,
     ),
     "measure_training": _ENGINE_KEYS,

@@ -213,8 +213,9 @@ def test_a_damaged_newest_is_passed_over_with_a_word(
     spoil(tmp_path / "step_00000002" / name)
     step, said = newest(tmp_path)
     assert step == 1
+    state = "incomplete" if spoil is Path.unlink else "damaged"
     assert said == [
-        f"{tmp_path}/step_00000002: damaged ({reason}); going on from the checkpoint before it"
+        f"{tmp_path}/step_00000002: {state} ({reason}); going on from the checkpoint before it"
     ]
     save(tmp_path, 2)  # the run comes past it again
     assert newest(tmp_path) == (2, [])

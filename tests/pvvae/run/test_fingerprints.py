@@ -1,12 +1,16 @@
 """A fingerprint follows the content, and reads a bounded part of it."""
 
+import hashlib
 import os
 import shutil
 
 import numpy as np
+import pytest
 
+from pvvae.files import write_json
 from pvvae.run import fingerprints
-from pvvae.run.fingerprints import fingerprint
+from pvvae.run.fingerprints import INPUTS, fingerprint
+from pvvae.run.inputs import changed_inputs, keep_inputs
 
 
 def test_a_large_file_is_sampled_throughout(tmp_path, monkeypatch):
@@ -37,3 +41,47 @@ def test_bundled_models_have_their_own_and_what_is_missing_has_none(tmp_path):
     found = {fingerprint(f"box:{name}") for name in ("lapped_cnn", "lapped_cnn_twin", "vit")}
     assert len(found - {None}) == 3
     assert fingerprint("box:absent") is fingerprint(str(tmp_path / "absent")) is None
+
+
+@pytest.mark.parametrize("count", [4, 8, 9])
+def test_among_many_files_one_changes_the_digest_by_its_end(tmp_path, monkeypatch, count):
+    monkeypatch.setattr(fingerprints, "SAMPLED", 8 * fingerprints.BLOCK)
+    for i in range(count):
+        (tmp_path / f"{i}.npy").write_bytes(bytes(50_000))
+    before = fingerprint(str(tmp_path))
+    (tmp_path / "2.npy").write_bytes(bytes(49_000) + b"x" * 1_000)
+    assert fingerprint(str(tmp_path)) != before
+
+
+def test_a_digest_of_release_0_3_still_stands_for_its_files(tmp_path):
+    (clips := tmp_path / "clips").mkdir()
+    for i in range(2049):
+        (clips / f"{i:04d}.npy").write_bytes(b"a")
+    listing = "".join(f"{i:04d}.npy\0{1}\0" for i in range(2049))  # it read no byte of so many
+    stored = {"digest": hashlib.sha256(listing.encode()).hexdigest(), "step": None}
+    write_json(tmp_path / INPUTS, {"inputs": {"clips": stored}})
+    assert changed_inputs(tmp_path, {"clips": str(clips)}) == []
+    (clips / "0000.npy").write_bytes(b"ab")
+    assert len(changed_inputs(tmp_path, {"clips": str(clips)})) == 1
+
+
+def test_files_behind_a_link_count_and_a_loop_ends(tmp_path):
+    for name in ("clips", "store"):
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "a.mp4").write_bytes(b"a")
+    (tmp_path / "clips/more").symlink_to(tmp_path / "store")
+    (tmp_path / "store/back").symlink_to(tmp_path / "clips")
+    before = fingerprint(str(tmp_path / "clips"))
+    (tmp_path / "store/a.mp4").write_bytes(b"b")
+    assert fingerprint(str(tmp_path / "clips")) not in (None, before)
+
+
+@pytest.mark.parametrize("key", ["control", "c3d", "judges"])
+def test_other_weights_of_an_evaluation_are_noticed(tmp_path, key):
+    weights = tmp_path / "weights.safetensors"
+    plain = {key: [str(weights)] if key == "judges" else str(weights)}
+    weights.write_bytes(b"a")
+    keep_inputs(tmp_path, plain)
+    weights.write_bytes(b"b")
+    (change,) = changed_inputs(tmp_path, plain)
+    assert str(change) == f"the weights of {weights} have changed"

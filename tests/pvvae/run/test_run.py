@@ -3,6 +3,7 @@
 import fcntl
 import json
 import os
+from contextlib import nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -279,3 +280,37 @@ def test_runs_are_found_at_any_depth(folder: Path, tmp_path: Path) -> None:
     opened(folder / "inner").close()
     assert runs_below(tmp_path) == [folder, folder / "inner"]
     assert runs_below(folder / "inner") == [folder / "inner"]
+
+
+def shaped(slots, batch, height=32):
+    return {"data": {"slots": slots, "buckets": [{"height": height, "batch": batch}]}}
+
+
+@pytest.mark.parametrize(
+    ("then", "now", "refusal"),
+    [
+        ({"batch": 8, "slots": 1}, {"batch": 8, "slots": 2}, None),
+        ({"batch": 8, "slots": 1}, {"batch": 4, "slots": 2}, "raise only slots.*with init="),
+        (shaped(1, 8), shaped(2, 4), None),
+        (shaped(1, 8), shaped(1, 4), "data.buckets.*with init="),
+        (shaped(1, 8), shaped(2, 8), "data.slots.*with init="),
+        (shaped(1, 8), shaped(2, 4, height=64), "with init="),
+    ],
+)
+def test_micro_batches_may_change_if_the_step_keeps_its_size(tmp_path, then, now, refusal):
+    plain = {"stage": "predictive", "init": None}
+    (tmp_path / "checkpoints/step_00000002").mkdir(parents=True)
+    (tmp_path / "config.yaml").write_text(yaml.safe_dump(plain | then))
+    with pytest.raises(ConfigError, match=refusal) if refusal else nullcontext():
+        check_same_config(tmp_path, plain | now)
+
+
+def test_runs_behind_links_are_found_once(tmp_path):
+    for name in ("runs/own", "scratch/one", "other/two"):
+        (tmp_path / name).mkdir(parents=True)
+        (tmp_path / name / "config.yaml").write_text("stage: latte\n")
+    runs = tmp_path / "runs"
+    links = {"big": "../scratch", "big/back": "../runs", "latest": "own", "up": "..", "gone": "no"}
+    for name, target in links.items():
+        (runs / name).symlink_to(target)
+    assert runs_below(runs) == [runs / "big/one", runs / "own"]

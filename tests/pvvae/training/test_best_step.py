@@ -60,7 +60,7 @@ class Scripted:
         self.weights = int((folder / "weights").read_text())
 
 
-def train(folder, trainer, *, patience=2):
+def train(folder, trainer, *, patience=2, **phases):
     ends = []
     loop = LoopConfig(
         log_every=1, evaluate_every=EVERY, checkpoint_every=3, keep_last=1, patience=patience
@@ -74,6 +74,7 @@ def train(folder, trainer, *, patience=2):
             config=loop,
             watch=MonitorConfig(),
             ended=lambda *end: ends.append(end),
+            **phases,
         )
     finally:
         run.close()
@@ -92,7 +93,8 @@ def final_weights(folder):
         ([0, 1, 0, 2, 1, 1, 9], 6, 10, False),
         ([0, 1, 2, 3], 6, 6, True),
         ([0, 1, 3, 2], 4, 6, True),
-        ([9, 3, 2, 1, 0], 2, 6, False),  # step 0 has no checkpoint, so it cannot be the best
+        ([9, 3, 2, 1, 0], 0, 4, False),
+        ([0, 1, 1, 1, 1, 1], 2, 6, False),  # a tie is not better
         ([0, math.nan, 1, math.nan, math.nan, 9], 4, 8, False),
     ],
 )
@@ -128,3 +130,35 @@ def test_patience_without_validation_is_refused_before_the_first_step(tmp_path):
     with pytest.raises(ConfigError, match=r"^loop\.patience: this run has no held-out clips"):
         train(tmp_path, trainer)
     assert trainer.furthest == 0
+
+
+@pytest.mark.parametrize(
+    ("phases", "best", "furthest"),
+    [
+        ({"gan_start": 6}, 10, 14),
+        ({"gan_start": 0}, 0, 4),
+        ({"gan_start": 99}, 0, 4),
+        ({"warmup": 6}, 0, 10),
+    ],
+)
+@pytest.mark.parametrize("killed_at", [None, 3])
+def test_patience_waits_for_the_gan_and_the_warmup(tmp_path, phases, best, furthest, killed_at):
+    scores = [9, 8, 7, 6, 1, 2, 1, 0, 0, 0]
+    if killed_at:
+        with pytest.raises(KilledError):
+            train(tmp_path, Scripted(scores, killed_at=killed_at), **phases)
+    trainer = Scripted(scores)
+    assert train(tmp_path, trainer, **phases) == [(best, False)]
+    assert (trainer.furthest, final_weights(tmp_path)) == (furthest, best)
+
+
+@pytest.mark.parametrize("scores", [[0, 3, 2, 1], [3, 2, 1]])
+def test_a_kill_just_before_the_end_doubles_no_line(tmp_path, scores):
+    def lines():
+        return [(line["step"], line["kind"]) for line in read_metrics(tmp_path)]
+
+    train(tmp_path, Scripted(scores))
+    whole = lines()
+    (tmp_path / "finished.json").unlink()
+    train(tmp_path, Scripted(scores))
+    assert lines() == whole and whole[-1][1] == "best"

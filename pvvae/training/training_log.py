@@ -1,0 +1,92 @@
+"""What a training run logs: lines of means, validations, and the monitors behind them."""
+
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from torch import Tensor
+from tqdm import tqdm
+
+from pvvae.run import checkpoints
+from pvvae.run.progress_bar import say
+from pvvae.run.run import Run
+from pvvae.training.monitoring.dead_networks import DeadNetworks, end_if
+from pvvae.training.monitoring.interval import first, summary
+from pvvae.training.monitoring.monitor import Monitor, MonitorConfig
+from pvvae.training.monitoring.ranks import note_ranks
+from pvvae.training.monitoring.throughput import memory
+from pvvae.training.trainer import Trainer
+
+
+class TrainingLog:
+    """Collects the values of steps, and writes a line of their means ``every`` steps."""
+
+    def __init__(
+        self, trainer: Trainer, run: Run, watch: MonitorConfig, *, steps: int, every: int
+    ) -> None:
+        self._trainer, self._run, self._watch = trainer, run, watch
+        self._steps, self.every = steps, every
+        self.monitor = Monitor(watch, folder=run.folder)
+        self._interval = self.monitor.window(trainer.wait, trainer.work)
+        self._dead = DeadNetworks(watch.max_dead)
+
+    def restart(self) -> None:
+        """Forget what was counted before a resume or a rollback."""
+        self._trainer.quarantine.restart(share=self._watch.max_unusable)
+        self._dead = DeadNetworks(self._watch.max_dead)
+
+    @contextmanager
+    def timed(self, step: int) -> Iterator[None]:
+        """Time a step, and watch it for a hang."""
+        self._interval.begin()
+        self.monitor.before(step)
+        yield
+        self.monitor.alive(f"step {step + 1}")
+
+    def add(self, done: int, values: dict[str, Tensor] | None, bar: "tqdm[None]") -> None:
+        """Add the values of the latest step, None if it was skipped; a collective call.
+
+        Raises:
+            ConfigError: if a network has stopped learning, or too many clips are unusable.
+        """
+        trainer, run, interval = self._trainer, self._run, self._interval
+        if values is None:
+            interval.skip()
+        else:
+            norms = trainer.norms(done - 1)
+            interval.add(values, norms)
+            end_if(self._dead.step(norms, done=done), run.folder)
+        if done % self.every and done != self._steps:
+            return
+        means = interval.close(replaced=self._replaced(done))
+        # A skipped step has no norms, and earlier ones are not available after a resume.
+        rates = {} if values is None else trainer.rates(done - 1)
+        times = interval.times | memory() | note_ranks(run.folder, done, interval.own)
+        run.log(done, "train", means | rates, times=times)
+        say(summary(done, self._steps, means, times))
+        end_if(self._dead.line(means, steps=self.every, done=done), run.folder)
+        bar.set_postfix(first(means, 4), refresh=False)
+
+    def validate(self, done: int) -> float | None:
+        """Validate and log; returns the score, if there is one."""
+        began = time.perf_counter()
+        values = self._trainer.evaluate(done)
+        if values:
+            self._run.log(done, "held_out", values, times={"seconds": time.perf_counter() - began})
+        self.monitor.alive(f"the evaluation after step {done}")
+        return values.get("score")
+
+    def unlogged(self, done: int) -> checkpoints.Write:
+        """Copy the sums since the last line, for a checkpoint between two lines."""
+        return self._interval.snapshot(replaced=self._replaced(done))
+
+    def load(self, checkpoint: Path) -> None:
+        """Continue from a checkpoint."""
+        self.monitor.load(checkpoint)
+        self._interval.load(checkpoint)
+
+    def _replaced(self, done: int) -> int:
+        """Number of unusable clips that were replaced since the last line."""
+        share = self._watch.max_unusable
+        return self._trainer.quarantine.settle(self._run.folder, done, share=share)
