@@ -57,7 +57,7 @@ def fingerprint(name: str, *, encoder: bool = False, former: bool = False) -> Fi
         if is_remote(name):
             return _known(index_digest(name))
         path = _local(name)
-        if path is None or not path.exists():
+        if path is None or not path.exists() or lost_file(path):  # what is gone has not changed
             return None
         if (path / "config.yaml").is_file():
             return _of_run(path, encoder=encoder, former=former)
@@ -113,8 +113,6 @@ def _of_run(run: Path, *, encoder: bool, former: bool) -> Fingerprint | None:
     stage = plain.get("stage") if isinstance(plain, dict) else None
     if stage == "extract_latents":
         return _known(index_digest(run))
-    if lost_file(run):  # what is gone has not changed
-        return None
     if stage == "generate":
         return _of_files(run / "clips", former=former) if (run / FINISHED).exists() else None
     if encoder and stage == "decoder_finetune":  # its encoder stays as it was given

@@ -24,8 +24,8 @@ class BestStep:
     ) -> None:
         """Stop after ``patience`` validations, ``every`` steps apart, that bring no new best.
 
-        Validations during the ``warmup`` do not use up the patience. A GAN usually lowers the
-        score, so scores from before a later ``gan_start`` do not compete.
+        Step 0 is given the whole ``warmup`` to be beaten. A GAN usually lowers the score, so scores
+        from before a later ``gan_start`` do not compete.
         """
         self._run, self._wait = run, None if patience is None else patience * every
         self._every, self._warmup, self._has_gan = every, warmup, gan_start is not None
@@ -63,7 +63,7 @@ class BestStep:
         """Whether ``step`` is a validation at which the patience has run out."""
         if self._wait is None or self.step is None or step % self._every:
             return False
-        return step - max(self.step, self._warmup) >= self._wait
+        return step - (self.step or self._warmup) >= self._wait
 
     def end(self, trainer: Trainer, *, trained: int) -> None:
         """Make the best checkpoint the run's last, so that every reader takes its weights.
@@ -84,4 +84,6 @@ class BestStep:
         if step == 0:
             line += ", with the weights that it began with"
             line += ", which have not met the GAN" if self._has_gan else ""
+        if trained < self._warmup:
+            line += f"; the learning rate was still warming up (optimizer.warmup={self._warmup})"
         say(line)

@@ -94,8 +94,8 @@ def run_loop(
     """Train up to ``steps``, resuming from the run's latest checkpoint if it has one.
 
     With ``config.patience``, the main process calls ``ended`` with the best step, and with whether
-    ``steps`` ended the run before the patience did. Early stopping waits for the learning rate's
-    ``warmup`` and for ``gan_start``.
+    ``steps`` ended the run before the patience did. ``warmup`` and ``gan_start`` are for
+    :class:`BestStep`.
 
     Raises:
         ConfigError: if rollbacks do not cure non-finite steps, a network has stopped learning, or
