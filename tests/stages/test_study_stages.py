@@ -105,8 +105,9 @@ def test_a_stage_on_a_subset_ends_at_its_best_step_and_counts_its_videos(
     every = [f"loop.{name}_every=1" for name in ("log", "evaluate")]
     # This rate overshoots within a few steps.
     words = [f"run={tmp_path}", f"{key}={half}", "steps=30", "loop.patience=1", "optimizer.lr=0.03"]
+    words += ["optimizer.warmup=0", *["objective.gan_start=0"] * (stage == "predictive")]
     run_stage(stage, shards, whole, *words, *every)
-    looks, (end,) = read_metrics(tmp_path, "held_out")[1:], read_metrics(tmp_path, "best")
+    looks, (end,) = read_metrics(tmp_path, "held_out"), read_metrics(tmp_path, "best")
     best = max(looks, key=lambda line: line["score"])["step"]
     assert checkpoint_of(tmp_path).step == facts(tmp_path)["steps"] == best
     assert end["trained_until"] == best + 1
