@@ -2,9 +2,12 @@
 
 ``load("runs")`` has a row for each run, ``load_metrics("runs")`` one for each line that was logged.
 Both are frames of polars: ``load("runs").write_parquet("runs.parquet")`` keeps one as a file.
+``fit_scaling_law`` fits a law over model size and data to any table of runs.
 """
 
+import difflib
 import json
+import math
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -17,6 +20,8 @@ from pvvae.run.folder import is_finished, read_config, read_metrics, runs_below
 
 if TYPE_CHECKING:
     from polars import DataFrame
+
+    from pvvae.metrics.joint_law import JointLaw
 
 Row = dict[str, Any]
 
@@ -49,6 +54,69 @@ def load_metrics(folder: str | Path) -> "DataFrame":
     """
     top = Path(folder)
     return _frame(row for run in runs_below(top) for row in _lines(run, top))
+
+
+def fit_scaling_law(table: Any, *, size: str, data: str, loss: str) -> "JointLaw":
+    """Fit loss = floor + a size^-alpha + b data^-beta to runs, which may be from anywhere.
+
+    Args:
+        table: a data frame of polars or pandas, or a dict of columns, with a row for each run.
+        size: name of the column of model sizes, such as parameters.
+        data: name of the column of amounts of data, such as videos or tokens.
+        loss: name of the column of held-out losses.
+
+    Returns:
+        The law, with ``alpha``, ``beta``, ``floor``, their 90% ``intervals``, whether it is
+        ``identified``, and ``predict(size, data)``.
+
+    Raises:
+        ConfigError: for a missing column, a value that is not a positive number, or too few runs.
+    """
+    import numpy as np
+
+    from pvvae.metrics.joint_law import PARAMETERS, fit_joint_law
+
+    names = {"size": size, "data": data, "loss": loss}
+    columns = {key: _positive(table, name, key=key) for key, name in names.items()}
+    if len({len(values) for values in columns.values()}) > 1:
+        lengths = ", ".join(f"{names[key]!r} has {len(values)}" for key, values in columns.items())
+        raise ConfigError(f"table: its columns must be equally long, but {lengths}")
+    for key in ("size", "data"):
+        if (count := len(set(columns[key]))) < 3:
+            raise ConfigError(
+                f"{key}: an exponent needs three different values of {names[key]!r}, and there "
+                f"are {count}; add runs"
+            )
+    if (count := len(set(zip(columns["size"], columns["data"], strict=True)))) <= PARAMETERS:
+        raise ConfigError(
+            f"table: a law needs {PARAMETERS + 1} different pairs of size and data, and there are "
+            f"{count}; add runs"
+        )
+    return fit_joint_law(*map(np.array, columns.values()))
+
+
+def _positive(table: Any, name: str, *, key: str) -> list[float]:
+    """A column as numbers; the texts of a CSV file are numbers too."""
+    if not (isinstance(table, Mapping) or hasattr(table, "columns")):
+        raise ConfigError(
+            f"table: must be a data frame or a dict of columns, got a {type(table).__name__}"
+        )
+    known = list(table if isinstance(table, Mapping) else table.columns)
+    if name not in known:
+        near = difflib.get_close_matches(str(name), list(map(str, known)), n=3, cutoff=0.0)
+        raise ConfigError(f"{key}: the table has no column {name!r}; the nearest are {near}")
+    numbers = []
+    for row, value in enumerate(table[name]):
+        try:
+            numbers.append(float(value))
+        except (TypeError, ValueError):
+            numbers.append(math.nan)
+        if not 0 < numbers[-1] < math.inf:
+            raise ConfigError(
+                f"{key}: row {row} of column {name!r} is {value!r}, but must be a positive "
+                "number; drop the rows of unfinished or diverged runs"
+            )
+    return numbers
 
 
 def _run(run: Path, top: Path) -> Row:

@@ -1,0 +1,79 @@
+"""The joint scaling law, through its public function."""
+
+import itertools
+import math
+
+import numpy as np
+import polars
+import pytest
+
+from pvvae.errors import ConfigError
+from pvvae.runs import fit_scaling_law
+
+NAMES = {"size": "parameters", "data": "videos", "loss": "flow"}
+TRUTH = {"floor": 0.6, "alpha": 0.5, "beta": 0.35}
+
+
+def law(size, data):
+    return 0.6 + 0.3 * (size / 1e5) ** -0.5 + 0.4 * (data / 24) ** -0.35
+
+
+def study(noise=0.0, seed=0):
+    """Three widths, five amounts of data and two seeds."""
+    runs = list(itertools.product([1e5, 4e5, 16e5], [24, 48, 96, 192, 384])) * 2
+    size, data = np.array(runs).T
+    errors = noise * np.random.default_rng(seed).standard_normal(len(runs))
+    return {"parameters": size, "videos": data, "flow": law(size, data) * np.exp(errors)}
+
+
+@pytest.mark.parametrize(
+    "form", [dict, polars.DataFrame, lambda t: {k: list(map(str, v)) for k, v in t.items()}]
+)
+def test_an_exact_law_is_found_and_forecasts_larger_runs(form):
+    found = fit_scaling_law(form(study()), **NAMES)
+    assert {name: getattr(found, name) for name in TRUTH} == pytest.approx(TRUTH, abs=1e-4)
+    assert found.identified
+    assert found.predict(1e7, 5000) == pytest.approx(law(1e7, 5000), rel=1e-4)
+    assert found.predict([1e5, 1e6], 24) == pytest.approx(law(np.array([1e5, 1e6]), 24), rel=1e-4)
+
+
+def test_one_diverged_run_hardly_moves_the_law():
+    table = study()
+    table["flow"][7] *= 2
+    found = fit_scaling_law(table, **NAMES)
+    assert (found.alpha, found.beta) == pytest.approx((0.5, 0.35), abs=0.01)
+
+
+@pytest.mark.matrix
+def test_nine_of_ten_intervals_hold_the_truth():
+    laws = [fit_scaling_law(study(0.005, seed), **NAMES) for seed in range(200)]
+    for name, truth in TRUTH.items():
+        held = np.mean([law.intervals[name][0] <= truth <= law.intervals[name][1] for law in laws])
+        assert 0.85 <= held <= 0.95, name
+
+
+def test_runs_that_cannot_separate_size_from_data_identify_no_law():
+    size = np.geomspace(1e5, 1e7, 8)
+    noise = np.exp(0.005 * np.random.default_rng(0).standard_normal(8))
+    together = {"parameters": size, "videos": size / 4e3, "flow": law(size, size / 4e3) * noise}
+    assert not fit_scaling_law(together, **NAMES).identified
+    flat = study()
+    assert not fit_scaling_law(flat | {"flow": law(1e5, flat["videos"])}, **NAMES).identified
+
+
+@pytest.mark.parametrize(
+    ("table", "message"),
+    [
+        ([1, 2], "^table: must be a data frame"),
+        ({"params": [1]}, "^size: the table has no column 'parameters'; .*'params'"),
+        (study() | {"flow": [1.0, None] * 15}, "^loss: row 1 of column 'flow' is None"),
+        (study() | {"flow": [math.nan] * 30}, "^loss: row 0 "),
+        (study() | {"videos": [0] * 30}, "^data: row 0 "),
+        (study() | {"flow": [1.0]}, "equally long"),
+        (study() | {"parameters": [1, 2] * 15}, "^size: an exponent needs three"),
+        (dict.fromkeys(NAMES.values(), (1, 2, 3) * 3), "needs 6 different pairs"),
+    ],
+)
+def test_a_table_without_a_law_is_refused_in_one_line(table, message):
+    with pytest.raises(ConfigError, match=message):
+        fit_scaling_law(table, **NAMES)
