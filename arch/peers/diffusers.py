@@ -64,15 +64,18 @@ class DiffusersConfig(PeerConfig):
         Raises:
             ValueError: for one that is no JSON.
         """
-        described = {**self.sizes}
-        path = None if self.weights is None else Path(self.weights) / "config.json"
-        if path is not None and path.is_file():
-            try:
-                described = dict(json.loads(path.read_text()))
-            except (OSError, ValueError, TypeError):
-                raise ValueError(f"weights: {path} is no JSON object") from None
-        channels = described.get(self.channels_key, self.channels)
+        channels = self.described().get(self.channels_key, self.channels)
         return LatentFacts(channels=int(channels), stride=self.stride)
+
+    def described(self) -> dict[str, Any]:
+        """The weights' config.json, if it is in a folder here; else ``sizes``."""
+        path = None if self.weights is None else Path(self.weights) / "config.json"
+        if path is None or not path.is_file():
+            return {**self.sizes}
+        try:
+            return dict(json.loads(path.read_text()))
+        except (OSError, ValueError, TypeError):
+            raise ValueError(f"weights: {path} is no JSON object") from None
 
     def untrained(self) -> "DiffusersConfig":
         """With the sizes of its weights, where those are in a folder here."""
@@ -95,10 +98,14 @@ class DiffusersConfig(PeerConfig):
         else:
             network = _pretrained(cls, self.weights)
         self.settle(network)
-        peer = Peer(network, self)
+        peer = self.wrapped(network)
         if self.weights is not None:
             self._check_stride(peer)
         return peer
+
+    def wrapped(self, network: Any) -> "Peer":
+        """The network of diffusers behind our interface."""
+        return Peer(network, self)
 
     def _check_stride(self, peer: "Peer") -> None:
         """Refuse another VAE of the same class: Wan2.2's larger models come with Wan2.1's.
@@ -106,7 +113,7 @@ class DiffusersConfig(PeerConfig):
         Raises:
             ValueError: with both strides.
         """
-        side = 4 * self.stride.space
+        side = 4 * peer.stride.space
         with torch.no_grad():
             cells = peer.encode(torch.zeros(1, 3, 1, side, side)).mean.shape[3]
         if cells != 4:

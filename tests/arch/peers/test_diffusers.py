@@ -17,6 +17,7 @@ PARAMETERS = {
     "hunyuanvideo": 246_478_803,
     "hunyuanvideo1.5": 1_260_634_115,
     "vidtok": 199_465_639,
+    "sd-vae": 83_653_863,
 }
 PAPER = {"wan2.1": 127, "wan2.2": 705, "cogvideox": 216, "hunyuanvideo": 246}
 """Millions, Tables 1 and 2."""
@@ -32,6 +33,7 @@ TINY: dict[str, dict[str, Any]] = {
     },
     "hunyuanvideo1.5": {"block_out_channels": (32, 32, 32, 64, 64), "layers_per_block": 1},
     "vidtok": {"ch": 8, "num_res_blocks": 1},
+    "sd-vae": {"block_out_channels": (8, 8, 8, 8), "norm_num_groups": 4, "layers_per_block": 1},
 }
 
 
@@ -66,8 +68,8 @@ def test_a_clip_goes_through_at_the_strides_it_says(name: str) -> None:
     network = peer(name, sizes=TINY[name])
     x = torch.rand(1, 3, 17, 64, 64) * 2 - 1
     posterior = network.encode(x)
-    space = network.stride.space
-    assert posterior.mean.shape == (1, network.latent_channels, 5, 64 // space, 64 // space)
+    groups, cells = 1 + 16 // network.stride.time, 64 // network.stride.space
+    assert posterior.mean.shape == (1, network.latent_channels, groups, cells, cells)
     assert posterior.logvar.shape == posterior.mean.shape
     assert network.decode(posterior.mean).shape == x.shape
 
@@ -78,7 +80,7 @@ def test_a_prefix_encodes_to_the_prefix_where_that_is_claimed(name: str) -> None
     torch.manual_seed(0)
     network = peer(name, sizes=TINY[name])
     x = torch.rand(1, 3, 17, 64, 64) * 2 - 1
-    whole = network.encode(x).mean[:, :, :2]
+    whole = network.encode(x).mean[:, :, : 1 + 4 // network.stride.time]
     if name == "cogvideox":  # takes no clip of two groups
         start = network.encode(torch.cat([x[:, :, :5], -x[:, :, 5:]], dim=2)).mean[:, :, :2]
     else:
@@ -98,6 +100,19 @@ def test_weights_that_say_nothing_that_can_be_read_are_one_line(tmp_path) -> Non
     (tmp_path / "config.json").write_text("[")
     with pytest.raises(ValueError, match=r"weights: .*config\.json is no JSON object"):
         lookup(PeerConfig, "wan2.1")(weights=str(tmp_path)).latents()
+
+
+@torch.no_grad()
+def test_an_image_vae_of_any_depth_gives_each_frame_what_diffusers_gives_it(tmp_path) -> None:
+    levels = {"down_block_types": ["DownEncoderBlock2D"] * 2, "block_out_channels": [8, 8]}
+    sizes = TINY["sd-vae"] | levels | {"up_block_types": ["UpDecoderBlock2D"] * 2}
+    theirs = peer("sd-vae", sizes=sizes | {"latent_channels": 6}).network
+    theirs.save_pretrained(tmp_path)
+    assert lookup(PeerConfig, "sd-vae")(weights=str(tmp_path)).latents() == (6, (1, 2))
+    ours, x = peer("sd-vae", weights=str(tmp_path)), torch.rand(2, 3, 3, 16, 24) * 2 - 1
+    direct = torch.stack([theirs(x[:, :, t]).sample for t in range(3)], dim=2)
+    torch.testing.assert_close(ours.decode(ours.encode(x).mean), direct, atol=1e-4, rtol=0)
+    assert ours.latent_config == "t1s2c6"
 
 
 def test_weights_come_back_from_a_folder_and_have_their_own_size(tmp_path) -> None:
