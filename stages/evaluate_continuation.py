@@ -19,8 +19,9 @@ from pvvae.denoiser.generator import Generator, open_generator
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.rollout import check_continued, frames_of
 from pvvae.denoiser.sampling import Generation, Labels
+from pvvae.denoiser.step_zero import untrained_denoiser
 from pvvae.errors import ConfigError
-from pvvae.evaluation.continuation import PREFIXES, Continuer, Scorer, is_complete
+from pvvae.evaluation.continuation import PREFIXES, STEP_ZERO, Continuer, Scorer, is_complete
 from pvvae.evaluation.judges import Judges
 from pvvae.evaluation.moving_camera import MovingCameraConfig
 from pvvae.evaluation.stage import finish_with_results
@@ -32,6 +33,7 @@ from pvvae.metrics.results import Results
 from pvvae.pretrained.trained_clips import say_if_trained_on
 from pvvae.pretrained.vae_source import check_trained, open_vae
 from pvvae.run.item_results import ItemResults
+from pvvae.run.progress_bar import say
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run
 
@@ -120,6 +122,7 @@ def run(config: Config) -> None:
             "fvd": videos.protocol() | {"num_real": config.num, "num_generated": config.num},
             "sampling": {"sampler": codec.encode(config.sampler)},
             "motion_explained": motion_explained.PROTOCOL,
+            "untrained": STEP_ZERO,
             **config.camera_protocol,
             **judges.protocol,
         },
@@ -135,6 +138,11 @@ def _continuer(config: Config, backbone: Backbone, generator: Generator) -> Cont
     latte, scale, device = config.latte, generator.scale, distributed.device()
     check_continued(config.known, backbone, groups=scale.shape[1])
     generator.check_history(key="latte")
+    if (learned := generator.facts.history_groups) and config.known not in learned:
+        say(
+            f"known: {latte} never learned to continue {config.known} groups, so its scores will "
+            f"be poor; set known={max(learned)}"
+        )
     denoiser = generator.denoiser(average=config.average).to(device)
     if denoiser.num_classes and not generator.facts.null_label:
         raise ConfigError(
@@ -151,10 +159,7 @@ def _continuer(config: Config, backbone: Backbone, generator: Generator) -> Cont
         seed=config.seed,
         device=device,
     )
-    with torch.random.fork_rng(devices=[]):
-        torch.manual_seed(config.seed)
-        untrained = generator.facts.denoiser.portable().build().eval().to(device)
-    return Continuer(generation, untrained, known=config.known)
+    return Continuer(generation, untrained_denoiser(generator).to(device), known=config.known)
 
 
 def _size(config: Config, backbone: Backbone, generator: Generator) -> tuple[int, int, int]:

@@ -32,6 +32,7 @@ from pvvae.metrics.frechet import frechet_distance
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.i3d import NUM_FEATURES, SIDE, Side
 from pvvae.metrics.intervals import jackknife_interval
+from pvvae.metrics.motion_explained import flow_errors, future_flow
 from pvvae.pretrained.vae_source import open_vae
 
 
@@ -95,6 +96,8 @@ class _RealBlock:
     """Features of their reconstructions."""
     given: Tensor | None = None
     """Their first groups (N, c, k, h, w), normalised, where samples continue them."""
+    flow: Tensor | None = None
+    """Optical flow of the frames after those."""
     classes: tuple[str, ...] = ()
     """Their classes; "" for none."""
 
@@ -128,6 +131,7 @@ class SampleFVD:
         blocks = map_over_teams(self._blocks, lambda block: self._known(clips, block), team=team)
         say_left_out([why for block in blocks for why in block.problems], of=config.num)
         self._given = [block.given for block in blocks]
+        self._flows = [block.flow for block in blocks]
         self._classes = [block.classes for block in blocks]
         self._real = torch.cat([block.real for block in blocks if block.real is not None])
         recon = torch.cat([block.recon for block in blocks if block.recon is not None])
@@ -140,7 +144,7 @@ class SampleFVD:
     ) -> dict[str, float]:
         """``fvd`` of what ``denoiser`` generates, beside ``fvd_floor``; a collective call.
 
-        With ``target`` also ``fvd_low`` and ``fvd_high``.
+        With ``target`` also ``fvd_low`` and ``fvd_high``, and with ``known`` ``motion_explained``.
 
         Args:
             denoiser: its velocity.
@@ -152,11 +156,13 @@ class SampleFVD:
             self._blocks, lambda block: self._sample(denoiser, classes, block), team=self._team
         )
         if distributed.is_main() and self._config.shown:
-            sheet = contact_sheet([clip for shown, _ in made for clip in shown.numpy()])
+            sheet = contact_sheet([clip for shown, _, _ in made for clip in shown.numpy()])
             write_video(folder / "samples" / f"step_{step:08d}.mp4", sheet, fps=SAMPLE_FPS)
-        generated = torch.cat([features for _, features in made])
+        generated = torch.cat([features for _, features, _ in made])
         fvd = frechet_distance(self._real, generated)
-        return {"fvd": fvd, "fvd_floor": self.floor, **self._interval(fvd, generated)}
+        values = {"fvd": fvd, "fvd_floor": self.floor, **self._interval(fvd, generated)}
+        error, length = torch.cat([errors for _, _, errors in made]).sum(dim=0).tolist()
+        return values | ({"motion_explained": 1 - error / length} if length else {})
 
     def _interval(self, fvd: float, generated: Tensor) -> dict[str, float]:
         """Ends of the 95% interval over clips, where steps to an FVD are asked for."""
@@ -200,27 +206,29 @@ class SampleFVD:
         recon = self._backbone.decode(self._backbone.encode(x).mean)
         judged = torch.from_numpy(to_uint8(x[:, :, self._seen :]))
         real = [self._kept.of(clip) for clip in torch.split(judged, 1)]
-        given = None
+        given, flow = None, None
         if self._seen:
+            flow = future_flow(judged)
             given = self._latents.normalize(self._backbone.encode(x[:, :, : self._seen]).mean).cpu()
         labels = (clip.label for clip in found if not isinstance(clip, ConfigError))
         classes = tuple("" if label is None else clips.classes[label] for label in labels)
         return _RealBlock(
-            problems, torch.cat(real), self._features(to_uint8(recon)), given, classes
+            problems, torch.cat(real), self._features(to_uint8(recon)), given, flow, classes
         )
 
     @torch.no_grad()
     def _sample(
         self, denoiser: LabelledVelocity, classes: int, block: int
-    ) -> tuple[Tensor, Tensor]:
-        """Clips of a block to show (M, T, H, W, C), uint8, and the features (N, 400) of all.
+    ) -> tuple[Tensor, Tensor, Tensor]:
+        """Clips of a block to show (M, T, H, W, C), uint8, and features and flow errors of all.
 
         Every process is told of them: all of 2,048 clips of 17 x 256 x 256 would be 7 GB in each.
         """
         indices, given = self._indices(block), self._given[block]
+        errors = torch.empty(0, 2, dtype=torch.float64)
         if self._seen:
             if given is None:  # none of its clips can be read
-                return torch.empty(0), torch.empty(0, NUM_FEATURES)
+                return torch.empty(0), torch.empty(0, NUM_FEATURES), errors
             indices, given = indices[: len(given)], given.to(distributed.device())
             denoiser = continuing(denoiser, given)
         noise = torch.stack(
@@ -241,7 +249,9 @@ class SampleFVD:
         clips = to_uint8(self._backbone.decode(self._latents.denormalize(z)))
         left = max(0, self._config.shown - block * self._config.batch)
         shown = torch.from_numpy(clips[:left].copy())  # a view would be sent with all that it is of
-        return shown, self._features(clips)
+        if (truth := self._flows[block]) is not None:
+            errors = flow_errors(future_flow(torch.from_numpy(clips[:, self._seen :])), truth)
+        return shown, self._features(clips), errors
 
     def _labels(self, indices: range, block: int) -> list[int]:
         """A continued clip's own class, or none; otherwise classes in the shares of the data."""

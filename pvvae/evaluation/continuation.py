@@ -1,6 +1,6 @@
 """Scores of videos that a denoiser continues from their first frames, beside four controls.
 
-Only the frames after the given ones are judged. The controls are an untrained denoiser, the
+Only the frames after the given ones are judged. The controls are the denoiser at step 0, the
 reconstruction (a perfect denoiser), and the last given frame, frozen: as it is, and decoded.
 """
 
@@ -16,6 +16,7 @@ from pvvae import distributed
 from pvvae.data.video.pixels import in_8_bits, to_uint8
 from pvvae.denoiser.rollout import frames_of
 from pvvae.denoiser.sampling import Generation
+from pvvae.evaluation.generation_controls import without_idle_steps
 from pvvae.evaluation.judges import Judges, distance
 from pvvae.evaluation.predicted_motion import predicted_flow_errors, predicted_motion
 from pvvae.metrics.cached_features import KnownFeatures
@@ -43,8 +44,8 @@ JUDGED = ("generated", "frozen")
 """The kinds that the further judges see too."""
 SHARED = ("real", "frozen")
 """The kinds that are the same for all models, whose features are cached."""
-UNTRAINED_STEPS = 4
-"""Most sampling steps of the untrained denoiser, whose output layers are still zero."""
+STEP_ZERO = {"weights": "as training began, with all that is fitted", "sampler": "the same"}
+"""Protocol of the untrained denoiser. Before 0.4 it lacked the fitted start, and took 4 steps."""
 
 
 class Continuer:
@@ -53,8 +54,7 @@ class Continuer:
     def __init__(self, trained: Generation, untrained: Denoiser, *, known: int) -> None:
         """``untrained`` is the denoiser as training would begin it; ``known`` groups are given."""
         self._trained, self._known = trained, known
-        sampler = replace(trained.sampler, steps=min(trained.sampler.steps, UNTRAINED_STEPS))
-        self._untrained = replace(trained, denoiser=untrained, sampler=sampler)
+        self._untrained = without_idle_steps(replace(trained, denoiser=untrained))
         self.seen = frames_of(known, trained.backbone)
 
     @torch.inference_mode()
@@ -91,6 +91,7 @@ class Scorer:
         """Measurements, named ``kind/what``, of each clip in batches (B, 3, T, H, W) by kind."""
         real = to_unit(clips["real"])
         columns = {"psnr": frame_psnr(to_unit(clips["reconstruction"]), real).mean(1)}
+        columns["step_zero"] = torch.ones(len(real))  # marks rows that follow STEP_ZERO
         flows = {}
         for kind in ("real", *PREFIXES):
             future = torch.from_numpy(to_uint8(clips[kind][:, :, self._seen :]))
@@ -143,7 +144,7 @@ class Scorer:
 
 def is_complete(row: ItemRow) -> bool:
     """Whether a stored row has all measurements; one of an earlier release may lack some."""
-    return all(f"{kind}/flow_errors" in row for kind in PREFIXES)
+    return "step_zero" in row
 
 
 def _of_kind(rows: Sequence[ItemRow], kind: str) -> dict[str, Tensor]:

@@ -1,5 +1,6 @@
-"""What a run of stage generate would have made with an untrained denoiser, or a perfect one."""
+"""What a run of stage generate would have made with its denoiser at step 0, or a perfect one."""
 
+from dataclasses import replace
 from pathlib import Path
 
 import torch
@@ -13,10 +14,22 @@ from pvvae.data.clips import to_pixels, to_uint8
 from pvvae.denoiser.generator import open_generator
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.rollout import frames_of
+from pvvae.denoiser.samples import read_labels
 from pvvae.denoiser.sampling import Generation, Labels
+from pvvae.denoiser.step_zero import untrained_denoiser
 from pvvae.errors import ConfigError
-from pvvae.pretrained.denoisers import denoiser_config
 from pvvae.run.folder import is_run, read_config
+
+
+@torch.inference_mode()
+def without_idle_steps(generation: Generation) -> Generation:
+    """The same samples in one step, if the velocity is zero, as that of a fresh Latte is."""
+    denoiser, device = generation.denoiser, generation.device
+    x = torch.randn(1, *generation.shape, generator=torch.Generator().manual_seed(0)).to(device)
+    label = torch.zeros(1, dtype=torch.int64, device=device) if denoiser.num_classes else None
+    if denoiser(x, torch.full((1,), 0.5, device=device), label).any():
+        return generation
+    return replace(generation, sampler=replace(generation.sampler, steps=1, guidance=1.0))
 
 
 class Controls:
@@ -40,20 +53,23 @@ class Controls:
         source = codec.decode(PeerConfig, vae, "vae") if isinstance(vae, dict) else vae
         backbone, scale = generator.vae(source).backbone.to(device), generator.scale
         groups, rows, columns = latent_grid(backbone, clip=size)
-        with torch.random.fork_rng(devices=[]):
-            torch.manual_seed(seed)
-            denoiser = denoiser_config(latte).build().eval().to(device)
-        self._generation = Generation(
+        denoiser = untrained_denoiser(generator).to(device)
+        # A sample without a class has the null label.
+        numbers = {name: label for label, name in enumerate(generator.classes)}
+        given = [numbers.get(name or "", denoiser.num_classes) for name in read_labels(samples)]
+        generation = Generation(
             denoiser=denoiser,
             dtype=torch.float32,
             backbone=backbone,
             scale=scale,
             shape=(scale.shape[0], scale.shape[1] if self._known else groups, rows, columns),
-            sampler=SamplerConfig(steps=1),  # Latte's last layer begins at zero, so one is enough
-            labels=Labels(seed=seed, choices=[denoiser.num_classes]),  # the null label
+            sampler=codec.decode(SamplerConfig, stored["sampler"], "sampler"),
+            labels=Labels(seed=seed, choices=[denoiser.num_classes], given=given or None),
             seed=seed,
             device=device,
+            history_groups=generator.facts.history_groups,
         )
+        self._generation = without_idle_steps(generation)
 
     @torch.inference_mode()
     def untrained(self, index: int, sample: Tensor) -> Tensor:

@@ -120,6 +120,13 @@ def test_training_draws_a_curve_of_continuations(runs):
     lines = read_metrics(runs / "latte", "held_out")
     assert [line["step"] for line in lines] == [0, 2]
     assert lines[0]["fvd"] != lines[1]["fvd"]
+    assert lines[0]["motion_explained"] != lines[1]["motion_explained"]
+
+
+def test_the_untrained_tube_has_its_fitted_start_and_keeps_the_picture(measure, shards):
+    words = ["latte=box:generator", "vae=null", "height=48", "width=48", "judges=[]"]
+    found = measure(*words, "num=2", "sampler={temperature: 0.0}")
+    assert found["untrained_future_mse"] < 1.2 * found["decoded_frozen_future_mse"]
 
 
 def test_that_curve_needs_a_latte_that_learns_to_continue(runs, shards, tmp_path):
