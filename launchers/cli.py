@@ -31,7 +31,7 @@ START = """\
 three ways in:
   your videos          pvvae pipeline configs/lapped/cpu/pipeline.yaml videos=DIR
   the paper on Slurm   pvvae pipeline configs/cnn/pipeline.yaml --slurm
-  a comparison         pvvae study configs/studies/latents.yaml
+  a comparison         pvvae study configs/studies/prediction.yaml videos=DIR
 """
 
 

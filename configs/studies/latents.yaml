@@ -1,3 +1,4 @@
+# Superseded by configs/studies/prediction.yaml.
 # Lapped VAEs under the tube denoiser, on real video with a moving camera, sized for about an hour of two CPU cores.
 # Warning: it cannot rank latents, because the denoiser's warp reaches the rows' score without training.
 # Run: pvvae data prepare VIDEOS data/mine --short-side 128; pvvae study configs/studies/latents.yaml
@@ -7,6 +8,7 @@ folder: runs/studies/latents
 inconclusive: >-
   the tube denoiser's warp is classical optical flow, which explains 0.51 to 0.54 of the motion on DROID with no training at all, on any latents
   that decode linearly. The trained rows score the same, so they cannot be ranked, and say nothing about the paper's method.
+  Use configs/studies/prediction.yaml instead.
 note: >-
   Each row trains a VAE at t4 s16 on crops of 17 x 64 x 64 that pan and zoom, and then the same denoiser on its latents. The denoiser
   continues held-out clips from 5 frames. The main measure is motion explained, where a frozen frame scores 0. I3D sees 64 pixels,

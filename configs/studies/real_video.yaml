@@ -1,4 +1,4 @@
-# Superseded by configs/studies/latents.yaml.
+# Superseded by configs/studies/prediction.yaml.
 # The benchmark: which latents does a small Latte learn best, on real video?
 # Run: pvvae data prepare VIDEOS data/mine --short-side 64; pvvae study configs/studies/real_video.yaml
 # It needs 64 training videos and 512 held-out clips.

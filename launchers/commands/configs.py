@@ -32,7 +32,7 @@ FEATURED = {
         "own/wan2.2.yaml",
     ),
     "the paper on Slurm": ("cnn/pipeline.yaml", "vit/pipeline.yaml"),
-    "a comparison": ("studies/latents.yaml", "studies/scaling.yaml", "studies/table4.yaml"),
+    "a comparison": ("studies/prediction.yaml", "studies/scaling.yaml", "studies/table4.yaml"),
 }
 """What a terminal shows by default for each way in, beginning with the config in the help."""
 GIVEN_TO = {

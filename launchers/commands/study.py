@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from arch.ranges import Count, Seed
 from launchers.arguments import GOES_ON, add_command, add_overrides, number
-from launchers.machines.shipped_configs import config_named
+from launchers.machines.shipped_configs import announce_successor, config_named
 from launchers.outputs import add_overwrite, claim_folder
 from pvvae.errors import ConfigError
 
@@ -16,8 +16,9 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 examples:
-  pvvae study configs/studies/latents.yaml --dry-run         lists cells, runs, time and commands
-  pvvae study configs/studies/latents.yaml --at-once 2       runs it; run it again to continue
+  pvvae study configs/studies/prediction.yaml videos=DIR size=small    the paper's claim on DIR
+  pvvae study configs/studies/scaling.yaml --dry-run         lists cells, runs, time and commands
+  pvvae study configs/studies/scaling.yaml --at-once 2       runs it; run it again to continue
   pvvae study configs/studies/table4.yaml --slurm slurm.partition=gpu slurm.at_once=8
   pvvae study configs/studies/table4.yaml --seeds 0 1 2 3    a fourth seed, nothing repeated
   pvvae study configs/studies/table4.yaml --report           the page, from what is there
@@ -87,6 +88,7 @@ def _study(arguments: argparse.Namespace) -> int:
     from pvvae.config.overrides import write_override
     from pvvae.study.spec.expansion import RUNS
 
+    announce_successor(arguments.file)
     overrides = list(arguments.overrides)
     if arguments.at_once is not None:
         overrides.append(write_override("at_once", arguments.at_once))
@@ -95,9 +97,16 @@ def _study(arguments: argparse.Namespace) -> int:
     if not arguments.report:
         flaw = asked.study.inconclusive.strip()
         flaws = [f"this study cannot tell: {flaw}"] if flaw else []
-        for line in (*flaws, *_shortcomings(asked, pilot=arguments.pilot)):
+        if asked.problems and not arguments.dry_run:
+            raise ConfigError("; ".join(asked.problems))
+        about_data = (*asked.problems, *asked.notes)
+        for line in (*flaws, *about_data, *_shortcomings(asked, pilot=arguments.pilot)):
             # With --slurm, the output may be a script.
             print(f"warning: {line}", file=sys.stderr if arguments.slurm else sys.stdout)
+        if asked.study.variables and not arguments.dry_run:
+            from launchers.studies.variables import reopen_preparations
+
+            reopen_preparations(list(asked.expansion.tasks.values()))
     elif not (asked.is_begun or any(taken(asked.study, asked.whole).values())):
         raise ConfigError(
             f"{asked.folder}: no run or outcome of this study is there, so there is nothing to "
@@ -109,7 +118,8 @@ def _study(arguments: argparse.Namespace) -> int:
         print("\n".join(plan_lines(asked, commands=arguments.dry_run)), flush=True)
     if arguments.dry_run:
         _say_cluster_estimate(asked)
-        arguments.made, arguments.then = "nothing was run", ("pvvae study {file}",)
+        again = asked.again.replace("{", "{{").replace("}", "}}")  # it is used as a template
+        arguments.made, arguments.then = "nothing was run", (again,)
         return 0
     claim_folder(
         asked.folder,

@@ -24,7 +24,7 @@ from launchers.studies.local import machine
 from launchers.studies.request import StudyRequest
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_text
-from pvvae.study.outcomes import MARK, is_complete
+from pvvae.study.outcomes import is_complete, mark_complete
 from pvvae.study.runs.journal import Attempt, Journal
 from pvvae.study.spec.expansion import Task
 from pvvae.study.spec.references import referred
@@ -99,7 +99,7 @@ class ArrayTask:
             print(typed(command), flush=True)
             status = exit_status(subprocess.run(command.line, stdin=subprocess.DEVNULL).returncode)
             if status == 0:
-                write_text(Path(self.run) / MARK, "")
+                mark_complete(Path(self.run))
             self.note(status, seconds=time.monotonic() - began, stopped=status in ENDED)
             if status in (0, MISTAKE, *ENDED):
                 break

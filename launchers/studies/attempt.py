@@ -13,7 +13,7 @@ from launchers.machines.priority import pass_on_niceness
 from launchers.studies.request import StudyRequest
 from pvvae.run.folder import is_finished
 from pvvae.run.stop_request import STOPPED
-from pvvae.study.outcomes import MARK
+from pvvae.study.outcomes import mark_complete
 from pvvae.study.spec.expansion import Task
 
 LOGS = "logs"
@@ -62,8 +62,7 @@ def attempt(
     if status == 0 and "command" not in task.plain and not is_finished(task.folder):
         status = UNFINISHED
     if status == 0 and "command" in task.plain:
-        task.folder.mkdir(parents=True, exist_ok=True)
-        (task.folder / MARK).touch()
+        mark_complete(task.folder)
     seconds = time.monotonic() - began
     failed = last_word(log, status) if status else ""
     return Ended(task=task, seconds=seconds, status=status, failed=failed)

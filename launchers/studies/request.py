@@ -51,6 +51,10 @@ class StudyRequest:
     """All that the page has: every arm with the seeds asked for and with those ever run. What is
     stale among them is so whichever cells are asked for."""
     journal: Journal
+    notes: tuple[str, ...] = ()
+    """What the user should know about how the variables were applied."""
+    problems: tuple[str, ...] = ()
+    """What is wrong with the videos; the study can be planned and reported, but not run."""
 
     @property
     def folder(self) -> Path:
@@ -131,7 +135,13 @@ def read(
     Raises:
         ConfigError: for anything wrong with the file or with the configs that it names.
     """
-    study = read_study(path, overrides)
+    if codec.read_yaml(path).get("variables"):
+        from launchers.studies.variables import read_with_variables
+
+        study, recipe = read_with_variables(path, overrides)
+        notes, problems = tuple(recipe.notes), tuple(recipe.problems)
+    else:
+        study, notes, problems = read_study(path, overrides), (), ()
     chosen = tuple(dict.fromkeys(study.seeds if seeds is None else seeds))
     try:
         whole = expand(study, _with_earlier(study, chosen), _Resolver(study).resolve)
@@ -146,6 +156,8 @@ def read(
         expansion=Expansion(cells=_chosen([c for c in whole.cells if c.seed in chosen], only)),
         whole=whole,
         journal=Journal(Path(study.folder), shared=taken(study, whole)),
+        notes=notes,
+        problems=problems,
     )
 
 

@@ -24,6 +24,13 @@ def is_complete(folder: Path, *, command: bool) -> bool:
     return (folder / MARK).exists() if command else is_finished(folder)
 
 
+def mark_complete(folder: Path) -> None:
+    """Note that a command has finished its folder."""
+    from pvvae.files import write_text
+
+    write_text(folder / MARK, "")
+
+
 def is_any_complete(folder: Path) -> bool:
     """Whether what made the folder is finished, be it a stage or a command."""
     return is_complete(folder, command=False) or is_complete(folder, command=True)

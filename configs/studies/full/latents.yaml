@@ -1,3 +1,4 @@
+# Superseded by configs/studies/prediction.yaml.
 # The study on latents at 256 pixels, for Slurm. It has never run on a GPU, and stores 220 GB of crops.
 # Warning: it cannot rank latents, because the denoiser's warp reaches the rows' score without training.
 # Run: pvvae data prepare VIDEOS data/mine --short-side 512 --store video; pvvae study configs/studies/full/latents.yaml --slurm

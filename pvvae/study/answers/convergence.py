@@ -40,9 +40,16 @@ def convergence(study: Study, cells: Sequence[Condition]) -> list[Sooner]:
         for cell in cells:
             if cell is baseline:
                 continue
-            if cell.looks(measure.name) and baseline.looks(measure.name):
+            theirs = baseline.looks(measure.name)
+            if cell.looks(measure.name) and theirs and not _is_constant(baseline, measure):
                 found.append(_sooner(measure, cell, baseline))
     return found
+
+
+def _is_constant(cell: Condition, measure: Measure) -> bool:
+    """Whether a logged value is a baseline, such as the PCA's score, which is nothing to reach."""
+    curves = [[value for _, value in o.curves.get(measure.name, ())] for o in cell.sound]
+    return all(len(curve) > 1 and len(set(curve)) == 1 for curve in curves)
 
 
 def _sooner(measure: Measure, cell: Condition, baseline: Condition) -> Sooner:

@@ -77,6 +77,16 @@ def _check_stages(study: DeclaredStudy) -> None:
             _check_keys(entry, entry.set)
             for other in references(entry.set):
                 known(other, study.stages, "stage")
+        with _at(f"stages.{name}.after"):
+            for other in entry.after:
+                known(other, study.stages, "stage")
+    for size, changes in study.sizes.items():
+        with _at(f"sizes.{size}"):
+            if not study.variables:
+                raise ConfigError("needs `variables`, such as variables: {size: full}")
+            for stage, keys in changes.items():
+                known(stage, study.stages, "stage")
+                _check_keys(study.stages[stage], keys)
     for factor, values in study.factors.items():
         for label, changes in values.items():
             with _at(f"factors.{factor}.{label}"):

@@ -33,6 +33,12 @@ class DeclaredStudy:
     factors: dict[str, dict[str, dict[str, Sets]]]
     """Config overrides, nested by factor, value and stage."""
     measures: dict[str, MeasureEntry]
+    variables: dict[str, Any] = field(default_factory=dict)
+    """Defaults of ``videos``, ``size`` and ``backbone``, which then work as in the paper's
+    pipelines, and of variables of the study's own. A stage's key may have the value ``{NAME}`` of
+    one of those, or ``{train}`` or ``{held_out}`` for the prepared videos."""
+    sizes: dict[str, dict[str, Sets]] = field(default_factory=dict)
+    """Further overrides at a size, nested by size and stage."""
     seeds: tuple[Seed, ...] = (0, 1, 2)
     """Random seeds; each cell runs once per seed."""
     baseline: dict[str, str] = field(default_factory=dict)

@@ -24,6 +24,8 @@ class StageEntry:
     """Words that begin with ``pvvae``, such as pvvae data subset."""
     set: Sets = field(default_factory=dict)
     """Keys that differ from the YAML's, or slots of the command."""
+    after: tuple[str, ...] = ()
+    """Stages that must finish first, although no key names their folders."""
     common: bool = False
     """Whether all seeds share one run, with the seed of its YAML."""
     alone: bool = False

@@ -177,7 +177,7 @@ class _Expander:
                 f"{' -> '.join([*waiting, stage])}"
             )
         sets = self._study.sets(arm, stage)
-        needed = tuple(dict.fromkeys(references(sets)))
+        needed = tuple(dict.fromkeys((*self._study.stages[stage].after, *references(sets))))
         for other in needed:
             self._add(other, arm, seed, runs, (*waiting, stage))
         runs[stage] = self._task(stage, arm, seed, sets, {other: runs[other] for other in needed})

@@ -1,0 +1,191 @@
+"""The study of the paper's claim: its variables, its rows, and that it finds a planted effect."""
+
+import json
+from pathlib import Path
+
+import numpy as np
+import pytest
+import yaml
+
+from launchers import cli
+from launchers.machines.command import ConsoleCommand
+from launchers.studies import local
+from launchers.studies.attempt import Ended
+from launchers.studies.request import read
+from pvvae import config as codec
+from pvvae.data.video.video import write_video
+from pvvae.errors import ConfigError
+from pvvae.study.outcomes import mark_complete
+from stages import program
+from tests.launchers.studies.shipped import cells
+from tests.pvvae.metrics.small_i3d import small_i3d
+from tests.tiny import CONFIGS
+
+STUDY = CONFIGS / "studies/prediction.yaml"
+
+
+@pytest.fixture(autouse=True)
+def _empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def ask(*words):
+    return read(STUDY, words, seeds=None, only=None)
+
+
+def write_waves(folder, *, count, side):
+    """Smooth colour waves, each video drifting right or left."""
+    t, y, x = np.ogrid[:17, :side, :side]
+    for number in range(count):
+        phases = np.random.default_rng(number).uniform(0, 2 * np.pi, (2, 3))
+        along = (x - (-1) ** number * t)[..., None] / 32 * 2 * np.pi
+        video = np.sin(along + phases[0]) + np.sin(y[..., None] / 32 * 2 * np.pi + phases[1])
+        write_video(Path(folder, f"{number}.mp4"), (127 + 60 * video).astype(np.uint8), fps=25)
+
+
+@pytest.mark.parametrize(("size", "backbone"), [("tiny", "vit"), ("small", "cnn"), ("base", "vit")])
+def test_rows_differ_in_the_objective_or_the_recoding_and_nothing_is_built_in(size, backbone):
+    asked = ask(f"size={size}", f"backbone={backbone}")
+    assert asked.study.folder == f"runs/studies/prediction/{backbone}_{size}"
+    plain, paper, control = (cell.runs for cell in cells(asked).values())
+
+    def changed(one, other):
+        lines = codec.differences(one.plain, other.plain)
+        return {line.partition(":")[0] for line in lines}
+
+    assert changed(plain["vae"], paper["vae"]) == {
+        "objective.max_drop_ratio",
+        "objective.weight_diff",
+    }
+    assert not changed(plain["latte"], paper["latte"])
+    assert control["latents"] == plain["latents"]
+    assert changed(plain["latte"], control["latte"]) == {"recoding"}
+    assert paper["vae"].plain["backbone"]["name"] == backbone
+    assert paper["latte"].plain["denoiser"]["name"] == "latte"
+
+
+def test_videos_are_prepared_first_and_larger_for_a_moving_camera():
+    name = "my {clips} 'a' $x"
+    write_waves(name, count=3, side=160)
+    sides = []
+    for motion in (0, 1):
+        asked = ask(f"videos={name}", "size=tiny", f"camera_motion={motion}", "latte.steps=7")
+        runs = cells(asked)["Paper's objective"].runs
+        words = asked.command(runs["prepared"]).words
+        assert words[:3] == ("data", "prepare", name) and not asked.problems
+        assert all("prepared" in task.needs for task in list(runs.values())[1:])
+        assert runs["clips"].plain["held_out"] == f"{words[3]}/held_out"
+        assert runs["vae"].plain["data"]["train"] == f"{words[3]}/train"
+        assert runs["latents"].plain.get("camera_motion", 0) == motion
+        assert runs["latte"].plain["steps"] == 7
+        sides.append(words[words.index("--short-side") + 1])
+    assert sides == ["64", "128"]
+
+
+def test_missing_videos_stop_a_run_but_not_a_dry_run(capsys):
+    words = ["study", str(STUDY), "videos=nowhere", "size=tiny"]
+    assert cli.main(words) == 2
+    assert "videos: nowhere: no such folder" in capsys.readouterr().err
+    assert not Path("runs").exists()
+    assert cli.main([*words, "--dry-run"]) == 0
+    assert "data.train=nowhere/train" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("word", "message"),
+    [
+        ("size=huge", "size: must be one of tiny, "),
+        ("latte.step=3", "did you mean 'latte.steps'"),
+        ("camera_motion=2", "camera_motion"),
+        ("sizes.tiny.late={steps: 1}", "no stage is called 'late'"),
+    ],
+)
+def test_a_wrong_word_is_refused(word, message):
+    with pytest.raises(ConfigError, match=message):
+        ask(word)
+
+
+def in_this_process(task, asked, *, processes, environment):
+    """Runs a task's real stage, without the seconds that a new process takes to start."""
+    command = asked.command(task)
+    if isinstance(command, ConsoleCommand):
+        assert cli.main([*command.words, "--processes", "1"]) == 0
+        mark_complete(task.folder)
+    else:
+        start, config = program.load(command.config, command.overrides)
+        start(config)
+    return Ended(task=task, seconds=1.0, status=0, failed="")
+
+
+class AtOnce:
+    """An executor without threads: stages install signal handlers, which needs the main one."""
+
+    def __init__(self, workers):
+        pass
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *error):
+        return False
+
+    def submit(self, function, *arguments, **options):
+        future = local.Future()
+        future.set_result(function(*arguments, **options))
+        return future
+
+
+@pytest.mark.matrix
+@pytest.mark.usefixtures("group")
+def test_a_study_finds_a_planted_effect_and_none_between_identical_rows(monkeypatch):
+    monkeypatch.setattr(local, "attempt", in_this_process)
+    monkeypatch.setattr(local, "ThreadPoolExecutor", AtOnce)
+    write_waves("videos", count=48, side=48)
+    # A PCA has good latents at once, which leaves the test's time to Latte.
+    Path("pca.yaml").write_text("backbone: {name: pca, latent_channels: 8, stride: [4, 16]}")
+    size = {"height": 32, "width": 32}
+    still = {"steps": 1, "optimizer.lr": 0.0, "objective.weight_lpips": 0.0}
+    still |= {"objective.lpips_frames": None, "held_out": size | {"clips": 2}}
+    latte = {"steps": 300, "optimizer.lr": 3e-3, "denoiser": {"depth": 2, "width": 48}}
+    latte |= {"loop.evaluate_every": 300, "loop.checkpoint_every": 300, "early.num": 4}
+    study = {
+        "extends": str(STUDY),
+        "stages": {
+            "images": {"common": True},
+            "vae": {"common": True},
+            "latents": {"common": True},
+        },
+        "sizes": {
+            "tiny": {
+                "clips": size | {"num_held_out": 16},
+                "images": still | {"data.buckets": [size | {"frames": 1, "batch": 2}]},
+                "vae": still | {"data.buckets": [size | {"frames": 17, "batch": 2}]},
+                "latents": size | {"crops": 8},
+                "latte": latte,
+                "continued": size | {"num": 16},
+            }
+        },
+        # The twin is trained on its own, since it sets a key, but one that changes no result.
+        "factors": {
+            "latents": {
+                "Twin": {
+                    "vae": {"objective.max_drop_ratio": 0.0, "objective.weight_diff": 0.0},
+                    "latte": {"loop.keep_last": 1},
+                }
+            }
+        },
+        "cells": [{"latents": row} for row in ("Reconstruction only", "Twin", "Recoded control")],
+        "claims": [
+            {"subject": "the twin", "measure": "motion", "arm": "Twin"},
+            codec.read_yaml(STUDY)["claims"][-1],
+        ],
+    }
+    Path("study.yaml").write_text(yaml.safe_dump(study, sort_keys=False))
+    words = ["videos=videos", "size=tiny", "backbone=pca.yaml", "folder=study"]
+    with small_i3d():
+        assert cli.main(["study", "study.yaml", *words]) == 0
+    found = json.loads(Path("study/study.json").read_text())
+    assert found["doubts"] == []
+    assert [claim["verdict"] for claim in found["claims"]] == ["no effect", "worse"]
+    assert len({run["runs"]["latte"] for run in found["runs"]}) == 9
+    assert "Twin at step 0" in Path("study/study.md").read_text()
