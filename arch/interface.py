@@ -13,7 +13,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Annotated, Any, ClassVar
+from typing import Annotated, Any, ClassVar, NamedTuple
 
 import torch
 from torch import Tensor, nn
@@ -313,6 +313,11 @@ class DenoiserConfig(_AnywhereAlias, ABC):
     null label is ``num_classes``."""
 
     @property
+    def text_channels(self) -> int:
+        """Channels of the :class:`Text` that the network takes as a fourth argument; 0 for none."""
+        return 0
+
+    @property
     def fixed_groups(self) -> int | None:
         """The number of groups t that the network requires; None if it accepts any."""
         return None
@@ -324,6 +329,15 @@ class DenoiserConfig(_AnywhereAlias, ABC):
     @abstractmethod
     def build(self) -> "Denoiser":
         """Build the network, with random weights from torch's global generator."""
+
+
+class Text(NamedTuple):
+    """Encoded captions. The empty caption has no tokens."""
+
+    tokens: Tensor
+    """(B, L, channels), with anything after each caption's end."""
+    lengths: Tensor
+    """(B,) tokens of each caption."""
 
 
 Decode = Callable[[Tensor], Tensor]

@@ -15,11 +15,12 @@ from einops import rearrange
 from torch import Tensor, nn
 
 from arch import ranges
-from arch.interface import Denoiser, DenoiserConfig
+from arch.interface import Denoiser, DenoiserConfig, Text
 from arch.layers.attention import Backend, Call, explained
 from arch.layers.conditioning import LabelTable, Linear, TimeEmbedding
 from arch.layers.latte_block import SPACE, TIME, Block, Final, Widths, line_angles, plane_angles
 from arch.layers.sinusoids import plane_positions, sinusoids
+from arch.layers.text_attention import TextEmbedding
 from arch.layers.token_group import TokenGroup
 from arch.ranges import Channels, Depth, Range
 from arch.registry import register
@@ -60,6 +61,10 @@ class LatteConfig(DenoiserConfig):
     attention_backend: Backend
     """Kernel: auto, or by name one of :data:`arch.layers.attention.Backend`."""
 
+    text_width: Annotated[int, Range(0, 100_000)] = 0
+    """Channels of a text encoder's tokens, to which spatial blocks attend; 0 for no text. A stage
+    with ``text`` sets it."""
+
     def __post_init__(self) -> None:
         ranges.check(self)
         if self.depth % 2:
@@ -82,6 +87,10 @@ class LatteConfig(DenoiserConfig):
         """Channels of one head."""
         return self.width // self.heads
 
+    @property
+    def text_channels(self) -> int:
+        return self.text_width
+
     def portable(self) -> "LatteConfig":
         return replace(self, attention_backend="auto")
 
@@ -90,7 +99,7 @@ class LatteConfig(DenoiserConfig):
 
 
 class Latte(Denoiser):
-    """Predicts the velocity of a noisy latent clip from the flow time and an optional class.
+    """Predicts the velocity of a noisy latent clip from the time, and a class or text if any.
 
     ``blocks[i]`` returns the tokens (B, t, h * w, width) after block ``i``, spatial or temporal,
     so a forward hook there reads features (the paper probes ``blocks[13]`` of 28). With sequence
@@ -119,16 +128,24 @@ class Latte(Denoiser):
             backend=config.attention_backend,
         )
         self.blocks = nn.ModuleList(
-            Block(widths, axis) for _ in range(config.depth // 2) for axis in (SPACE, TIME)
+            Block(widths, axis, text=axis is SPACE and config.text_width > 0)
+            for _ in range(config.depth // 2)
+            for axis in (SPACE, TIME)
         )
         self.final = Final(config.width, config.latent_channels)
+        self.text_width = config.text_width
+        self.text_embedding = (
+            TextEmbedding(config.text_width, config.width) if config.text_width else None
+        )
 
     @property
     def segments(self) -> tuple[nn.Module, ...]:
         """The Transformer blocks."""
         return tuple(self.blocks)
 
-    def forward(self, x: Tensor, time: Tensor, label: Tensor | None = None) -> Tensor:
+    def forward(
+        self, x: Tensor, time: Tensor, label: Tensor | None = None, text: Text | None = None
+    ) -> Tensor:
         """Velocity (B, c, t, h, w), in float32, of ``x`` of that shape and any size.
 
         Args:
@@ -137,13 +154,20 @@ class Latte(Denoiser):
                 frames. Keep it in float32: bfloat16 cannot tell 0.999 from 1.
             label: (B,) integers in [0, num_classes], the last being "no class"; None for an
                 unconditional network.
+            text: captions, for a network with ``text_width``; None means empty ones.
 
         Raises:
-            ValueError: for a wrong number of channels, or a label missing or not wanted.
+            ValueError: for wrong channels, a missing label, or an unwanted label or text.
         """
         self._check(x, label)
         _, _, t, h, w = x.shape
         condition = self._condition(time, label)  # (B, 1 or t, width)
+        context: tuple[object, ...] = ()
+        if self.text_embedding is not None:
+            context, pooled = self.text_embedding(text or self._no_text(x))
+            condition = condition + pooled[:, None]
+        elif text is not None:
+            raise ValueError("this network was built without text_width: give no text")
         of_frames = self.sequence.split(condition, dim=1) if time.ndim == 2 else condition
         tokens = self.embed(rearrange(x, "b c t h w -> b t (h w) c"))
         # The token stream is float32 in a bfloat16 network too.
@@ -162,7 +186,9 @@ class Latte(Denoiser):
                 tokens = tokens + rearrange(times, "t d -> t 1 d")
             # (B, t, h * w, width)
             tokens = (
-                block(tokens, condition, line) if index % 2 else block(tokens, of_frames, plane)
+                block(tokens, condition, line)
+                if index % 2
+                else block(tokens, of_frames, plane, *context)
             )
         velocity = self.sequence.gather(self.final(tokens, condition), dim=2, length=h * w)
         return rearrange(velocity, "b t (h w) c -> b c t h w", h=h, w=w)
@@ -173,6 +199,10 @@ class Latte(Denoiser):
         if self.label_table is not None:
             condition = condition + self.label_table(label)[:, None]
         return condition
+
+    def _no_text(self, x: Tensor) -> Text:
+        lengths = torch.zeros(len(x), dtype=torch.int64, device=x.device)
+        return Text(x.new_zeros(len(x), 1, self.text_width), lengths)
 
     def _angles(
         self, t: int, h: int, w: int, *, device: torch.device

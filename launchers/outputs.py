@@ -18,7 +18,8 @@ NOTE = ".made_by"
 OWN = frozenset(
     (
         *("config.yaml", "provenance.json", "metrics.jsonl", "finished.json", "progress.json"),
-        *("results.json", "data.json", "latents.json", "labels.json", "eval_manifest.json"),
+        *("results.json", "data.json", "latents.json", "eval_manifest.json"),
+        *("labels.json", "prompts.json"),
         *("checkpoints", "samples", "clips", "measured", "train", "held_out", "wandb", "wandb_id"),
         *("data_seen.json", "quarantine.jsonl", "ranks.jsonl", "stalls", "profile", ".lock"),
         *(".alive", "inherited.json", "baseline", "generator.json", "rate.json", "first.json"),

@@ -202,9 +202,9 @@ def _sampling(samples: Path) -> dict[str, Any]:
         return {}
     plain = read_config(samples)
     sampling = {key: plain.get(key) for key in ("sampler", "classes", "known")}
-    # Absent for equal shares, so those figures stay comparable with earlier releases'.
+    # Absent for equal shares and without text, so those stay comparable with earlier releases.
     for line in read_metrics(samples, "samples"):
-        sampling |= {key: line[key] for key in ("class_shares",) if key in line}
+        sampling |= {key: line[key] for key in ("class_shares", "prompts") if key in line}
     return {"sampling": sampling}
 
 

@@ -11,6 +11,7 @@ import torch
 from arch.ranges import Count, Positive, Range, Share, Workers
 from pvvae import distributed
 from pvvae.data.clips import HeldOutClip, to_pixels
+from pvvae.data.latent_captions import keep_captions
 from pvvae.data.latent_format import open_shard
 from pvvae.data.latent_scale import encoder_digest
 from pvvae.data.latent_shards import (
@@ -233,6 +234,7 @@ def _summarise(split: _LatentSplit, encoder: str) -> dict[str, Any]:
             encoder=encoder,
             unique=-(-statistics.clips * split.unique // len(split)),
         )
+        keep_captions(split.folder, split.clips.index)
     return {
         "step": 0,
         "kind": "latents",

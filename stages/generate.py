@@ -1,6 +1,6 @@
 """Generate videos: the denoiser turns noise into latents, and the VAE decodes them."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -23,9 +23,18 @@ from pvvae.denoiser.beginnings import (
 )
 from pvvae.denoiser.classes import class_choices, continued_label
 from pvvae.denoiser.generator import Generator, open_generator
+from pvvae.denoiser.prompts import Prompts, training_prompts
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.rollout import check_frame, check_room, frames_of, window_shape
-from pvvae.denoiser.samples import FIRSTS, LABELS, Shown, clip_path, read_sample, show_samples
+from pvvae.denoiser.samples import (
+    FIRSTS,
+    LABELS,
+    PROMPTS,
+    Shown,
+    clip_path,
+    read_sample,
+    show_samples,
+)
 from pvvae.denoiser.sampling import Done, Generation, Labels
 from pvvae.distributed.slots import check_sharing, check_teams
 from pvvae.engine import KernelFlags, compile_whole, share_clips
@@ -34,6 +43,7 @@ from pvvae.evaluation import nearest_clips
 from pvvae.files import write_array, write_json
 from pvvae.pretrained.clip_rate import stored_rate
 from pvvae.pretrained.vae_source import check_trained
+from pvvae.run.fingerprints import digest_of
 from pvvae.run.item_results import BackgroundWorker
 from pvvae.run.progress_bar import say
 from pvvae.run.resumable_items import ResumableItems
@@ -67,6 +77,11 @@ class Config(RunConfig):
     class_shares: Literal["data", "equal"] = "data"
     """How often each class is drawn: as often as in the training data, like the real clips that FVD
     compares the samples with, or equally often, as in Latte's public code and before pvvae 0.4."""
+    prompts: tuple[str, ...] = ()
+    """Texts that the samples take in turn, for a generator that was trained with text; none draws
+    captions of its training clips, or with ``first`` takes each clip's own."""
+    negative_prompt: str = ""
+    """The text that guidance leads away from."""
     formats: tuple[Shown, ...] = ("sheet",)
     """Formats to write to samples/: mp4, gif or a folder of PNG frames for each sample, and a
     contact sheet of the first ones. The arrays for evaluation are always written to clips/."""
@@ -179,6 +194,7 @@ class _Maker:
                 f"{config.latte}: does not know how many training clips each class had, so classes "
                 "are drawn equally often"
             )
+        self.prompts = _prompts(config, generator, self.first)
         dtype = torch.bfloat16 if config.precision == "bf16" else torch.float32
         self._generation = Generation(
             denoiser=_denoiser(config, generator).to(device, dtype),
@@ -191,6 +207,7 @@ class _Maker:
             seed=config.seed,
             device=device,
             history_groups=generator.facts.history_groups,
+            prompts=self.prompts,
         )
         batch = min(config.batch, config.num)
         self._generation.check_memory(batch, frames=self._frames, remedy="num or batch")
@@ -305,6 +322,27 @@ def _training_clips(
         )
 
 
+def _prompts(config: Config, generator: Generator, first: Beginnings | None) -> Prompts | None:
+    """The prompts of the samples; None for a generator without text that is given none."""
+    if generator.facts.text is None and not (config.prompts or config.negative_prompt):
+        return None
+    generator.text_config(key="prompts")
+    texts: Sequence[str] = config.prompts
+    if not texts and first is None:
+        texts = training_prompts(Path(config.latte), num=config.num, seed=config.seed)
+    elif not texts and isinstance(first, ShardBeginnings):
+        texts = [first.clips.sample(i).caption for i in range(config.num)]
+    if len(texts) > config.num:
+        say(f"prompts: {config.num} samples take only the first {config.num} of {len(texts)}")
+    prompts = Prompts(
+        encoder=generator.text_encoder(distributed.device()),
+        texts=texts[: config.num] or [""],
+        negatives=[config.negative_prompt],
+    )
+    prompts.say_losses(guidance=config.sampler.guidance)
+    return prompts
+
+
 def _own_labels(config: Config, generator: Generator, first: Beginnings) -> list[int]:
     """The label of each sample that continues a clip."""
     return [
@@ -318,6 +356,8 @@ def _conclude(record: Run, config: Config, generator: Generator, maker: _Maker) 
     if distributed.is_main():
         names, numbers = (*generator.classes, ""), range(config.num)  # the null label is last
         write_json(record.folder / LABELS, [names[maker.labels.of(i)] for i in numbers])
+        if maker.prompts is not None:
+            write_json(record.folder / PROMPTS, [maker.prompts.of(i) for i in numbers])
         if isinstance(maker.first, FileBeginnings):
             write_json(record.folder / FIRSTS, [maker.first.name(i) for i in numbers])
         out = record.folder / "samples"
@@ -331,5 +371,8 @@ def _conclude(record: Run, config: Config, generator: Generator, maker: _Maker) 
     line = {"step": 0, "kind": "samples", "clips": config.num, "times": {}}
     if maker.labels.is_uneven:  # for the protocol of evaluate_generation
         line["class_shares"] = config.class_shares
+    if maker.prompts is not None:
+        given = digest_of([config.prompts, config.negative_prompt])[:12]
+        line["prompts"] = given if config.prompts or config.negative_prompt else "captions"
     record.write_metrics([line])
     record.finish({"clips": config.num})

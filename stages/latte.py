@@ -22,7 +22,7 @@ class Config(DenoiserTrainingConfig):
     slots: Count = 16
     """Micro-batches per step; by default one for each of the paper's 16 processes."""
     label_dropout: Share = 0.1
-    """Probability of dropping the class label, for guidance; as in Latte's public code."""
+    """Probability of dropping the class or caption, for guidance; as in Latte's public code."""
     validation_clips: Count = 64
     """Number of held-out latents for the validation loss."""
     optimizer: OptimizerConfig = OptimizerConfig(lr=1e-4, schedule="constant", warmup=0)

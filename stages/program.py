@@ -146,7 +146,9 @@ def spelled_out(plain: Mapping[str, Any]) -> dict[str, Any]:
     if isinstance(data.get("denoiser"), Mapping) and "latents" in data:
         from pvvae.denoiser.latent_shape import with_latent_shape  # imports torch
 
-        data["denoiser"] = with_latent_shape(data["denoiser"], data["latents"], run=data.get("run"))
+        data["denoiser"] = with_latent_shape(
+            data["denoiser"], data["latents"], run=data.get("run"), text=data.get("text")
+        )
     return data
 
 

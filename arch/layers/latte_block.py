@@ -13,9 +13,10 @@ from einops import rearrange
 from torch import Tensor, nn
 
 from arch.layers import rope
-from arch.layers.attention import Backend, attention
+from arch.layers.attention import Backend, PrefixMask, attention
 from arch.layers.conditioning import Linear, Modulation, ZeroLinear
 from arch.layers.recomputing_ops import gated_sum, gelu_linear, modulated_norm
+from arch.layers.text_attention import TextAttention
 
 SWIGLU_SHARE = 2 / 3
 """Share of the hidden width that SwiGLU uses: its three matrices then cost what two do (Shazeer,
@@ -120,14 +121,27 @@ def mlp(widths: Widths) -> nn.Module:
 class Block(nn.Module):
     """Attention along one axis and an MLP, each behind a modulated norm and a gate (adaLN-Zero)."""
 
-    def __init__(self, widths: Widths, axis: Axis) -> None:
+    def __init__(self, widths: Widths, axis: Axis, *, text: bool = False) -> None:
         super().__init__()
         self.modulation = Modulation(widths.width, 6)
         self.attention = Attention(widths, axis)
+        self.text = None
+        if text:
+            self.text = TextAttention(widths.width, heads=widths.heads, backend=widths.backend)
         self.mlp = mlp(widths)
 
-    def forward(self, x: Tensor, condition: Tensor, angle: Tensor | None = None) -> Tensor:
-        """Tokens (B, t, n, width) under a condition (B, 1 or t, width) -> tokens of that shape."""
+    def forward(
+        self,
+        x: Tensor,
+        condition: Tensor,
+        angle: Tensor | None = None,
+        text: Tensor | None = None,
+        mask: PrefixMask | None = None,
+    ) -> Tensor:
+        """Tokens (B, t, n, width) under a condition (B, 1 or t, width) -> tokens of that shape.
+
+        ``text`` and ``mask`` are the context of a block that attends to text.
+        """
         parts: tuple[Tensor, ...] = self.modulation(condition)
         shift, scale, gate, mlp_shift, mlp_scale, mlp_gate = parts
         # Naming a weight here would make ZeRO 3 gather it.
@@ -136,6 +150,8 @@ class Block(nn.Module):
             dtype = x.dtype
         normed = modulated_norm(x, shift=shift, scale=scale, dtype=dtype)
         x = gated_sum(x, gate, self.attention(normed, angle))
+        if self.text is not None:
+            x = x + self.text(x, text, mask)
         normed = modulated_norm(x, shift=mlp_shift, scale=mlp_scale, dtype=dtype)
         return gated_sum(x, mlp_gate, self.mlp(normed))
 

@@ -25,6 +25,7 @@ examples:
   pvvae sample --run runs/lapped/cpu/denoiser --num 8
   pvvae sample --run runs/cnn/latte --classes Biking,Surfing --guidance 2 --seed 1
   pvvae sample --run box:generator --first in.mp4 --frames 33
+  pvvae sample --run runs/text/latte --prompt "a red disc moves left" --guidance 4
 
 Writes an mp4 for each sample, and a contact sheet of the first ones. --format chooses other
 formats, also for samples that exist already. Each sample depends only on the seed and its number,
@@ -69,7 +70,19 @@ def add(commands: "Commands") -> None:
         "--num",
         type=number(Count),
         metavar="N",
-        help="number of videos; default: 8, or one for each file of --first",
+        help="number of videos; default: 8, or one for each prompt or file of --first",
+    )
+    sample.add_argument(
+        "--prompt",
+        action="append",
+        metavar="TEXT",
+        help="what to show; may be repeated; default: captions of the training clips",
+    )
+    sample.add_argument(
+        "--prompt-file", type=Path, metavar="FILE", help="a text file with a prompt on each line"
+    )
+    sample.add_argument(
+        "--negative-prompt", default="", metavar="TEXT", help="what --guidance leads away from"
     )
     sample.add_argument(
         "--first",
@@ -185,6 +198,8 @@ def _sample(arguments: argparse.Namespace) -> int:
     generator = open_generator(run)
     config = _config(arguments, generator)
     class_choices(generator, config.classes)  # a misspelt class must not cost the old samples
+    if config.prompts or config.negative_prompt:
+        generator.text_config(key="--prompt")
     config = _make_room(config, overwrite=arguments.overwrite)
     work = Path(config.run)
     if not is_finished(work):
@@ -197,6 +212,8 @@ def _sample(arguments: argparse.Namespace) -> int:
     arguments.shown = out / CONTACT_SHEET if "sheet" in formats else out
     if arguments.first is not None:
         arguments.then = ("pvvae sample --run {run} --first {first} --seed {another}",)
+    if config.prompts:
+        arguments.then = ("pvvae sample --run {run} --prompt TEXT --seed {another}",)
     return 0
 
 
@@ -276,24 +293,31 @@ def _formats(text: str) -> "tuple[Shown, ...]":
 
 
 def _config(a: argparse.Namespace, generator: "Generator") -> "Config":
+    from pvvae.data.tables.captions import tidied
     from pvvae.denoiser.beginnings import media_files
     from pvvae.denoiser.classes import split_classes
+    from pvvae.denoiser.prompts import read_prompts
     from pvvae.denoiser.rollout import default_known
     from stages.generate import Config
 
     given = {"steps": a.steps, "guidance": a.guidance, "time_shift": a.time_shift}
     sampler = replace(generator.sampler, **{k: v for k, v in given.items() if v is not None})
     files = None if a.first is None else media_files(a.first)
+    # Bytes of a command line that are not in its encoding could not be stored or tokenized.
+    prompts = tuple(map(tidied, a.prompt or ()))
+    prompts += () if a.prompt_file is None else read_prompts(a.prompt_file)
     config = Config(
         run="",
         seed=a.seed,
         latte=str(a.run),
         vae=None if a.vae is None else str(a.vae),
         average=not a.no_average,
-        num=a.num or (len(files[0]) if files else NUM),
+        num=a.num or max(len(files[0]) if files else 0, len(prompts)) or NUM,
         sampler=sampler,
         classes=split_classes(a.classes, generator.classes),
         class_shares="data" if generator.facts.class_clips and not a.classes else "equal",
+        prompts=prompts,
+        negative_prompt=tidied(a.negative_prompt),
         formats=(),
         frames=a.frames,
         height=a.height,
@@ -332,6 +356,7 @@ def can_write(folder: Path) -> bool:
 def _folder(a: argparse.Namespace, config: "Config") -> Path:
     """The default folder of the samples: beside the generator, named by the settings."""
     from pvvae.denoiser.samples import file_word
+    from pvvae.run.fingerprints import digest_of
 
     sampler = config.sampler
     words = [f"n{config.num}", f"steps{sampler.steps}", f"guidance{sampler.guidance:g}"]
@@ -342,6 +367,8 @@ def _folder(a: argparse.Namespace, config: "Config") -> Path:
     numbers = {"known": a.known, "frames": a.frames, "height": a.height, "width": a.width}
     words += [f"{name}{value}" for name, value in numbers.items() if value]
     words += ["end"] * a.from_end + ["no-average"] * a.no_average
+    if config.prompts or config.negative_prompt:
+        words += [f"prompts-{digest_of([config.prompts, config.negative_prompt])[:8]}"]
     run = a.run
     if str(run).startswith(NAMED):  # these have no folder of the user's to lie beside
         run = Path(str(run).partition(":")[2].rpartition("/")[2])

@@ -102,6 +102,7 @@ class ClipBatch:
     keys: tuple[str, ...]
     draw: SlotDraw
     """What was drawn for the slot."""
+    captions: tuple[str, ...] = ()
 
 
 class TrainingClips:
@@ -238,7 +239,8 @@ class TrainingClips:
         """What a step takes; only now do clips that could not be used count."""
         ids = [found.sample for found in stored.found]
         found_at = [self.samples.at(i) for i in ids]
-        keys = tuple(index.sample(number).key for index, number in found_at)
+        samples = [index.sample(number) for index, number in found_at]
+        keys = tuple(sample.key for sample in samples)
         labels = None
         if self.index.classes and not self.config.more:
             labels = torch.from_numpy(self.index.column("label")[np.array(ids)])
@@ -253,6 +255,7 @@ class TrainingClips:
             labels=labels,
             keys=keys,
             draw=stored.draw,
+            captions=tuple(sample.caption for sample in samples),
         )
 
     def _unusable(self, i: int, reason: str, *, position: int, instead: str) -> Unusable:

@@ -242,8 +242,8 @@ class LatentDataset(LatentScale):
             shard = open_shard(path)[0]
             if "clip" not in shard.keys():  # noqa: SIM118
                 raise ConfigError(
-                    f"{path}: does not name its clips, which a subset needs; run extract_latents "
-                    "again with another run=..."
+                    f"{path}: does not name its clips, which a subset or text needs; run "
+                    "extract_latents again with another run=..."
                 )
             found.append(shard.get_tensor("clip").numpy())
         return np.concatenate(found)

@@ -59,6 +59,11 @@ class ValidationClips(Generic[T]):
             found |= cast(dict[int, str], part)
         return dict(sorted(found.items()))
 
+    @property
+    def numbers(self) -> list[int]:
+        """The number of the clip at each place."""
+        return self._numbers
+
     def __len__(self) -> int:
         return len(self._numbers)
 

@@ -12,6 +12,7 @@ from arch.interface import Denoiser, DenoiserConfig
 from arch.ranges import Count, Range, Share, Steps
 from pvvae import seeding
 from pvvae.config import check_ranges
+from pvvae.data.latent_captions import latent_captions
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.denoiser.latent_source import CachedLatents, Demand, LatentSource
 from pvvae.denoiser.loss import PLAIN, LossConfig
@@ -23,6 +24,7 @@ from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import ConfigError
 from pvvae.pretrained.denoisers import check_denoiser_start, start_denoiser
+from pvvae.pretrained.text_encoder import TextConfig, encoder_size
 from pvvae.run.run import RunConfig
 from pvvae.training.loop import LoopConfig
 from pvvae.training.monitoring.monitor import MonitorConfig
@@ -43,12 +45,15 @@ class DenoiserTrainingConfig(RunConfig):
     subset: str | None = None
     """Folder from ``pvvae data subset``: train only on the cached latents of its clips. They keep
     the normalisation of all latents, so that the losses of all subsets are comparable."""
+    text: TextConfig | None = None
+    """The text encoder, to train on the clips' captions instead of their classes; null for none."""
     batch: Count
     """Global batch size."""
     slots: Count
     """Micro-batches per step; must divide ``batch``."""
     label_dropout: Share
-    """Probability of replacing a label by the null label, for classifier-free guidance."""
+    """Probability of replacing a label by the null label, or a caption by the empty one, for
+    classifier-free guidance."""
     validation_clips: Count
     """Number of held-out latents for the validation loss."""
     times: Literal["uniform", "logit_normal"] = "uniform"
@@ -90,6 +95,10 @@ class DenoiserTrainingConfig(RunConfig):
         check_ranges(self)
         if self.early.known is not None and not self.history:
             raise ConfigError("early.known: needs a Latte that learns to continue; set history=0.2")
+        if self.text is not None and not self.denoiser.text_channels:
+            raise ConfigError(f"text: the denoiser {self.denoiser.name} takes none; set text=null")
+        if self.text is not None and self.denoiser.num_classes:
+            raise ConfigError("text: takes the place of classes; set denoiser.num_classes=0")
         if self.subset is not None and not isinstance(self.latents, str):
             raise ConfigError("subset: is for cached latents; set latents.train to it instead")
 
@@ -99,11 +108,24 @@ class DenoiserTrainingConfig(RunConfig):
 
     def check(self, processes: int) -> None:
         self.check_settings(processes)
+        self.check_text()
         if isinstance(self.latents, str):
             found = LatentDataset(Path(self.latents) / "train")
             check_latents(self, found.shape, found.classes, name=self.latents)
+            if self.text is not None:
+                latent_captions(found)
         else:
             self.latents.check(self.demand)
+
+    def check_text(self) -> None:
+        """Raise ConfigError unless the denoiser takes what the text encoder gives."""
+        channels = 0 if self.text is None else encoder_size(self.text.model)[0]
+        if self.denoiser.text_channels != channels:
+            remedy = f"set it to {channels}" if channels else "name its encoder as text.model"
+            raise ConfigError(
+                f"denoiser.text_width: is {self.denoiser.text_channels}, but text gives {channels} "
+                f"channels; {remedy}"
+            )
 
     def check_settings(self, processes: int) -> None:
         """Check everything except the latents, which :func:`open_latents` checks.
@@ -140,6 +162,7 @@ class DenoiserTrainingConfig(RunConfig):
             seed=self.seed,
             validated=self.validation_clips,
             team=self.sequence_parallel,
+            text=self.text is not None,
         )
 
 

@@ -60,6 +60,8 @@ def export_generator(
         measured_on="the generator's training clips" if facts.data_std else None,
         trained_frames=trained_frames(Path(source)),
     )
+    if facts.text is not None and Path(facts.text.model).is_absolute():  # the export has a copy
+        facts = replace(facts, text=replace(facts.text, model=Path(facts.text.model).name))
     write_pipeline(
         folder,
         # No digest: the pipeline may be saved again in another precision.
@@ -67,6 +69,7 @@ def export_generator(
         weights=generator.denoiser(step=step, average=average).state_dict(),
         vae=network,
         vae_config=config,
+        text_encoder=None if facts.text is None else generator.text_encoder(),
     )
     return config
 

@@ -1,9 +1,11 @@
 """A generator: a trained denoiser with its metadata and VAE, from a run, export or the box."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
+
+import torch
 
 from arch.interface import Backbone, Denoiser, PeerConfig
 from pvvae import config as codec
@@ -17,7 +19,9 @@ from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import located
 from pvvae.pretrained.denoisers import generator_facts, load_denoiser
 from pvvae.pretrained.generator_facts import GeneratorFacts
+from pvvae.pretrained.pipeline_folder import is_pipeline
 from pvvae.pretrained.runs import load_vae
+from pvvae.pretrained.text_encoder import TextConfig, TextEncoder
 from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.folder import checkpoint_folders, is_run, step_of_folder
 from pvvae.run.progress_bar import say
@@ -50,6 +54,15 @@ class Sampleable:
     def sampler(self) -> SamplerConfig:
         """The recommended sampler."""
         return codec.decode(SamplerConfig, self.facts.sampler, f"{self.name}: sampler")
+
+    def text_config(self, *, key: str) -> TextConfig:
+        """Its text encoder's config; ConfigError, prefixed with ``key``, if it has none."""
+        if self.facts.text is None:
+            raise ConfigError(
+                f"{key}: {self.name} was trained without text; train a Latte with text.model=NAME "
+                "on clips that have captions"
+            )
+        return self.facts.text
 
     def check_guidance(self, *, key: str) -> None:
         """Raise ConfigError, prefixed with ``key``, unless it was trained with the null label."""
@@ -105,6 +118,23 @@ class Generator(Sampleable):
     def denoiser(self, *, step: int | None = None, average: bool = True) -> Denoiser:
         """Its network; see :func:`load_denoiser`."""
         return load_denoiser(Path(self.name), step=step, average=average)
+
+    def text_encoder(self, device: torch.device | None = None) -> TextEncoder:
+        """The encoder of its prompts, on ``device`` or as it is stored.
+
+        Raises:
+            ConfigError: if it takes no prompts, or the encoder is not available.
+        """
+        config, folder = self.text_config(key="prompts"), located(self.name)
+        if is_pipeline(folder):
+            config = replace(config, model=str(folder))
+        encoder = TextEncoder.open(config, device=device)
+        if encoder.channels != (learned := self.facts.denoiser.text_channels):
+            raise ConfigError(
+                f"{self.name}: learned text of {learned} channels, but {config.model} now gives "
+                f"{encoder.channels}; restore the encoder that it was trained with"
+            )
+        return encoder
 
     def vae(self, other: str | PeerConfig | None = None, *, key: str = "vae") -> PredictiveVAE:
         """The VAE that made its latents, or ``other``, which must have the same encoder.

@@ -13,6 +13,7 @@ from pvvae.data.latent_shards import LatentDataset
 from pvvae.data.shards.index import ShardIndex
 from pvvae.denoiser.online_latents import OnlineConfig
 from pvvae.errors import ConfigError
+from pvvae.pretrained.text_encoder import TextConfig, encoder_size
 from pvvae.pretrained.vae_source import fresh_vae
 from pvvae.run.folder import is_begun, read_config
 
@@ -21,7 +22,7 @@ ASSUMED = {"latent_channels": 64, "groups": 5, "num_classes": 0}
 
 
 def with_latent_shape(
-    denoiser: Mapping[str, Any], latents: Any, *, run: Any = None
+    denoiser: Mapping[str, Any], latents: Any, *, run: Any = None, text: Any = None
 ) -> dict[str, Any]:
     """The plain config ``denoiser`` with those keys of ``ASSUMED`` that it has.
 
@@ -29,11 +30,22 @@ def with_latent_shape(
         denoiser: keys that it sets are kept, unless they are null.
         latents: the plain value of the stage's key of that name.
         run: the stage's folder. If the latents are gone, a run there still knows these keys.
+        text: the stage's key of that name. With it there are no classes, and ``text_width`` is set.
+
+    Raises:
+        ConfigError: if the text encoder is not available.
     """
     try:
         keys = {field.name for field in fields(lookup(DenoiserConfig, str(denoiser.get("name"))))}
     except ValueError:  # decoding the config reports it
         return dict(denoiser)
+    if isinstance(text, Mapping) and "text_width" in keys:
+        width = denoiser.get("text_width") or _text_width(text, Path(str(run)))
+        denoiser = {
+            **denoiser,
+            "text_width": width,
+            "num_classes": denoiser.get("num_classes") or 0,
+        }
     missing = {key for key in keys & ASSUMED.keys() if denoiser.get(key) is None}
     if not missing:
         return dict(denoiser)
@@ -58,6 +70,11 @@ def _of_latents(latents: Any, keys: set[str]) -> dict[str, int]:
                 shape = online.latent_shape(fresh_vae(online.vae).backbone)
             found |= {"latent_channels": shape[0], "groups": shape[1]}
     return found
+
+
+def _text_width(text: Mapping[str, Any], run: Path) -> int:
+    model = codec.decode(TextConfig, text, "text").model
+    return _of_run(run).get("text_width") or encoder_size(model)[0]
 
 
 def _of_run(run: Path) -> dict[str, int]:

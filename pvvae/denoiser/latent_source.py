@@ -19,6 +19,7 @@ from torch import Tensor
 from arch.interface import PeerConfig, Posterior
 from arch.layers.transfer import to_device
 from pvvae import distributed, seeding
+from pvvae.data.latent_captions import latent_captions
 from pvvae.data.latent_scale import LatentScale
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.data.latent_subset import latent_subset
@@ -30,11 +31,14 @@ from pvvae.data.validation_clips import ValidationClips
 from pvvae.errors import ConfigError
 from pvvae.pretrained.vae_source import vae_of_latents
 from pvvae.run.folder import is_run, read_config
+from pvvae.run.progress_bar import say
 from pvvae.run.quarantine import Quarantine, Unusable
 
 OTHERS = 64
 """Random substitutes to try for a latent whose shard cannot be read. Even if half of all latents
 are lost, all 64 fail for only one position in 10^19."""
+EXAMINED = 20_000
+"""Captions that are examined before training. Ours: seconds of tokenizing."""
 AHEAD = 2
 """Batches of cached latents to prefetch. One is enough unless the disk is occasionally slow."""
 
@@ -53,6 +57,21 @@ class Demand:
     """Number of held-out latents to validate on, counted from the first."""
     team: int
     """Number of processes that share each of them (sequence parallelism)."""
+    text: bool = False
+    """Whether captions are needed."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class SourceCaptions:
+    """What a source knows of its captions."""
+
+    train: Sequence[str]
+    """Those of up to ``EXAMINED`` training clips."""
+    held_out: Sequence[str]
+    """Those of the validation clips."""
+    digest: str
+    mirrored: bool
+    """Whether some training clips are mirror images."""
 
 
 @dataclass(frozen=True)
@@ -69,6 +88,8 @@ class LatentBatch:
     """Whether they count in the loss: see ``SlotDraw``."""
     pixels: Tensor | None = None
     """The clips (B, 3, T, H, W), if they are encoded during training."""
+    captions: Sequence[str] = ()
+    """Those of the clips, if they are needed."""
 
 
 class LatentSource(ABC):
@@ -85,6 +106,8 @@ class LatentSource(ABC):
     """Number of validation clips."""
     quarantine: Quarantine
     """Clips, or shards of cached latents, that could not be used."""
+    captions: SourceCaptions | None = None
+    """None unless they are needed."""
 
     @property
     @abstractmethod
@@ -153,6 +176,15 @@ class CachedLatents(LatentSource):
             self._chosen, self.unique, self.videos = part.indices.tolist(), part.clips, part.videos
             self._train.class_clips = self._train.count_classes(part.indices)
         self.held_out = 0 if self._held_out is None else len(self._held_out)
+        self._captions = None
+        if demand.text:
+            self._captions = distributed.from_main(lambda: latent_captions(self._train))
+            self.captions = SourceCaptions(
+                train=[self._captions[i] for i in spread(self._chosen, EXAMINED)],
+                held_out=distributed.from_main(self._held_out_captions),
+                digest=self._captions.digest,
+                mirrored=is_run(run) and bool(read_config(run).get("flips")),
+            )
         # Damage affects whole files, so count shards. One may be damaged even if there are few.
         self.quarantine = Quarantine(
             self._train.shards, gone=self._train.missing(), unit="shards of latents"
@@ -164,6 +196,16 @@ class CachedLatents(LatentSource):
             num_samples=len(self._chosen),
             seed=demand.seed,
         )
+
+    def _held_out_captions(self) -> list[str]:
+        if self._held_out is None:
+            return []
+        try:
+            found = latent_captions(LatentDataset(self._run / "held_out"))
+        except ConfigError as error:
+            say(f"text: validation uses empty captions: {error}")
+            return [""] * self.held_out
+        return [found[number] for number in self._held_out.numbers]
 
     @property
     def vae(self) -> str | PeerConfig:
@@ -198,16 +240,19 @@ class CachedLatents(LatentSource):
         places = zip(ids, draw.positions.tolist(), strict=True)
         found = [self._latent(*place, note) for place in places]
         note(NOTHING)
-        means, logvars, labels, lost = zip(*found, strict=True)
+        means, logvars, labels, taken, lost = zip(*found, strict=True)
         posterior = Posterior(torch.stack(means), torch.stack(logvars))
         known = torch.tensor(labels).clamp_min(0)
-        batch = LatentBatch(posterior, draw.positions, known, draw.counted)
+        captions = [] if self._captions is None else [self._captions[i] for i in taken]
+        batch = LatentBatch(posterior, draw.positions, known, draw.counted, captions=captions)
         return batch, [shard for shard in lost if shard is not None]
 
     def _latent(
         self, index: int, position: int, note: Note
-    ) -> tuple[Tensor, Tensor, int, Unusable | None]:
+    ) -> tuple[Tensor, Tensor, int, int, Unusable | None]:
         """Read latent ``index``, or if it is damaged, a substitute chosen by seed and position.
+
+        Returns its mean, log-variance and label, the index that was read, and the damage.
 
         Raises:
             ConfigError: the first error, if ``OTHERS`` substitutes cannot be read either.
@@ -221,7 +266,7 @@ class CachedLatents(LatentSource):
                 problem = problem or error
                 continue
             lost = None if problem is None else self._unusable(index, problem, position, instead=i)
-            return _copied(mean), _copied(logvar), label, lost
+            return _copied(mean), _copied(logvar), label, i, lost
         assert problem is not None
         raise problem
 

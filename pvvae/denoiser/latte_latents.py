@@ -71,8 +71,9 @@ def check_null_label(latte: Path, *, key: str) -> None:
 
 def check_guided(facts: GeneratorFacts, *, name: str, key: str) -> None:
     """:func:`check_null_label` for facts that were read already."""
-    if not (facts.denoiser.num_classes and facts.null_label):
-        how = "with label_dropout: 0" if facts.denoiser.num_classes else "without classes"
+    conditional = facts.denoiser.num_classes or facts.text
+    if not (conditional and facts.null_label):
+        how = "with label_dropout: 0" if conditional else "without classes"
         raise ConfigError(
             f"{key}: {name} was trained {how}, so there is no null label to guide away from; "
             "set the guidance to 1"

@@ -1,14 +1,15 @@
 """The denoiser's loss. Training, validation, planning and the benchmarks all call it."""
 
+from collections.abc import Callable
 from dataclasses import dataclass
 
 import torch
 from torch import Tensor
 
+from arch.interface import Text
 from arch.ranges import Share, Weight
 from pvvae.config import check_ranges
 from pvvae.denoiser.rectified_flow import (
-    LabelledVelocity,
     flow_loss,
     interpolate,
     known_times,
@@ -30,6 +31,8 @@ class Noised:
     """(B,) classes, the null label where one was dropped; None without classes."""
     known: Tensor | None = None
     """(B,) leading groups that are given without noise; None if the run gives none."""
+    text: Text | None = None
+    """Encoded captions, empty where one was dropped; None without text."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -50,7 +53,7 @@ PLAIN = LossConfig()
 
 
 def denoising_loss(
-    denoiser: LabelledVelocity,
+    denoiser: Callable[..., Tensor],
     batch: Noised,
     config: LossConfig = PLAIN,
     *,
@@ -60,7 +63,8 @@ def denoising_loss(
     x, noise, known, time = batch.x, batch.noise, batch.known, batch.time
     if known is not None:
         time = known_times(time, known, groups=x.shape[2])
-    predicted = denoiser(interpolate(x, noise, time).to(dtype), time, batch.label).float()
+    given = (batch.label,) if batch.text is None else (batch.label, batch.text)
+    predicted = denoiser(interpolate(x, noise, time).to(dtype), time, *given).float()
     losses = flow_loss(predicted, x, noise, known=known)
     if config.weight_motion:
         # The error's variance over groups is its mean square less the square of its mean.

@@ -26,7 +26,14 @@ from pvvae.data.loading.ahead import read_ahead
 from pvvae.data.schedule import Bucket
 from pvvae.data.validation_clips import ValidationClips, frames_of
 from pvvae.data.video.video import Frames
-from pvvae.denoiser.latent_source import Demand, LatentBatch, LatentSource
+from pvvae.denoiser.latent_source import (
+    EXAMINED,
+    Demand,
+    LatentBatch,
+    LatentSource,
+    SourceCaptions,
+    spread,
+)
 from pvvae.distributed.slots import map_over_teams, numbers_of_team
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
@@ -72,7 +79,9 @@ class OnlineConfig(ClipShape):
         Raises:
             ConfigError: naming key or folder.
         """
-        TrainingClips(self.data(demand), steps=demand.steps, seed=demand.seed)
+        clips = TrainingClips(self.data(demand), steps=demand.steps, seed=demand.seed)
+        if demand.text:
+            clips.index.require_captions()
         if self.held_out is not None:
             self.clips_of(self.held_out)
         if isinstance(self.vae, str):
@@ -139,12 +148,23 @@ class OnlineLatents(LatentSource):
         self.shape = config.latent_shape(vae.backbone)
         self._clips = TrainingClips(config.data(demand), steps=demand.steps, seed=demand.seed)
         self._held_out: ValidationClips[Frames] | None = None
+        captions = []
         if config.held_out is not None:
             held_out = config.clips_of(config.held_out)
             self._held_out = ValidationClips(
                 frames_of(held_out, workers=config.workers),
                 count=min(demand.validated, len(held_out)),
                 team=demand.team,
+            )
+            captions = [held_out.sample(number).caption for number in self._held_out.numbers]
+        if demand.text:
+            index = self._clips.index
+            index.require_captions()
+            self.captions = SourceCaptions(
+                train=[index.caption(i) for i in spread(range(len(index)), EXAMINED)],
+                held_out=captions,
+                digest=index.captions_digest,
+                mirrored=config.flip > 0,
             )
         self._encoder = vae.backbone.to(distributed.device())
         self.schedule, self.quarantine = self._clips.schedule, self._clips.quarantine
@@ -185,6 +205,7 @@ class OnlineLatents(LatentSource):
                     torch.zeros(len(batch.x), dtype=torch.int64) if labels is None else labels,
                     batch.draw.counted,
                     batch.x,
+                    batch.captions,
                 )
 
     def held_out_mean(self, index: int) -> Tensor:

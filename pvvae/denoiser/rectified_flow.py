@@ -130,7 +130,11 @@ def drop_labels(label: Tensor, uniform: Tensor, *, rate: float, null_label: int)
 
 
 def guided(
-    denoiser: LabelledVelocity, *, label: Tensor | None, null_label: int, config: SamplerConfig
+    denoiser: LabelledVelocity,
+    *,
+    label: Tensor | None,
+    null_label: int | Tensor,
+    config: SamplerConfig,
 ) -> Velocity:
     """The velocity that ``sample`` follows, with classifier-free guidance.
 
@@ -140,7 +144,7 @@ def guided(
     Args:
         denoiser: called with x, time and label.
         label: (B,) classes; None for an unconditional network.
-        null_label: the label that means "no class".
+        null_label: the label that means "no class", or one (B,) for each sample.
         config: how much to guide, when, and which channels.
 
     Raises:
@@ -153,7 +157,7 @@ def guided(
             f"sampler.guidance: an unconditional denoiser cannot be guided, got {config.guidance}; "
             "set it to 1.0"
         )
-    both_labels = torch.cat([label, torch.full_like(label, null_label)])
+    both_labels = torch.cat([label, torch.zeros_like(label) + null_label])
     low, high = config.guidance_interval
     always = (low, high) == (0.0, 1.0)
     chosen = GUIDED_CHANNELS[config.guidance_channels]

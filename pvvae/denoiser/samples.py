@@ -26,6 +26,8 @@ LABELS = "labels.json"
 """The file that lists each sample's class; "" for no class."""
 FIRSTS = "first.json"
 """The file that lists the video or image that each sample continues, if any."""
+PROMPTS = "prompts.json"
+"""The file that lists each sample's prompt, if the generator takes text."""
 WORD_BYTES = 96
 """Maximum bytes per part of a file name: two parts and a temporary suffix must fit in 255."""
 
@@ -62,8 +64,8 @@ def show_samples(
 
 
 def sample_stems(run: Path) -> list[str]:
-    """The name of each sample's files: its number, the file that it continues, and its class."""
-    classes = read_labels(run)
+    """Each sample's file name: its number, the file that it continues, its class or prompt."""
+    classes = read_labels(run, PROMPTS) or read_labels(run)
     firsts = read_json(run / FIRSTS) if (run / FIRSTS).is_file() else [""] * len(classes)
     with expected_form(run / FIRSTS):
         parts = [(Path(first).stem, name) for first, name in zip(firsts, classes, strict=True)]
@@ -119,16 +121,20 @@ def read_sample(path: Path) -> Frames:
         return clip
 
 
-def read_labels(run: Path) -> list[str | None]:
+def read_labels(run: Path, file: str = LABELS) -> list[str | None]:
     """The class of each sample, "" or None for no class; empty if the run has no list.
+
+    With ``PROMPTS`` as the ``file``, its prompt.
 
     Raises:
         ConfigError: if the file is damaged.
     """
-    path = run / LABELS
+    path = run / file
     names = read_json(path) if path.is_file() else []
     if not isinstance(names, list) or not all(isinstance(name, str | None) for name in names):
-        raise ConfigError(f"{path}: damaged: must hold a list of classes")
+        raise ConfigError(
+            f"{path}: damaged: must hold a list of {'classes' if file == LABELS else 'texts'}"
+        )
     return names
 
 

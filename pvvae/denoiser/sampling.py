@@ -14,10 +14,17 @@ from itertools import accumulate, groupby
 import torch
 from torch import Tensor
 
-from arch.interface import Backbone, Denoiser
+from arch.interface import Backbone, Denoiser, Text
 from pvvae import seeding
 from pvvae.data.latent_scale import LatentScale
-from pvvae.denoiser.rectified_flow import SamplerConfig, continuing, guided, sample
+from pvvae.denoiser.prompts import Prompts
+from pvvae.denoiser.rectified_flow import (
+    LabelledVelocity,
+    SamplerConfig,
+    continuing,
+    guided,
+    sample,
+)
 from pvvae.denoiser.rollout import roll_out
 from pvvae.errors import ConfigError
 
@@ -78,6 +85,8 @@ class Generation:
     device: torch.device
     history_groups: Sequence[int] | None = None
     """The numbers of groups that the denoiser has learned to continue; None for any."""
+    prompts: Prompts | None = None
+    """For a denoiser that was trained with text; without them it gets empty captions."""
 
     def check_memory(self, batch: int, *, frames: int, remedy: str) -> None:
         """Raise ConfigError if the device cannot even hold two copies of a batch's pixels."""
@@ -149,10 +158,16 @@ class Generation:
         label = None
         if self.denoiser.num_classes:
             label = torch.tensor([self.labels.of(i) for i in block], device=self.device)
+        denoiser: LabelledVelocity = self._velocity
+        null: int | Tensor = self.denoiser.num_classes
+        if self.prompts is not None:
+            denoiser, label, null = self.prompts.conditioned(
+                self._velocity, block, device=self.device
+            )
         velocity = guided(
-            self._velocity if known is None else continuing(self._velocity, known),
+            denoiser if known is None else continuing(denoiser, known),
             label=label,
-            null_label=self.denoiser.num_classes,
+            null_label=null,
             config=self.sampler,
         )
 
@@ -172,6 +187,6 @@ class Generation:
         generator = seeding.torch_generator(self.seed, "sample", index, *place)
         return torch.randn(self.shape, generator=generator)
 
-    def _velocity(self, x: Tensor, time: Tensor, label: Tensor | None) -> Tensor:
-        velocity: Tensor = self.denoiser(x.to(self.dtype), time, label)
+    def _velocity(self, x: Tensor, time: Tensor, label: Tensor | None, *text: Text) -> Tensor:
+        velocity: Tensor = self.denoiser(x.to(self.dtype), time, label, *text)
         return velocity.clone()  # a compiled denoiser may reuse its output buffer

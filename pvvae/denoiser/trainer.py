@@ -8,6 +8,7 @@ from pathlib import Path
 import torch
 from torch import Tensor
 
+from arch.interface import Text
 from arch.layers.transfer import to_device
 from pvvae import distributed, seeding
 from pvvae.data.data_facts import record_data
@@ -19,12 +20,14 @@ from pvvae.denoiser.latent_source import LatentBatch
 from pvvae.denoiser.loss import Noised, denoising_loss
 from pvvae.denoiser.rectified_flow import drop_labels
 from pvvae.denoiser.steps_to_fvd import steps_to_fvd
+from pvvae.denoiser.text_training import check_captions, say_captions, shuffled, text_gain
 from pvvae.denoiser.times import TIME_LAWS, shift_of, shifted
 from pvvae.denoiser.validation_fvd import SampleFVD
 from pvvae.distributed.slots import map_over_teams, once, process_slots, teams_of
 from pvvae.engine import Engine, KernelFlags, share_clips, step_all_or_none
 from pvvae.pretrained.generator_facts import latents_of
-from pvvae.pretrained.learned_latents import keep_latents
+from pvvae.pretrained.learned_latents import check_same_captions, keep_latents
+from pvvae.pretrained.text_encoder import TextEncoder
 from pvvae.run import checkpoints
 from pvvae.run.folder import read_metrics
 from pvvae.run.run import Run
@@ -49,14 +52,17 @@ def train_denoiser(config: DenoiserTrainingConfig, *, stage: str, count: CountFl
     """
     run = Run(config, stage=stage)
     if not run.finished:
+        config.check_text()
         trainer = DenoiserTrainer(config, count=count, folder=run.folder)
         latents = trainer.latents
+        captions = "" if latents.captions is None else latents.captions.digest
+        distributed.from_main(lambda: check_same_captions(run.folder, captions))
         record = partial(
             record_data, run.folder, latents.schedule, unique=latents.unique, videos=latents.videos
         )
         if distributed.is_main():
             record()
-            keep_latents(run.folder, latents.scale)
+            keep_latents(run.folder, latents.scale, captions=captions)
         run_loop(
             trainer,
             run,
@@ -82,6 +88,12 @@ class DenoiserTrainer:
         say_idle(self.latents.schedule, team=config.sequence_parallel)
         self.slots = process_slots(config.slots, team=config.sequence_parallel)
         self.teams = teams_of(config.sequence_parallel)[1]
+        self._text_encoder = None
+        if config.text is not None and self.latents.captions is not None:
+            check_captions(self.latents.captions)
+            self._text_encoder = TextEncoder.open(config.text, device=distributed.device())
+            if distributed.is_main():
+                say_captions(self.latents.captions, self._text_encoder)
         fit = DenoiserFit(self.latents, folder)
         if config.channel_weighting:
             self.latents.scale = fit.weighted_scale(config.channel_weighting)
@@ -173,7 +185,15 @@ class DenoiserTrainer:
             null_label=self.config.denoiser.num_classes,
         )
         x = self._normalised(posterior.sample(sampling), parts[4], pixels=batch.pixels)
-        return self._noised(x, noise, time, label, to_device(parts[4], device))
+        kept = (parts[3] >= self.config.label_dropout).tolist()
+        text = self._text(
+            [one if keep else "" for one, keep in zip(batch.captions, kept, strict=False)]
+        )
+        return replace(self._noised(x, noise, time, label, to_device(parts[4], device)), text=text)
+
+    def _text(self, captions: Sequence[str]) -> Text | None:
+        encoder = self._text_encoder
+        return None if encoder is None else encoder(captions, device=distributed.device())
 
     def _normalised(self, z: Tensor, known: Tensor, *, pixels: Tensor | None) -> Tensor:
         """Normalise latents (B, c, t, h, w), with no future frames in the ``known`` (B,) groups."""
@@ -206,9 +226,9 @@ class DenoiserTrainer:
         """Mean flow loss of one slot."""
         return denoising_loss(self.engine, drawn, self.config.loss, dtype=self.engine.dtype)
 
-    def _velocity(self, x_t: Tensor, time: Tensor, label: Tensor | None) -> Tensor:
+    def _velocity(self, x_t: Tensor, time: Tensor, label: Tensor | None, *text: Text) -> Tensor:
         given = label if self.config.denoiser.num_classes else None
-        velocity: Tensor = self.engine(x_t.to(self.engine.dtype), time, given)
+        velocity: Tensor = self.engine(x_t.to(self.engine.dtype), time, given, *text)
         return velocity.float()
 
     def rates(self, step: int) -> dict[str, float]:
@@ -224,29 +244,45 @@ class DenoiserTrainer:
         """Validate the EMA weights: flow loss at fixed times and noise, and optionally FVD.
 
         Leading groups are given as often as in training. The loss uses the null label, because
-        held-out clips may belong to none of the training classes.
+        held-out clips may belong to none of the training classes. With text it uses their
+        captions, and ``text_gain`` says how much worse it is with those of other clips.
         """
         values: dict[str, float] = {}
         with self.kernels.for_metrics().applied(), self.engine.averaged():
             if self.latents.held_out:
-                flow = self._validation()
-                values |= {"flow": flow, "score": -flow}
+                values |= self._validation()
             if self.early is not None:
                 values |= self.early.measure(
                     self._velocity,
                     classes=self.config.denoiser.num_classes,
                     folder=self.folder,
                     step=step,
+                    encoder=self._text_encoder,
                 )
         return values
 
-    def _validation(self) -> float:
+    def _validation(self) -> dict[str, float]:
         """Mean loss of the held-out clips, which are split over processes; a collective call."""
         count = min(self.config.validation_clips, self.latents.held_out)
-        losses = map_over_teams(count, self._held_out_flow, team=self.config.sequence_parallel)
-        return sum(losses) / count
+        captions = self.latents.captions
+        own = [""] * count if captions is None else captions.held_out[:count]
 
-    def _held_out_flow(self, index: int) -> float:
+        def losses(given: Sequence[str]) -> list[float]:
+            return map_over_teams(
+                count,
+                lambda i: self._held_out_flow(i, given[i]),
+                team=self.config.sequence_parallel,
+            )
+
+        right, others = losses(own), shuffled(own)
+        flow = sum(right) / count
+        values = {"flow": flow, "score": -flow}
+        if any(others):
+            wrong = losses([other or "" for other in others])
+            values |= text_gain([wrong[i] - right[i] for i in range(count) if others[i]])
+        return values
+
+    def _held_out_flow(self, index: int, caption: str) -> float:
         """Flow loss of one clip, averaged over the validation times."""
         mean = self.latents.held_out_mean(index)
         generator, device = seeding.torch_generator(0, "validation", index), distributed.device()
@@ -259,7 +295,8 @@ class DenoiserTrainer:
             part.to(device).expand(len(time), *part.shape[1:])
             for part in (x, noise[None], label, known)
         )
-        return float(self._loss(self._noised(x, noise, time, label, known)))
+        text = self._text([caption] * len(time))
+        return float(self._loss(replace(self._noised(x, noise, time, label, known), text=text)))
 
     def snapshot(self) -> checkpoints.Write:
         """Copy this process's shard of the network and its optimizer state."""

@@ -5,6 +5,7 @@ fixed set of noise and of real clips gives the curve; its last point is no numbe
 (``evaluate_generation`` is).
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -21,7 +22,8 @@ from pvvae.data.video.video import SAMPLE_FPS, write_video
 from pvvae.data.video.writers import contact_sheet
 from pvvae.denoiser.latent_source import LatentSource
 from pvvae.denoiser.latte_latents import check_decoder
-from pvvae.denoiser.rectified_flow import LabelledVelocity, SamplerConfig, continuing, sample
+from pvvae.denoiser.prompts import Prompts
+from pvvae.denoiser.rectified_flow import SamplerConfig, continuing, sample
 from pvvae.denoiser.rollout import check_continued, frames_of
 from pvvae.denoiser.sampling import Labels
 from pvvae.denoiser.steps_to_fvd import HIGH, LOW
@@ -33,6 +35,7 @@ from pvvae.metrics.fvd import FVD
 from pvvae.metrics.i3d import NUM_FEATURES, SIDE, Side
 from pvvae.metrics.intervals import jackknife_interval
 from pvvae.metrics.motion_explained import flow_errors, future_flow
+from pvvae.pretrained.text_encoder import TextEncoder
 from pvvae.pretrained.vae_source import open_vae
 
 
@@ -100,6 +103,7 @@ class _RealBlock:
     """Optical flow of the frames after those."""
     classes: tuple[str, ...] = ()
     """Their classes; "" for none."""
+    captions: tuple[str, ...] = ()
 
 
 class SampleFVD:
@@ -132,6 +136,7 @@ class SampleFVD:
         say_left_out([why for block in blocks for why in block.problems], of=config.num)
         self._given = [block.given for block in blocks]
         self._flows = [block.flow for block in blocks]
+        self._captions = [block.captions for block in blocks]
         self._classes = [block.classes for block in blocks]
         self._real = torch.cat([block.real for block in blocks if block.real is not None])
         recon = torch.cat([block.recon for block in blocks if block.recon is not None])
@@ -140,7 +145,13 @@ class SampleFVD:
         better."""
 
     def measure(
-        self, denoiser: LabelledVelocity, *, classes: int, folder: Path, step: int
+        self,
+        denoiser: Callable[..., Tensor],
+        *,
+        classes: int,
+        folder: Path,
+        step: int,
+        encoder: TextEncoder | None = None,
     ) -> dict[str, float]:
         """``fvd`` of what ``denoiser`` generates, beside ``fvd_floor``; a collective call.
 
@@ -151,9 +162,12 @@ class SampleFVD:
             classes: of the denoiser, 0 for none; labels are drawn from those that have latents.
             folder: of the run, where the samples are put together as a video.
             step: that names it.
+            encoder: of a denoiser with text; each sample gets the caption of its real clip.
         """
         made = map_over_teams(
-            self._blocks, lambda block: self._sample(denoiser, classes, block), team=self._team
+            self._blocks,
+            lambda block: self._sample(denoiser, classes, block, encoder),
+            team=self._team,
         )
         if distributed.is_main() and self._config.shown:
             sheet = contact_sheet([clip for shown, _, _ in made for clip in shown.numpy()])
@@ -210,15 +224,22 @@ class SampleFVD:
         if self._seen:
             flow = future_flow(judged)
             given = self._latents.normalize(self._backbone.encode(x[:, :, : self._seen]).mean).cpu()
-        labels = (clip.label for clip in found if not isinstance(clip, ConfigError))
-        classes = tuple("" if label is None else clips.classes[label] for label in labels)
+        whole = [clip for clip in found if not isinstance(clip, ConfigError)]
+        classes = tuple("" if clip.label is None else clips.classes[clip.label] for clip in whole)
+        captions = tuple(clip.caption for clip in whole)
         return _RealBlock(
-            problems, torch.cat(real), self._features(to_uint8(recon)), given, flow, classes
+            problems,
+            torch.cat(real),
+            self._features(to_uint8(recon)),
+            given,
+            flow,
+            classes,
+            captions,
         )
 
     @torch.no_grad()
     def _sample(
-        self, denoiser: LabelledVelocity, classes: int, block: int
+        self, denoiser: Callable[..., Tensor], classes: int, block: int, encoder: TextEncoder | None
     ) -> tuple[Tensor, Tensor, Tensor]:
         """Clips of a block to show (M, T, H, W, C), uint8, and features and flow errors of all.
 
@@ -230,7 +251,6 @@ class SampleFVD:
             if given is None:  # none of its clips can be read
                 return torch.empty(0), torch.empty(0, NUM_FEATURES), errors
             indices, given = indices[: len(given)], given.to(distributed.device())
-            denoiser = continuing(denoiser, given)
         noise = torch.stack(
             [
                 torch.randn(
@@ -243,6 +263,13 @@ class SampleFVD:
         label = None
         if classes:
             label = torch.tensor(self._labels(indices, block), device=noise.device)
+        if encoder is not None:
+            prompts = Prompts(encoder=encoder, texts=self._captions[block] or [""])
+            denoiser, label, _ = prompts.conditioned(
+                denoiser, range(len(indices)), device=noise.device
+            )
+        if given is not None:
+            denoiser = continuing(denoiser, given)
         z = sample(lambda x, time: denoiser(x, time, label), noise, self._config.sampler)
         if given is not None:
             z[:, :, : given.shape[2]] = given

@@ -11,6 +11,7 @@ from diffusers import ConfigMixin, ModelMixin
 from diffusers.configuration_utils import register_to_config
 from torch import Tensor
 
+from arch.interface import Text
 from pvvae import config as codec
 from pvvae.diffusers.autoencoder_pv import recomputed
 from pvvae.files import apply_umask
@@ -42,6 +43,7 @@ class DenoiserPV(ModelMixin, ConfigMixin):  # type: ignore[misc]
         recoding: float = 0.0,
         class_clips: Sequence[int] = (),
         history_groups: Sequence[int] | None = None,
+        text: dict[str, Any] | None = None,
     ) -> None:
         """Build the network from the entries of its ``config.json`` (:class:`GeneratorFacts`)."""
         super().__init__()
@@ -75,10 +77,12 @@ class DenoiserPV(ModelMixin, ConfigMixin):  # type: ignore[misc]
         """Number of classes, and so the label of "no class"."""
         return int(self.network.num_classes)
 
-    def forward(self, x: Tensor, time: Tensor, label: Tensor | None = None) -> Tensor:
+    def forward(
+        self, x: Tensor, time: Tensor, label: Tensor | None = None, text: Text | None = None
+    ) -> Tensor:
         """The velocity at ``x``; see :meth:`arch.interface.Denoiser.forward`."""
         again = self.gradient_checkpointing and torch.is_grad_enabled()
         function = self._gradient_checkpointing_func
         with recomputed(self.network.segments, function) if again else nullcontext():
-            velocity: Tensor = self.network(x, time, label)
+            velocity: Tensor = self.network(x, time, label, *([] if text is None else [text]))
         return velocity

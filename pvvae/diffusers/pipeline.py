@@ -14,7 +14,7 @@ from einops import rearrange
 from PIL import Image
 from torch import Tensor
 
-from arch.interface import Backbone, Posterior
+from arch.interface import Backbone, Posterior, Text
 from arch.offline import hub_follows_offline
 from pvvae import seeding
 from pvvae.data.video.pixels import to_pixels, to_uint8
@@ -29,6 +29,7 @@ from pvvae.denoiser.beginnings import (
 from pvvae.denoiser.classes import class_choices, continued_label
 from pvvae.denoiser.export import export_generator
 from pvvae.denoiser.generator import Sampleable, open_generator
+from pvvae.denoiser.prompts import Prompts
 from pvvae.denoiser.rollout import check_room, default_known, frames_of, window_shape
 from pvvae.denoiser.sampling import Done, Generation, Labels
 from pvvae.denoiser.times import grid, shift_of
@@ -36,8 +37,10 @@ from pvvae.diffusers.autoencoder_pv import AutoencoderPV
 from pvvae.diffusers.denoiser_pv import DenoiserPV
 from pvvae.diffusers.given_frames import Given, given_first, given_images, given_videos
 from pvvae.errors import ConfigError
+from pvvae.files import apply_umask
 from pvvae.pretrained.box import located
 from pvvae.pretrained.pipeline_folder import is_pipeline
+from pvvae.pretrained.text_encoder import TextEncoder
 
 BATCH = 16
 """Videos that are made at once, as by ``pvvae sample``: other batches round differently."""
@@ -60,14 +63,28 @@ class PVPipelineOutput(BaseOutput):  # type: ignore[misc]
 class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
     """Generates videos, continues them, and animates images."""
 
-    model_cpu_offload_seq = "denoiser->vae"
+    model_cpu_offload_seq = "text_encoder->denoiser->vae"
+    _optional_components = ["text_encoder", "tokenizer"]  # noqa: RUF012
     _callback_tensor_inputs = ["latents"]  # noqa: RUF012
     _interrupt, _guidance_scale, _num_timesteps = False, 1.0, 0
 
-    def __init__(self, denoiser: DenoiserPV, vae: AutoencoderPV) -> None:
-        """Join a denoiser and the VAE whose latents it learned."""
+    def __init__(
+        self, denoiser: DenoiserPV, vae: AutoencoderPV, text_encoder=None, tokenizer=None
+    ) -> None:  # type: ignore[no-untyped-def]
+        """Join a denoiser, the VAE whose latents it learned, and the encoder of its prompts.
+
+        The last two are from transformers, and have no annotations, which diffusers would check.
+        """
         super().__init__()
-        self.register_modules(denoiser=denoiser, vae=vae)
+        self.register_modules(
+            denoiser=denoiser, vae=vae, text_encoder=text_encoder, tokenizer=tokenizer
+        )
+
+    def save_pretrained(self, save_directory: str | Path, *args: Any, **options: Any) -> None:
+        """Save as diffusers does, with files whose modes follow the umask."""
+        super().save_pretrained(save_directory, *args, **options)
+        for path in Path(save_directory).glob("*/*.safetensors"):
+            apply_umask(path)
 
     @classmethod
     def from_pretrained(cls, pretrained_model_name_or_path: str | Path, **options: Any) -> Any:
@@ -108,6 +125,8 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
         self,
         classes: str | Sequence[str] = (),
         *,
+        prompt: str | Sequence[str] | None = None,
+        negative_prompt: str | Sequence[str] | None = None,
         first: Any = None,
         image: Any = None,
         video: Any = None,
@@ -133,6 +152,9 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
 
         Args:
             classes: a name, or a list of them; none draws from all, in the shares of the data.
+                For a generator that was trained with text, this is ``prompt``.
+            prompt: a text, or a list of them; None is the empty one.
+            negative_prompt: what guidance leads away from: one text, or one for each prompt.
             first: what to continue: a video, an image or their folder, or a list of these. Each is
                 a path, a PIL image, an array (T, H, W, 3) or a tensor (T, 3, H, W), of uint8 or in
                 [0, 1]. Five or more images of one size are taken as a video, with a warning.
@@ -163,9 +185,11 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
             raise ConfigError(f"output_type: must be {', '.join(OUTPUTS)}, got {output_type!r}")
         model = Sampleable(name="this generator", facts=self.denoiser.facts)
         backbone = cast(Backbone, self.vae.backbone)
-        asked = (classes,) if isinstance(classes, str) else tuple(classes)
+        if model.facts.text is not None and prompt is None:
+            classes, prompt = (), classes
+        asked, texts, negatives = map(_texts, (classes, prompt, negative_prompt))
         given = _given(first, image, video, group=backbone.stride.time, from_end=from_end)
-        lists = {"classes": len(asked), "first": len(given)}
+        lists = {"classes": len(asked), "first": len(given), "prompt": len(texts)}
         drawn = len(generator) if isinstance(generator, Sequence) else 0
         noises = {"generator": drawn, "latents": 0 if latents is None else len(latents)}
         batch = _Batch.of(lists, noises, num=num_videos, repeats=num_videos_per_prompt)
@@ -219,6 +243,7 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
             seed=seeds[0],
             device=self._execution_device,
             history_groups=model.facts.history_groups,
+            prompts=self._prompts(model, texts, negatives, batch),
             pipeline=self,
             seeds=seeds,
             start=latents,
@@ -232,6 +257,27 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
         made = videos if isinstance(videos, Tensor) else _as(output_type, videos)
         output = PVPipelineOutput(frames=made, classes=names, fps=model.fps)
         return output if return_dict else output.to_tuple()
+
+    def _prompts(
+        self, model: Sampleable, texts: Sequence[str], negatives: Sequence[str], batch: "_Batch"
+    ) -> Prompts | None:
+        if not (texts or negatives):
+            return None
+        config = model.text_config(key="prompt")
+        if self.text_encoder is None or self.tokenizer is None:
+            raise ConfigError("prompt: this pipeline was loaded without its text_encoder")
+        if len(negatives) not in (0, 1, len(texts)):
+            raise ConfigError(
+                f"negative_prompt: has {len(negatives)} items for {len(texts)} prompts; give one, "
+                "or one for each"
+            )
+        prompts = Prompts(
+            encoder=TextEncoder(self.text_encoder, self.tokenizer, tokens=config.tokens),
+            texts=[text for text in texts or [""] for _ in range(batch.repeats)],
+            negatives=[text for text in negatives or [""] for _ in range(batch.repeats)],
+        )
+        prompts.say_losses(guidance=self._guidance_scale)
+        return prompts
 
     def _callback_inputs(self, callback: Callback | None, names: Sequence[str]) -> Sequence[str]:
         names = getattr(callback, "tensor_inputs", names)  # diffusers' PipelineCallback has its own
@@ -322,6 +368,13 @@ class _Batch:
         for key, value in (("num_videos", num), ("num_videos_per_prompt", repeats)):
             if value is not None and value < 1:
                 raise ConfigError(f"{key}: must be at least 1, got {value}")
+        if min(lists["prompt"], lists["first"]) > 1 and lists["prompt"] != lists["first"]:
+            raise ConfigError(
+                f"prompt: has {lists['prompt']} items for {lists['first']} images or videos; give "
+                "one, or one for each"
+            )
+        if num is not None and num < lists["prompt"] * repeats and lists["prompt"] > 1:
+            raise ConfigError(f"num_videos: {num} are too few for all prompts; leave it out")
         if num is None:
             # Several classes beside beginnings may also be those that the beginnings have.
             longest = lists["first"] if lists["first"] > 1 else max(lists.values())
@@ -336,6 +389,13 @@ class _Batch:
         if len(values) * self.repeats != self.num:
             return None
         return [value for value in values for _ in range(self.repeats)]
+
+
+def _texts(value: str | Sequence[str] | None) -> tuple[str, ...]:
+    texts = (value,) if isinstance(value, str) else tuple(() if value is None else value)
+    if wrong := [text for text in texts if not isinstance(text, str)]:
+        raise ConfigError(f"classes and prompts must be strings, got {type(wrong[0]).__name__}")
+    return texts
 
 
 def _given(first: Any, image: Any, video: Any, *, group: int, from_end: bool) -> list[Given]:
@@ -420,10 +480,10 @@ class _CalledGeneration(Generation):
         generator = seeding.torch_generator(self.seeds[index], "sample", 0, *place)
         return torch.randn(self.shape, generator=generator)
 
-    def _velocity(self, x: Tensor, time: Tensor, label: Tensor | None) -> Tensor:
+    def _velocity(self, x: Tensor, time: Tensor, label: Tensor | None, *text: Text) -> Tensor:
         if self.pipeline.interrupt:
             return torch.zeros_like(x)
-        return super()._velocity(x, time, label)
+        return super()._velocity(x, time, label, *text)
 
     def _after_step(self, step: int, x: Tensor) -> None:
         if self.callback is None or self.pipeline.interrupt:

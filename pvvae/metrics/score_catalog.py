@@ -171,6 +171,12 @@ HELD_OUT: Mapping[str, ScoreEntry] = {
     "flow": ScoreEntry(
         label="Flow matching loss", in_study="flow loss", better="lower", form=".4f"
     ),
+    "text_gain": ScoreEntry(
+        label="Loss with shuffled captions minus with true ones",
+        in_study="text gain",
+        better="higher",
+        form="+.4f",
+    ),
 }
 """Values on held-out clips of a training run, by their names in metrics.jsonl."""
 

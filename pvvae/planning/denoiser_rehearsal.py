@@ -7,7 +7,7 @@ from pathlib import Path
 import torch
 from torch import nn
 
-from arch.interface import Backbone, Denoiser
+from arch.interface import Backbone, Denoiser, Text
 from pvvae.data.latent_shards import STATISTICS, LatentDataset
 from pvvae.data.schedule import Bucket
 from pvvae.denoiser.config import DenoiserTrainingConfig
@@ -74,7 +74,12 @@ class DenoiserRehearsal:
         if self.config.denoiser.num_classes:
             label = torch.empty(batch, device=META, dtype=torch.int64)
         known = torch.empty(batch, device=META, dtype=torch.int64) if self.config.history else None
-        drawn = Noised(x, noise, time, label, known)
+        text = None
+        if self.config.text is not None:
+            tokens = (batch, self.config.text.tokens, self.config.denoiser.text_channels)
+            lengths = torch.empty(batch, device=META, dtype=torch.int64)
+            text = Text(torch.empty(tokens, device=META), lengths)
+        drawn = Noised(x, noise, time, label, known, text)
         loss = denoising_loss(
             self.denoiser, drawn, self.config.loss, dtype=dtype_of(self.config.engine)
         )

@@ -185,7 +185,7 @@ def _on_made_up_latents(config: DenoiserTrainingConfig, folder: Path) -> Denoise
     engine = dataclasses.replace(config.engine, compile=False)
     nothing = SampleFVDConfig()  # samples would be of made-up weights
     return dataclasses.replace(
-        config, init=None, latents=str(latents), engine=engine, early=nothing
+        config, init=None, latents=str(latents), engine=engine, early=nothing, text=None
     )
 
 

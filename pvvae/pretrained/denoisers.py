@@ -20,8 +20,10 @@ from pvvae.pretrained.learned_latents import latent_record
 from pvvae.pretrained.pipeline_folder import is_pipeline, pipeline_facts, pipeline_weights
 from pvvae.pretrained.runs import checkpoint_of, load_run_plugins, require_same
 from pvvae.pretrained.tensor_files import fill, read_tensors
+from pvvae.pretrained.text_encoder import TextConfig
 from pvvae.pretrained.vae_folder import is_published
 from pvvae.run.folder import is_run, read_config
+from pvvae.run.places import path_in_run
 from pvvae.run.progress_bar import say
 
 WITHOUT_AVERAGE = "to do without the average, give --no-average, or average=false in a config"
@@ -90,8 +92,18 @@ def generator_facts(source: Path) -> GeneratorFacts:
         history=plain.get("history") or 0.0,
         history_groups=tuple(sorted(set(plain.get("history_groups") or ()))) or None,
         null_label=plain.get("label_dropout") != 0,
+        text=_text_config(folder, plain.get("text")),
         sampler=plain.get("sampler") or {},
     )
+
+
+def _text_config(run: Path, plain: Any) -> TextConfig | None:
+    """A run's key ``text``, with a local encoder named so that it is found from any folder."""
+    if plain is None:
+        return None
+    config: TextConfig = codec.decode(TextConfig, plain, "text")
+    local = path_in_run(run, config.model)
+    return replace(config, model=str(local.absolute())) if local.exists() else config
 
 
 def _is_packed(folder: Path) -> bool:

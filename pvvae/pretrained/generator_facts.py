@@ -6,6 +6,7 @@ from arch.interface import DenoiserConfig
 from arch.ranges import Count, Positive, Share
 from pvvae.data.latent_format import check_facts
 from pvvae.data.latent_scale import LatentScale
+from pvvae.pretrained.text_encoder import TextConfig
 
 Setting = bool | int | float | str | tuple[float, ...] | None
 
@@ -71,7 +72,9 @@ class GeneratorFacts(LearnedLatents):
     history_groups: tuple[Count, ...] | None = None
     """The numbers of groups that were given; None if any were, or if unknown."""
     null_label: bool = True
-    """Whether labels were dropped in training, so that it knows "no class"."""
+    """Whether labels or captions were dropped in training, so that it knows "no class"."""
+    text: TextConfig | None = None
+    """The encoder of its prompts; a pipeline's folder holds a copy of it."""
     sampler: dict[str, Setting] = field(default_factory=dict)
     """Keys of the recommended sampler; the others have their defaults."""
 

@@ -20,8 +20,8 @@ from pvvae.files import write_json
 from pvvae.pretrained.clip_rate import rate_of_latents, rate_of_shards
 from pvvae.pretrained.generator_facts import LearnedLatents, latents_of
 from pvvae.pretrained.runs import load_run_plugins
-from pvvae.run.data_seen import LATENTS, data_seen, index_digest
-from pvvae.run.folder import is_run, read_config
+from pvvae.run.data_seen import DIGITS, LATENTS, data_seen, index_digest, is_accepted
+from pvvae.run.folder import checkpoint_folders, is_run, read_config
 from pvvae.run.inputs import GENERATOR
 from pvvae.run.places import found_at, path_in_run, places_of
 
@@ -37,6 +37,8 @@ class LatentRecord:
     vae: tuple[str, ...] = ()
     """Places of the VAE (:func:`pvvae.run.places.places_of`); none for a peer, or if unknown."""
     peer: PeerConfig | None = None
+    captions: str = ""
+    """Digest of the captions, in a run with text."""
 
     def vaes(self, run: Path) -> list[str | PeerConfig]:
         """Candidates for the VAE, the likeliest first."""
@@ -45,7 +47,22 @@ class LatentRecord:
         return [*found_at(self.vae, run=run)] if self.vae else []
 
 
-def keep_latents(run: Path, scale: LatentScale) -> None:
+def check_same_captions(run: Path, digest: str) -> None:
+    """Refuse to resume a run on other captions than it began with, unless they are accepted.
+
+    Raises:
+        ConfigError: naming the digest to accept.
+    """
+    if not (digest and (run / GENERATOR).is_file() and checkpoint_folders(run / "checkpoints")):
+        return
+    if latent_record(run).captions != digest and not is_accepted(digest, read_config(run)):
+        raise ConfigError(
+            f"{run}: the captions have changed since it began; choose another run=..., or go on "
+            f"anyway: accept_data={digest[:DIGITS]}"
+        )
+
+
+def keep_latents(run: Path, scale: LatentScale, *, captions: str = "") -> None:
     """Record the latents that ``run`` is about to be trained on."""
     record = _looked_up(run, scale)
     if (run / GENERATOR).is_file():
@@ -53,7 +70,7 @@ def keep_latents(run: Path, scale: LatentScale) -> None:
         if latents_of(known.latents.scale) == latents_of(scale):  # the clips may have gone since
             is_there = bool(record.vae) and Path(record.vae[-1]).exists()
             record = replace(known, vae=record.vae) if is_there else known
-    write_json(run / GENERATOR, codec.encode(record) | formats.stamp())
+    write_json(run / GENERATOR, codec.encode(replace(record, captions=captions)) | formats.stamp())
 
 
 def latent_record(run: Path) -> LatentRecord:

@@ -1,8 +1,9 @@
 """A generator as the folder of a diffusers pipeline, written and read without diffusers.
 
-model_index.json     the classes of the pipeline and of its two parts
+model_index.json     the classes of the pipeline and of its parts
 denoiser/            ``config.json`` (:class:`GeneratorFacts`) and the weights
 vae/                 as ``Autoencoder.save_pretrained`` writes it
+text_encoder/        with ``tokenizer/``, as transformers writes them, if it takes prompts
 """
 
 from collections.abc import Mapping
@@ -17,11 +18,12 @@ from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
-from pvvae.files import write_atomic, write_json
+from pvvae.files import raise_if_unwritable, write_atomic, write_json
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained import weight_files
 from pvvae.pretrained.generator_facts import GeneratorFacts
 from pvvae.pretrained.tensor_files import check_finite
+from pvvae.pretrained.text_encoder import ENCODER, TOKENIZER, TextEncoder
 from pvvae.pretrained.vae_folder import (
     CLASS,
     STAMP,
@@ -53,6 +55,7 @@ def write_pipeline(
     weights: Mapping[str, Tensor],
     vae: PredictiveVAE,
     vae_config: AutoencoderConfig,
+    text_encoder: TextEncoder | None = None,
 ) -> None:
     """Fill ``folder``. The index is written last, so an interrupted export does not open.
 
@@ -68,6 +71,12 @@ def write_pipeline(
     write_json(part / CONFIG, {"_class_name": DENOISER_CLASS, **codec.encode(facts)} | STAMP)
     weight_files.remove_others(part, {WEIGHTS}, variant=None)
     classes = {DENOISER: [LIBRARY, DENOISER_CLASS], VAE: [LIBRARY, CLASS]}
+    if text_encoder is not None:
+        try:
+            classes |= text_encoder.save(folder)
+        except Exception as error:
+            raise_if_unwritable(error, folder / ENCODER)
+            raise
     write_json(folder / INDEX, {"_class_name": PIPELINE_CLASS, **classes})
 
 
@@ -105,5 +114,7 @@ def fetch_pipeline(name: str, *, revision: str | None) -> Path:
         folder = Path(fetch(allow_patterns=[INDEX]))
         if is_pipeline(folder):
             files = weight_files.patterns(None)
-            fetch(allow_patterns=[f"{part}/{file}" for part in (DENOISER, VAE) for file in files])
+            wanted = [f"{part}/{file}" for part in (DENOISER, VAE) for file in files]
+            text = [f"{ENCODER}/*.json", f"{ENCODER}/*.safetensors", f"{TOKENIZER}/*"]
+            fetch(allow_patterns=[*wanted, *text])
     return folder

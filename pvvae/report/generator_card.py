@@ -46,11 +46,14 @@ def generator_card(
 ) -> str:
     """The card's Markdown; ``step`` is that of the checkpoint, if the generator is a run."""
     only_continues = generator.facts.history == 1
+    argument, option = ('first="in.mp4"', " --first in.mp4") if only_continues else ("seed=0", "")
+    if generator.facts.text is not None:
+        argument, option = f'prompt="TEXT", {argument}', f" --prompt TEXT{option}"
     text = CARD.format(
         title=repo.partition("/")[2],
         repo=repo,
-        argument='first="in.mp4"' if only_continues else "seed=0",
-        option=" --first in.mp4" if only_continues else "",
+        argument=argument,
+        option=option,
         facts="\n".join(f"| {name} | {value} |" for name, value in _facts(generator, vae).items()),
     )
     if classes := generator.classes:
@@ -73,6 +76,7 @@ def _facts(generator: Generator, vae: AutoencoderConfig) -> dict[str, str]:
         "Frames a second": f"{facts.playback_fps:g}" if facts.playback_fps else "not recorded",
         "Networks": f"`{facts.denoiser.name}` on {channels} channels of `{vae.backbone.name}`",
         **({"Built-in motion": WARP} if codec.encode(facts.denoiser).get("warp") else {}),
+        **({"Text encoder": f"`{Path(facts.text.model).name}`"} if facts.text else {}),
         "Continues videos and images": "yes" if facts.history else "no",
         "Sampler": f"{sampler.steps} {sampler.method} steps, guidance {sampler.guidance:g}{shift}",
     }

@@ -85,6 +85,7 @@ PANELS = (
     Panel(title="GAN loss of the decoder", name="gan"),
     Panel(title="Discriminator loss", name="discriminator"),
     Panel(title=HELD_OUT["flow"].label, name="flow", log=True),
+    Panel(title="Use of text; dashed: its lower bound", name="text_gain", floor="text_gain_low"),
     Panel(
         title="FVD of samples; dashed: of reconstructions",
         name="fvd",

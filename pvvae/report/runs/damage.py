@@ -29,6 +29,7 @@ def damage_of(folder: Path) -> str:
         read_metrics(folder)
         _check_provenance(folder / "provenance.json")
         _check_labels(folder / "labels.json")
+        _check_labels(folder / "prompts.json")
         _check_clips(folder / "clips")
     except ConfigError as error:
         return str(error)

@@ -19,6 +19,9 @@ MOST_SAMPLES = 48
 MOST_PAIRS = 12
 """Of one run; they divide evenly into rows of two, three and four."""
 
+LONGEST_PROMPT = 600
+"""Characters under a sample. Ours: about the 120 tokens that are encoded."""
+
 Samples = tuple[RunGroup, RunRecord, list[Path]]
 """A run of stage generate, with its clips."""
 
@@ -71,10 +74,11 @@ def _captions(left: str, right: str) -> str:
 
 
 def _labels(run: Path) -> dict[str, str]:
-    """Class names by the clip's file name; empty while the samples are unfinished."""
-    path = run / "labels.json"
+    """Prompts or class names by the clip's file name; empty while the samples are unfinished."""
+    path = run / "prompts.json" if (run / "prompts.json").exists() else run / "labels.json"
     names = read_json(path) if path.exists() else []
-    return {f"{i:06d}": str(label) for i, label in enumerate(names)}
+    texts = (text[:LONGEST_PROMPT] + "…" * (len(text) > LONGEST_PROMPT) for text in map(str, names))
+    return {f"{i:06d}": text for i, text in enumerate(texts)}
 
 
 def continuations(groups: Sequence[RunGroup]) -> str:

@@ -1,0 +1,119 @@
+"""The captions of cached latents, stored as text beside them.
+
+They are no part of the latents' digest: the same latents serve with and without text, and captions
+that are added to the clips later need no new encoding.
+"""
+
+import hashlib
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+import numpy as np
+from numpy.typing import NDArray
+from safetensors import SafetensorError, safe_open
+from safetensors.numpy import save_file
+
+from pvvae import formats
+from pvvae.config.reading import expected_form
+from pvvae.data.latent_shards import LatentDataset, clip_id
+from pvvae.data.shards.index import ShardIndex
+from pvvae.errors import ConfigError
+from pvvae.files import write_atomic
+from pvvae.run.folder import is_run, read_config
+from pvvae.run.places import path_in_run
+
+FILE = "captions.safetensors"
+
+
+@dataclass(frozen=True, eq=False)
+class LatentCaptions:
+    """A caption for each latent; equal ones are stored once."""
+
+    text: NDArray[np.uint8]
+    """The different captions in UTF-8, one after the other. The first is the empty one."""
+    bounds: NDArray[np.int64]
+    """Where each of them begins, and where the last ends."""
+    number: NDArray[np.int64]
+    """(latents,) which of them each latent has."""
+
+    @classmethod
+    def of(cls, captions: Sequence[str]) -> "LatentCaptions":
+        """From the caption of each latent."""
+        numbers = {"": 0}
+        number = [numbers.setdefault(caption, len(numbers)) for caption in captions]
+        parts = [caption.encode() for caption in numbers]
+        bounds = np.cumsum([0, *map(len, parts)], dtype=np.int64)
+        return cls(np.frombuffer(b"".join(parts), np.uint8), bounds, np.array(number, np.int64))
+
+    def __len__(self) -> int:
+        return len(self.number)
+
+    def __getitem__(self, index: int) -> str:
+        number = self.number[index]
+        return self.text[self.bounds[number] : self.bounds[number + 1]].tobytes().decode()
+
+    @property
+    def digest(self) -> str:
+        """The sha256 of all captions, in order."""
+        return hashlib.sha256(b"".join(part.tobytes() for part in vars(self).values())).hexdigest()
+
+
+def keep_captions(folder: Path, index: ShardIndex) -> None:
+    """Store the captions of a complete folder of latents, if their clips have any."""
+    try:
+        index.require_captions()
+        captions = _looked_up(LatentDataset(folder), index)
+    except ConfigError:  # only training with text needs them, and it says why they are missing
+        return
+    facts = {key: str(value) for key, value in formats.stamp().items()}
+    write_atomic(folder / FILE, partial(_save, captions, facts | {"source": index.captions_digest}))
+
+
+def latent_captions(latents: LatentDataset) -> LatentCaptions:
+    """The captions that the latents' clips have now; the stored ones if those clips are gone.
+
+    Raises:
+        ConfigError: if there are none.
+    """
+    path, index = latents.folder / FILE, _clips_of(latents.folder)
+    if path.is_file():
+        with expected_form(path, SafetensorError), safe_open(path, framework="np") as file:
+            facts = file.metadata()
+            formats.check(facts | {formats.FORMAT_KEY: int(facts[formats.FORMAT_KEY])}, path)
+            if index is None or index.captions_digest in ("", facts["source"]):
+                stored = LatentCaptions(*map(file.get_tensor, ("text", "bounds", "number")))
+                if len(stored) != len(latents):
+                    raise ValueError(f"{len(stored)} captions for {len(latents)} latents")
+                return stored
+    if index is None:
+        raise ConfigError(
+            f"text: {latents.folder} has no captions, and its clips are gone; extract the latents "
+            "again from clips that have captions"
+        )
+    index.require_captions()
+    return _looked_up(latents, index)
+
+
+def _save(captions: LatentCaptions, facts: dict[str, str], path: Path) -> None:
+    save_file(vars(captions), path, metadata=facts)
+
+
+def _clips_of(folder: Path) -> ShardIndex | None:
+    """The shards from which a run of extract_latents made this folder, if they still open."""
+    run = folder.parent
+    shards = read_config(run).get(folder.name) if is_run(run) else None
+    if isinstance(shards, str):
+        with suppress(ConfigError):
+            local = path_in_run(run, shards)
+            return ShardIndex.open(local if local.exists() else shards, cut=True)
+    return None
+
+
+def _looked_up(latents: LatentDataset, index: ShardIndex) -> LatentCaptions:
+    names = zip(index.column("key").tolist(), index.column("source").tolist(), strict=True)
+    places = {clip_id(key.decode(), source.decode()): i for i, (key, source) in enumerate(names)}
+    found = (places.get(clip) for clip in latents.clip_ids().tolist())
+    return LatentCaptions.of(["" if i is None else index.caption(i) for i in found])
