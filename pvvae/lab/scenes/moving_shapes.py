@@ -66,17 +66,23 @@ def _sample(seed: int, index: int, side: int) -> dict[str, bytes]:
     return {"npy": file.getvalue(), "json": json.dumps({"label": way}).encode()}
 
 
-def draw(way: str, rng: np.random.Generator, side: int = SIDE) -> NDArray[np.uint8]:
-    """A clip (17, side, side, 3) of a random shape that goes this way and stays in the frame."""
+def draw(
+    way: str, rng: np.random.Generator, side: int = SIDE, *, corners: int | None = None
+) -> NDArray[np.uint8]:
+    """A clip (17, side, side, 3) of a random shape that goes this way and stays in the frame.
+
+    ``corners``, one of ``CORNERS``, chooses the shape.
+    """
     radius, speed = rng.uniform(*RADIUS), rng.uniform(*SPEED)
-    corners, colour = CORNERS[rng.integers(len(CORNERS))], COLOURS[rng.integers(len(COLOURS))]
+    drawn, colour = CORNERS[rng.integers(len(CORNERS))], COLOURS[rng.integers(len(COLOURS))]
+    corners = drawn if corners is None else corners
     path = _path(way, speed, rng)
     room = SIDE / 2 - radius
     low = complex((-room - path.real.min()), (-room - path.imag.min()))
     high = complex((room - path.real.max()), (room - path.imag.max()))
     start = complex(rng.uniform(low.real, high.real), rng.uniform(low.imag, high.imag))
-    cover = np.stack([_cover(at, radius, corners, side) for at in path + start])[..., None]
-    frames = np.asarray(GROUND) + cover * (np.asarray(colour) - np.asarray(GROUND))
+    covered = np.stack([cover(at, radius, corners, side) for at in path + start])[..., None]
+    frames = np.asarray(GROUND) + covered * (np.asarray(colour) - np.asarray(GROUND))
     return np.asarray(np.rint(frames), np.uint8)
 
 
@@ -90,7 +96,7 @@ def _path(way: str, speed: float, rng: np.random.Generator) -> NDArray[np.comple
     return np.asarray(orbit * np.exp(1j * angle), np.complex128)
 
 
-def _cover(at: complex, radius: float, corners: int, side: int) -> NDArray[np.float64]:
+def cover(at: complex, radius: float, corners: int, side: int) -> NDArray[np.float64]:
     """(side, side) how much of each pixel the shape covers, its edge one pixel soft."""
     pixel = SIDE / side
     axis = (np.arange(side) + 0.5) * pixel - SIDE / 2
