@@ -193,7 +193,7 @@ class Plan:
 
 def make_plan(stage: Stage, machines: Machines) -> Plan:
     """Measure a stage."""
-    helper = 0 if stage.helper is None else FP32 * stage.helper.total
+    helper = stage.text_bytes + (0 if stage.helper is None else FP32 * stage.helper.total)
     by_zero = {zero: _states(stage, zero, machines.processes) for zero in ZERO_STAGES}
     room = {
         zero: usable(machines.device) - helper - sum(each.total for each in engines.values())
@@ -243,7 +243,7 @@ def configured_memory(stage: Stage, *, processes: int) -> tuple[int, int]:
         memory_of(functools.partial(work.phases, bucket), work.networks).peak
         for bucket in stage.buckets
     )
-    helper = 0 if stage.helper is None else FP32 * stage.helper.total
+    helper = stage.text_bytes + (0 if stage.helper is None else FP32 * stage.helper.total)
     return helper + sum(each.total for each in held) + peak, sum(each.host for each in held)
 
 

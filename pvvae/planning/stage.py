@@ -17,6 +17,7 @@ from pvvae.errors import ConfigError
 from pvvae.planning.denoiser_rehearsal import DenoiserRehearsal, latent_bucket
 from pvvae.planning.states import Sizes
 from pvvae.planning.vae_rehearsal import VAERehearsal
+from pvvae.pretrained.text_encoder import encoder_size
 from pvvae.training.loop import LoopConfig
 from pvvae.vae.config import VAETrainingConfig
 
@@ -70,6 +71,8 @@ class Stage:
     """Processes that decode clips for each GPU; 0 where latents are read."""
     helper_name: str = "lpips"
     """What the frozen network is: ``vae`` where it encodes a denoiser's clips."""
+    text_bytes: int = 0
+    """Weights of a frozen text encoder, in bf16."""
     clip_pixels: int | None = None
     """Pixels of a clip, where buckets have the shapes of latents made of clips on the way."""
 
@@ -198,6 +201,7 @@ def _denoiser_stage(
         loop=config.loop,
         readers=0 if clips is None else max(clips.workers, 1),
         helper_name="vae",
+        text_bytes=0 if config.text is None else 2 * encoder_size(config.text.model)[1],
         clip_pixels=None if clips is None else clips.frames * clips.height * clips.width,
     )
 

@@ -12,15 +12,20 @@ import torch
 from safetensors.torch import load_file, save_file
 
 from launchers import cli
+from pvvae.config.shipped import ROOT
 from pvvae.data.latent_captions import FILE, latent_captions
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.denoiser.generator import open_generator
 from pvvae.denoiser.prompts import read_prompts
 from pvvae.denoiser.text_training import shuffled
 from pvvae.errors import ConfigError
+from pvvae.planning.flops import slot_counter
+from pvvae.planning.stage import stage_of
 from pvvae.pretrained.text_encoder import TextConfig, TextEncoder
 from pvvae.report.runs.page import report_page
 from pvvae.run.folder import read_metrics
+from pvvae.training.monitoring.flops import SlotWork
+from stages import program
 from tests.processes import run_group
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.releases.record import interrupt
@@ -219,6 +224,19 @@ def test_without_text_nothing_needs_transformers(monkeypatch, capsys):
         assert said in capsys.readouterr().err
 
 
+def test_a_plan_counts_the_attention_to_text_and_the_encoder_without_a_download():
+    def planned(*words):
+        words = ("denoiser.depth=2", "denoiser.num_classes=0", *words)
+        config = program.load(ROOT / "cnn/latte.yaml", words)[1]
+        flops = slot_counter(config)(SlotWork((1, 5, 16, 16)))
+        return flops, stage_of(config, freeze_encoder=False, processes=16).text_bytes
+
+    (plain, nothing), (flops, held) = planned(), planned("text.model=google/flan-t5-xxl")
+    queries_and_output = 3 * 2 * (5 * 16 * 16) * 2 * 1152**2  # forward and backward, of one block
+    assert 1 < (flops - plain) / queries_and_output < 1.6
+    assert nothing == 0 and held == pytest.approx(9.5e9, rel=0.01)
+
+
 @pytest.mark.matrix
 def test_text_trains_alike_under_zero_sequence_parallelism_and_bf16():
     common = [*TEXT, "steps=4", "batch=4", "slots=2", "loop.log_every=1", "label_dropout=0.5"]
@@ -231,7 +249,8 @@ def test_text_trains_alike_under_zero_sequence_parallelism_and_bf16():
         f"import os; os.chdir({str(Path.cwd())!r})\n"
         "from pvvae.engine import start, stop\n"
         "from tests.stages.flat_project import train\n"
-        f"start()\nfor words in {jobs}: train('latte', *words)\nstop()"
+        f"start()\nfor words in {jobs}: train('latte', *words)\n"
+        "stop()\nfrom pvvae import distributed\ndistributed.leave(0)"
     )
     run_group(["-c", program], processes=2)
     train("latte", "run=runs/alone", *common)
