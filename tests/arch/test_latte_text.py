@@ -9,9 +9,9 @@ import torch.nn.functional as F
 from arch.interface import Text
 from arch.layers.attention import PrefixMask
 from arch.layers.text_attention import TextAttention
-from tests.arch.test_latte import TINY
+from tests.tiny import denoiser_config
 
-CONFIG = replace(TINY, num_classes=0, text_width=6)
+CONFIG = replace(denoiser_config(), num_classes=0, width=16, text_width=6)
 TIME = torch.tensor([0.3, 0.6, 0.9])
 
 

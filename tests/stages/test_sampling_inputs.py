@@ -11,21 +11,25 @@ import yaml
 
 from launchers import cli
 from launchers.commands import sample as command
+from pvvae.config.shipped import ROOT
 from pvvae.data.video.video import write_video
 from pvvae.denoiser import trainer
 from pvvae.denoiser.beginnings import FileBeginnings
 from pvvae.denoiser.generator import open_generator
+from pvvae.denoiser.samples import read_labels
 from pvvae.denoiser.sampling import Labels
 from pvvae.denoiser.step_zero import untrained_denoiser
 from pvvae.pretrained import pipeline_folder
 from pvvae.run.folder import read_config
 from stages.evaluate_generation import _sampling
 from tests.stages.flat_project import clips, flat, pack, sample, train
-from tests.stages.test_generator import labels
-from tests.stages.test_tube import train_tube
 
 pytestmark = pytest.mark.usefixtures("project")
-SHORT = ("steps=1", "denoiser.depth=1")
+
+
+def train_tube(*words):
+    small = ("steps=1", "batch=4", "denoiser.depth=1", "denoiser.width=16")
+    train(str(ROOT / "tube/continuation"), "latents=runs/latents", "run=runs/tube", *small, *words)
 
 
 def edit(path, change):
@@ -48,7 +52,7 @@ def uneven(project):
 
 def test_classes_are_drawn_in_the_shares_of_the_data_and_the_protocol_says_so(uneven):
     train("generate", *uneven)
-    assert abs(labels("runs/made").count("red") - 18) <= 1
+    assert abs(read_labels(Path("runs/made")).count("red") - 18) <= 1
     train("generate", *uneven, "run=runs/equal", "class_shares=equal")
     train("generate", "run=runs/even")
     found = [_sampling(Path("runs", name))["sampling"] for name in ("made", "equal", "even")]
@@ -60,13 +64,15 @@ def test_classes_are_drawn_in_the_shares_of_the_data_and_the_protocol_says_so(un
 
 def test_samples_that_an_earlier_release_began_keep_equal_shares(uneven):
     train("generate", *uneven, "class_shares=equal", "batch=10")
-    before = labels("runs/made"), clips(Path("runs/made"))
+    before = read_labels(Path("runs/made")), clips(Path("runs/made"))
     edit("runs/made/config.yaml", lambda config: config.pop("class_shares"))
     for name in ("finished.json", "labels.json", "clips/000019.npy"):
         Path("runs/made", name).unlink()
     for _ in range(2):
         train("generate", *uneven, "batch=10")
-    assert labels("runs/made") == before[0] and np.array_equal(clips(Path("runs/made")), before[1])
+    assert read_labels(Path("runs/made")) == before[0] and np.array_equal(
+        clips(Path("runs/made")), before[1]
+    )
 
 
 def test_a_rare_class_gets_its_share_for_any_seed():
@@ -160,9 +166,9 @@ def test_step_zero_is_the_network_before_its_first_update(monkeypatch):
         share(network, **options)
 
     monkeypatch.setattr(trainer, "share_clips", noted)
-    train_tube("continuation", *SHORT, "seed=3", "recoding=1")
-    train_tube("continuation", *SHORT, "run=runs/tuned", "init=runs/tube", "channel_weighting=0")
-    train_tube("continuation", *SHORT, "run=runs/fresh", "channel_weighting=0")
+    train_tube("seed=3", "recoding=1")
+    train_tube("run=runs/tuned", "init=runs/tube", "channel_weighting=0")
+    train_tube("run=runs/fresh", "channel_weighting=0")
     for name, start in zip(("tube", "tuned", "fresh"), starts, strict=True):
         found = untrained_denoiser(open_generator(f"runs/{name}")).state_dict()
         torch.testing.assert_close(found, start, rtol=0, atol=0)
