@@ -147,10 +147,14 @@ def _export(arguments: argparse.Namespace) -> int:
 
 
 def _is_unfinished(out: Path, *, generates: bool) -> bool:
-    """Whether ``out`` is what a killed export left, which the same command may replace."""
+    """Whether ``out`` is an export that was killed or has lost a file, and so may be replaced."""
+    from pvvae.pretrained.pipeline_folder import lost_part
+
     names = names_in(out)
+    if UNFINISHED in names:
+        return True
     # Before 0.4.0 there was no mark, but a pipeline's index was written last.
-    return UNFINISHED in names or (generates and names == {"vae", "denoiser"})
+    return generates and (names == {"vae", "denoiser"} or lost_part(out) is not None)
 
 
 @contextmanager

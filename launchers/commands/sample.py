@@ -2,7 +2,6 @@
 
 import argparse
 import shutil
-import tempfile
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
@@ -11,7 +10,7 @@ from arch.ranges import Count, Length, Pixels, Range, Seed
 from launchers.arguments import GOES_ON, add_command, number
 from launchers.outputs import NOTE, add_overwrite, check_claim
 from pvvae.errors import ConfigError
-from pvvae.files import write_text
+from pvvae.files import can_write, write_text
 from pvvae.run.places import NAMED
 
 if TYPE_CHECKING:
@@ -231,9 +230,11 @@ def _make_room(config: "Config", *, overwrite: bool) -> "Config":
 
     work = Path(config.run)
     unrecorded = is_begun(work) and not recorded(work)
+    shares = config.class_shares
+    if is_begun(work):  # earlier releases drew classes equally often
+        shares = read_config(work).get("class_shares", "equal")
     if not overwrite:
-        if is_begun(work):  # samples of earlier releases keep their classes
-            config = replace(config, class_shares=read_config(work).get("class_shares", "equal"))
+        config = replace(config, class_shares=shares)
         if unrecorded and config.vae is None:  # earlier releases wrote the default VAE out
             config = replace(config, vae=program.load(work / "config.yaml", [])[1].vae)
         if why := _other_samples(config):
@@ -244,7 +245,7 @@ def _make_room(config: "Config", *, overwrite: bool) -> "Config":
                 "checkpoint; --overwrite makes them anew"
             )
         return config
-    if not (unrecorded or _other_samples(config)):
+    if not (unrecorded or shares != config.class_shares or _other_samples(config)):
         return config
     shown = [f"{stem}{ending}" for stem in sample_stems(work) for ending in ("", ".mp4", ".gif")]
     for path in (*(work.parent / name for name in (*shown, NAMES[1])), work):
@@ -341,16 +342,6 @@ def _writable(a: argparse.Namespace, config: "Config") -> Path:
         if can_write(place) and can_write(place / WORK):
             return place
     raise ConfigError(f"{beside}: cannot be written; name another folder with --out")
-
-
-def can_write(folder: Path) -> bool:
-    """Whether files can be made in ``folder``, or it can be made itself; nothing is left behind."""
-    try:
-        there = next(p for p in (folder.absolute(), *folder.absolute().parents) if p.exists())
-        with tempfile.TemporaryFile(dir=there):
-            return True
-    except OSError:
-        return False
 
 
 def _folder(a: argparse.Namespace, config: "Config") -> Path:

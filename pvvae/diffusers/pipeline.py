@@ -39,7 +39,7 @@ from pvvae.diffusers.given_frames import Given, given_first, given_images, given
 from pvvae.errors import ConfigError
 from pvvae.files import apply_umask
 from pvvae.pretrained.box import located
-from pvvae.pretrained.pipeline_folder import is_pipeline
+from pvvae.pretrained.pipeline_folder import check_complete, is_pipeline
 from pvvae.pretrained.text_encoder import TextEncoder
 
 BATCH = 16
@@ -95,7 +95,8 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
         """
         name, source = str(pretrained_model_name_or_path), Path(pretrained_model_name_or_path)
         with TemporaryDirectory() as temporary, hub_follows_offline():
-            if is_pipeline(folder := located(source)):
+            check_complete(folder := located(source))
+            if is_pipeline(folder):
                 name = str(folder)
             elif folder.exists():
                 name = temporary

@@ -12,9 +12,10 @@ from pvvae import distributed
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.clips import to_pixels, to_uint8
 from pvvae.denoiser.generator import open_generator
+from pvvae.denoiser.prompts import Prompts
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.rollout import frames_of
-from pvvae.denoiser.samples import read_labels
+from pvvae.denoiser.samples import PROMPTS, read_labels
 from pvvae.denoiser.sampling import Generation, Labels
 from pvvae.denoiser.step_zero import untrained_denoiser
 from pvvae.errors import ConfigError
@@ -57,6 +58,10 @@ class Controls:
         # A sample without a class has the null label.
         numbers = {name: label for label, name in enumerate(generator.classes)}
         given = [numbers.get(name or "", denoiser.num_classes) for name in read_labels(samples)]
+        prompts = None
+        if texts := [text or "" for text in read_labels(samples, PROMPTS)]:
+            encoder, negative = generator.text_encoder(device), stored["negative_prompt"]
+            prompts = Prompts(encoder=encoder, texts=texts, negatives=[negative])
         generation = Generation(
             denoiser=denoiser,
             dtype=torch.float32,
@@ -67,6 +72,7 @@ class Controls:
             labels=Labels(seed=seed, choices=[denoiser.num_classes], given=given or None),
             seed=seed,
             device=device,
+            prompts=prompts,
             history_groups=generator.facts.history_groups,
         )
         self._generation = without_idle_steps(generation)

@@ -17,7 +17,12 @@ from pvvae.pretrained.checkpoint_weights import read_network
 from pvvae.pretrained.denoiser_file import file_record, is_denoiser_file
 from pvvae.pretrained.generator_facts import GeneratorFacts
 from pvvae.pretrained.learned_latents import latent_record
-from pvvae.pretrained.pipeline_folder import is_pipeline, pipeline_facts, pipeline_weights
+from pvvae.pretrained.pipeline_folder import (
+    check_complete,
+    is_pipeline,
+    pipeline_facts,
+    pipeline_weights,
+)
 from pvvae.pretrained.runs import checkpoint_of, load_run_plugins, require_same
 from pvvae.pretrained.tensor_files import fill, read_tensors
 from pvvae.pretrained.text_encoder import TextConfig
@@ -79,6 +84,7 @@ def generator_facts(source: Path) -> GeneratorFacts:
         ConfigError: if it holds no denoiser, or does not know its latents.
     """
     folder = located(source)
+    check_complete(folder)
     if is_boxed_latte(folder):
         return latte_facts(folder)
     if is_pipeline(folder):

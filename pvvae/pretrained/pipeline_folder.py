@@ -48,6 +48,32 @@ def is_pipeline(folder: Path) -> bool:
     return index.is_file() and read_object(index).get("_class_name") == PIPELINE_CLASS
 
 
+def lost_part(folder: Path) -> Path | None:
+    """A file that an exported generator has lost; None if it is complete, or is no such folder."""
+    if not (folder / INDEX).exists():
+        return folder / INDEX if _has_denoiser(folder) else None
+    if not is_pipeline(folder):
+        return None
+    wanted = [folder / part / CONFIG for part in (DENOISER, VAE)]
+    wanted += [
+        folder / part / WEIGHTS
+        for part in (DENOISER, VAE)
+        if not any((folder / part).glob("*.safetensors"))
+    ]
+    return next((path for path in wanted if not path.exists()), None)
+
+
+def _has_denoiser(folder: Path) -> bool:
+    config = folder / DENOISER / CONFIG
+    return config.is_file() and read_object(config).get("_class_name") == DENOISER_CLASS
+
+
+def check_complete(folder: Path) -> None:
+    """Raise ConfigError if ``folder`` is an exported generator that has lost a file."""
+    if (lost := lost_part(folder)) is not None:
+        raise ConfigError(f"{lost}: missing; repeat the `pvvae export` that made {folder}")
+
+
 def write_pipeline(
     folder: Path,
     *,

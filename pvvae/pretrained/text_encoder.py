@@ -110,8 +110,7 @@ class TextEncoder:
         parts = {ENCODER: self.network, TOKENIZER: self.tokenizer}
         for name, part in parts.items():
             part.save_pretrained(folder / name)
-            for path in (folder / name).iterdir():
-                apply_umask(path)
+            apply_umask(folder / name)
         return {name: ["transformers", type(part).__name__] for name, part in parts.items()}
 
     def __call__(self, captions: Sequence[str], *, device: torch.device) -> Text:

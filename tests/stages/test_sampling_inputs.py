@@ -142,6 +142,23 @@ def test_a_size_above_the_limit_is_refused_before_anything_is_replaced(capsys):
     assert np.array_equal(clips(Path("out/.run")), before)
 
 
+def test_purged_samples_are_made_again_and_a_purged_export_names_its_file(capsys):
+    before = sample("--num", 2, "--classes", "red")
+    for name in (".run/clips/000001.npy", ".run/labels.json", "000000_red.mp4"):
+        Path("out", name).unlink()
+        assert np.array_equal(sample("--num", 2, "--classes", "red"), before)
+        assert Path("out", name).exists()
+    assert cli.main(["export", "runs/latte", "whole"]) == 0
+    files = [path.relative_to("whole") for path in Path("whole").rglob("*.*")]
+    for number, file in enumerate(files):
+        copy = shutil.copytree("whole", f"copy{number}")
+        Path(copy, file).unlink()
+        capsys.readouterr()
+        assert cli.main(["sample", "--run", copy, "--num", "1", "--steps", "1"]) == 2
+        assert f"{file}: missing" in capsys.readouterr().err
+        assert cli.main(["export", "runs/latte", copy]) == 0
+
+
 def test_a_killed_export_is_repeated_and_a_complete_one_is_kept(monkeypatch):
     def killed(*_):
         raise KeyboardInterrupt

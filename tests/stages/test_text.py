@@ -19,6 +19,7 @@ from pvvae.denoiser.generator import open_generator
 from pvvae.denoiser.prompts import read_prompts
 from pvvae.denoiser.text_training import shuffled
 from pvvae.errors import ConfigError
+from pvvae.evaluation.generation_controls import Controls
 from pvvae.planning.flops import slot_counter
 from pvvae.planning.stage import stage_of
 from pvvae.pretrained.text_encoder import TextConfig, TextEncoder
@@ -183,6 +184,14 @@ def test_clips_that_are_encoded_during_training_bring_their_captions(capsys):
     end = read_metrics(Path("runs/online"), "held_out")[-1]
     assert end["text_gain"] != 0 and end["fvd"] > 0
     assert "2 of 4 captions examined say left or right" in capsys.readouterr().err
+
+
+def test_the_control_of_a_fine_tuned_run_has_the_prompts_of_its_samples():
+    words = ("init=runs/text", "denoiser.width=96", "steps=1", "optimizer.lr=1e-9")
+    train("latte", "run=runs/tuned", *TEXT, *words)
+    made = prompted(RED, GREEN, words=("--guidance", 2), run="runs/tuned")
+    control = Controls(Path("out/.run"), size=(9, 32, 32)).untrained(1, torch.from_numpy(made[1:]))
+    assert np.abs(control.numpy().astype(int) - made[1:]).max() <= 1
 
 
 def test_shuffling_gives_each_captioned_clip_a_different_caption():
