@@ -39,7 +39,8 @@ from pvvae.accelerator import settle_accelerator
 from pvvae.config import read_overrides
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
-from pvvae.run.folder import check_same_config, checkpoint_folders, is_done, is_finished
+from pvvae.run.folder import checkpoint_folders, is_finished
+from pvvae.run.resume import check_same_config, is_done
 from pvvae.run.stop_request import STOPPED, VARIABLE
 
 RETRIES = 1

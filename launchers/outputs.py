@@ -55,8 +55,15 @@ def check_output(
             )
     check_not_of_a_run(out)
     there = out.is_file() or (whole and out.is_dir() and any(out.iterdir()))
-    if there and not overwrite:
+    if there and not overwrite and not _has_lost_a_file(out):
         raise ConfigError(f"{out}: is there already; name another place, or give --overwrite")
+
+
+def _has_lost_a_file(folder: Path) -> bool:
+    """Whether a study made this folder with a command, and has to make it again."""
+    from pvvae.run.completeness import missing_file
+
+    return missing_file(folder) is not None
 
 
 def check_ending(out: Path, ending: str, *, what: str) -> None:

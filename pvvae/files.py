@@ -9,6 +9,7 @@ import os
 import re
 import shutil
 import stat
+import tempfile
 import uuid
 from collections.abc import Callable
 from contextlib import suppress
@@ -99,10 +100,13 @@ def find_below(folder: Path, name: str) -> list[Path]:
 
 
 def can_write(folder: Path) -> bool:
-    """Whether this user may create files in ``folder``, or create it if it does not exist."""
-    whole = folder.absolute()
-    nearest = next(path for path in (whole, *whole.parents) if os.path.exists(path))
-    return os.access(nearest, os.W_OK | os.X_OK)
+    """Whether files can be made in ``folder``, or it can be made itself; nothing is left behind."""
+    try:
+        there = next(p for p in (folder.absolute(), *folder.absolute().parents) if p.exists())
+        with tempfile.TemporaryFile(dir=there):
+            return True
+    except OSError:
+        return False
 
 
 def apply_umask(path: Path) -> None:

@@ -13,10 +13,11 @@ from pvvae import config as codec
 from pvvae.config.defaults import with_defaults
 from pvvae.errors import ConfigError, one_line
 from pvvae.run.completeness import FINISHED, lost_weights
-from pvvae.run.folder import check_same_config, is_begun, is_done, read_config
+from pvvae.run.folder import is_begun, read_config
 from pvvae.run.inputs import notes_on_inputs
 from pvvae.run.migrations import former_folders, migrate
 from pvvae.run.request import Request, request_of
+from pvvae.run.resume import check_same_config, is_done
 from pvvae.run.stored_settings import stored_settings
 
 _NOT_STAGES = ("program", "__main__")

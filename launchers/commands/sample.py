@@ -258,8 +258,8 @@ def _make_room(config: "Config", *, overwrite: bool) -> "Config":
 
 def _other_samples(config: "Config") -> str:
     """Why the samples in the folder are not those of ``config``; empty if they are, or none is."""
-    from pvvae.run.folder import check_same_config
     from pvvae.run.inputs import OutOfDateError
+    from pvvae.run.resume import check_same_config
     from stages import program
 
     work = Path(config.run)

@@ -20,7 +20,7 @@ from pvvae import config as codec
 from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
 from pvvae.launch import python_module
-from pvvae.run.folder import check_same_config, is_done
+from pvvae.run.resume import check_same_config, is_done
 from stages import program
 
 

@@ -25,7 +25,7 @@ from pvvae.planning import FRACTION
 from pvvae.planning.cost import Cost, training_cost
 from pvvae.planning.plan import Machines
 from pvvae.planning.stage import check_shares
-from pvvae.run.folder import is_done
+from pvvae.run.resume import is_done
 from pvvae.training.monitoring.flops import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
 from stages import decoder_finetune, program

@@ -25,7 +25,7 @@ from launchers.machines.shipped_configs import as_typed
 from launchers.machines.submission import Record, locked, post_guard, submit_record
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_json
-from pvvae.run.folder import check_same_config, is_done
+from pvvae.run.resume import check_same_config, is_done
 from stages import program
 
 SCRIPT = Path(__file__).parents[1] / "slurm.sbatch"

@@ -23,7 +23,7 @@ from torch import Tensor
 from arch.interface import read_tensors, read_weights
 from pvvae.config.reading import file_digest, stream_digest
 from pvvae.errors import ConfigError, said_of, shown
-from pvvae.files import write_bytes
+from pvvae.files import apply_umask, write_bytes
 from pvvae.metrics.array_pickle import ArrayUnpickler
 from pvvae.metrics.weight_catalog import Download, WeightFile, default_cache, is_offline
 from pvvae.metrics.weight_download import REMEDY, download, download_lock
@@ -274,7 +274,7 @@ def _write_copy(tensors: dict[str, Tensor], *, path: Path) -> None:
         with tempfile.TemporaryDirectory(dir=path.parent, prefix=".writing-") as folder:
             written = Path(folder) / path.name
             save_file(tensors, written)
-            written.chmod(0o644)  # safetensors writes for the owner alone; a cache may be shared
+            apply_umask(written)
             os.replace(written, path)
 
 

@@ -30,8 +30,8 @@ def checkpoint_bytes(stage: Stage) -> int:
 
 
 def kept_checkpoints(stage: Stage) -> int:
-    """The newest, the best if it is none of them, and the one that is being written."""
-    return stage.loop.keep_last + 2
+    """The newest, the older ones, the best, and the one that is being written."""
+    return stage.loop.keep_last + stage.loop.keep_older + 2
 
 
 ZERO_STAGES = (0, 1, 2, 3)
@@ -114,6 +114,8 @@ class Plan:
     checkpoint_every: int
     """Steps."""
     checkpoint_minutes: float | None
+    least_minutes: float
+    """Between two checkpoints that are due by steps."""
     """Minutes after which there is one too."""
     sent: Sent
     overlap: bool
@@ -159,7 +161,7 @@ class Plan:
     @property
     def checkpoint_rate(self) -> float:
         """Bytes a second that a disk takes for checkpoints, written while the run goes on."""
-        seconds = self.checkpoint_every * self.seconds_per_step
+        seconds = max(self.checkpoint_every * self.seconds_per_step, 60 * self.least_minutes)
         if self.checkpoint_minutes is not None:
             seconds = min(seconds, 60 * self.checkpoint_minutes)
         return self.checkpoint_bytes / seconds
@@ -228,6 +230,7 @@ def make_plan(stage: Stage, machines: Machines) -> Plan:
         checkpoints=kept_checkpoints(stage),
         checkpoint_every=stage.loop.checkpoint_every,
         checkpoint_minutes=stage.loop.checkpoint_minutes,
+        least_minutes=stage.loop.least_minutes or 0.0,
         sent=sent_bytes(stage, zero=main.zero_stage, processes=machines.processes),
         overlap=main.overlap,
         readers=stage.readers,

@@ -87,33 +87,6 @@ def data_named(plain: Mapping[str, Any]) -> dict[str, str]:
     return {path: where for path, where in found.items() if isinstance(where, str)}
 
 
-def other_data(folder: Path, plain: Mapping[str, Any]) -> dict[str, str]:
-    """Digests, by the path of their key, of shards that are not those a run began with.
-
-    Raises:
-        ConfigError: for the first that the config does not accept.
-    """
-    seen, found = data_seen(folder), {}
-    for path, where in data_named(plain).items():
-        now = index_digest(where)
-        if now is None or seen.get(path, now) == now:
-            continue
-        if not is_accepted(now, plain):
-            what = "latents" if path == LATENTS else "clips"
-            raise ConfigError(
-                f"{folder}: {path}: {where} holds other {what} than this run began with; put those "
-                f"back, choose another run=..., or go on with these: accept_data={now[:DIGITS]}"
-            )
-        found[path] = now
-    return found
-
-
-def is_accepted(digest: str, plain: Mapping[str, Any]) -> bool:
-    """Whether a config says that a run may go on with the shards of this digest."""
-    accepted = plain.get("accept_data")
-    return isinstance(accepted, str) and digest[:DIGITS] in accepted.split(",")
-
-
 def value_at(plain: Mapping[str, Any], path: str) -> Any:
     """What stands at a path of keys, ``a.b``; None if there is nothing."""
     value: Any = plain

@@ -2,43 +2,19 @@
 
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from pvvae import config as codec
-from pvvae.config.defaults import restricted, with_defaults
 from pvvae.config.reading import parse_json, read_text, read_yaml_text
 from pvvae.errors import ConfigError, quoted
 from pvvae.files import find_below
 from pvvae.run.completeness import CHECKPOINT, FINISHED, lost_file
-from pvvae.run.data_seen import DATA, data_seen, index_digest, is_accepted, value_at
 from pvvae.run.fingerprints import INPUTS
-from pvvae.run.inputs import GENERATOR, check_inputs, check_latents_current, has_moved
-from pvvae.run.migrations import migrated_settings
+from pvvae.run.inputs import GENERATOR
 from pvvae.run.provenance_file import read_provenance
 
-FREE_KEYS = (
-    *("run", "tracking", "plugins", "watch", "sequence_parallel", "real_features"),
-    *("accept_data", "controls"),
-)
-"""Keys that may differ between the runs of one folder: they change no result, or (as the number of
-processes) nothing but its rounding. ``controls`` only adds metrics."""
-FREE_WITHIN: Mapping[str, Sequence[str]] = {
-    **dict.fromkeys(
-        ("engine", "discriminator_engine"),
-        (
-            *("zero_stage", "bucket_elements", "persistent_elements", "overlap"),
-            *("activation_checkpointing", "compile", "offload"),
-            *("autotune", "tf32", "deterministic", "reduce_precision"),
-        ),
-    ),
-    "early": ("real_features",),
-    "loop": ("min_checkpoint_minutes", "keep_older"),
-}
-"""By part of a config, its keys that only say where things are, or how the same is computed: a run
-goes on under others. They change results by rounding at most."""
 READ_BY_OTHERS: Mapping[str, tuple[type, str]] = {
     "stage": (str, "a text"),
     "steps": (int, "a whole number"),
@@ -53,21 +29,6 @@ BEGUN = (
     *("wandb", "wandb_id", "stalls", "profile", "baseline", INHERITED, GENERATOR, INPUTS),
 )
 """What a run may write before its first result."""
-FREE_GOING_ON = (
-    "workers",
-    "data.workers",
-    "latents.workers",
-    "max_unusable",
-    "loop.log_every",
-    "loop.evaluate_every",
-    "loop.checkpoint_every",
-    "loop.checkpoint_minutes",
-    "loop.keep_last",
-)
-"""Paths of keys that decide what a run writes and when, not what it learns: it may go on with
-others, but they are part of what a run of a study is found again by."""
-MICRO_BATCHES = ("slots", "data.slots", "data.buckets")
-"""Paths of keys that cut a step into micro-batches. They may change if the step keeps its size."""
 QUARANTINE = "quarantine.jsonl"
 """In the run folder: clips that could not be used, and which took their places."""
 STAGE = re.compile(rb"^stage:", re.MULTILINE)
@@ -179,111 +140,6 @@ def step_of(line: str) -> int | None:
         return None  # the last line of a killed run
 
 
-def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None) -> None:
-    """Refuse to go on in a folder with another config or changed inputs, if it has results.
-
-    Args:
-        folder: of a run, or where one will be.
-        plain: the resolved config, ``stage`` included.
-        config: its dataclass. Keys that are newer than the run must have its defaults; without it
-            they are left for the stage to check.
-
-    Raises:
-        ConfigError: naming the first key that differs, or the inputs that have changed.
-    """
-    if not is_begun(folder):
-        check_latents_current(plain)
-        return
-    then = read_config(folder)
-    now = restricted(plain, then) if config is None else plain
-    found = codec.differences(bound(with_defaults(then, config)), bound(now))
-    other = [line for line in found if not _may_change(line.partition(": ")[0], folder, plain)]
-    if other:
-        if other[0].startswith("batch: ") and "slots" in plain:
-            other[0] += " (batch counts a whole step; to need less memory, raise only slots)"
-        has_weights = "init" in plain and checkpoint_folders(folder / "checkpoints")
-        keeping = f" (with init={folder} to keep its weights)" if has_weights else ""
-        raise ConfigError(
-            f"{folder}: this run folder was made with another config: {other[0]}"
-            f"{f' and {len(other) - 1} more' if len(other) > 1 else ''}; "
-            f"choose another run=...{keeping}, or continue it as it began: "
-            f"pvvae train {folder / 'config.yaml'} run={folder}"
-        )
-    check_inputs(folder, plain, done=is_finished(folder) and not is_longer(folder, plain))
-
-
-def changes(folder: Path, plain: Mapping[str, Any]) -> list[str]:
-    """What differs, as ``key: before != now``, when a run with results goes on with ``plain``.
-
-    Keys that the version which began the run did not have are left out: they did not change.
-    """
-    if not is_begun(folder):
-        return []
-    then = {key: value for key, value in read_config(folder).items() if key != "run"}
-    return codec.differences(then, restricted(plain, then))
-
-
-def is_done(folder: Path, plain: Mapping[str, Any]) -> bool:
-    """Whether a run is complete, and ``plain`` asks for no more steps than it has taken."""
-    if not is_finished(folder) or is_longer(folder, plain):
-        return False
-    # A new recommendation is stored by starting the run, which then has no step left to take.
-    return not _recommends(plain) or plain.get("sampler") == read_config(folder).get("sampler")
-
-
-def _recommends(plain: Mapping[str, Any]) -> bool:
-    """Whether the key ``sampler`` only recommends one, and so changes no result of the run."""
-    return plain.get("stage") == "latte"
-
-
-def is_longer(folder: Path, plain: Mapping[str, Any]) -> bool:
-    """Whether ``plain`` asks for more steps than the run's own config."""
-    if not (folder / "config.yaml").is_file():
-        return False
-    before, now = read_config(folder).get("steps"), plain.get("steps")
-    return isinstance(before, int) and isinstance(now, int) and now > before
-
-
-def _may_change(path: str, folder: Path, plain: Mapping[str, Any]) -> bool:
-    """Whether a run goes on as it would have with the old value of a key."""
-    if path == "steps":
-        return is_longer(folder, plain) and _any_length(plain)
-    if path.partition(".")[0] == "sampler" and _recommends(plain):
-        return True
-    if path in MICRO_BATCHES:
-        return _clips_per_step(plain) == _clips_per_step(read_config(folder))
-    if path in DATA:
-        where = value_at(plain, path)
-        seen = data_seen(folder).get(path)
-        before = value_at(read_config(folder), path)
-        if seen is None and isinstance(before, str):
-            seen = index_digest(before)
-        now = index_digest(where) if isinstance(where, str) else None
-        return now is not None and bool(now == seen or is_accepted(now, plain))
-    if has_moved(path, folder, plain):
-        return True
-    if path == "objective.drop":  # what "batch" was before it drew one number for all slots
-        return (value_at(read_config(folder), path), value_at(plain, path)) == ("batch", "slot")
-    migrated = migrated_settings(folder, read_config(folder))
-    return path in FREE_GOING_ON or (path, value_at(plain, path)) in migrated.items()
-
-
-def _clips_per_step(plain: Mapping[str, Any]) -> Any:
-    """A denoiser's batch, or a VAE's buckets as if each step were a single slot."""
-    slots, buckets = value_at(plain, "data.slots"), value_at(plain, "data.buckets")
-    with suppress(TypeError, KeyError):
-        return [bucket | {"batch": slots * bucket["batch"]} for bucket in buckets]
-    return plain.get("batch")
-
-
-def _any_length(plain: Mapping[str, Any]) -> bool:
-    """Whether no learning rate depends on how many steps there will be."""
-    names = ["optimizer"]
-    if plain.get("discriminator") is not None:
-        names.append("discriminator_optimizer")
-    return all(value_at(plain, f"{name}.schedule") == "constant" for name in names)
-
-
 def is_begun(folder: Path) -> bool:
     """Whether a run is there that has written more than what it writes when it begins."""
     if not is_run(folder):
@@ -323,12 +179,3 @@ def _may_be_run(folder: Path) -> bool:
         return "stage" in read_config(folder)
     except ConfigError:
         return True
-
-
-def bound(plain: Mapping[str, Any]) -> dict[str, Any]:
-    """A config without the keys that may change from one start of a run to the next."""
-    fixed = {**plain, **dict.fromkeys(FREE_KEYS)}
-    for name, keys in FREE_WITHIN.items():
-        if isinstance(fixed.get(name), dict):
-            fixed[name] = fixed[name] | dict.fromkeys(keys)
-    return fixed

@@ -1,4 +1,4 @@
-"""The inputs of a run, known by content: recording them, and what follows when one changes.
+"""The inputs of a run, known by content: recording them, and finding those that have changed.
 
 An input is whatever a key of the config names: weights, clips, latents or samples. Results that
 were computed from an input which has changed are refused as out of date. A finished training run
@@ -16,8 +16,8 @@ from pvvae.addresses import is_remote
 from pvvae.config.reading import read_object, read_yaml_text
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
-from pvvae.run.data_seen import DIGITS, LATENTS, data_named, data_seen, index_digest, is_accepted
-from pvvae.run.fingerprints import INPUTS, Fingerprint, digest_of, fingerprint, recorded
+from pvvae.run.data_seen import LATENTS, data_named, data_seen, index_digest
+from pvvae.run.fingerprints import INPUTS, Fingerprint, fingerprint, recorded
 from pvvae.run.places import found_at, path_in_run
 
 GENERATOR = "generator.json"
@@ -37,8 +37,6 @@ WEIGHTS = (
 )
 KEYS = (*WEIGHTS, "clips", "real", "first", "manifest", "samples", "nearest", "subset")
 """Keys that name an input, at any depth of a config; so do those of ``data_seen.DATA``."""
-PASSING = ("init", "early.vae", "early.real")
-"""Inputs that do not affect the remaining steps of a training run."""
 MADE = (LATENTS, "samples")
 """Inputs that are another run's results, and so can be out of date themselves."""
 
@@ -133,36 +131,6 @@ def changed_inputs(folder: Path, plain: Mapping[str, Any] | None = None) -> list
     return found
 
 
-def check_inputs(folder: Path, plain: Mapping[str, Any], *, done: bool) -> None:
-    """Refuse to reuse or add to results of inputs that have changed.
-
-    Args:
-        folder: of a run that has results.
-        plain: its resolved config.
-        done: whether it has nothing left to do.
-
-    Raises:
-        OutOfDateError: unless ``accept_data`` has the digest that it names.
-    """
-    found = [one for one in changed_inputs(folder, plain) if _binds(one, plain, done=done)]
-    if "steps" in plain:
-        _refuse(found, plain, f"{folder}: since it began", "choose another run=...")
-    else:
-        _refuse(found, plain, f"{folder}: is out of date", _redo(folder))
-
-
-def check_latents_current(plain: Mapping[str, Any]) -> None:
-    """Refuse to begin training on latents whose encoder or clips have changed.
-
-    Raises:
-        OutOfDateError: unless ``accept_data`` has the digest that it names.
-    """
-    name = plain.get(LATENTS)
-    if isinstance(name, str) and (Path(name) / "config.yaml").is_file():
-        what = f"latents: {name} is out of date"
-        _refuse(changed_inputs(Path(name)), plain, what, _redo(Path(name)))
-
-
 def notes_on_inputs(folder: Path, plain: Mapping[str, Any]) -> list[str]:
     """Lines about changes that do not stop a run."""
     lines = []
@@ -178,27 +146,6 @@ def notes_on_inputs(folder: Path, plain: Mapping[str, Any]) -> list[str]:
 def in_words(changes: list[Change]) -> str:
     """Changes as a part of a sentence."""
     return ", and ".join(dict.fromkeys(map(str, changes)))
-
-
-def _binds(change: Change, plain: Mapping[str, Any], *, done: bool) -> bool:
-    """Whether a change makes the run's results wrong."""
-    if done:
-        return "steps" not in plain
-    return change.key not in (*PASSING, *data_named(plain))  # ``other_data`` refuses those data
-
-
-def _refuse(found: list[Change], plain: Mapping[str, Any], what: str, remedy: str) -> None:
-    digest = digest_of([one.now.digest for one in found])
-    if found and not is_accepted(digest, plain):
-        error = OutOfDateError(
-            f"{what}: {in_words(found)}; {remedy}, or go on anyway: accept_data={digest[:DIGITS]}"
-        )
-        error.changes = in_words(found)
-        raise error
-
-
-def _redo(folder: Path) -> str:
-    return f"redo it with `pvvae train {folder / 'config.yaml'} --overwrite`"
 
 
 def _named(part: Any, where: str) -> Iterator[tuple[str, str]]:

@@ -23,26 +23,16 @@ from pvvae import config as codec
 from pvvae import distributed, formats
 from pvvae.files import raise_if_unwritable, write_json, write_text
 from pvvae.run.completeness import FINISHED, lost_file, record_results
-from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, other_data, value_at
+from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, value_at
 from pvvae.run.fingerprints import INPUTS
-from pvvae.run.folder import (
-    INHERITED,
-    QUARANTINE,
-    changes,
-    check_same_config,
-    is_begun,
-    is_done,
-    is_finished,
-    is_longer,
-    read_config,
-    step_of,
-)
+from pvvae.run.folder import INHERITED, QUARANTINE, is_begun, is_finished, read_config, step_of
 from pvvae.run.inputs import GENERATOR, keep_inputs, notes_on_inputs
 from pvvae.run.migrations import MIGRATED, migrated_settings, numeric_changes
 from pvvae.run.process_lifetime import lock_folder
 from pvvae.run.progress_bar import say
 from pvvae.run.provenance_file import PROVENANCE, read_provenance
 from pvvae.run.request import CURRENT
+from pvvae.run.resume import changes, check_same_config, is_done, is_longer, other_data
 from pvvae.run.tracking import Tracker, TrackingConfig
 
 HANG_SECONDS = 600.0

@@ -4,9 +4,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from pvvae.run.folder import FREE_GOING_ON, FREE_KEYS, FREE_WITHIN, read_config
+from pvvae.run.folder import read_config
 from pvvae.run.provenance_file import read_provenance
 from pvvae.run.request import Request, stated_before
+from pvvae.run.resume import FREE_GOING_ON, FREE_KEYS, FREE_WITHIN
 
 FREE = (
     *FREE_KEYS,

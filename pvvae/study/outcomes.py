@@ -13,6 +13,7 @@ from typing import Any
 
 from pvvae import formats
 from pvvae.errors import ConfigError
+from pvvae.run.completeness import missing_file, record_files
 from pvvae.run.folder import is_finished
 
 MARK = ".finished"
@@ -20,14 +21,17 @@ MARK = ".finished"
 
 
 def is_complete(folder: Path, *, command: bool) -> bool:
-    """Whether a run is finished; a ``command`` is, where its folder has the mark."""
-    return (folder / MARK).exists() if command else is_finished(folder)
+    """Whether a run is finished; a ``command`` is, where its folder has the mark and its files."""
+    if not command:
+        return is_finished(folder)
+    return (folder / MARK).exists() and missing_file(folder) is None
 
 
 def mark_complete(folder: Path) -> None:
     """Note that a command has finished its folder."""
     from pvvae.files import write_text
 
+    record_files(folder)
     write_text(folder / MARK, "")
 
 

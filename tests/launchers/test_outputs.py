@@ -9,6 +9,7 @@ from launchers.outputs import NOTE, OWN, check_output, claim_folder
 from pvvae.errors import ConfigError
 from pvvae.run.data_seen import DATA_SEEN
 from pvvae.run.folder import BEGUN, QUARANTINE
+from pvvae.study.outcomes import mark_complete
 from pvvae.training.monitoring.ranks import FILE as RANKS
 from stages import program
 
@@ -147,3 +148,13 @@ def test_no_command_replaces_a_source_a_run_s_own_or_somebody_s_file(
         said = capsys.readouterr().err
         assert told in said and said.count("\n") == 1, (line, said)
         assert contents(tmp_path) == before, line
+
+
+def test_a_study_s_folder_that_has_lost_a_file_may_be_written_again(tmp_path):
+    for name in ("config.json", "weights.safetensors"):
+        (tmp_path / name).touch()
+    mark_complete(tmp_path)
+    with pytest.raises(ConfigError, match="is there already"):
+        check_output(tmp_path, overwrite=False, whole=True)
+    (tmp_path / "weights.safetensors").unlink()
+    check_output(tmp_path, overwrite=False, whole=True)

@@ -8,10 +8,11 @@ from typing import Any
 
 from pvvae import config as codec
 from pvvae.config.defaults import restricted
-from pvvae.run.folder import bound, is_run, read_config
+from pvvae.run.folder import is_run, read_config
 from pvvae.run.inputs import changed_inputs, in_words
 from pvvae.run.migrations import MIGRATED, migrate
 from pvvae.run.provenance_file import read_provenance
+from pvvae.run.resume import bound
 from pvvae.study.outcomes import Outcome
 from pvvae.study.spec.expansion import DIGITS, RUNS, Task, Trial
 from pvvae.study.spec.references import REFERENCE, referred

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from pvvae.errors import ConfigError
-from pvvae.run.folder import FREE_KEYS, FREE_WITHIN, bound
+from pvvae.run.resume import FREE_KEYS, FREE_WITHIN, bound
 from pvvae.study.outcomes import Arm, arm_name, is_any_complete, plain_name
 from pvvae.study.spec.checks import check_size
 from pvvae.study.spec.entries import Sets

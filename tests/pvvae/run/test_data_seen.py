@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from pvvae.errors import ConfigError
-from pvvae.run.data_seen import data_named, index_digest, other_data
+from pvvae.run.data_seen import data_named, index_digest
+from pvvae.run.resume import other_data
 from pvvae.run.run import Run, RunConfig
 from tests.web_server import url
 

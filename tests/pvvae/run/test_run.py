@@ -11,14 +11,9 @@ import pytest
 import yaml
 
 from pvvae.errors import ConfigError
-from pvvae.run.folder import (
-    check_same_config,
-    is_finished,
-    read_config,
-    read_metrics,
-    runs_below,
-)
+from pvvae.run.folder import is_finished, read_config, read_metrics, runs_below
 from pvvae.run.process_lifetime import lock_folder
+from pvvae.run.resume import check_same_config
 from pvvae.run.run import Run, RunConfig
 from pvvae.run.tracking import TrackingConfig
 

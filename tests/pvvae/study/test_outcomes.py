@@ -6,7 +6,14 @@ from dataclasses import replace
 import pytest
 
 from pvvae.errors import ConfigError
-from pvvae.study.outcomes import Outcome, file_name, read_outcomes, write_outcome
+from pvvae.study.outcomes import (
+    Outcome,
+    file_name,
+    is_complete,
+    mark_complete,
+    read_outcomes,
+    write_outcome,
+)
 
 OUTCOME = Outcome(
     arm={"objective": "+ predictive", "data": "1/8"},
@@ -51,3 +58,12 @@ def test_a_file_that_is_no_outcome_is_named(tmp_path):
     path.write_text("{}")
     with pytest.raises(ConfigError, match=r"seed3.json: not an outcome of a study"):
         read_outcomes(tmp_path)
+
+
+def test_a_command_that_has_lost_a_file_is_not_complete(tmp_path):
+    (tmp_path / "train").mkdir()
+    (tmp_path / "train/00000.tar").touch()
+    mark_complete(tmp_path)
+    assert is_complete(tmp_path, command=True)
+    (tmp_path / "train/00000.tar").unlink()
+    assert not is_complete(tmp_path, command=True)

@@ -1,0 +1,249 @@
+"""Whether a run may continue: which keys, data and inputs may differ from those it began with.
+
+``inputs.py``, ``fingerprints.py`` and ``data_seen.py`` find out what has changed, and
+``migrations.py`` what an earlier release meant. This module decides. It imports nothing heavy.
+"""
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from pvvae import config as codec
+from pvvae.config.defaults import restricted, with_defaults
+from pvvae.errors import ConfigError
+from pvvae.run.data_seen import DATA, DIGITS, LATENTS, data_named, data_seen, index_digest, value_at
+from pvvae.run.fingerprints import digest_of
+from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_config
+from pvvae.run.inputs import Change, OutOfDateError, changed_inputs, has_moved, in_words
+from pvvae.run.migrations import migrated_settings
+
+FREE_KEYS = (
+    *("run", "tracking", "plugins", "watch", "sequence_parallel", "real_features"),
+    *("accept_data", "controls"),
+)
+"""Keys that may differ between the runs of one folder: they change no result, or (as the number of
+processes) nothing but its rounding. ``controls`` only adds metrics."""
+FREE_WITHIN: Mapping[str, Sequence[str]] = {
+    **dict.fromkeys(
+        ("engine", "discriminator_engine"),
+        (
+            *("zero_stage", "bucket_elements", "persistent_elements", "overlap"),
+            *("activation_checkpointing", "compile", "offload"),
+            *("autotune", "tf32", "deterministic", "reduce_precision"),
+        ),
+    ),
+    "early": ("real_features",),
+    "loop": ("min_checkpoint_minutes", "keep_older"),
+}
+"""By part of a config, its keys that only say where things are, or how the same is computed: a run
+goes on under others. They change results by rounding at most."""
+FREE_GOING_ON = (
+    "workers",
+    "data.workers",
+    "latents.workers",
+    "max_unusable",
+    "loop.log_every",
+    "loop.evaluate_every",
+    "loop.checkpoint_every",
+    "loop.checkpoint_minutes",
+    "loop.keep_last",
+)
+"""Paths of keys that decide what a run writes and when, not what it learns: it may go on with
+others, but they are part of what a run of a study is found again by."""
+MICRO_BATCHES = ("slots", "data.slots", "data.buckets")
+"""Paths of keys that cut a step into micro-batches. They may change if the step keeps its size."""
+PASSING = ("init", "early.vae", "early.real")
+"""Inputs that do not affect the remaining steps of a training run."""
+
+
+def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None) -> None:
+    """Refuse to go on in a folder with another config or changed inputs, if it has results.
+
+    Args:
+        folder: of a run, or where one will be.
+        plain: the resolved config, ``stage`` included.
+        config: its dataclass. Keys that are newer than the run must have its defaults; without it
+            they are left for the stage to check.
+
+    Raises:
+        ConfigError: naming the first key that differs, or the inputs that have changed.
+    """
+    if not is_begun(folder):
+        check_latents_current(plain)
+        return
+    then = read_config(folder)
+    now = restricted(plain, then) if config is None else plain
+    found = codec.differences(bound(with_defaults(then, config)), bound(now))
+    other = [line for line in found if not _may_change(line.partition(": ")[0], folder, plain)]
+    if other:
+        if other[0].startswith("batch: ") and "slots" in plain:
+            other[0] += " (batch counts a whole step; to need less memory, raise only slots)"
+        has_weights = "init" in plain and checkpoint_folders(folder / "checkpoints")
+        keeping = f" (with init={folder} to keep its weights)" if has_weights else ""
+        raise ConfigError(
+            f"{folder}: this run folder was made with another config: {other[0]}"
+            f"{f' and {len(other) - 1} more' if len(other) > 1 else ''}; "
+            f"choose another run=...{keeping}, or continue it as it began: "
+            f"pvvae train {folder / 'config.yaml'} run={folder}"
+        )
+    check_inputs(folder, plain, done=is_finished(folder) and not is_longer(folder, plain))
+
+
+def changes(folder: Path, plain: Mapping[str, Any]) -> list[str]:
+    """What differs, as ``key: before != now``, when a run with results goes on with ``plain``.
+
+    Keys that the version which began the run did not have are left out: they did not change.
+    """
+    if not is_begun(folder):
+        return []
+    then = {key: value for key, value in read_config(folder).items() if key != "run"}
+    return codec.differences(then, restricted(plain, then))
+
+
+def is_done(folder: Path, plain: Mapping[str, Any]) -> bool:
+    """Whether a run is complete, and ``plain`` asks for no more steps than it has taken."""
+    if not is_finished(folder) or is_longer(folder, plain):
+        return False
+    # A new recommendation is stored by starting the run, which then has no step left to take.
+    return not _recommends(plain) or plain.get("sampler") == read_config(folder).get("sampler")
+
+
+def _recommends(plain: Mapping[str, Any]) -> bool:
+    """Whether the key ``sampler`` only recommends one, and so changes no result of the run."""
+    return plain.get("stage") == "latte"
+
+
+def is_longer(folder: Path, plain: Mapping[str, Any]) -> bool:
+    """Whether ``plain`` asks for more steps than the run's own config."""
+    if not (folder / "config.yaml").is_file():
+        return False
+    before, now = read_config(folder).get("steps"), plain.get("steps")
+    return isinstance(before, int) and isinstance(now, int) and now > before
+
+
+def _may_change(path: str, folder: Path, plain: Mapping[str, Any]) -> bool:
+    """Whether a run goes on as it would have with the old value of a key."""
+    if path == "steps":
+        return is_longer(folder, plain) and _any_length(plain)
+    if path.partition(".")[0] == "sampler" and _recommends(plain):
+        return True
+    if path in MICRO_BATCHES:
+        return _clips_per_step(plain) == _clips_per_step(read_config(folder))
+    if path in DATA:
+        where = value_at(plain, path)
+        seen = data_seen(folder).get(path)
+        before = value_at(read_config(folder), path)
+        if seen is None and isinstance(before, str):
+            seen = index_digest(before)
+        now = index_digest(where) if isinstance(where, str) else None
+        return now is not None and bool(now == seen or is_accepted(now, plain))
+    if has_moved(path, folder, plain):
+        return True
+    if path == "objective.drop":  # what "batch" was before it drew one number for all slots
+        return (value_at(read_config(folder), path), value_at(plain, path)) == ("batch", "slot")
+    migrated = migrated_settings(folder, read_config(folder))
+    return path in FREE_GOING_ON or (path, value_at(plain, path)) in migrated.items()
+
+
+def _clips_per_step(plain: Mapping[str, Any]) -> Any:
+    """A denoiser's batch, or a VAE's buckets as if each step were a single slot."""
+    slots, buckets = value_at(plain, "data.slots"), value_at(plain, "data.buckets")
+    with suppress(TypeError, KeyError):
+        return [bucket | {"batch": slots * bucket["batch"]} for bucket in buckets]
+    return plain.get("batch")
+
+
+def _any_length(plain: Mapping[str, Any]) -> bool:
+    """Whether no learning rate depends on how many steps there will be."""
+    names = ["optimizer"]
+    if plain.get("discriminator") is not None:
+        names.append("discriminator_optimizer")
+    return all(value_at(plain, f"{name}.schedule") == "constant" for name in names)
+
+
+def bound(plain: Mapping[str, Any]) -> dict[str, Any]:
+    """A config without the keys that may change from one start of a run to the next."""
+    fixed = {**plain, **dict.fromkeys(FREE_KEYS)}
+    for name, keys in FREE_WITHIN.items():
+        if isinstance(fixed.get(name), dict):
+            fixed[name] = fixed[name] | dict.fromkeys(keys)
+    return fixed
+
+
+def other_data(folder: Path, plain: Mapping[str, Any]) -> dict[str, str]:
+    """Digests, by the path of their key, of shards that are not those a run began with.
+
+    Raises:
+        ConfigError: for the first that the config does not accept.
+    """
+    seen, found = data_seen(folder), {}
+    for path, where in data_named(plain).items():
+        now = index_digest(where)
+        if now is None or seen.get(path, now) == now:
+            continue
+        if not is_accepted(now, plain):
+            what = "latents" if path == LATENTS else "clips"
+            raise ConfigError(
+                f"{folder}: {path}: {where} holds other {what} than this run began with; put those "
+                f"back, choose another run=..., or go on with these: accept_data={now[:DIGITS]}"
+            )
+        found[path] = now
+    return found
+
+
+def is_accepted(digest: str, plain: Mapping[str, Any]) -> bool:
+    """Whether a config says that a run may go on with the shards of this digest."""
+    accepted = plain.get("accept_data")
+    return isinstance(accepted, str) and digest[:DIGITS] in accepted.split(",")
+
+
+def check_inputs(folder: Path, plain: Mapping[str, Any], *, done: bool) -> None:
+    """Refuse to reuse or add to results of inputs that have changed.
+
+    Args:
+        folder: of a run that has results.
+        plain: its resolved config.
+        done: whether it has nothing left to do.
+
+    Raises:
+        OutOfDateError: unless ``accept_data`` has the digest that it names.
+    """
+    found = [one for one in changed_inputs(folder, plain) if _binds(one, plain, done=done)]
+    if "steps" in plain:
+        _refuse(found, plain, f"{folder}: since it began", "choose another run=...")
+    else:
+        _refuse(found, plain, f"{folder}: is out of date", _redo(folder))
+
+
+def check_latents_current(plain: Mapping[str, Any]) -> None:
+    """Refuse to begin training on latents whose encoder or clips have changed.
+
+    Raises:
+        OutOfDateError: unless ``accept_data`` has the digest that it names.
+    """
+    name = plain.get(LATENTS)
+    if isinstance(name, str) and (Path(name) / "config.yaml").is_file():
+        what = f"latents: {name} is out of date"
+        _refuse(changed_inputs(Path(name)), plain, what, _redo(Path(name)))
+
+
+def _binds(change: Change, plain: Mapping[str, Any], *, done: bool) -> bool:
+    """Whether a change makes the run's results wrong."""
+    if done:
+        return "steps" not in plain
+    return change.key not in (*PASSING, *data_named(plain))  # ``other_data`` refuses those data
+
+
+def _refuse(found: list[Change], plain: Mapping[str, Any], what: str, remedy: str) -> None:
+    digest = digest_of([one.now.digest for one in found])
+    if found and not is_accepted(digest, plain):
+        error = OutOfDateError(
+            f"{what}: {in_words(found)}; {remedy}, or go on anyway: accept_data={digest[:DIGITS]}"
+        )
+        error.changes = in_words(found)
+        raise error
+
+
+def _redo(folder: Path) -> str:
+    return f"redo it with `pvvae train {folder / 'config.yaml'} --overwrite`"
