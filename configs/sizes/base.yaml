@@ -2,6 +2,7 @@
 gpu: h800
 slurm: {nodes: 1, gpus-per-node: 8, cpus-per-task: 40, time: 0-08:00:00}
 store: video
+text: {model: google/flan-t5-base, tokens: 120}
 networks:                      # about equal training FLOPs
   cnn:
     backbone:

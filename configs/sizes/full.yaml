@@ -2,3 +2,4 @@
 gpu: h800
 slurm: {nodes: 2, gpus-per-node: 8, cpus-per-task: 40, time: 1-00:00:00}
 store: video
+text: {model: google/flan-t5-xxl, tokens: 120}  # as Latte's text model

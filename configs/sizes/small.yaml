@@ -2,6 +2,7 @@
 gpu: "4090"
 slurm: {nodes: 1, gpus-per-node: 1, cpus-per-task: 10, time: 0-12:00:00}
 store: video
+text: {model: google/flan-t5-base, tokens: 64}
 networks:                      # about equal training FLOPs
   cnn:
     backbone:

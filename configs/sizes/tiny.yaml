@@ -3,6 +3,7 @@
 gpu: cpu
 slurm: {nodes: 1, cpus-per-task: 2, time: 0-02:00:00}
 store: frames
+text: {model: google/flan-t5-small, tokens: 32}
 networks:                      # about equal training FLOPs
   cnn:
     backbone:

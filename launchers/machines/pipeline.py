@@ -50,7 +50,7 @@ class PipelineFile:
     replaces; a null one must be given."""
     sized: bool = False
     """Whether the commands are the paper's stages, and so take ``videos=``, ``images=``, ``size=``,
-    ``backbone=`` and ``folder=``."""
+    ``backbone=``, ``text=`` and ``folder=``."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -112,7 +112,8 @@ def _reaching(stage: Stage, keys: Mapping[str, Any], names: set[str]) -> dict[st
     if not keys:
         return {}
     off = tuple(f"{path}." for path, value in dotted(stage.plain).items() if value is None)
-    general, own = {}, {}
+    general: dict[str, str] = {}
+    own: dict[str, str] = {}
     for key in keys:
         name, dot, path = key.partition(".")
         if not (dot and name in names):

@@ -39,6 +39,7 @@ class OwnData:
     """Frames of the longest clips that are needed; 1 for images."""
     options: Mapping[str, str]
     """Options of ``pvvae data prepare`` by name, without the leading dashes."""
+    needs_captions: bool = False
 
     @cached_property
     def prepared(self) -> str | None:
@@ -99,6 +100,11 @@ class OwnData:
             raise ConfigError(_no_held_out(self.source))
         arguments = cli.parse(self.preparation(PackSettings.short_side) or ())
         sources = sources_of(arguments)
+        if self.needs_captions and not any(source.caption for source in sources):
+            raise ConfigError(
+                f"{self.source} has no captions; put NAME.txt beside each video or name a table's "
+                "column as prepare.columns=caption=NAME, or leave out text=true"
+            )
         sample = sources[:: -(-len(sources) // SAMPLE) or 1]
         headers = read_headers(sample, PackSettings(frames=self.frames), processes=0)
         usable = [one for one in headers if one.clips and one.frames >= self.frames]
@@ -125,6 +131,8 @@ class OwnData:
         if not is_remote(self.source) and not Path(f"{self.prepared}/held_out").is_dir():
             raise ConfigError(_no_held_out(self.source))
         index = ShardIndex.open(f"{self.prepared}/train", cut=True)
+        if self.needs_captions:
+            index.require_captions()
         long = index.column("frames") >= self.frames
         if not long.any():
             raise ConfigError(

@@ -24,7 +24,7 @@ from pvvae.config.shipped import ROOT, find_config
 from pvvae.errors import ConfigError, quoted
 from stages import program
 
-VARIABLES = ("videos", "images", "size", "backbone")
+VARIABLES = ("videos", "images", "size", "backbone", "text")
 PREPARE = "prepare."
 """Prefix of the options of ``pvvae data prepare``, as in ``prepare.fps=10``."""
 NETWORKS = ("cnn", "vit")
@@ -93,7 +93,7 @@ def apply_recipe(
 
     Args:
         stages: at least one must train a VAE.
-        variables: ``videos``, ``images``, ``size``, ``backbone`` and ``prepare.OPTION``, as typed.
+        variables: ``videos``, ``images``, ``size``, ``backbone``, ``text`` and ``prepare.OPTION``.
         keys: values by ``key.path``, as :func:`with_keys` takes them.
 
     Raises:
@@ -105,6 +105,8 @@ def apply_recipe(
     size_name = variables.get("size", "full")
     size = read_size(size_name)
     sized = _sized(stages, size, variables.get("backbone"), check=size_name not in LADDER)
+    if _wants_text(variables):
+        sized = [_with_text(stage, size) for stage in sized]
 
     def completed(folders: Mapping[str, str]) -> list[Stage]:
         pairs = zip(sized, stages, strict=True)
@@ -157,6 +159,25 @@ def _sized(
     return [scaled(stage) for stage in bare]
 
 
+def _wants_text(variables: Mapping[str, str]) -> bool:
+    word = variables.get("text", "false")
+    if word.lower() not in ("true", "false"):
+        raise ConfigError(
+            f"text: must be true or false, got {quoted(word)}; name an encoder as text.model=..."
+        )
+    if word.lower() == "true" and "videos" not in variables:
+        raise ConfigError("text: the paper's data has no captions; add videos=DIR")
+    return word.lower() == "true"
+
+
+def _with_text(stage: Stage, size: Size) -> Stage:
+    if stage.kind == "extract_latents":
+        return stage.with_sets({"flips": False})  # captions say left and right
+    if stage.kind == "latte":
+        return stage.with_sets({"text": size.text, "denoiser.num_classes": None})
+    return stage
+
+
 def _backbone_sets(backbone: str) -> dict[str, Any]:
     """The network of a YAML file, and the plugins that register it."""
     path = ROOT / backbone / "backbone.yaml" if backbone in NETWORKS else find_config(backbone)
@@ -204,6 +225,7 @@ def _sources(
             source=variables["videos"],
             frames=max(spans),
             options={"store": size.store} | options,
+            needs_captions=_wants_text(variables),
         )
     if options and ("videos" not in found or found["videos"].prepared):
         raise ConfigError(

@@ -23,6 +23,8 @@ class Size:
     """Options of sbatch for its jobs."""
     store: Literal["frames", "video"]
     """How prepared clips are stored, as ``pvvae data prepare --store``."""
+    text: dict[str, Any] = field(default_factory=dict)
+    """Latte's key ``text`` under ``text=true``; empty is its default, a T5-XXL."""
     networks: dict[str, dict[str, Any]] = field(default_factory=dict)
     """By the name of a backbone, keys that apply only with it."""
     set: dict[str, Any] = field(default_factory=dict)

@@ -67,6 +67,8 @@ def test_keys_alone_keep_the_folders_and_the_resources():
         ("videos=", "videos: needs a value"),
         ("backbone=none.yaml", "there is no file 'none.yaml'"),
         ("prepare.fps=5", "prepare.fps: is for videos="),
+        ("text=true", "the paper's data has no captions"),
+        ("text=t5", "text: must be true or false"),
         ("tiny", "an override is written key.path=value"),
     ],
 )

@@ -75,6 +75,19 @@ def test_other_images_have_their_own_preparation_and_resolutions():
     assert configs["extract_latents"].height == 128
 
 
+def test_text_needs_captions_and_turns_mirroring_off():
+    write_videos()
+    words = ["videos=videos", "size=tiny", "text=true", "text.tokens=8"]
+    assert "has no captions" in paper(*words).problems[0]
+    Path("videos/64_0.txt").write_text("it moves left")
+    pipeline = paper(*words)
+    configs = configs_of(pipeline)
+    assert not pipeline.problems and not configs["extract_latents"].flips
+    latte = configs["latte"]
+    assert (latte.text.model, latte.text.tokens) == ("google/flan-t5-small", 8)
+    assert (latte.denoiser.text_width, latte.denoiser.num_classes) == (512, 0)
+
+
 def test_options_of_the_preparation_choose_its_folder():
     write_videos()
     Path("list.csv").write_text("clip,kind\n" + "".join(f"64_{n}.mp4,a\n" for n in range(3)))
