@@ -16,6 +16,7 @@ from pvvae.addresses import is_remote
 from pvvae.config.reading import read_object, read_yaml_text
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
+from pvvae.run.completeness import lost_file
 from pvvae.run.data_seen import LATENTS, data_named, data_seen, index_digest
 from pvvae.run.fingerprints import INPUTS, Fingerprint, fingerprint, recorded
 from pvvae.run.places import found_at, path_in_run
@@ -137,6 +138,8 @@ def notes_on_inputs(folder: Path, plain: Mapping[str, Any]) -> list[str]:
     if found := changed_inputs(folder, plain):
         lines.append(f"{folder}: since it began, {in_words(found)}; a new run=... starts afresh")
     for key, name in inputs_named(plain).items():
+        if key == LATENTS and (lost := lost_file(Path(name))):
+            lines.append(f"{key}: {name}: {lost} is missing; repeat the extraction to restore it")
         is_made = key in MADE and (Path(name) / "config.yaml").is_file()
         if is_made and (found := changed_inputs(Path(name))):
             lines.append(f"{key}: {name} is out of date: {in_words(found)}")

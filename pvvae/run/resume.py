@@ -12,6 +12,7 @@ from typing import Any
 from pvvae import config as codec
 from pvvae.config.defaults import restricted, with_defaults
 from pvvae.errors import ConfigError
+from pvvae.run.completeness import lost_file
 from pvvae.run.data_seen import DATA, DIGITS, LATENTS, data_named, data_seen, index_digest, value_at
 from pvvae.run.fingerprints import digest_of
 from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_config
@@ -226,6 +227,16 @@ def check_latents_current(plain: Mapping[str, Any]) -> None:
     if isinstance(name, str) and (Path(name) / "config.yaml").is_file():
         what = f"latents: {name} is out of date"
         _refuse(changed_inputs(Path(name)), plain, what, _redo(Path(name)))
+
+
+def check_samples_whole(plain: Mapping[str, Any]) -> None:
+    """Refuse to measure samples that have lost a clip or their labels: the score would differ."""
+    name = plain.get("samples")
+    lost = lost_file(Path(name)) if isinstance(name, str) else None
+    if lost and not lost.startswith("samples/"):  # videos for people to look at
+        raise ConfigError(
+            f"samples: {name}: {lost} is missing; repeat the command that generated them"
+        )
 
 
 def _binds(change: Change, plain: Mapping[str, Any], *, done: bool) -> bool:

@@ -32,7 +32,14 @@ from pvvae.run.process_lifetime import lock_folder
 from pvvae.run.progress_bar import say
 from pvvae.run.provenance_file import PROVENANCE, read_provenance
 from pvvae.run.request import CURRENT
-from pvvae.run.resume import changes, check_same_config, is_done, is_longer, other_data
+from pvvae.run.resume import (
+    changes,
+    check_same_config,
+    check_samples_whole,
+    is_done,
+    is_longer,
+    other_data,
+)
 from pvvae.run.tracking import Tracker, TrackingConfig
 
 HANG_SECONDS = 600.0
@@ -93,6 +100,8 @@ class Run:
         self._tracker: Tracker | None = None
         self._check_held_out = cache(config.check_held_out)  # once
         check_same_config(self.folder, self._plain, config)
+        if not self.finished:
+            check_samples_whole(self._plain)
         goes_on = is_begun(self.folder) and not is_done(self.folder, self._plain)
         self._other = other_data(self.folder, self._plain) if goes_on else {}
         distributed.from_main(lambda: self._open(config, goes_on=goes_on))

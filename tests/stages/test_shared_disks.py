@@ -110,3 +110,10 @@ def test_training_says_that_a_purged_shard_is_missing(project, capsys):
     train("latte", run="runs/other", steps=4)
     said = capsys.readouterr().err
     assert "00000.safetensors: is missing" in said and "damaged" not in said
+
+
+def test_samples_that_have_lost_their_labels_are_not_measured(project):
+    Path("runs/samples/labels.json").unlink()
+    Path("scores.yaml").write_text("{stage: evaluate_shapes, run: runs/x, samples: runs/samples}")
+    with pytest.raises(ConfigError, match=r"^samples: runs/samples: labels\.json is missing"):
+        train("scores")
