@@ -164,7 +164,7 @@ class Latte(Denoiser):
         condition = self._condition(time, label)  # (B, 1 or t, width)
         context: tuple[object, ...] = ()
         if self.text_embedding is not None:
-            context, pooled = self.text_embedding(text or self._no_text(x))
+            context, pooled = self.text_embedding(*(text or self._no_text(x)))
             condition = condition + pooled[:, None]
         elif text is not None:
             raise ValueError("this network was built without text_width: give no text")

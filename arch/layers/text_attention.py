@@ -12,7 +12,6 @@ import torch.nn.functional as F
 from einops import rearrange
 from torch import Tensor, nn
 
-from arch.interface import Text
 from arch.layers.attention import Backend, PrefixMask, attention
 from arch.layers.conditioning import INIT_STD, Linear, ZeroLinear
 from arch.layers.normal_init import normal_
@@ -40,16 +39,16 @@ class TextEmbedding(nn.Module):
         self.mlp = nn.Sequential(Linear(channels, width), nn.GELU("tanh"), Linear(width, width))
         self.pooled = Linear(width, width)
 
-    def forward(self, text: Text) -> tuple[Context, Tensor]:
-        """The context of the cross-attention, and the mean (B, width) for the condition."""
-        batch, length, channels = text.tokens.shape
-        mask = PrefixMask.of(text.lengths + 1, keys=length + 1)
+    def forward(self, text: Tensor, lengths: Tensor) -> tuple[Context, Tensor]:
+        """The context and the mean (B, width) of captions (B, L, channels) of these lengths."""
+        batch, length, channels = text.shape
+        mask = PrefixMask.of(lengths + 1, keys=length + 1)
         real = mask.dense[:, 0, 0, 1:, None]
         # Encoders differ a hundredfold in the scale of their output.
-        words = F.layer_norm(torch.where(real, text.tokens, 0).float(), (channels,))
+        words = F.layer_norm(torch.where(real, text, 0).float(), (channels,))
         words = self.mlp(words)
         tokens = torch.cat([self.start.expand(batch, 1, -1).to(words.dtype), words], dim=1)
-        mean = (words.float() * real).sum(dim=1) / text.lengths.clamp(min=1)[:, None]
+        mean = (words.float() * real).sum(dim=1) / lengths.clamp(min=1)[:, None]
         return Context(tokens, mask), self.pooled(mean).float()
 
 

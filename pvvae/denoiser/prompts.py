@@ -89,7 +89,7 @@ def training_prompts(run: Path, *, num: int, seed: int) -> list[str]:
             f"{run} are not at hand ({error})"
         ) from None
     draws = (seeding.numpy_generator(seed, "prompt", i).integers(len(among)) for i in range(num))
-    return [caption(among[draw]) for draw in draws]
+    return [caption(among[int(draw)]) for draw in draws]
 
 
 def _training_captions(run: Path) -> tuple[Callable[[int], str], Sequence[int]]:

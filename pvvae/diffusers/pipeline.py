@@ -68,9 +68,9 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
     _callback_tensor_inputs = ["latents"]  # noqa: RUF012
     _interrupt, _guidance_scale, _num_timesteps = False, 1.0, 0
 
-    def __init__(
+    def __init__(  # type: ignore[no-untyped-def]
         self, denoiser: DenoiserPV, vae: AutoencoderPV, text_encoder=None, tokenizer=None
-    ) -> None:  # type: ignore[no-untyped-def]
+    ) -> None:
         """Join a denoiser, the VAE whose latents it learned, and the encoder of its prompts.
 
         The last two are from transformers, and have no annotations, which diffusers would check.
