@@ -29,8 +29,8 @@ from pvvae.metrics.released_weights import load
 from pvvae.pretrained.box import HUB, located
 from pvvae.run.data_seen import LATENTS, data_named
 from pvvae.run.folder import checkpoint_folders
-from pvvae.run.inputs import PASSING, inputs_named
-from pvvae.run.resume import check_same_config
+from pvvae.run.inputs import inputs_named
+from pvvae.run.resume import PASSING, check_same_config
 from pvvae.training.monitoring.flops import DEVICES, usable
 from pvvae.vae.config import VAETrainingConfig
 from stages import program

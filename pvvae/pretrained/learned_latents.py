@@ -20,10 +20,11 @@ from pvvae.files import write_json
 from pvvae.pretrained.clip_rate import rate_of_latents, rate_of_shards
 from pvvae.pretrained.generator_facts import LearnedLatents, latents_of
 from pvvae.pretrained.runs import load_run_plugins
-from pvvae.run.data_seen import DIGITS, LATENTS, data_seen, index_digest, is_accepted
+from pvvae.run.data_seen import DIGITS, LATENTS, data_seen, index_digest
 from pvvae.run.folder import checkpoint_folders, is_run, read_config
 from pvvae.run.inputs import GENERATOR
 from pvvae.run.places import found_at, path_in_run, places_of
+from pvvae.run.resume import is_accepted
 
 MEASURED = "latents.json"
 """In a run that encodes while it trains: the scale that it measured before its first step."""

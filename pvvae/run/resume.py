@@ -130,7 +130,7 @@ def _may_change(path: str, folder: Path, plain: Mapping[str, Any]) -> bool:
     if path.partition(".")[0] == "sampler" and _recommends(plain):
         return True
     if path in MICRO_BATCHES:
-        return _clips_per_step(plain) == _clips_per_step(read_config(folder))
+        return bool(_clips_per_step(plain) == _clips_per_step(read_config(folder)))
     if path in DATA:
         where = value_at(plain, path)
         seen = data_seen(folder).get(path)
