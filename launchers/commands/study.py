@@ -2,6 +2,7 @@
 
 import argparse
 import sys
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Count, Seed
@@ -72,6 +73,12 @@ def add(commands: "Commands") -> None:
     )
     study.add_argument("--report", action="store_true", help="run nothing; write the page")
     study.add_argument(
+        "--out",
+        type=Path,
+        metavar="FOLDER",
+        help="with --report: write the page there, and nothing into the study's folder",
+    )
+    study.add_argument(
         "--pilot", action="store_true", help="run even with too few sizes or seeds for an answer"
     )
     stale = study.add_mutually_exclusive_group()
@@ -86,6 +93,7 @@ def _study(arguments: argparse.Namespace) -> int:
     from launchers.studies.request import read, taken
     from launchers.studies.show import plan_lines
     from pvvae.config.overrides import write_override
+    from pvvae.files import can_write
     from pvvae.study.spec.expansion import RUNS
 
     announce_successor(arguments.file)
@@ -93,7 +101,11 @@ def _study(arguments: argparse.Namespace) -> int:
     if arguments.at_once is not None:
         overrides.append(write_override("at_once", arguments.at_once))
     asked = read(arguments.file, overrides, seeds=arguments.seeds, only=arguments.only)
-    arguments.folder = asked.folder
+    if arguments.out is not None and not arguments.report:
+        raise ConfigError("--out: is for --report; to run the study elsewhere, give folder=...")
+    arguments.folder = out = arguments.out or asked.folder
+    if arguments.out is not None:
+        arguments.then = ()
     if not arguments.report:
         flaw = asked.study.inconclusive.strip()
         flaws = [f"this study cannot tell: {flaw}"] if flaw else []
@@ -121,15 +133,18 @@ def _study(arguments: argparse.Namespace) -> int:
         again = asked.again.replace("{", "{{").replace("}", "}}")  # it is used as a template
         arguments.made, arguments.then = "nothing was run", (again,)
         return 0
+    if arguments.report and arguments.out is None and not can_write(out):
+        raise ConfigError(f"{out}: cannot be written; name a folder for the page with --out")
+    is_own = out.resolve() == asked.folder.resolve()
     claim_folder(
-        asked.folder,
-        "pvvae study of this folder",
+        out,
+        "pvvae study of this folder" if is_own else f"pvvae study of {asked.folder.resolve()}",
         names=("index.html", "study.json", "study.md", "runs.csv", "plots/*.svg"),
         overwrite=arguments.overwrite,
-        ours=(asked.folder / RUNS).is_dir(),
+        ours=is_own and (out / RUNS).is_dir(),
     )
     if arguments.report:
-        return _report(asked)
+        return _report(asked, out=arguments.out)
     return _run(_fresh(asked, arguments), asked, arguments)
 
 
@@ -197,11 +212,11 @@ def _run(fresh: "StudyRequest", asked: "StudyRequest", arguments: argparse.Names
     return status
 
 
-def _report(asked: "StudyRequest", *, mark: bool = False) -> int:
+def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = None) -> int:
     """Write the outcomes of runs that have ended, and the page.
 
     Outcomes of other runs stay as they are, unless ``mark`` says that they are to be marked stale:
-    the page says of them that they are, either way.
+    the page says of them that they are, either way. With ``out``, only the page is written, there.
     """
     from launchers.studies.flops import TrainingFlops
     from pvvae.report.study.page import write_study_page
@@ -209,19 +224,19 @@ def _report(asked: "StudyRequest", *, mark: bool = False) -> int:
     from pvvae.study.outcomes import file_name, read_outcomes, write_outcome
     from pvvae.study.runs.gathering import found_now
 
-    arithmetic = TrainingFlops(asked.folder)
+    arithmetic = TrainingFlops(out or asked.folder)
     found = {file_name(one.arm, one.seed): one for one in read_outcomes(asked.folder)}
     for cell in asked.whole.cells:
         outcome = found_now(asked.study, cell, asked.journal, flops=arithmetic.of)
         if outcome is None:
             continue
         found[file_name(cell.arm, cell.seed)] = outcome
-        if mark or not outcome.stale:
+        if out is None and (mark or not outcome.stale):
             write_outcome(asked.folder, outcome)
     outcomes = [found[name] for name in sorted(found)]
     if not mark:  # counted by outcomes, which are kept when their runs are deleted
         print(f"{asked.study.title}: {standing(cells_of(asked.reported, outcomes))}")
-    print(write_study_page(asked.reported, outcomes, asked.folder, command=asked.again))
+    print(write_study_page(asked.reported, outcomes, out or asked.folder, command=asked.again))
     return 0
 
 

@@ -19,12 +19,12 @@ import yaml
 from launchers.machines.command import ConsoleCommand, typed
 from launchers.machines.local import exit_status
 from launchers.machines.queue import JOBS
-from launchers.studies.attempt import ENDED, MISTAKE, last_word
+from launchers.studies.attempt import ENDED, MISTAKE, last_word, marked
 from launchers.studies.local import machine
 from launchers.studies.request import StudyRequest
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_text
-from pvvae.study.outcomes import is_complete, mark_complete
+from pvvae.study.outcomes import is_complete
 from pvvae.study.runs.journal import Attempt, Journal
 from pvvae.study.spec.expansion import Task
 from pvvae.study.spec.references import referred
@@ -98,9 +98,8 @@ class ArrayTask:
             command = ConsoleCommand(words=self.words)
             print(typed(command), flush=True)
             status = exit_status(subprocess.run(command.line, stdin=subprocess.DEVNULL).returncode)
-            if status == 0:
-                mark_complete(Path(self.run))
-            self.note(status, seconds=time.monotonic() - began, stopped=status in ENDED)
+            status, why = (status, "") if status else marked(Path(self.run))
+            self.note(status, seconds=time.monotonic() - began, stopped=status in ENDED, why=why)
             if status in (0, MISTAKE, *ENDED):
                 break
         return status

@@ -11,6 +11,7 @@ from launchers.machines.command import ConsoleCommand
 from launchers.machines.local import UNFINISHED, exit_status, stage_command
 from launchers.machines.priority import pass_on_niceness
 from launchers.studies.request import StudyRequest
+from pvvae.errors import ConfigError
 from pvvae.run.folder import is_finished
 from pvvae.run.stop_request import STOPPED
 from pvvae.study.outcomes import mark_complete
@@ -61,11 +62,20 @@ def attempt(
         status = exit_status(process.wait())
     if status == 0 and "command" not in task.plain and not is_finished(task.folder):
         status = UNFINISHED
-    if status == 0 and "command" in task.plain:
-        mark_complete(task.folder)
     seconds = time.monotonic() - began
     failed = last_word(log, status) if status else ""
+    if status == 0 and "command" in task.plain:
+        status, failed = marked(task.folder)
     return Ended(task=task, seconds=seconds, status=status, failed=failed)
+
+
+def marked(folder: Path) -> tuple[int, str]:
+    """Mark the folder of a command that succeeded; the status, and why if that failed."""
+    try:
+        mark_complete(folder)
+    except ConfigError as error:
+        return MISTAKE, str(error)
+    return 0, ""
 
 
 def _command(task: Task, asked: StudyRequest, *, processes: int) -> list[str]:

@@ -1,5 +1,6 @@
 """A study with ``variables``: its stages on the user's videos, at a size of the ladder."""
 
+import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import fields, replace
 from pathlib import Path
@@ -11,7 +12,7 @@ from launchers.recipe.sizes import size_label
 from pvvae import config as codec
 from pvvae.addresses import is_remote
 from pvvae.config.overrides import read_overrides
-from pvvae.data.shards.index import PACKED_INDEX
+from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError
 from pvvae.study.outcomes import MARK
 from pvvae.study.spec.entries import StageEntry
@@ -20,6 +21,8 @@ from pvvae.study.spec.study import Study, read_study
 
 PREPARATION = "prepared"
 """How the names of the stages begin that prepare the data."""
+OUT = "out"
+"""Key of such a stage that names the prepared folder."""
 SHORT_SIDE = "prepare.short_side"
 SIDES = ("train", "held_out")
 
@@ -113,11 +116,8 @@ def _stages(
     """The study's stages with their overrides, after those that prepare the data."""
     first = {
         f"{PREPARATION}{number or ''}": StageEntry(
-            # As slots, the user's words may hold braces and quotes.
-            command=" ".join(
-                ["pvvae", *words[:2], *(f"{{word{i}}}" for i in range(2, len(words)))]
-            ),
-            set={f"word{i}": word for i, word in enumerate(words) if i >= 2},
+            command=shlex.join(["pvvae", *words]).replace("{", "{{").replace("}", "}}"),
+            set={OUT: words[3]},
         )
         for number, words in enumerate(recipe.preparations)
     }
@@ -143,6 +143,14 @@ def _filled(sets: Mapping[str, Any], slots: Mapping[str, Any]) -> dict[str, Any]
 def reopen_preparations(tasks: Sequence[Task]) -> None:
     """Have data prepared again if files of it are gone; it lies outside the study's folder."""
     for task in tasks:
-        out = task.sets.get("word3") if task.stage.startswith(PREPARATION) else None
-        if out and not Path(out, "train", PACKED_INDEX).is_file():
+        out = task.sets.get(OUT) if task.stage.startswith(PREPARATION) else None
+        if out and not all(_is_whole(Path(out, side)) for side in SIDES):
             (task.folder / MARK).unlink(missing_ok=True)
+
+
+def _is_whole(shards: Path) -> bool:
+    try:
+        ShardIndex.open(shards)
+    except ConfigError:
+        return False
+    return True

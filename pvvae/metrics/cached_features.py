@@ -15,7 +15,7 @@ from safetensors import SafetensorError
 from safetensors.torch import load_file, save_file
 from torch import Tensor
 
-from pvvae.files import write_atomic
+from pvvae.files import can_write, write_atomic
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.i3d import SIDE
 
@@ -50,8 +50,8 @@ class FeatureCache:
             return load_file(path)[KEY]
         except (OSError, SafetensorError):  # absent or damaged: made anew
             features = self._features(clip)
-            save = partial(save_file, {KEY: features.contiguous()})
-            write_atomic(path, save, shared=True)
+            if can_write(self._folder):  # another user's cache is only read
+                write_atomic(path, partial(save_file, {KEY: features.contiguous()}), shared=True)
             return features
 
     def _digest(self, clip: Tensor) -> str:

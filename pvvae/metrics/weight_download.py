@@ -33,7 +33,7 @@ REMEDY = (
 @contextmanager
 def download_lock(cache: Path) -> Iterator[None]:
     """Let one process download at a time. Look in the cache again after entering."""
-    lock = FileLock(cache / ".download.lock")
+    lock = FileLock(cache / ".download.lock", mode=0o666)  # empty, and for all users of a cache
     while not lock.is_locked:
         try:
             cache.mkdir(parents=True, exist_ok=True)

@@ -21,16 +21,25 @@ MARK = ".finished"
 
 
 def is_complete(folder: Path, *, command: bool) -> bool:
-    """Whether a run is finished; a ``command`` is, where its folder has the mark and its files."""
-    if not command:
-        return is_finished(folder)
-    return (folder / MARK).exists() and missing_file(folder) is None
+    """Whether a run is finished and has its files; a ``command`` is finished by its mark."""
+    if command:
+        return (folder / MARK).exists() and missing_file(folder) is None
+    return is_finished(folder)
 
 
 def mark_complete(folder: Path) -> None:
-    """Note that a command has finished its folder."""
+    """Note that a command has finished its folder, and the files that belong to it.
+
+    Raises:
+        ConfigError: if the command ran again for a lost file, and did not restore it.
+    """
     from pvvae.files import write_text
 
+    if lost := missing_file(folder):
+        raise ConfigError(
+            f"{folder / lost}: is gone, and the command did not make it again; delete {folder}, "
+            "and run the study again"
+        )
     record_files(folder)
     write_text(folder / MARK, "")
 

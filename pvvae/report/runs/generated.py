@@ -44,6 +44,8 @@ def samples(groups: Sequence[RunGroup]) -> tuple[str, str]:
 def _samples(key: str, run: Samples, *, most: int) -> str:
     group, record, paths = run
     labels, nearest = _labels(record.folder), read_nearest(record.folder)
+    if record.status != "finished":  # with a lost file, samples and neighbours no longer pair up
+        nearest = []
     cells = []
     for i, path in enumerate(paths[: min(most, len(nearest), MOST_PAIRS) or most]):
         clip, caption = np.load(path), escape(labels.get(path.stem, ""))

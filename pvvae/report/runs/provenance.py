@@ -60,7 +60,7 @@ def _unfinished(groups: Sequence[RunGroup]) -> str:
         for stage in dict.fromkeys(record.stage for record in group.records):
             record = group.of(stage)
             if record is not None and record.status != "finished":
-                gaps.append(f"{name(group)} <code>{escape(stage)}</code>: {record.status}")
+                gaps.append(f"{name(group)} <code>{escape(stage)}</code>: {escape(record.status)}")
     if not gaps:
         return ""
     return f'<p class="notice"><b>Not all runs are finished.</b> {"; ".join(gaps)}.</p>'

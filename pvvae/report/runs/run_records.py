@@ -14,6 +14,7 @@ from pvvae.errors import ConfigError
 from pvvae.metrics.results import FILE, LOOKED_AT
 from pvvae.report.runs.damage import damage_of
 from pvvae.report.tables.result_files import read_results
+from pvvae.run.completeness import lost_file
 from pvvae.run.device_hours import device_hours
 from pvvae.run.folder import is_finished, read_config, read_metrics, runs_below
 from pvvae.run.stage_order import STAGES, stage_order
@@ -99,9 +100,11 @@ class RunRecord:
 
     @property
     def status(self) -> str:
-        """``finished``, ``damaged``, or how far the run has come."""
+        """``finished``, ``damaged``, a file that it has lost, or how far the run has come."""
         if self.damage:
             return "damaged"
+        if lost := lost_file(self.folder):
+            return f"has lost {lost}"
         if is_finished(self.folder):
             return "finished"
         steps = self.config.get("steps")
@@ -267,7 +270,7 @@ def _goes_on(training: RunRecord) -> bool:
 
 def short_names(folders: Sequence[Path]) -> list[str]:
     """The shortest ends of paths that tell them apart."""
-    parts = [folder.resolve().parts for folder in folders]
+    parts = [Path(os.path.abspath(folder)).parts for folder in folders]  # a link keeps its name
     for length in range(1, max(map(len, parts), default=1) + 1):
         names = [os.path.join(*p[-length:]) for p in parts]
         if len(set(names)) == len(names):

@@ -196,8 +196,8 @@ def _head(measure: Measure) -> Slot:
 
 def _mean(cell: Condition, measure: Measure, places: int, notes: Footnotes) -> Slot:
     values = list(cell.values(measure.name).values())
-    # An optional value of a log belongs to another kind of stage, so its absence needs no note.
-    expected = values or not (measure.optional and measure.of and cell.sound)
+    # An optional value may not apply to this row at all, so its absence needs no note.
+    expected = values or not (measure.optional and cell.sound)
     marks = notes.marks([f"{cell.name}: {gap}" for gap in cell.gaps(measure) if expected])
     if not values:
         return Slot(text=ABSENT, marks=marks)
