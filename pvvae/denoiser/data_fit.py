@@ -1,5 +1,6 @@
 """What a denoiser's run fits to its latents before step 1: the channels' scale, and its start."""
 
+from collections.abc import Callable
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
@@ -59,7 +60,7 @@ class DenoiserFit:
 
         def start() -> dict[str, Tensor]:
             z = self._latents.preview(clips_with(FIT_CELLS, scale))
-            return fitted_start(denoiser, z, scale, self._backbone, trained=trained)
+            return fitted_start(denoiser, z, scale, lambda: self._backbone, trained=trained)
 
         denoiser.load_state_dict(distributed.from_main(start), strict=False)
 
@@ -80,15 +81,21 @@ def clips_with(cells: int, scale: LatentScale) -> int:
 
 @torch.no_grad()
 def fitted_start(
-    denoiser: Denoiser, z: Tensor, scale: LatentScale, backbone: Backbone, *, trained: bool
+    denoiser: Denoiser,
+    z: Tensor,
+    scale: LatentScale,
+    backbone: Callable[[], Backbone],
+    *,
+    trained: bool,
 ) -> dict[str, Tensor]:
     """The weights that a denoiser fits to the latents ``z``, which are not yet normalised.
 
     One that is ``trained`` already keeps its parameters. Its buffers are fitted again, since they
-    belong to one VAE and one scale, and training cannot adapt them.
+    belong to one VAE and one scale, and training cannot adapt them. ``backbone`` is opened only if
+    the fit decodes.
     """
     found = denoiser.fitted_weights(
-        scale.normalize(z), lambda z: _decode(backbone, scale.denormalize(z))
+        scale.normalize(z), lambda z: _decode(backbone(), scale.denormalize(z))
     )
     kept = dict(denoiser.named_parameters()) if trained else {}
     return {name: value for name, value in found.items() if name not in kept}

@@ -63,5 +63,5 @@ def _fitted_again(
                 among = latent_subset(latents, str(path_in_run(run, subset))).indices.tolist()
             chosen = spread(among, clips_with(FIT_CELLS, scale))
             z = torch.stack([latents[i][0].float() for i in chosen])
-            return fitted_start(denoiser, z, scale, generator.vae().backbone, trained=False)
+            return fitted_start(denoiser, z, scale, lambda: generator.vae().backbone, trained=False)
     return {}
