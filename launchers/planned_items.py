@@ -23,6 +23,7 @@ from pvvae.planning.encoding_and_sampling import (
     denoising,
     encoding,
 )
+from pvvae.planning.loader import StoredClips
 from pvvae.planning.plan import Machines
 from pvvae.planning.vae_rehearsal import META
 from pvvae.pretrained.box import located
@@ -35,8 +36,8 @@ from stages import extract_latents, generate, program
 MOMENTS, HALF = 2, 2
 """A mean and a log-variance are kept of each latent element, both as float16."""
 Earlier = Mapping[Path, Any]
-"""What a pipeline makes before a stage, by absolute folder: the config of a run, or the expected
-number of prepared clips."""
+"""What a pipeline makes before a stage, by absolute folder: the config of a run, or the
+``StoredClips`` that are expected of a preparation."""
 Grid = tuple[int, int, int]
 
 
@@ -129,8 +130,8 @@ def _encoded(
 def _clips_in(folder: str, earlier: Earlier) -> int:
     """Clips that are there or expected; 0 if that is not known."""
     expected = earlier.get(Path(folder).absolute())
-    if isinstance(expected, int) and not (Path(folder) / PACKED_INDEX).is_file():
-        return expected
+    if isinstance(expected, StoredClips) and not (Path(folder) / PACKED_INDEX).is_file():
+        return expected.count
     return len(ShardIndex.open(folder)) if is_remote(folder) or Path(folder).is_dir() else 0
 
 

@@ -1,6 +1,6 @@
 # size=base: the paper's pipeline in a few hours on one node of 8 H800. Every number is ours, and none is tuned on a GPU.
 gpu: h800
-slurm: {nodes: 1, gpus-per-node: 8, cpus-per-task: 40, time: 0-08:00:00}
+slurm: {nodes: 1, gpus-per-node: 8, cpus-per-task: 64, time: 0-08:00:00}
 store: video
 text: {model: google/flan-t5-base, tokens: 120}
 networks:                      # about equal training FLOPs
@@ -15,6 +15,7 @@ networks:                      # about equal training FLOPs
 set:                           # keys as on the command line: for every stage that has them, or for the one named
   data:
     slots: 8
+    workers: 7                 # with 4, `pvvae plan` finds the GPUs waiting for clips
     buckets: [{frames: 17, height: 128, width: 128, batch: 16}, {frames: 17, height: 256, width: 256, batch: 4}]
   optimizer: {lr: 1e-4}
   discriminator_optimizer: {lr: 1e-4}

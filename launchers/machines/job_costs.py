@@ -23,6 +23,7 @@ from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError, one_line
 from pvvae.planning import FRACTION
 from pvvae.planning.cost import Cost, training_cost
+from pvvae.planning.loader import StoredClips
 from pvvae.planning.plan import Machines
 from pvvae.planning.stage import check_shares
 from pvvae.run.resume import is_done
@@ -72,20 +73,21 @@ def place_of(pipeline: Pipeline, *, slurm: bool, dry_run: bool) -> Place:
     meant = DEVICES.get(pipeline.gpu or "")
     if not slurm and torch.cuda.is_available():
         own = torch.cuda.get_device_properties(0)
-        kind = _device_in(own.name) or meant or DEVICES[PAPER_GPU]
+        kind = device_in(own.name) or meant or DEVICES[PAPER_GPU]
         return Place(device=replace(kind, memory=own.total_memory), gpus=torch.cuda.device_count())
     asks = resources.asks_for_gpus(pipeline.slurm)
     if not slurm and not (dry_run and asks):
         return Place(device=None)
     if not asks and meant is None:
         return Place(device=None, slurm=pipeline.slurm)
-    named = " ".join(str(pipeline.slurm.get(key)) for key in resources.GPU_REQUESTS)
-    known = _device_in(named) or (None if dry_run else _device_of_partition(pipeline.slurm))
+    named = resources.gpu_words(pipeline.slurm)
+    known = device_in(named) or (None if dry_run else _device_of_partition(pipeline.slurm))
     device = known or meant or DEVICES[PAPER_GPU]
     return Place(device=device, slurm=pipeline.slurm, is_known=known is not None)
 
 
-def _device_in(text: str) -> Device | None:
+def device_in(text: str) -> Device | None:
+    """The kind of GPU that a text names, such as ``gpu:a100:8``."""
     words = re.split(r"[^a-z0-9]+|rtx", text.lower())
     return next((device for word, device in DEVICES.items() if word in words), None)
 
@@ -95,7 +97,7 @@ def _device_of_partition(slurm: Mapping[str, Any]) -> Device | None:
     where = [f"--partition={slurm['partition']}"] if slurm.get("partition") else []
     with suppress(ConfigError):
         listed = told(["sinfo", "--noheader", "--format=%G", *where])
-        kinds = [_device_in(word) for word in re.findall(r"gpu[^,\s]*", listed)]
+        kinds = [device_in(word) for word in re.findall(r"gpu[^,\s]*", listed)]
         if kinds and None not in kinds:
             return max(filter(None, kinds), key=lambda device: device.memory)
     return None
@@ -188,9 +190,11 @@ def stage_cost(
         ConfigError: if it cannot be planned.
     """
     if isinstance(config, VAETrainingConfig | DenoiserTrainingConfig):
-        grid = None
+        grid = stored = None
         if isinstance(config, DenoiserTrainingConfig):
             config, grid = coming_latents(config, path, earlier)
+        elif isinstance(coming := earlier.get(Path(config.data.train).absolute()), StoredClips):
+            stored = coming
         return training_cost(
             config,
             machines,
@@ -198,6 +202,7 @@ def stage_cost(
             timed=timed,
             encoder=clip_encoder(config, path, earlier),
             grid=grid,
+            stored=stored,
         )
     items = planned_items(config, path, machines, earlier)
     if items is None:

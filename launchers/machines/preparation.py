@@ -1,6 +1,7 @@
 """What a pipeline's ``pvvae data prepare`` has left to do, from a sample of its sources."""
 
 import argparse
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
@@ -13,12 +14,13 @@ from launchers.recipe.own_data import sources_of
 from pvvae.config import differences
 from pvvae.data.packing.folder import UNFINISHED
 from pvvae.data.packing.forecast import VIDEO_MARGIN, Forecast
-from pvvae.data.packing.headers import read_headers
+from pvvae.data.packing.headers import Header, read_headers
 from pvvae.data.packing.records import RECORDS, read_units
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
 from pvvae.data.shards.samples import read_index
 from pvvae.errors import ConfigError
+from pvvae.planning.loader import StoredClips
 
 SAMPLE = 32
 """Sources whose headers are read. Ours: a second or two, however many there are."""
@@ -39,7 +41,8 @@ class Preparation:
     """Why the command would fail."""
     sources: int = 0
     """Those that are not packed yet."""
-    clips: int = 0
+    clips: StoredClips | None = None
+    """What they will give."""
     core_hours: float | None = None
     disk: int | None = None
     least_disk: int = 0
@@ -87,11 +90,30 @@ def _surveyed(arguments: argparse.Namespace, found: Preparation) -> Preparation:
     return replace(
         found,
         sources=len(new),
-        clips=round(scale * sum(header.clips for header in headers)),
+        clips=_expected(headers, settings, scale=scale),
         core_hours=pixels / AN_HOUR * (ENCODING if settings.store == "video" else 1.0),
         disk=disk,
         # A part may be written already, and the sample may be larger than the rest.
         least_disk=0 if sides else disk // VIDEO_MARGIN,
+    )
+
+
+def _expected(
+    headers: Sequence[Header], settings: PackSettings, *, scale: float
+) -> StoredClips | None:
+    """The typical clip that sources give, of which ``headers`` are one in ``scale``."""
+    usable = sorted((one for one in headers if one.clips and min(one.size)), key=lambda h: h.size)
+    if not usable:
+        return None
+    typical = usable[len(usable) // 2]
+    short, long = sorted(typical.size)
+    side = short if settings.store == "file" else min(settings.short_side, short)
+    is_video = settings.store != "frames" and not typical.source.is_image
+    return StoredClips(
+        height=side,
+        width=long * side // short,
+        key_every=settings.group if is_video else 1,
+        count=round(scale * sum(header.clips for header in usable)),
     )
 
 

@@ -41,6 +41,11 @@ def asks_for_gpus(slurm: Options) -> bool:
     return bool(_gpu_requests(slurm))
 
 
+def gpu_words(slurm: Options) -> str:
+    """The values of the options that request GPUs, and may name their kind."""
+    return " ".join(str(slurm[name]) for name in _gpu_requests(slurm))
+
+
 def fewest_nodes(slurm: Options) -> int:
     """The number of nodes, or the lower end of a range."""
     found = COUNT.fullmatch(str(slurm.get("nodes", 1)))

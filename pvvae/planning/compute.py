@@ -1,24 +1,33 @@
 """FLOPs of a stage's steps, as its schedule of buckets draws them."""
 
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 import numpy as np
+from numpy.typing import NDArray
 
 from pvvae.data.schedule import Bucket, Schedule
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.distributed.slots import turns
-from pvvae.planning.measure import flops_of
+from pvvae.planning.beside import PIXELS_A_SECOND
+from pvvae.planning.floors import LAUNCH, Operator, kernel_seconds
+from pvvae.planning.measure import flops_in, operators_of
 from pvvae.planning.stage import Stage, stage_of
+from pvvae.training.monitoring.flops import Device
 from pvvae.vae.config import VAETrainingConfig
 
 DRAWN_STEPS = 500
 """Steps of the real schedule that means are taken over. Ours: 8,000 slots of 16, within 1%."""
+Phased = dict[str, Counter[Operator]]
 
 
 @dataclass(frozen=True)
 class SlotFlops:
-    """One slot with the GAN on; where a team shares it, one process's part."""
+    """One slot with the GAN on; where a team shares it, one process's part.
+
+    The floors of a slot have the same form, in seconds.
+    """
 
     phases: dict[str, float]
     """By phase, mean over the numbers of dropped groups."""
@@ -43,6 +52,12 @@ class StepFlops:
     """FLOPs of the process with the most work, for which the others wait."""
     pixels: float
     """Pixels of all clips; cells of latents where those are read."""
+    loading: float = 0.0
+    """Seconds of one core that read all clips."""
+    kernel_floor: float = 0.0
+    """Seconds that the slowest GPU's kernels take at least, for their bytes or their FLOPs."""
+    launch_floor: float = 0.0
+    """Seconds in which the busiest process launches its operators."""
 
     def most_over_mean(self, *, processes: int) -> float:
         """FLOPs of the process with the most work over the mean of all; 1 where none waits."""
@@ -51,20 +66,43 @@ class StepFlops:
 
 def slot_flops(stage: Stage, bucket: Bucket) -> SlotFlops:
     """Measured on every number of dropped groups."""
+    return _summed(stage, bucket, _rehearsed(stage, bucket), flops_in)
+
+
+def slot_work(stage: Stage, bucket: Bucket, device: Device) -> tuple[SlotFlops, ...]:
+    """A slot's FLOPs, and the least seconds that its kernels and their launches take."""
+    rehearsed = _rehearsed(stage, bucket)
+    counts: list[Callable[[Counter[Operator]], float]] = [
+        flops_in,
+        lambda operators: kernel_seconds(operators, device),
+        lambda operators: LAUNCH * operators.total(),
+    ]
+    return tuple(_summed(stage, bucket, rehearsed, count) for count in counts)
+
+
+def _rehearsed(stage: Stage, bucket: Bucket) -> tuple[list[Phased], Phased | None]:
+    """The kernels for each number of dropped groups, the first with the GAN; and some without."""
     rehearsal = stage.rehearsal
-    drops = rehearsal.drops(bucket)
-    first, *others = (
-        flops_of(lambda k=k: rehearsal.phases(bucket, dropped=k, gan=k == 0))  # type: ignore[misc]
-        for k in range(max(drops) + 1)
-    )
-    gan = 0
-    if "discriminator" in first:
-        plain = (
-            others[0]
-            if others
-            else flops_of(lambda: _until_losses(rehearsal.phases(bucket, gan=False)))
-        )
-        gan = first["discriminator"] + first["losses"] - plain["losses"]
+    found = [
+        operators_of(lambda k=k: rehearsal.phases(bucket, dropped=k, gan=k == 0))  # type: ignore[misc]
+        for k in range(max(rehearsal.drops(bucket)) + 1)
+    ]
+    if "discriminator" not in found[0]:
+        return found, None
+    if len(found) > 1:
+        return found, found[1]
+    return found, operators_of(lambda: _until_losses(rehearsal.phases(bucket, gan=False)))
+
+
+def _summed(
+    stage: Stage,
+    bucket: Bucket,
+    rehearsed: tuple[list[Phased], Phased | None],
+    count: Callable[[Counter[Operator]], float],
+) -> SlotFlops:
+    drops, (measured, plain) = stage.rehearsal.drops(bucket), rehearsed
+    first, *others = ({name: count(of) for name, of in each.items()} for each in measured)
+    gan = 0 if plain is None else first["discriminator"] + first["losses"] - count(plain["losses"])
     # A reconstruction is whole whatever was dropped, and is judged at the same cost.
     judged = {name: first[name] for name in ("losses", "discriminator") if name in first}
     found = [first, *(each | judged for each in others)]
@@ -99,31 +137,50 @@ def schedule_of(stage: Stage) -> Schedule:
     )
 
 
-def step_flops(stage: Stage, slots: list[SlotFlops], *, processes: int) -> StepFlops:
-    """Means over the steps of :func:`schedule_of`."""
+def step_flops(
+    stage: Stage,
+    slots: list[SlotFlops],
+    *,
+    processes: int,
+    floors: Sequence[Sequence[SlotFlops]] | None = None,
+) -> StepFlops:
+    """Means over the steps of :func:`schedule_of`; ``floors`` has both of each bucket."""
     schedule = schedule_of(stage)
     part = stage.gan_steps / stage.steps
     teams = processes // stage.team
     batches = turns(stage.slots, teams) * teams
-    work = np.empty((schedule.steps, batches))
-    pixels = np.empty_like(work)
+    work, pixels, loading, kernels, launches = np.zeros((5, schedule.steps, batches))
     # A look at all batches before the first backward pass.
     twice = stage.adaptive and batches > teams
-    for step in range(schedule.steps):
-        for number in range(batches):
-            draw = schedule.draw(step, number, teams=teams)
-            of, clips = slots[schedule.buckets.index(draw.bucket)], len(draw.positions)
-            most = len(of.by_dropped) - 1
-            k = min(stage.skipped(draw), most) if most and stage.skipped else 0
-            flops = of.by_dropped[k] - (1.0 - part) * (of.total - of.without_gan)
-            flops += part * of.forward[k] if twice else 0.0
-            work[step, number] = flops * clips / draw.bucket.batch
-            pixels[step, number] = clips * (stage.clip_pixels or draw.bucket.pixels)
-    shares = [work[:, mine::teams].sum(axis=1) for mine in range(teams)]
+
+    def whole(of: SlotFlops, k: int) -> float:
+        once = of.by_dropped[k] - (1.0 - part) * (of.total - of.without_gan)
+        return once + (part * of.forward[k] if twice else 0.0)
+
+    for at in np.ndindex(work.shape):
+        draw = schedule.draw(*at, teams=teams)
+        which, clips = schedule.buckets.index(draw.bucket), len(draw.positions)
+        most = len(slots[which].by_dropped) - 1
+        k = min(stage.skipped(draw), most) if most and stage.skipped else 0
+        work[at] = whole(slots[which], k) * clips / draw.bucket.batch
+        pixels[at] = clips * (stage.clip_pixels or draw.bucket.pixels)
+        seconds = stage.clip_seconds.get(draw.bucket)
+        loading[at] = pixels[at] / PIXELS_A_SECOND if seconds is None else clips * seconds
+        if floors is not None and clips:
+            kernels[at] = whole(floors[which][0], k) * clips / draw.bucket.batch
+            launches[at] = whole(floors[which][1], k)  # as many for few clips as for all
+
+    def slowest(of: NDArray[np.float64]) -> float:
+        shares = [of[:, mine::teams].sum(axis=1) for mine in range(teams)]
+        return float(np.max(shares, axis=0).mean())
+
     return StepFlops(
         float(work.sum(axis=1).mean()) * stage.team,
-        float(np.max(shares, axis=0).mean()),
+        slowest(work),
         float(pixels.sum(axis=1).mean()),
+        loading=float(loading.sum(axis=1).mean()),
+        kernel_floor=slowest(kernels),
+        launch_floor=slowest(launches),
     )
 
 

@@ -17,6 +17,7 @@ from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.metrics.weight_catalog import default_cache
 from pvvae.planning.denoiser_rehearsal import latent_bucket
+from pvvae.planning.loader import StoredClips, stored_clips
 from pvvae.planning.plan import (
     Machines,
     checkpoint_bytes,
@@ -27,8 +28,8 @@ from pvvae.planning.plan import (
 from pvvae.planning.stage import stage_of
 from pvvae.vae.config import VAETrainingConfig
 
-NO_WORK = ("run", "init", "tracking")
-"""Keys of a config that change no cost."""
+NO_WORK = ("run", "init", "tracking", "seed")
+"""Keys of a config that change no cost, or only the draws that it is a mean of."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -55,6 +56,7 @@ def training_cost(
     timed: bool = True,
     encoder: Backbone | None = None,
     grid: tuple[int, int, int] | None = None,
+    stored: StoredClips | None = None,
 ) -> Cost:
     """The cost of a whole training stage, as ``pvvae plan`` finds it.
 
@@ -65,14 +67,20 @@ def training_cost(
         timed: false leaves out the hours, which take longest to count, and mean nothing on a CPU.
         encoder: as in ``stage_of``.
         grid: as in ``stage_of``.
+        stored: as in ``stage_of``.
 
     Raises:
         ConfigError: for a stage that cannot be planned, or too many processes.
     """
     plain = {key: value for key, value in encode(config).items() if key not in NO_WORK}
-    shapes = None
+    shapes: object
     if isinstance(config, DenoiserTrainingConfig):
         shapes = latent_bucket(config, encoder=encoder, grid=grid)
+        if isinstance(config.latents, str):
+            del plain["latents"]
+    else:
+        shapes = stored = stored or stored_clips(config.data)
+        plain["data"] |= {"train": None, "held_out": None}
     plugins = [_written(Path(name)) for name in plain.get("plugins") or ()]
     asked = [plain, machines, freeze_encoder, timed, encoder, shapes, plugins, _source_state()]
     digest = hashlib.sha256(json.dumps(asked, sort_keys=True, default=repr).encode())
@@ -81,16 +89,22 @@ def training_cost(
         return Cost(**read_object(path))
     processes = machines.processes
     stage = stage_of(
-        config, freeze_encoder=freeze_encoder, processes=processes, encoder=encoder, grid=grid
+        config,
+        freeze_encoder=freeze_encoder,
+        processes=processes,
+        encoder=encoder,
+        grid=grid,
+        stored=stored,
     )
     memory, host = configured_memory(stage, processes=processes)
     one, loop = checkpoint_bytes(stage), stage.loop
+    due = stage.steps // loop.checkpoint_every
     cost = Cost(
         zero_stage=config.engine.zero_stage,
         memory=memory,
         host_memory=host,
         disk=one * kept_checkpoints(stage),
-        least_disk=one * max(min(loop.keep_last, stage.steps // loop.checkpoint_every), 1),
+        least_disk=one * max(min(loop.keep_last + loop.keep_older, due), 1),
     )
     if timed:
         cost = replace(cost, hours=make_plan(replace(stage, rehearsals={}), machines).hours)

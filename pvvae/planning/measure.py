@@ -1,5 +1,6 @@
 """Counting FLOPs and bytes of one batch on the meta device, phase by phase."""
 
+from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -8,6 +9,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
+from pvvae.planning.floors import Operator, fused_norms
 from pvvae.planning.meta_attention import FusedAttention
 from pvvae.planning.shape_cache import KnownShapes
 from pvvae.planning.storages import SavedActivations
@@ -30,10 +32,20 @@ class MemoryPlan:
 
 def flops_of(phases: Phases) -> dict[str, int]:
     """FLOPs of each phase: forward and backward kernels, two for a multiplication and addition."""
-    found: dict[str, int] = {}
-    with KnownShapes() as known, FusedAttention(), _torch_linear():
+    return {name: flops_in(found) for name, found in operators_of(phases).items()}
+
+
+def flops_in(operators: Counter[Operator]) -> int:
+    """FLOPs of these kernels."""
+    return sum(times * one.flops for one, times in operators.items())
+
+
+def operators_of(phases: Phases) -> dict[str, Counter[Operator]]:
+    """The kernels of each phase."""
+    found = {}
+    with KnownShapes() as known, FusedAttention(), fused_norms(), _torch_linear():
         for name in phases():
-            found[name] = known.flops - sum(found.values())
+            found[name], known.operators = known.operators, Counter()
     return found
 
 

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from pvvae.data.idle_teams import enough_teams
 from pvvae.data.schedule import Bucket
 from pvvae.engine import Recomputed
-from pvvae.planning.beside import PIXELS_A_SECOND, Sent, sent_bytes
-from pvvae.planning.compute import SlotFlops, StepFlops, schedule_of, slot_flops, step_flops
+from pvvae.planning.beside import Sent, sent_bytes
+from pvvae.planning.compute import SlotFlops, StepFlops, schedule_of, slot_work, step_flops
 from pvvae.planning.denoiser_rehearsal import ENCODING
 from pvvae.planning.largest_batch import BatchBytes
 from pvvae.planning.measure import MemoryPlan, memory_of
@@ -137,12 +137,17 @@ class Plan:
         slowest = self.step.slowest_process / speed * (1.0 - encoded + slower)
         hidden = BACKWARD * computing if self.overlap and self.zero_stage == 3 else 0.0
         sending = self.sent.seconds(self.machines.link, backward=hidden)
+        moving = max(self.step.kernel_floor - slowest, 0.0)
+        launching = max(self.step.launch_floor - slowest - moving, 0.0)
+        busy = slowest + moving + launching
         return {
             "computing": computing,
             **({"encoding clips": encoding} if encoding else {}),
             "waiting for the slowest GPU": slowest - computing - encoding,
+            "moving bytes": moving,
+            "launching operators": launching,
             "sending gradients and weights": sending,
-            "waiting for clips": max(self.reading - slowest - sending, 0.0),
+            "waiting for clips": max(self.reading - busy - sending, 0.0),
         }
 
     @property
@@ -156,7 +161,7 @@ class Plan:
         """Seconds in which the processes that decode have the clips of a step."""
         if not self.readers:
             return 0.0
-        return self.step.pixels / (self.readers * self.machines.processes * PIXELS_A_SECOND)
+        return self.step.loading / (self.readers * self.machines.processes)
 
     @property
     def checkpoint_rate(self) -> float:
@@ -202,14 +207,16 @@ def make_plan(stage: Stage, machines: Machines) -> Plan:
         for zero, engines in by_zero.items()
     }
     rehearsals = {level: make() for level, make in stage.rehearsals.items()}
+    works = [slot_work(stage, bucket, machines.device) for bucket in stage.buckets]
     buckets = tuple(
         BucketPlan(
             bucket=bucket,
-            flops=slot_flops(stage, bucket),
+            flops=work[0],
             levels={level: _level_plan(r, bucket, room) for level, r in rehearsals.items()},
         )
-        for bucket in stage.buckets
+        for bucket, work in zip(stage.buckets, works, strict=True)
     )
+    flops, floors = [work[0] for work in works], [work[1:] for work in works]
     networks = {name: sizes for name, (sizes, _) in stage.engines.items()}
     (_, main), *_ = stage.engines.values()
     return Plan(
@@ -224,7 +231,7 @@ def make_plan(stage: Stage, machines: Machines) -> Plan:
         helper_bytes=helper,
         usable_bytes=usable(machines.device),
         buckets=buckets,
-        step=step_flops(stage, [b.flops for b in buckets], processes=machines.processes),
+        step=step_flops(stage, flops, processes=machines.processes, floors=floors),
         enough=stage.team * enough_teams(schedule_of(stage), machines.processes // stage.team),
         checkpoint_bytes=checkpoint_bytes(stage),
         checkpoints=kept_checkpoints(stage),

@@ -5,15 +5,21 @@ calls the same operators on the same shapes thousands of times.
 """
 
 import functools
+import math
+from collections import Counter
 from collections.abc import Callable, Iterable
 from typing import Any, ClassVar, NamedTuple
 
 import torch
 from torch import Tensor
 from torch._C import DispatchKey
+from torch.utils._pytree import tree_leaves
 from torch.utils.flop_counter import flop_registry
 
+from pvvae.planning.floors import Operator
 from pvvae.planning.storages import LiveStorages
+
+aten = torch.ops.aten
 
 
 class KnownShapes(LiveStorages):  # type: ignore[no-untyped-call]
@@ -22,14 +28,16 @@ class KnownShapes(LiveStorages):  # type: ignore[no-untyped-call]
     An operator that returns new tensors is computed once for each signature.
     """
 
-    _inferred: ClassVar[dict[Any, tuple[Any, int]]] = {}
-    """What operators return, and their FLOPs."""
+    _inferred: ClassVar[dict[Any, tuple[Any, Operator]]] = {}
+    """What operators return, and their work."""
 
     def __init__(self, parameters: Iterable[Tensor] = ()) -> None:
         """``parameters`` lived before, and do not count."""
         super().__init__(parameters)
         self.flops = 0
         """Two for a multiplication and addition, by the formulas of torch's own counter."""
+        self.operators: Counter[Operator] = Counter()
+        """The kernels that a GPU would run."""
 
     def compute(self, func: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         traits = _traits(func)
@@ -38,15 +46,26 @@ class KnownShapes(LiveStorages):  # type: ignore[no-untyped-call]
                 return func.decompose(*args, **kwargs)
         signature = _signature(func, args, kwargs) if traits.makes_new else None
         if signature in self._inferred:
-            description, flops = self._inferred[signature]
-            self.flops += flops
-            return _made(description)
-        out = func(*args, **kwargs)
-        flops = traits.flops(*args, **kwargs, out_val=out)
-        self.flops += flops
-        if signature is not None:
-            self._inferred[signature] = _described(out), flops
+            description, work = self._inferred[signature]
+            out = _made(description)
+        else:
+            out = func(*args, **kwargs)
+            if not traits.is_kernel:
+                return out
+            work = _work(traits.flops(*args, **kwargs, out_val=out), (args, kwargs, out))
+            if signature is not None:
+                self._inferred[signature] = _described(out), work
+        if work.moved:
+            self.operators[work] += 1
+        self.flops += work.flops
         return out
+
+
+def _work(flops: int, values: Any) -> Operator:
+    tensors = [one for one in tree_leaves(values) if isinstance(one, Tensor) and one.is_meta]
+    # An expanded tensor is read once.
+    moved = sum(min(one.nbytes, one.untyped_storage().nbytes()) for one in tensors)
+    return Operator(flops, moved, is_half=bool(tensors) and tensors[0].element_size() == 2)
 
 
 class _Meta(NamedTuple):
@@ -71,6 +90,8 @@ class _Traits(NamedTuple):
     """Made of others, which count in its place."""
     makes_new: bool
     """It takes tensors, changes none of them and returns no view of one."""
+    is_kernel: bool
+    """It is no view, and does more than allocate."""
     flops: Callable[..., int]
 
 
@@ -83,8 +104,18 @@ def _traits(func: Any) -> _Traits:
     return _Traits(
         composite=made_of_others and packet not in flop_registry,
         makes_new=takes_tensors and all(one.alias_info is None for one in (*arguments, *returns)),
-        flops=flop_registry.get(packet, _nothing),
+        is_kernel=not (func.is_view or "empty" in str(packet) or packet is aten._unsafe_view),
+        flops=_convolution_backward
+        if packet is aten.convolution_backward
+        else flop_registry.get(packet, _nothing),
     )
+
+
+def _convolution_backward(gradient: Tensor, x: Tensor, weight: Tensor, *more: Any, **_: Any) -> int:
+    """Each gradient costs a forward pass. Torch's formula ignores groups in that of the weight."""
+    *_others, transposed, _padding, _groups, wanted = more
+    forward = 2 * (x if transposed else gradient).numel() * math.prod(weight.shape[1:])
+    return forward * int(wanted[0] + wanted[1])
 
 
 def _nothing(*args: Any, **kwargs: Any) -> int:

@@ -2,7 +2,7 @@
 
 import dataclasses
 import functools
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -15,6 +15,7 @@ from pvvae.denoiser.online_latents import OnlineConfig
 from pvvae.engine import LEVELS, EngineConfig, Recomputed
 from pvvae.errors import ConfigError
 from pvvae.planning.denoiser_rehearsal import DenoiserRehearsal, latent_bucket
+from pvvae.planning.loader import StoredClips, clip_seconds, stored_clips
 from pvvae.planning.states import Sizes
 from pvvae.planning.vae_rehearsal import VAERehearsal
 from pvvae.pretrained.text_encoder import encoder_size
@@ -75,6 +76,8 @@ class Stage:
     """Weights of a frozen text encoder, in bf16."""
     clip_pixels: int | None = None
     """Pixels of a clip, where buckets have the shapes of latents made of clips on the way."""
+    clip_seconds: Mapping[Bucket, float] = dataclasses.field(default_factory=dict)
+    """Seconds of a core for one clip of a bucket, where they follow from the stored clips."""
 
 
 def stage_of(
@@ -84,6 +87,7 @@ def stage_of(
     processes: int,
     encoder: Backbone | None = None,
     grid: tuple[int, int, int] | None = None,
+    stored: StoredClips | None = None,
 ) -> Stage:
     """The stage of a config.
 
@@ -94,13 +98,16 @@ def stage_of(
         encoder: the VAE's network on the meta device, for a denoiser that has clips encoded on the
             way; without it that work counts nothing.
         grid: (t, h, w) of a denoiser's latents, where they are yet to be made; None is the paper's.
+        stored: a VAE's training clips, where they are yet to be made.
 
     Raises:
         ConfigError: for a stage that trains nothing, or more processes than a step has clips.
     """
     check_shares(config, processes)
     if isinstance(config, VAETrainingConfig):
-        return _vae_stage(config, freeze_encoder=freeze_encoder)
+        return _vae_stage(
+            config, stored or stored_clips(config.data), freeze_encoder=freeze_encoder
+        )
     if isinstance(config, DenoiserTrainingConfig):
         return _denoiser_stage(config, encoder, grid)
     name = type(config).__module__.removeprefix("stages.")
@@ -148,7 +155,7 @@ def rehearsal_of(
     return DenoiserRehearsal.of(config, encoder=encoder)
 
 
-def _vae_stage(config: VAETrainingConfig, *, freeze_encoder: bool) -> Stage:
+def _vae_stage(config: VAETrainingConfig, stored: StoredClips, *, freeze_encoder: bool) -> Stage:
     rehearsal = VAERehearsal.of(config, freeze_encoder=freeze_encoder)
     engines = {"vae": (Sizes.of(rehearsal.vae, config.engine), config.engine)}
     gan_steps = 0
@@ -177,6 +184,7 @@ def _vae_stage(config: VAETrainingConfig, *, freeze_encoder: bool) -> Stage:
         bucket_per=config.data.bucket_per or "slot",
         mixed=not config.objective.by_slot,
         readers=max(config.data.workers, 1),
+        clip_seconds={one: clip_seconds(one, stored, config.data) for one in config.data.buckets},
     )
 
 

@@ -9,6 +9,8 @@ from pvvae.data.schedule import Bucket
 from pvvae.engine import Recomputed
 from pvvae.planning.beside import PIXELS_A_SECOND
 from pvvae.planning.dry_run import DryRun
+from pvvae.planning.floors import BANDWIDTH, LAUNCH, OF_BANDWIDTH, OF_PEAK
+from pvvae.planning.loader import DECODED_A_SECOND, RESIZED_A_SECOND
 from pvvae.planning.plan import ZERO_STAGES, Machines, Plan
 from pvvae.training.monitoring.flops import RESERVED
 
@@ -28,12 +30,14 @@ What this rests on
             and fragments (ours). ZeRO as in DeepSpeed 0.19.8, which does not run bf16 at stage 0.
   Time      The slowest GPU of each step that the stage's schedule draws, at {fraction:.0%} of the
             {peak:.0f} TFLOP/s of dense bf16: {whose}.
-            LPIPS, which runs in fp32, costs no more than its FLOPs would in bf16, and evaluation
-            nothing.
+            Evaluation costs nothing.
+  Floors    A step takes longer if its uncompiled operators do: each the longer of its bytes at
+            {bandwidth:.1f} TB/s and its FLOPs at {best:.0%} of the peak, half that in fp32; and
+            {launch:.0f} microseconds of the host to launch it. All ours, and not measured.
   Sending   What ZeRO sends, at the full rate of {link}.
-  Clips     {read:.0f} million pixels a second of a core, as `pvvae bench data` finds for videos of
-            256x256; larger ones take longer.
-  Disk      {keep} newest checkpoints, the best, and the one being written; shards of all GPUs."""
+  Clips     Million pixels a second of a core: {decoded:.0f} decoded, {resized:.0f} scaled down,
+            {read:.0f} handed over. Without data, stored clips are 16:9 and fill the largest bucket.
+  Disk      {keep} kept checkpoints, the best, and the one being written; shards of all GPUs."""
 
 
 def text(plan: Plan, *, title: str, own_fraction: bool) -> str:
@@ -185,6 +189,11 @@ def _assumptions(plan: Plan, *, own_fraction: bool) -> str:
         keep=plan.checkpoints - 2,
         link=_link(machines),
         read=PIXELS_A_SECOND / 1e6,
+        decoded=DECODED_A_SECOND / 1e6,
+        resized=RESIZED_A_SECOND / 1e6,
+        bandwidth=OF_BANDWIDTH * BANDWIDTH[machines.device.name] / 1e12,
+        best=OF_PEAK,
+        launch=LAUNCH * 1e6,
     )
 
 

@@ -11,6 +11,7 @@ from tqdm import tqdm
 from pvvae.run import checkpoints
 from pvvae.run.progress_bar import say
 from pvvae.run.run import Run
+from pvvae.training.monitoring.data_wait import DataWait
 from pvvae.training.monitoring.dead_networks import DeadNetworks, end_if
 from pvvae.training.monitoring.interval import first, summary
 from pvvae.training.monitoring.monitor import Monitor, MonitorConfig
@@ -30,6 +31,7 @@ class TrainingLog:
         self.monitor = Monitor(watch, folder=run.folder)
         self._interval = self.monitor.window(trainer.wait, trainer.work)
         self._dead = DeadNetworks(watch.max_dead)
+        self._waiting = DataWait()
 
     def restart(self) -> None:
         """Forget what was counted before a resume or a rollback."""
@@ -65,6 +67,8 @@ class TrainingLog:
         times = interval.times | memory() | note_ranks(run.folder, done, interval.own)
         run.log(done, "train", means | rates, times=times)
         say(summary(done, self._steps, means, times))
+        if advice := self._waiting.advice(times, steps=self.every):
+            say(advice)
         end_if(self._dead.line(means, steps=self.every, done=done), run.folder)
         bar.set_postfix(first(means, 4), refresh=False)
 

@@ -1,23 +1,81 @@
-"""One slot of every full-size network, forward and backward with its losses, in bf16."""
+"""One slot of every full-size network and of every size, forward and backward with its losses."""
+
+import functools
+from pathlib import Path
 
 import pytest
 import torch
 
+from launchers.machines.command import StageCommand
+from launchers.machines.job_costs import place_of, stage_cost
+from launchers.machines.nodes import gpus_per_node
+from launchers.machines.pipeline import read_pipeline
+from launchers.machines.shipped_configs import ROOT
+from launchers.planned_items import coming_latents
+from launchers.recipe.sizes import LADDER
+from pvvae.planning.plan import Machines
+from pvvae.planning.stage import stage_of
+from pvvae.planning.vae_rehearsal import dtype_of
+from pvvae.training.monitoring.flops import DEVICES, usable
 from tests.fake_gpu.device import CUDA, Device
-from tests.fake_gpu.full_size import moved_rehearsal, one_for_each_network
+from tests.fake_gpu.full_size import moved_rehearsal, moved_stage, one_for_each_network
 
 PRODUCTS = {f"aten::{name}" for name in ("mm", "addmm", "bmm", "baddbmm", "convolution")}
 
 
 @pytest.mark.parametrize("name", one_for_each_network())
 def test_every_trained_parameter_gets_a_bf16_gradient(name, monkeypatch):
-    rehearsal, bucket = moved_rehearsal(name, monkeypatch)
+    take_a_step(*moved_rehearsal(name, monkeypatch), torch.bfloat16)
+
+
+@functools.cache
+def sized(network, size):
+    """A size's pipeline, and the configs of its stages by run folder."""
+    pipeline = read_pipeline(ROOT / network / "pipeline.yaml", [f"size={size}"])
+    configs = [one.load() for one in pipeline.commands if isinstance(one, StageCommand)]
+    return pipeline, {Path(config.run).absolute(): config for config in configs}
+
+
+# The networks of size full are among those above, and both networks have the same Latte.
+@pytest.mark.parametrize("size", LADDER[:-1])
+@pytest.mark.parametrize(
+    ("network", "run"), [("cnn", "predictive"), ("vit", "predictive"), ("cnn", "latte")]
+)
+def test_every_size_takes_a_step(network, run, size, monkeypatch):
+    pipeline, configs = sized(network, size)
+    config, grid = configs[(pipeline.folder / run).absolute()], None
+    if run == "latte":
+        config, grid = coming_latents(config, pipeline.path, configs)
+    stage = stage_of(config, freeze_encoder=False, processes=1, grid=grid)
+    take_a_step(*moved_stage(stage, monkeypatch), dtype_of(config.engine))
+
+
+@pytest.mark.parametrize("size", LADDER)
+@pytest.mark.parametrize("network", ["cnn", "vit"])
+def test_every_stage_of_every_size_fits_its_gpu(network, size):
+    pipeline, configs = sized(network, size)
+    device, slurm = place_of(pipeline, slurm=True, dry_run=True).device, pipeline.slurm
+    room = 4 * 2**30 if device is None else usable(device)  # tiny: what any laptop has free
+    machines = Machines(
+        nodes=slurm["nodes"],
+        gpus=gpus_per_node(slurm),
+        device=device or DEVICES["h800"],
+        fraction=0.3,
+    )
+    costs = [
+        stage_cost(one, pipeline.path, machines, configs, timed=False) for one in configs.values()
+    ]
+    needed = [cost.memory for cost in costs if cost.memory is not None]
+    assert len(needed) == 6 and max(needed) <= room  # all but the two evaluations
+
+
+def take_a_step(rehearsal, bucket, dtype):
     drops = sorted(rehearsal.drops(bucket))
     with Device() as device:
         phases = list(rehearsal.phases(bucket, dropped=drops[len(drops) // 2]))
     assert {"forward", "losses", "backward"} <= set(phases)
     trained = [p for p in rehearsal.networks[0].parameters() if p.requires_grad]
-    assert {(p.grad.dtype, p.grad.device) for p in trained} == {(torch.bfloat16, CUDA)}
+    assert {(p.grad.dtype, p.grad.device) for p in trained} == {(dtype, CUDA)}
     # Fake operators do not all compare types, as real ones do.
     for operator, tensors in device.calls:
         if operator in PRODUCTS:

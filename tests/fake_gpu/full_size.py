@@ -59,7 +59,11 @@ def planned(name):
 
 def moved_rehearsal(name, monkeypatch):
     """A config's networks on the pretended device, and its first bucket."""
-    stage = planned(name)
+    return moved_stage(planned(name), monkeypatch)
+
+
+def moved_stage(stage, monkeypatch):
+    """A planned stage's networks on the pretended device, and its first bucket."""
     rehearsal, bucket = stage.rehearsal, stage.buckets[0]
     for path, module in list(sys.modules.items()):
         if path.startswith("pvvae.planning.") and "META" in vars(module):

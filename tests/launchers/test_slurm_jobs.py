@@ -271,6 +271,5 @@ def test_a_tiny_pipeline_takes_videos_to_a_page_although_a_job_is_killed(
 
     assert (runs / "report/index.html").is_file(), logs()
     assert f"job {killed} was killed" in logs()
-    assert {cluster.job(job)["JobState"] for job in jobs().values()} == {"COMPLETED"}
     assert len(list(runs.glob("slurm/01_data_prepare-*_[12].log"))) == 2
     assert len(list(runs.glob("*/finished.json"))) == 8

@@ -12,6 +12,7 @@ from launchers.studies.array_task import array_task
 from pvvae import config as codec
 from pvvae.denoiser import latent_shape
 from pvvae.errors import ConfigError
+from pvvae.planning.cost import Cost
 from pvvae.study.answers.answerable import shortcomings
 from tests.launchers.studies.shipped import ask, cells
 
@@ -64,17 +65,19 @@ def test_every_seed_has_its_own_subsets_and_every_run_stops_early(size):
 
 
 def test_the_estimate_counts_every_training_run_at_the_plan_s_rate(monkeypatch):
-    hour = 3600 * gpu_hours.FRACTION * gpu_hours.device_named("h800").bf16_flops
-    monkeypatch.setattr(gpu_hours, "total_flops", lambda config, **_: hour * config.steps / 1000)
+    def cost(config, path, machines, earlier):
+        return Cost(hours=config.steps / 1000 / machines.processes)
+
+    monkeypatch.setattr(gpu_hours, "stage_cost", cost)
     line = gpu_hours.cluster_estimate(ask("full/scaling.yaml"))
     # 90 runs of at most 100,000 steps, and the encoder's 50,000.
     assert re.search(r"123 jobs in 5 arrays; the 91 that train take at most 9,050 GPU-hours", line)
 
 
 def test_a_config_that_cannot_be_counted_yet_does_not_fail_the_dry_run(monkeypatch):
-    def missing(config, **_):
+    def missing(*_):
         raise ConfigError("teacher: no such run folder")
 
-    monkeypatch.setattr(gpu_hours, "total_flops", missing)
+    monkeypatch.setattr(gpu_hours, "stage_cost", missing)
     line = gpu_hours.cluster_estimate(ask("full/scaling.yaml"))
     assert line.endswith("5 arrays; the GPU-hours are unknown: teacher: no such run folder")

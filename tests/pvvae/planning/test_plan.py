@@ -149,6 +149,8 @@ def test_checkpoints_by_the_clock_count_for_the_disk() -> None:
     plan = dataclasses.replace(planned(TINY[1], "null", "none"), checkpoint_every=10**9)
     often = dataclasses.replace(plan, checkpoint_minutes=2.0)
     assert often.checkpoint_rate == plan.checkpoint_bytes / 120 > plan.checkpoint_rate
+    seldom = dataclasses.replace(plan, checkpoint_every=1, least_minutes=30.0)
+    assert seldom.checkpoint_rate == plan.checkpoint_bytes / 1800
 
 
 def paper(name: str, *overrides: str) -> Plan:
@@ -229,7 +231,8 @@ def test_hours_follow_from_the_work_of_the_slowest_process_and_from_sending() ->
     assert plan.step.slowest_process == pytest.approx(plan.step.all_processes / 16)
     assert not plan.overlap  # so gradients, as the new weights, are sent while nothing computes
     sending = (plan.sent.backward + plan.sent.after) / plan.machines.link
-    seconds = plan.step.slowest_process / (0.3 * 989.4e12) + sending
+    computing = plan.step.slowest_process / (0.3 * 989.4e12)
+    seconds = max(computing, plan.step.kernel_floor, plan.step.launch_floor) + sending
     assert plan.hours == pytest.approx(250_000 * seconds / 3600)
     assert plan.gpu_hours == pytest.approx(16 * plan.hours)
 

@@ -1,8 +1,10 @@
+import pytest
 import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 from torch.utils.flop_counter import FlopCounterMode
 
+from pvvae.planning.floors import Operator
 from pvvae.planning.shape_cache import KnownShapes
 
 
@@ -46,3 +48,22 @@ def test_flops_are_those_of_torchs_own_counter() -> None:
         with KnownShapes() as known:
             work()
         assert known.flops == counter.get_total_flops() > 0
+
+
+@pytest.mark.parametrize("kind", [nn.Conv2d, nn.ConvTranspose2d])
+@pytest.mark.parametrize("groups", [1, 4])
+def test_each_gradient_of_a_convolution_costs_a_forward_pass(kind, groups) -> None:
+    layer = kind(8, 16, 3, stride=2, groups=groups, device="meta")
+    with KnownShapes() as known:
+        out = layer(torch.empty(2, 8, 9, 9, device="meta", requires_grad=True))
+        forward = known.flops
+        out.sum().backward()
+    assert known.flops == 3 * forward > 0
+
+
+def test_views_are_no_kernels_and_an_expanded_tensor_is_read_once() -> None:
+    x, row = torch.empty(4, 8, device="meta"), torch.empty(8, device="meta")
+    for _ in range(2):  # inferred, then known
+        with KnownShapes() as known:
+            (x.T.T + row.expand(4, 8)).view(-1)
+        assert known.operators == {Operator(0, 4 * (32 + 8 + 32), is_half=False): 1}

@@ -1,0 +1,68 @@
+"""Lower bounds on a slot's time that FLOPs do not show: bytes moved, and operators launched."""
+
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any, NamedTuple
+
+import torch
+import torch.nn.functional as F
+from torch import Tensor
+
+from pvvae.training.monitoring.flops import Device
+
+BANDWIDTH = {
+    "H800": 3350e9,
+    "H100": 3350e9,
+    "H200": 4800e9,
+    "A100 80GB": 2039e9,
+    "A40": 696e9,
+    "RTX 4090": 1008e9,
+    "RTX 3090": 936e9,
+    "RTX 4080": 717e9,
+    "RTX 3070": 448e9,
+}
+"""Peak bytes a second of a device's memory, by its name, as NVIDIA specifies them."""
+OF_BANDWIDTH = 0.8
+OF_PEAK = 0.6
+"""Shares of the two peaks that one well-made kernel reaches. Ours, not measured."""
+LAUNCH = 15e-6
+"""Seconds of host time for one operator. Ours, not measured on a GPU."""
+
+
+class Operator(NamedTuple):
+    """The work of one kernel."""
+
+    flops: int
+    moved: int
+    """Bytes that it reads and writes."""
+    is_half: bool
+    """Whether it computes in 16 bits; products in fp32 run in TF32, at half the rate."""
+
+
+def kernel_seconds(operators: Counter[Operator], device: Device) -> float:
+    """Time of the device, if each operator takes the longer of its arithmetic and its traffic."""
+    peak, rate = OF_PEAK * device.bf16_flops, OF_BANDWIDTH * BANDWIDTH.get(device.name, torch.inf)
+    return sum(
+        times * max(one.flops / (peak if one.is_half else peak / 2), one.moved / rate)
+        for one, times in operators.items()
+    )
+
+
+@contextmanager
+def fused_norms() -> Iterator[None]:
+    """While active, an RMS norm of meta tensors is one kernel each way, as on a GPU.
+
+    It is replaced in torch's namespace, because segments that are recomputed leave torch's modes.
+    """
+    composed = F.rms_norm
+
+    def fused(x: Tensor, *others: Any, **named: Any) -> Tensor:
+        # An activation moves what a norm does: x and its result, then x and both gradients.
+        return F.silu(x) if x.is_meta else composed(x, *others, **named)
+
+    F.rms_norm = fused  # type: ignore[assignment]
+    try:
+        yield
+    finally:
+        F.rms_norm = composed

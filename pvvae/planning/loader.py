@@ -1,0 +1,67 @@
+"""The time that a core takes to turn stored clips into a batch."""
+
+from contextlib import suppress
+from dataclasses import dataclass
+
+import numpy as np
+
+from pvvae.addresses import is_remote
+from pvvae.data.clips import DataConfig
+from pvvae.data.schedule import Bucket
+from pvvae.data.shards.index import ShardIndex
+from pvvae.errors import ConfigError
+from pvvae.planning.beside import PIXELS_A_SECOND
+
+DECODED_A_SECOND = 53e6
+"""Stored pixels of H.264 that a core decodes and converts in a second."""
+RESIZED_A_SECOND = 35e6
+"""Pixels of a crop that pillow scales down in a second. Both measured on clips of 512 rows, on a
+busy core of 2.4 GHz."""
+USUAL_KEY_EVERY = 8
+"""Frames between key frames that ``pvvae data prepare`` writes."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class StoredClips:
+    """The typical clip of a folder of shards."""
+
+    height: int
+    width: int
+    key_every: int
+    """Frames from one key frame to the next; 1 where nothing is decoded as video."""
+    count: int = 0
+    """Number of clips, if it is known."""
+
+
+def stored_clips(data: DataConfig) -> StoredClips:
+    """The median training clip; without data, the smallest of 16:9 that fills every bucket."""
+    with suppress(ConfigError):
+        if not is_remote(data.train):
+            index = ShardIndex.open(data.train, cut=True)
+            sides = np.stack([index.column("height"), index.column("width")])
+            height, width = (int(np.median(side)) for side in np.sort(sides, axis=0))
+            if height:  # foreign shards may not say
+                every = int(np.median(index.column("key_every"))) or USUAL_KEY_EVERY
+                return StoredClips(height=height, width=width, key_every=every)
+    side = max(min(bucket.height, bucket.width) for bucket in data.buckets)
+    is_video = any(bucket.frames > 1 for bucket in data.buckets)
+    return StoredClips(
+        height=side, width=side * 16 // 9, key_every=USUAL_KEY_EVERY if is_video else 1
+    )
+
+
+def clip_seconds(bucket: Bucket, stored: StoredClips, data: DataConfig) -> float:
+    """Seconds of one core for one clip of a bucket."""
+    seconds = 0.0
+    if stored.key_every > 1:
+        # A single frame is any one, and is decoded from the key frame before it.
+        frames = (
+            (stored.key_every + 1) / 2 if bucket.frames == 1 else bucket.span(data.frame_stride)
+        )
+        seconds += frames * stored.height * stored.width / DECODED_A_SECOND
+    short, long = sorted((stored.height, stored.width))
+    scale = min(short / min(bucket.height, bucket.width), long / max(bucket.height, bucket.width))
+    pixels = bucket.frames * bucket.height * bucket.width
+    if scale > 1 and not (data.resize == "swscale" and stored.key_every > 1):
+        seconds += pixels * scale**2 / RESIZED_A_SECOND
+    return max(seconds, pixels / PIXELS_A_SECOND)

@@ -1,0 +1,25 @@
+"""The loader's cost follows from the stored clips."""
+
+from dataclasses import replace
+
+import pytest
+
+from pvvae.planning.loader import StoredClips, clip_seconds, stored_clips
+from tests.pvvae.planning.stages import config_of
+
+
+def test_larger_stored_clips_cost_their_decoding_and_scaling():
+    data = config_of("vit/predictive.yaml", "data.train=nowhere").data
+    stored, (small, large) = stored_clips(data), data.buckets
+    assert stored == StoredClips(height=512, width=910, key_every=8)
+    decoding = 17 * 512 * 910 / 53e6
+    assert clip_seconds(large, stored, data) == pytest.approx(decoding)
+    assert clip_seconds(small, stored, data) == pytest.approx(decoding + 17 * 512 * 512 / 35e6)
+    assert clip_seconds(small, stored, replace(data, resize="swscale")) == pytest.approx(decoding)
+    image = replace(large, frames=1)
+    assert clip_seconds(image, stored, data) == pytest.approx(decoding * 4.5 / 17)
+
+
+def test_the_stored_size_is_read_from_the_shards(shards):
+    data = config_of("vit/predictive.yaml", f"data.train={shards}/train").data
+    assert stored_clips(data) == StoredClips(height=48, width=48, key_every=1)
