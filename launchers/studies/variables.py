@@ -40,7 +40,8 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Recipe
     own_keys = {one.name for one in fields(Study)}
     own = [w for w in words if "=" not in w or w.partition("=")[0].partition(".")[0] in own_keys]
     study = read_study(path, own)
-    typed, keys = {}, {}
+    typed: dict[str, str] = {}
+    keys: dict[str, Any] = {}
     for word in (word for word in words if word not in own):
         name, _, value = word.partition("=")
         if is_variable(name):
