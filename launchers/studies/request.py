@@ -222,7 +222,8 @@ class _Resolver:
         config = program.decode(data, path)[1]
         plain = without_added_defaults(program.resolved(config), config)
         if "latents" in data and "denoiser" in data and program.LIKE not in data["denoiser"]:
-            left = {"latent_channels", "groups"} - data["denoiser"].keys()
+            keys = ("latent_channels", "groups", "num_classes")
+            left = {key for key in keys if data["denoiser"].get(key) is None}
             plain |= {ASSUMED: sorted(left)} if left else {}
         return {key: value for key, value in plain.items() if key != "run"}
 

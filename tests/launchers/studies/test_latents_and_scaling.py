@@ -45,7 +45,8 @@ def test_each_row_differs_from_the_control_in_its_method(size):
 def test_a_denoiser_takes_the_channels_of_its_row_once_the_latents_exist(monkeypatch):
     asked = ask("latents.yaml")
     task = cells(asked)["Reconstruction at equal PSNR"].runs["denoiser"]
-    monkeypatch.setattr(latent_shape, "_shape", lambda latents: (46, 5))
+    found = {"latent_channels": 46, "groups": 5, "num_classes": 0}
+    monkeypatch.setattr(latent_shape, "_of_latents", lambda latents, keys: found)
     asked.check_unchanged(task)
     assert not {"latent_channels", "groups"} & array_task(asked, task).config["denoiser"].keys()
 

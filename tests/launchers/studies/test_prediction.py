@@ -82,6 +82,11 @@ def test_videos_are_prepared_first_and_larger_for_a_moving_camera():
     assert sides == ["64", "128"]
 
 
+def test_the_number_of_classes_can_be_left_to_the_latents():
+    latte = cells(ask("size=tiny", "denoiser.num_classes=null"))["Paper's objective"].runs["latte"]
+    assert "num_classes" not in latte.plain["denoiser"]
+
+
 def test_missing_videos_stop_a_run_but_not_a_dry_run(capsys):
     words = ["study", str(STUDY), "videos=nowhere", "size=tiny"]
     assert cli.main(words) == 2
