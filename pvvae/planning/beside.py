@@ -1,17 +1,11 @@
 """What a step takes beside arithmetic: what GPUs send each other, clips, checkpoints."""
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from pvvae.distributed.slots import turns
+from pvvae.planning.loader import PIXELS_A_SECOND as PIXELS_A_SECOND
+from pvvae.planning.stage import Stage
 from pvvae.planning.states import FP32, Sizes, weight_bytes
-
-if TYPE_CHECKING:
-    from pvvae.planning.stage import Stage
-
-PIXELS_A_SECOND = 40e6
-"""Pixels that one core decodes, crops and hands over in a second. Measured by `pvvae bench data` on
-H.264 of 256x256 (34 and 300 frames, one core of an AMD EPYC): 38 to 45 million."""
 
 
 @dataclass(frozen=True)
@@ -28,7 +22,7 @@ class Sent:
         return max(self.backward / rate - backward, 0.0) + self.after / rate
 
 
-def sent_bytes(stage: "Stage", *, zero: int, processes: int) -> Sent:
+def sent_bytes(stage: Stage, *, zero: int, processes: int) -> Sent:
     """What ZeRO sends (ZeRO paper, section 7), under our settings of DeepSpeed 0.19.8.
 
     Args:

@@ -10,8 +10,10 @@ from pvvae.data.clips import DataConfig
 from pvvae.data.schedule import Bucket
 from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError
-from pvvae.planning.beside import PIXELS_A_SECOND
 
+PIXELS_A_SECOND = 40e6
+"""Pixels that one core decodes, crops and hands over in a second. Measured by `pvvae bench data` on
+H.264 of 256x256 (34 and 300 frames, one core of an AMD EPYC): 38 to 45 million."""
 DECODED_A_SECOND = 53e6
 """Stored pixels of H.264 that a core decodes and converts in a second."""
 RESIZED_A_SECOND = 35e6
