@@ -163,7 +163,9 @@ def hours(seconds: float) -> str:
 def _submitted(runs: Path) -> list[dict[str, Any]]:
     """What pipelines whose folder is at or below ``runs`` have submitted to Slurm."""
     records = []
-    for path in find_below(runs, JOBS):
+    for path in find_below(runs, Path(JOBS).name):
+        if not path.match(JOBS):
+            continue
         try:
             records += read_jobs(path)
         except ConfigError as error:
