@@ -43,12 +43,13 @@ matrix: $(READY)
 	@OMP_NUM_THREADS=1 $(BIN)/pytest -m matrix -n $(WORKERS) --dist loadfile --timeout 1500
 
 # The long tests that CI runs: every shipped config, the wheel, the paper's pipelines, the quickstart,
-# ZeRO stages, process counts, gradient order, sequence parallelism and rollback.
+# ZeRO stages, process counts, gradient order, sequence parallelism, rollback, and a study with a planted effect.
 matrix-core: $(READY)
 	@OMP_NUM_THREADS=1 $(BIN)/pytest -m matrix -n $(WORKERS) --dist loadfile --timeout 1500 \
 		tests/stages/test_curves.py tests/stages/test_distillation.py tests/stages/test_lapped_recipe.py \
 		tests/stages/test_paper.py tests/stages/test_resume.py tests/pvvae/engine/test_engine.py tests/test_packages.py \
 		tests/stages/test_shipped_training.py tests/stages/test_rollback.py \
+		tests/launchers/studies/test_prediction.py::test_a_study_finds_a_planted_effect_and_none_between_identical_rows \
 		tests/pvvae/engine/test_gradient_order.py::test_processes_may_compute_in_another_order \
 		'tests/pvvae/engine/test_sequence_parallel.py::test_a_team_computes_what_one_transformer_does[2of2-causal]' \
 		'tests/pvvae/engine/test_sequence_parallel.py::test_a_team_computes_what_one_latte_does[2of2-latte-5]'
@@ -66,9 +67,10 @@ remote: .remote/.ready
 slurm: $(READY)
 	@$(BIN)/pytest -m slurm -rs
 
-# The Slurm test that CI runs. Where Slurm cannot be started, it fails instead of being skipped.
+# The Slurm tests that CI runs. Where Slurm cannot be started, they fail instead of being skipped.
 slurm-core: $(READY)
-	@$(BIN)/pytest -m slurm -rs --timeout 600 \
+	@$(BIN)/pytest -m slurm -rs --timeout 1200 \
+		tests/launchers/test_slurm_jobs.py::test_a_tiny_pipeline_takes_videos_to_a_page_although_a_job_is_killed \
 		tests/launchers/test_slurm_jobs.py::test_a_job_at_its_time_limit_saves_queues_itself_again_and_finishes
 	@[ "$$(id -u)" = 0 ] && command -v slurmctld >/dev/null || { echo "make $@: needs root and Slurm" >&2; exit 1; }
 
