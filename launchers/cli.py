@@ -29,9 +29,9 @@ COMMANDS = tuple(name for names in GROUPS.values() for name in names)
 
 START = """\
 three ways in:
-  your videos          pvvae pipeline configs/lapped/cpu/pipeline.yaml videos=DIR
-  the paper on Slurm   pvvae pipeline configs/cnn/pipeline.yaml --slurm
-  a comparison         pvvae study configs/studies/prediction.yaml videos=DIR
+  a rehearsal    pvvae pipeline configs/cnn/pipeline.yaml videos=DIR size=tiny
+  a cluster      pvvae pipeline configs/vit/pipeline.yaml videos=DIR size=base --slurm
+  a comparison   pvvae study configs/studies/prediction.yaml videos=DIR size=small
 """
 
 

@@ -105,7 +105,7 @@ def test_a_wrong_command_is_noticed() -> None:
 
 
 def test_the_three_ways_in_are_the_same_everywhere() -> None:
-    assert list(WAYS) == list(FEATURED)
+    assert list(WAYS) == list(FEATURED)[:3]
     for way, command in WAYS.items():
         assert f"configs/{FEATURED[way][0]}" in command.split()
         for page in ("README.md", "docs/tutorial.md", "notebook"):

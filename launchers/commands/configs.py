@@ -24,15 +24,15 @@ examples:
 """
 
 FEATURED = {
-    "your videos": (
+    "a rehearsal": ("cnn/pipeline.yaml",),
+    "a cluster": ("vit/pipeline.yaml", "own/wan2.2.yaml"),
+    "a comparison": ("studies/prediction.yaml", "studies/table4.yaml", "studies/scaling.yaml"),
+    "small models": (
         "lapped/cpu/pipeline.yaml",
         "lapped/gpu/pipeline.yaml",
         "lapped/cpu/cnn.yaml",
         "tube/continuation.yaml",
-        "own/wan2.2.yaml",
     ),
-    "the paper on Slurm": ("cnn/pipeline.yaml", "vit/pipeline.yaml"),
-    "a comparison": ("studies/prediction.yaml", "studies/scaling.yaml", "studies/table4.yaml"),
 }
 """What a terminal shows by default for each way in, beginning with the config in the help."""
 GIVEN_TO = {
