@@ -24,7 +24,7 @@ examples:
   pvvae sample --run runs/lapped/cpu/denoiser --num 8
   pvvae sample --run runs/cnn/latte --classes Biking,Surfing --guidance 2 --seed 1
   pvvae sample --run box:generator --first in.mp4 --frames 33
-  pvvae sample --run runs/text/latte --prompt "a red disc moves left" --guidance 4
+  pvvae sample --run runs/cnn/latte --prompt "a red disc moves left" --guidance 4
 
 Writes an mp4 for each sample, and a contact sheet of the first ones. --format chooses other
 formats, also for samples that exist already. Each sample depends only on the seed and its number,
