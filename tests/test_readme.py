@@ -197,7 +197,7 @@ def test_own_videos_end_in_a_page_with_generated_videos(world, monkeypatch, caps
     (block,) = [
         block
         for block in re.findall(r"```sh\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
-        if "videos=" in block
+        if "pvvae pipeline" in block
     ]
     first = block.splitlines()[0].split()
     (world / ".venv").symlink_to(sys.prefix)
