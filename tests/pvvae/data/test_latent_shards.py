@@ -134,9 +134,9 @@ def test_of_a_folder_with_damaged_shards_the_others_are_read(folder):
     latents = LatentDataset(folder)
     assert (len(latents), latents.shards, latents.missing()) == (7, 3, 1)
     assert all(torch.equal(latents[i][0], mean[i]) for i in (3, 4, 5))
-    for i, number in ((0, 0), (6, 2)):
+    for i, number, fault in ((0, 0, "damaged"), (6, 2, "is missing")):
         assert latents.path_of(i) == shard_path(folder, number)
-        with pytest.raises(ConfigError, match=rf"0000{number}\.safetensors: damaged"):
+        with pytest.raises(ConfigError, match=rf"0000{number}\.safetensors: {fault}"):
             latents[i]
     shard_path(folder, 0).write_bytes(shard_path(folder, 1).read_bytes())
     with pytest.raises(ConfigError, match=r"00000\.safetensors: its latents do not match index"):
