@@ -6,7 +6,8 @@ from pvvae.run.data_seen import DATA
 from pvvae.run.inputs import KEYS
 from stages import program
 
-NOT_INPUTS = {"run", "plugins", "accept_data", "real_features", "classes"}
+NOT_INPUTS = {"prompts", "negative_prompt"}
+NOT_INPUTS |= {"run", "plugins", "accept_data", "real_features", "classes"}
 
 
 def holds_text(hint):
