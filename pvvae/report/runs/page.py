@@ -65,7 +65,7 @@ def report_page(runs: Path) -> str:
         *videos,
         Section(key="summary", head="Summary", body=lead if has_video else ""),
         Section(
-            key="controls",
+            key="baselines",
             head="Beside the controls",
             lead="Held-out clips. Step 0 is the same network before its first update. The PCA of "
             "patches has the same latent shape and needs no training. Reconstructions are what a "

@@ -36,7 +36,7 @@ def test_the_page_has_every_section_and_both_backbones(page: str) -> None:
     assert found == [
         "samples",
         "summary",
-        "controls",
+        "baselines",
         "predictions",
         "reconstructions",
         "comparison",
