@@ -1,7 +1,7 @@
 """What a pipeline's ``pvvae data prepare`` has left to do, from a sample of its sources."""
 
 import argparse
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
@@ -17,6 +17,7 @@ from pvvae.data.packing.forecast import VIDEO_MARGIN, Forecast
 from pvvae.data.packing.headers import Header, read_headers
 from pvvae.data.packing.records import RECORDS, read_units
 from pvvae.data.packing.settings import PackSettings
+from pvvae.data.shards.captions import has_captions
 from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
 from pvvae.data.shards.samples import read_index
 from pvvae.errors import ConfigError
@@ -77,7 +78,8 @@ def _surveyed(arguments: argparse.Namespace, found: Preparation) -> Preparation:
     if not new:
         same = known == {source.name for source in sources}
         changed = max((s.path.stat().st_mtime for s in sources if s.path.exists()), default=0.0)
-        done = same and all(_is_whole(side, settings, since=changed) for side in sides)
+        captions = {source.name: source.caption for source in sources}
+        done = same and all(_is_whole(side, settings, captions, since=changed) for side in sides)
         return replace(found, done=done)
     sample = new[:: -(-len(new) // SAMPLE)]
     headers = read_headers(sample, settings, processes=0)
@@ -121,14 +123,20 @@ def _is_begun(side: Path) -> bool:
     return (side / PACKED_INDEX).is_file() or (side / UNFINISHED).is_dir()
 
 
-def _is_whole(side: Path, settings: PackSettings, *, since: float) -> bool:
-    """Whether a folder has all its shards, made with these settings and not before ``since``."""
+def _is_whole(
+    side: Path, settings: PackSettings, captions: Mapping[str, str], *, since: float
+) -> bool:
+    """Whether a folder has all its shards, made with these settings and not before ``since``,
+    and the captions that its sources have now."""
     with suppress(ConfigError):
         index = read_index(side / PACKED_INDEX)
         if index is not None and not (side / UNFINISHED).exists():
             if (side / PACKED_INDEX).stat().st_mtime < since:
                 return False
             ShardIndex.open(side)
+            records = (record for unit in read_units(side / RECORDS) for record in unit.sources)
+            if not has_captions(index, ((captions[r.name], len(r.used)) for r in records)):
+                return False
             stored, asked = index["settings"], asdict(settings)
             return not differences({name: stored.get(name, asked[name]) for name in asked}, asked)
     return False

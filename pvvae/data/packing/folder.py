@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from itertools import count, repeat
+from itertools import count
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -28,7 +28,7 @@ from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Member, Source
 from pvvae.data.packing.writing import AGAIN, UnitWork
 from pvvae.data.shards import tars
-from pvvae.data.shards.captions import captions_digest
+from pvvae.data.shards.captions import has_captions
 from pvvae.data.shards.foreign_index import FOREIGN_INDEX, changed_shards
 from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.shards.samples import Shard, check_no_other_index, lost_side_files, read_index
@@ -263,11 +263,7 @@ class FolderPacker:
     def _has_captions_of(self, index: Mapping[str, Any]) -> bool:
         """Whether the index has the captions that the sources have now."""
         used = [(self.sources[i].caption, n) for i, n in self._known.items() if i in self.sources]
-        stored = index.get("details", {}).get("captions")
-        if stored is None:
-            return not any(text and clips for text, clips in used)
-        texts = (text for caption, clips in used for text in repeat(caption, clips))
-        return bool(stored["sha256"] == captions_digest(texts))
+        return has_captions(index, used)
 
     def _find_finished(self, *, unmoved: bool = False) -> dict[Path, _Finished]:
         """Units that can be put in place, those that replace others first.

@@ -8,6 +8,7 @@ import hashlib
 from array import array
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from itertools import repeat
 from pathlib import Path
 from typing import Any
 
@@ -106,6 +107,13 @@ def captions_digest(texts: Iterable[str]) -> str:
     for piece in _encoded(texts):
         digest.update(piece)
     return digest.hexdigest()
+
+
+def has_captions(index: Mapping[str, Any], used: Iterable[tuple[str, int]]) -> bool:
+    """Whether a stored index has these captions, each for so many consecutive samples."""
+    texts = (text for caption, samples in used for text in repeat(caption, samples))
+    stored = index.get("details", {}).get("captions")
+    return not any(texts) if stored is None else bool(stored["sha256"] == captions_digest(texts))
 
 
 def _encoded(texts: Iterable[str]) -> Iterator[bytes]:

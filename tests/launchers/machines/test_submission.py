@@ -110,6 +110,10 @@ def test_a_finished_preparation_is_submitted_again_only_if_something_changed(fak
     assert job() == (False, 0)
     Path("videos/new.mp4").unlink()
     assert job() == (True, 0)
+    Path("videos/64_0.txt").write_text("a caption that was added later")
+    assert job() == (False, 0)
+    assert cli.main(shlex.split(prepare(own))[1:]) == 0
+    assert job() == (True, 0)
     next(Path("data/mine/train").glob("*.tar")).unlink()
     assert job() == (False, 0)
 
