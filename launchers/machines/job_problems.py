@@ -23,10 +23,12 @@ from launchers.machines.pipeline import Pipeline
 from pvvae.addresses import is_remote
 from pvvae.data.packing.forecast import in_units
 from pvvae.data.shards.index import ShardIndex
+from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.errors import ConfigError, one_line
 from pvvae.metrics import weight_catalog
 from pvvae.metrics.released_weights import load
 from pvvae.pretrained.box import HUB, located
+from pvvae.pretrained.text_encoder import fetch_encoder
 from pvvae.run.data_seen import LATENTS, data_named
 from pvvae.run.folder import checkpoint_folders
 from pvvae.run.inputs import inputs_named
@@ -52,12 +54,13 @@ class Problem:
 def problems_of(
     pipeline: Pipeline, jobs: Sequence[JobCost], place: Place, *, fetch: bool
 ) -> list[Problem]:
-    """All problems, each once; with ``fetch``, missing metric weights are downloaded."""
+    """All problems, each once; with ``fetch``, missing pretrained weights are downloaded."""
     left = [job for job in jobs if not job.done]
     found = [
         *map(Problem, pipeline.problems),
         *_inputs(pipeline, jobs),
         *_weights(left, fetch=fetch),
+        *_text_encoders(left, fetch=fetch),
         *_disk(left),
         *(problem for job in left for problem in _memory(job, place)),
     ]
@@ -165,6 +168,15 @@ def _weights(jobs: Sequence[JobCost], *, fetch: bool) -> Iterator[Problem]:
                 load(source)
             except ConfigError as error:
                 yield Problem(str(error))
+
+
+def _text_encoders(jobs: Sequence[JobCost], *, fetch: bool) -> Iterator[Problem]:
+    texts = (job.config.text for job in jobs if isinstance(job.config, DenoiserTrainingConfig))
+    for model in dict.fromkeys(text.model for text in texts if text is not None):
+        try:
+            fetch_encoder(model, download=fetch)
+        except ConfigError as error:
+            yield Problem(str(error))
 
 
 def _disk(jobs: Sequence[JobCost]) -> Iterator[Problem]:

@@ -28,6 +28,8 @@ SIZES = {
     "google/flan-t5-xxl": (4096, 4_762_310_656),
 }
 """Channels and parameters of the encoders that our configs name, so that plans need no download."""
+FILES = ["*.json", "*.model", "*.txt", "model*.safetensors"]
+"""What an encoder and its tokenizer need of a hub repository."""
 CACHED_VALUES = 2**26
 """Values of encoded captions that a CPU keeps. Ours: 256 MB."""
 CHARACTERS_PER_TOKEN = 100
@@ -60,6 +62,27 @@ def encoder_size(model: str) -> tuple[int, int]:
         config = library.AutoConfig.from_pretrained(model, **_source())
         network = _auto_class(library, config).from_config(config)
     return config.hidden_size, sum(parameter.numel() for parameter in network.parameters())
+
+
+def fetch_encoder(model: str, *, download: bool) -> None:
+    """Put an encoder of the hub into the cache without loading it, for nodes that are offline.
+
+    Without ``download`` nothing is fetched. A folder is left as it is.
+
+    Raises:
+        ConfigError: if it is not in the cache and cannot be downloaded.
+    """
+    with _loading(model):
+        if Path(model).is_dir() or not (download or is_offline()):
+            return
+        from huggingface_hub import snapshot_download
+
+        try:
+            copy = snapshot_download(model, allow_patterns=FILES, local_files_only=is_offline())
+        except Exception as error:  # a lost connection is of no standard type
+            raise OSError(str(error) or type(error).__name__) from None
+        if not any(Path(copy).glob("*.safetensors")):
+            raise OSError("there are no weights in safetensors")
 
 
 class TextEncoder:

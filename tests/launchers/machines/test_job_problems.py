@@ -73,6 +73,32 @@ def test_all_problems_are_listed_at_once_and_nothing_starts(config, started, mon
     assert not started and not Path("runs").exists()
 
 
+def test_the_text_encoder_is_fetched_before_anything_starts(monkeypatch, started, capsys):
+    asked = []
+
+    def download(name, *, allow_patterns, local_files_only):
+        asked.append((name, local_files_only))
+        if local_files_only:
+            raise OSError("not in the cache")
+        Path("model.safetensors").touch()
+        return "."
+
+    monkeypatch.setattr("huggingface_hub.snapshot_download", download)
+    keys = "run=runs/a text.model=google/flan-t5-small denoiser.num_classes=0"
+    pipeline = read_pipeline(Path(written(f"pvvae train {ROOT}/configs/cnn/latte.yaml {keys}")))
+    jobs = job_costs(pipeline, place := Place(device=None))
+
+    def about_text(*, fetch):
+        found = job_problems.problems_of(pipeline, jobs, place, fetch=fetch)
+        return [one.text for one in found if one.text.startswith("text.model")]
+
+    (offline,) = about_text(fetch=False)
+    assert "not in the cache" in offline and "unset PVVAE_OFFLINE" in offline
+    monkeypatch.delenv("PVVAE_OFFLINE")
+    assert not about_text(fetch=False) and not about_text(fetch=True)
+    assert asked == [("google/flan-t5-small", True), ("google/flan-t5-small", False)]
+
+
 def test_a_dry_run_goes_on_despite_missing_data_and_no_check_starts(config, started, told, capsys):
     path = written(f"pvvae train {config} run=runs/a data.train=gone")
     assert told("pipeline", path).startswith("gone: no such folder")
