@@ -35,11 +35,11 @@ stages:
     config: configs/shared/evaluate_continuation.yaml
     set: {latte: $latte, clips: $clips/held_out, num: 2048, judges: [], real_features: runs/studies/features}
 sizes:                           # what this study changes in a size of configs/sizes
-  tiny:                          # about five times its steps, since Latte needs about 60,000 clips to learn motion
+  tiny:                          # about three times its steps, since Latte needs tens of thousands of clips to learn motion
     clips: {num_held_out: 256}
-    vae: {steps: 2000, objective.gan_start: 1800, held_out.clips: 32, loop.evaluate_every: 500}
+    vae: {steps: 1200, objective.gan_start: 1080, held_out.clips: 32, loop.evaluate_every: 400}
     latents: {num: 4096}
-    latte: {steps: 4000, loop.evaluate_every: 500, early.num: 64, early.fvd_side: 64, early.sampler.steps: 10}
+    latte: {steps: 2400, loop.evaluate_every: 400, early.num: 64, early.fvd_side: 64, early.sampler.steps: 10}
     continued: {num: 256, fvd_side: 64, sampler.steps: 10}
 factors:
   latents:
