@@ -11,7 +11,7 @@ from tests.processes import ROOT
 
 RESULTS = ROOT / "docs" / "results"
 STUDIES = sorted(path.parent for path in RESULTS.glob("*/outcomes"))
-PAGE = (ROOT / "docs/results.md").read_text()
+PAGE = (ROOT / "docs/results.md").read_text() + (RESULTS / "README.md").read_text()
 PASSAGES = [
     passage
     for section in PAGE.split("\n## ")
