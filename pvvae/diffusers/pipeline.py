@@ -26,16 +26,16 @@ from pvvae.denoiser.beginnings import (
     fitted,
     whole_groups,
 )
-from pvvae.denoiser.classes import class_choices, continued_label
 from pvvae.denoiser.export import export_generator
 from pvvae.denoiser.generator import Sampleable, open_generator
 from pvvae.denoiser.prompts import Prompts
 from pvvae.denoiser.rollout import check_room, default_known, frames_of, window_shape
-from pvvae.denoiser.sampling import Done, Generation, Labels
+from pvvae.denoiser.sampling import Done, Generation
 from pvvae.denoiser.times import grid, shift_of
 from pvvae.diffusers.autoencoder_pv import AutoencoderPV
+from pvvae.diffusers.call_arguments import Batch, given_of, labels_of, seeds_of, texts_of
 from pvvae.diffusers.denoiser_pv import DenoiserPV
-from pvvae.diffusers.given_frames import Given, given_first, given_images, given_videos
+from pvvae.diffusers.given_frames import Given
 from pvvae.errors import ConfigError
 from pvvae.files import apply_umask
 from pvvae.pretrained.box import located
@@ -188,12 +188,12 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
         backbone = cast(Backbone, self.vae.backbone)
         if model.facts.text is not None and prompt is None:
             classes, prompt = (), classes
-        asked, texts, negatives = map(_texts, (classes, prompt, negative_prompt))
-        given = _given(first, image, video, group=backbone.stride.time, from_end=from_end)
+        asked, texts, negatives = map(texts_of, (classes, prompt, negative_prompt))
+        given = given_of(first, image, video, group=backbone.stride.time, from_end=from_end)
         lists = {"classes": len(asked), "first": len(given), "prompt": len(texts)}
         drawn = len(generator) if isinstance(generator, Sequence) else 0
         noises = {"generator": drawn, "latents": 0 if latents is None else len(latents)}
-        batch = _Batch.of(lists, noises, num=num_videos, repeats=num_videos_per_prompt)
+        batch = Batch.of(lists, noises, num=num_videos, repeats=num_videos_per_prompt)
 
         stated = {
             "steps": num_inference_steps,
@@ -228,7 +228,7 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
             for count in sorted(begun.group_counts(batch.num) if begun else [known]):
                 model.say_if_unlearned(count, backbone)
 
-        seeds = _seeds(seed, generator)
+        seeds = seeds_of(seed, generator)
         is_folder = isinstance(first, str | Path) and len(given) > 1  # its files have their classes
         each = None if is_folder else batch.items(asked)
         self._interrupt, self._guidance_scale = False, sampler.guidance
@@ -240,7 +240,7 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
             scale=model.scale,
             shape=shape,
             sampler=sampler,
-            labels=_labels(model, asked, begun, seeds, each=each, num=batch.num),
+            labels=labels_of(model, asked, begun, seeds, each=each, num=batch.num),
             seed=seeds[0],
             device=self._execution_device,
             history_groups=model.facts.history_groups,
@@ -260,7 +260,7 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
         return output if return_dict else output.to_tuple()
 
     def _prompts(
-        self, model: Sampleable, texts: Sequence[str], negatives: Sequence[str], batch: "_Batch"
+        self, model: Sampleable, texts: Sequence[str], negatives: Sequence[str], batch: "Batch"
     ) -> Prompts | None:
         if not (texts or negatives):
             return None
@@ -293,7 +293,7 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
         given: Sequence[Given],
         model: Sampleable,
         shape: Sequence[int],
-        batch: "_Batch",
+        batch: "Batch",
         *,
         known: int,
         from_end: bool,
@@ -348,108 +348,6 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
             z.new_tensor(v).view(-1, 1, 1, 1) for v in (config.latents_mean, config.latents_std)
         )
         return (z - mean) / std
-
-
-@dataclass(frozen=True)
-class _Batch:
-    """How many videos a call makes, and which item of its lists each one takes."""
-
-    num: int
-    repeats: int
-
-    @classmethod
-    def of(
-        cls, lists: dict[str, int], noises: dict[str, int], *, num: int | None, repeats: int
-    ) -> "_Batch":
-        """From the lengths of the arguments that have an item for each prompt, or for each video.
-
-        Raises:
-            ConfigError: if they do not fit together.
-        """
-        for key, value in (("num_videos", num), ("num_videos_per_prompt", repeats)):
-            if value is not None and value < 1:
-                raise ConfigError(f"{key}: must be at least 1, got {value}")
-        if min(lists["prompt"], lists["first"]) > 1 and lists["prompt"] != lists["first"]:
-            raise ConfigError(
-                f"prompt: has {lists['prompt']} items for {lists['first']} images or videos; give "
-                "one, or one for each"
-            )
-        if num is not None and num < lists["prompt"] * repeats and lists["prompt"] > 1:
-            raise ConfigError(f"num_videos: {num} are too few for all prompts; leave it out")
-        if num is None:
-            # Several classes beside beginnings may also be those that the beginnings have.
-            longest = lists["first"] if lists["first"] > 1 else max(lists.values())
-            num = longest * repeats if longest > 1 else max(*noises.values(), repeats)
-        for key, length in noises.items():
-            if length and length != num:
-                raise ConfigError(f"{key}: has {length} items for {num} videos; give one for each")
-        return cls(num, repeats)
-
-    def items(self, values: Sequence[str]) -> list[str] | None:
-        """The value of each video, if there is exactly one for each prompt."""
-        if len(values) * self.repeats != self.num:
-            return None
-        return [value for value in values for _ in range(self.repeats)]
-
-
-def _texts(value: str | Sequence[str] | None) -> tuple[str, ...]:
-    texts = (value,) if isinstance(value, str) else tuple(() if value is None else value)
-    if wrong := [text for text in texts if not isinstance(text, str)]:
-        raise ConfigError(f"classes and prompts must be strings, got {type(wrong[0]).__name__}")
-    return texts
-
-
-def _given(first: Any, image: Any, video: Any, *, group: int, from_end: bool) -> list[Given]:
-    """The beginnings of a call; none if it starts from noise."""
-    stated = [value for value in (first, image, video) if value is not None]
-    if len(stated) > 1:
-        raise ConfigError("first, image and video: each names what to continue; give only one")
-    if first is not None:
-        found = given_first(first, group=group, from_end=from_end)
-    elif image is not None:
-        found = given_images(image)
-    else:
-        found = [] if video is None else given_videos(video)
-    if stated and not found:
-        raise ConfigError("first: the list is empty; give at least one image or video")
-    return found
-
-
-def _seeds(
-    seed: int | None, generator: torch.Generator | Sequence[torch.Generator] | None
-) -> list[int]:
-    """One seed for all videos, or one for each."""
-    if seed is not None and generator is not None:
-        raise ConfigError("seed and generator: both choose the noise; give only one")
-    if seed is not None:
-        return [seed]
-    sources = list(generator) if isinstance(generator, Sequence) else [generator]
-    return [
-        int(torch.randint(2**31, (), generator=one, device="cpu" if one is None else one.device))
-        for one in sources or [None]
-    ]
-
-
-def _labels(
-    model: Sampleable,
-    asked: Sequence[str],
-    begun: Beginnings | None,
-    seeds: Sequence[int],
-    *,
-    each: Sequence[str] | None,
-    num: int,
-) -> Labels:
-    clips = () if asked else model.facts.class_clips
-    labels = Labels(seed=seeds[0], choices=class_choices(model, asked), clips=clips)
-    if each is not None:
-        return replace(labels, given=[model.classes.index(name) for name in each])
-    if begun is not None:
-        own = [(begun.class_of(i), begun.name(i)) for i in range(num)]
-        found = [continued_label(model, name, asked=asked, where=at) for name, at in own]
-        return replace(labels, given=found)
-    if len(seeds) > 1:
-        return replace(labels, given=[replace(labels, seed=seed).of(0) for seed in seeds])
-    return labels
 
 
 @dataclass(frozen=True, kw_only=True)
