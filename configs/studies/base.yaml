@@ -25,7 +25,7 @@ stages:
     set: {samples: $samples, controls: true, real_features: runs/studies/features}
   rebuilt:
     config: configs/cnn/evaluate_reconstruction.yaml
-    set: {vae: $decoder, predictor: $vae, real_features: runs/studies/features}
+    set: {vae: $decoder, predictor: $vae, controls: true, real_features: runs/studies/features}
 data: vae
 costs:
   parameters: {stage: rebuilt, value: parameters}

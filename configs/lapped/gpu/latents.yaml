@@ -2,8 +2,8 @@
 stage: extract_latents
 run: runs/lapped/gpu_pipeline/latents
 vae: runs/lapped/gpu_pipeline/vae
-train: data/mine/train
-held_out: data/mine/held_out
+train: data/mine_512/train
+held_out: data/mine_512/held_out
 frames: 17
 height: 256
 width: 256

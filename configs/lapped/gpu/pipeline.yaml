@@ -3,8 +3,8 @@
 folder: runs/lapped/gpu_pipeline
 result: report/lapped_gpu/index.html
 variables: {videos: null}
-commands:
-  - pvvae data prepare {videos} data/mine --short-side 256 --store video
+commands:                      # crops are never enlarged, so those of 256 pixels can only pan and zoom in larger frames
+  - pvvae data prepare {videos} data/mine_512 --short-side 512 --no-enlarge --store video
   - pvvae train configs/lapped/gpu/vae.yaml
   - pvvae train configs/lapped/gpu/latents.yaml
   - pvvae train configs/tube/gpu.yaml

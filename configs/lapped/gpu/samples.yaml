@@ -3,4 +3,4 @@ extends: ../cpu/samples.yaml
 run: runs/lapped/gpu_pipeline/samples
 latte: runs/lapped/gpu_pipeline/denoiser
 sampler: {steps: 30}
-nearest: data/mine/train
+nearest: data/mine_512/train

@@ -34,7 +34,7 @@ stages:
     set: {samples: $samples, real: $scenes, controls: true, real_features: runs/studies/tiny/features}
   rebuilt:
     config: configs/studies/tiny/stages/evaluate_reconstruction.yaml
-    set: {vae: $decoder, predictor: $vae, clips: $unseen, real_features: runs/studies/tiny/features}
+    set: {vae: $decoder, predictor: $vae, clips: $unseen, controls: true, real_features: runs/studies/tiny/features}
 data: vae
 costs:
   parameters: {stage: rebuilt, value: parameters}

@@ -19,6 +19,7 @@ from pvvae.report.study.scaling_plots import scaling_plots
 from pvvae.report.study.tables import changes_grid, means_grid, runs_grid
 from pvvae.study.answers.analysis import Analysis, analyse
 from pvvae.study.answers.controls import control_warnings
+from pvvae.study.answers.relations import is_seen
 from pvvae.study.answers.weak_rows import weak_row_warnings
 from pvvae.study.outcomes import Outcome, arm_name
 from pvvae.study.spec.study import Study
@@ -76,7 +77,10 @@ def remarks(analysis: Analysis) -> list[str]:
             "bootstrap, in study.json, is narrower and covers less than it says."
         )
     judged = [claim for claim in analysis.claims if claim.verdict != "open"]
-    if any(claim.verdict == "no effect" for claim in judged):
+    relation = None if analysis.doubts or not analysis.related else analysis.related.found
+    if any(claim.verdict == "no effect" for claim in judged) or (
+        relation and not is_seen(relation)
+    ):
         found.append(
             f"The effect that could have been found is the smallest that {POWER:.0%} of such "
             "studies would show, given the spread over seeds."

@@ -58,8 +58,15 @@ def _sentence(found: Relation, x: str, y: str) -> str:
         said = f"no relation of {y} to {x} is seen"
     return (
         f"{said}, over {found.runs} runs: correlation {_words(found.pearson)}, of ranks "
-        f"{_words(found.spearman)}"
+        f"{_words(found.spearman)}{'' if is_seen(found) else _reach(found)}"
     )
+
+
+def _reach(found: Relation) -> str:
+    """What a null result rules out."""
+    if found.detectable is None or found.detectable >= 0.995:
+        return "; these runs could not have found any short of a perfect one"
+    return f"; one of {found.detectable:.2f} could have been found"
 
 
 def _words(one: Estimate) -> str:

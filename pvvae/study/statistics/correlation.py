@@ -6,8 +6,10 @@ from dataclasses import dataclass
 
 import numpy as np
 from numpy.typing import NDArray
+from scipy.special import nctdtrinc, ndtri, stdtrit
 from scipy.stats import pearsonr, rankdata
 
+from pvvae.study.statistics.effects import POWER
 from pvvae.study.statistics.jackknife import jackknife_reach, leave_one_out
 
 Floats = NDArray[np.float64]
@@ -35,6 +37,8 @@ class Relation:
     spearman: Estimate
     chance: float
     """How often unrelated normal measures of as many runs correlate as strongly (Student's t)."""
+    detectable: float | None
+    """The weakest true correlation that these runs would show with probability ``POWER``."""
     slope: float
     intercept: float
     band: tuple[Floats, Floats]
@@ -69,9 +73,11 @@ def relation(
         lines = intercepts[:, None] + slopes[:, None] * places
     reach = np.nan_to_num(jackknife_reach(lines))
     low, high = lines[0] - reach, lines[0] + reach
+    pearson = correlation(parts, counts)
     return Relation(
         runs=len(parts),
-        pearson=correlation(parts, counts),
+        pearson=pearson,
+        detectable=_detectable(pearson, runs=len(parts), units=len(counts) - 1),
         spearman=correlation(ranked(parts), counts),
         chance=float(pearsonr(across, up).pvalue),
         slope=float(slopes[0]),
@@ -79,6 +85,17 @@ def relation(
         band=(low, high),
         places=places,
     )
+
+
+def _detectable(found: Estimate, *, runs: int, units: int) -> float | None:
+    """On Fisher's z, the larger of what the interval over units and the test of chance need."""
+    if found.interval is None or runs <= FEWEST:
+        return None
+    low, high = np.arctanh(np.clip(found.interval, -1 + 1e-12, 1 - 1e-12))
+    quantile = stdtrit(units - 1, (1 + LEVEL) / 2)
+    over_units = (high - low) / 2 / quantile * nctdtrinc(units - 1, 1 - POWER, quantile)
+    over_runs = (ndtri((1 + LEVEL) / 2) + ndtri(POWER)) / math.sqrt(runs - 3)
+    return math.tanh(max(over_units, over_runs))
 
 
 def _lines(x: Floats, y: Floats, counts: Floats) -> tuple[Floats, Floats]:

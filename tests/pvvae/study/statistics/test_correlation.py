@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 from scipy import stats
 
+from pvvae.study.answers.relations import is_seen
 from pvvae.study.statistics.correlation import relation
 
 
@@ -54,3 +55,14 @@ def test_too_few_runs_or_a_constant_have_none():
     assert relation([1.0, 2.0], [1.0, 2.0]) is None
     assert relation([1.0, 1.0, 1.0], [1.0, 2.0, 3.0]) is None
     assert relation([1.0, 2.0, 3.0], [1.0, 1.0, 1.0]) is None
+
+
+def test_the_correlation_that_a_null_result_names_is_found_four_times_in_five():
+    rng, units = np.random.default_rng(0), np.arange(60) % 6
+
+    def drawn(true):
+        x, noise = rng.normal(size=(2, 60))
+        return relation(x, true * x + np.sqrt(1 - true**2) * noise, units=units)
+
+    named = float(np.median([drawn(0.0).detectable for _ in range(100)]))
+    assert 0.7 < np.mean([is_seen(drawn(named)) for _ in range(300)]) < 0.9
