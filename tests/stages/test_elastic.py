@@ -51,3 +51,30 @@ def test_the_curve_goes_on(name, runs):
     for value in ("psnr", "prediction_mse"):
         found, expected = (curve(runs / run, value, kind="held_out") for run in (name, "whole"))
         assert found == pytest.approx(expected, rel=1e-4)
+
+
+SECOND_HALF = {
+    "sharded": "engine.zero_stage=3",
+    "offloaded": "engine.zero_stage=2 engine.offload=optimizer",
+    "recomputed": "engine.zero_stage=2 engine.activation_checkpointing=all",
+}
+
+
+def test_two_processes_finish_what_one_began_also_with_offloading_or_recomputation(
+    shards, tmp_path, group
+):
+    """The short case, which CI runs."""
+    run_stage("image_pretrain", shards, tmp_path)
+    run_stage("predictive", shards, tmp_path, f"run={tmp_path}/whole", *COMMON)
+    worker = ["-m", "tests.stages.worker", str(shards), str(tmp_path)]
+    for processes, ways in ((1, dict.fromkeys(SECOND_HALF, "until=5")), (2, SECOND_HALF)):
+        jobs = [" ".join([name, "predictive", keys, *COMMON]) for name, keys in ways.items()]
+        run_group([*worker, *jobs], processes=processes)
+        assert all(
+            (tmp_path / name / "finished.json").exists() == (processes == 2) for name in ways
+        )
+    for name in SECOND_HALF:
+        for loss in NAMES:
+            expected = curve(tmp_path / "whole", loss)
+            assert len(expected) >= 2
+            assert curve(tmp_path / name, loss) == pytest.approx(expected, rel=1e-4)
