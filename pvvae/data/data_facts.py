@@ -4,6 +4,7 @@ A longer run over few clips and a shorter one over many draw the same number of 
 facts tell them apart.
 """
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -46,12 +47,16 @@ def record_data(
     *,
     unique: int,
     videos: int | None = None,
+    tokens: Sequence[int] = (),
 ) -> None:
     """Write :func:`data_facts`; for one process to call.
 
     ``videos`` counts the source videos of a subset. ``at_limit`` tells whether a run with early
-    stopping reached its last step before its patience ran out.
+    stopping reached its last step before its patience ran out. ``tokens`` has the latent cells of a
+    clip of each bucket; their sum over all drawn clips is recorded.
     """
     known = {k: v for k, v in (("videos", videos), ("at_limit", at_limit)) if v is not None}
     facts = data_facts(schedule, unique=unique, steps=steps)
+    if tokens:
+        facts["tokens"] = schedule.tokens_in(facts["steps"], tokens)
     write_json(run / FILE, facts | known | formats.stamp())

@@ -180,6 +180,11 @@ class Schedule:
         """Samples of the first ``steps`` steps."""
         return int(self._before[steps])
 
+    def tokens_in(self, steps: int, tokens: Sequence[int]) -> int:
+        """Tokens of the first ``steps`` steps, if a clip of bucket i has ``tokens[i]``."""
+        slots = np.bincount(self._choices[:steps].ravel(), minlength=len(self.buckets)).tolist()
+        return sum(n * b.batch * t for n, b, t in zip(slots, self.buckets, tokens, strict=True))
+
     def share(self, draw: SlotDraw, step: int, *, over: MeanOver) -> float:
         """Part that a slot of ``step``, or a part of one, has in the mean of the step's losses."""
 

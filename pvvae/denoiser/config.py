@@ -26,6 +26,7 @@ from pvvae.errors import ConfigError
 from pvvae.pretrained.denoisers import check_denoiser_start, start_denoiser
 from pvvae.pretrained.text_encoder import TextConfig, encoder_size
 from pvvae.run.run import RunConfig
+from pvvae.training.branch import branch_point
 from pvvae.training.loop import LoopConfig
 from pvvae.training.monitoring.monitor import MonitorConfig
 
@@ -40,6 +41,9 @@ class DenoiserTrainingConfig(RunConfig):
     """Run, export or ``box:NAME`` of a denoiser to take the initial weights from; null trains from
     scratch. Classes are matched by name, and a new one starts from the null label's embedding.
     Fitted maps that are not trained, such as those of the tube's warp, are fitted again."""
+    branch: str | None = None
+    """Run folder to continue from, with its optimizer state; this config may differ from its config
+    in ``steps`` and the schedule. The result is that of one uninterrupted run."""
     latents: str | OnlineConfig
     """Run folder of extract_latents; or clips and a VAE, to encode them during training."""
     subset: str | None = None
@@ -56,6 +60,9 @@ class DenoiserTrainingConfig(RunConfig):
     classifier-free guidance."""
     validation_clips: Count
     """Number of held-out latents for the validation loss."""
+    validation: str | None = None
+    """Folder from ``pvvae data subset`` of the held-out videos. Only its clips then give the
+    validation metrics; the others are logged as ``test_...``, and take part in no choice."""
     times: Literal["uniform", "logit_normal"] = "uniform"
     """Distribution of training times: uniform as in rectified flow, or logit_normal (SD3), which
     favours the middle of the path."""
@@ -106,7 +113,12 @@ class DenoiserTrainingConfig(RunConfig):
     def longest_step(self) -> float | None:
         return self.watch.hang_seconds
 
+    def rates(self, step: int) -> tuple[float, ...]:
+        """The learning rate at ``step``, of the one network."""
+        return (self.optimizer.rate(step, self.steps),)
+
     def check(self, processes: int) -> None:
+        branch_point(self)
         self.check_settings(processes)
         self.check_text()
         if isinstance(self.latents, str):

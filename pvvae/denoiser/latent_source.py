@@ -137,6 +137,14 @@ class LatentSource(ABC):
     def held_out_mean(self, index: int) -> Tensor:
         """Posterior mean (c, t, h, w) of a validation clip, in float32."""
 
+    def held_out_ids(self) -> list[int]:
+        """The ``clip_id`` of each validation clip.
+
+        Raises:
+            ConfigError: if they are not known.
+        """
+        raise ConfigError("validation: these latents do not name their clips; set it to null")
+
     @abstractmethod
     def preview(self, count: int) -> Tensor:
         """Posterior means (N, c, t, h, w) on the CPU of up to ``count`` training clips."""
@@ -289,6 +297,11 @@ class CachedLatents(LatentSource):
     def held_out_mean(self, index: int) -> Tensor:
         assert self._held_out is not None
         return self._held_out[index].float()
+
+    def held_out_ids(self) -> list[int]:
+        assert self._held_out is not None
+        ids = LatentDataset(self._run / "held_out").clip_ids()
+        return [int(ids[number]) for number in self._held_out.numbers]
 
     def preview(self, count: int) -> Tensor:
         return self._spread(self._chosen, count)

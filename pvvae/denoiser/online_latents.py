@@ -22,6 +22,7 @@ from pvvae.data.clip_shape import ClipShape
 from pvvae.data.clips import DataConfig, HeldOutClips, TrainingClips, to_pixels
 from pvvae.data.held_out import say_left_out
 from pvvae.data.latent_scale import LatentScale, encoder_digest
+from pvvae.data.latent_shards import clip_id
 from pvvae.data.loading.ahead import read_ahead
 from pvvae.data.schedule import Bucket
 from pvvae.data.validation_clips import ValidationClips, frames_of
@@ -148,7 +149,7 @@ class OnlineLatents(LatentSource):
         self.shape = config.latent_shape(vae.backbone)
         self._clips = TrainingClips(config.data(demand), steps=demand.steps, seed=demand.seed)
         self._held_out: ValidationClips[Frames] | None = None
-        captions = []
+        samples = []
         if config.held_out is not None:
             held_out = config.clips_of(config.held_out)
             self._held_out = ValidationClips(
@@ -156,13 +157,14 @@ class OnlineLatents(LatentSource):
                 count=min(demand.validated, len(held_out)),
                 team=demand.team,
             )
-            captions = [held_out.sample(number).caption for number in self._held_out.numbers]
+            samples = [held_out.sample(number) for number in self._held_out.numbers]
+        self._ids = [clip_id(sample.key, sample.source) for sample in samples]
         if demand.text:
             index = self._clips.index
             index.require_captions()
             self.captions = SourceCaptions(
                 train=[index.caption(i) for i in spread(range(len(index)), EXAMINED)],
-                held_out=captions,
+                held_out=[sample.caption for sample in samples],
                 digest=index.captions_digest,
                 mirrored=config.flip > 0,
             )
@@ -207,6 +209,9 @@ class OnlineLatents(LatentSource):
                     batch.x,
                     batch.captions,
                 )
+
+    def held_out_ids(self) -> list[int]:
+        return self._ids
 
     def held_out_mean(self, index: int) -> Tensor:
         assert self._held_out is not None

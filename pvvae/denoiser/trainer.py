@@ -1,5 +1,6 @@
 """The training step of the denoiser: rectified flow on normalised latents (section 4.1)."""
 
+import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
@@ -13,6 +14,7 @@ from arch.layers.transfer import to_device
 from pvvae import distributed, seeding
 from pvvae.data.data_facts import record_data
 from pvvae.data.idle_teams import say_idle
+from pvvae.data.validation_split import TEST, ValidationSplit
 from pvvae.denoiser.config import DenoiserTrainingConfig, build_denoiser, open_latents
 from pvvae.denoiser.data_fit import DenoiserFit
 from pvvae.denoiser.given_latents import leaking_backbone, with_encoded_prefixes
@@ -31,6 +33,7 @@ from pvvae.pretrained.text_encoder import TextEncoder
 from pvvae.run import checkpoints
 from pvvae.run.folder import read_metrics
 from pvvae.run.run import Run
+from pvvae.training.branch import start_branch
 from pvvae.training.loop import run_loop, write_snapshot
 from pvvae.training.monitoring.flops import CountFlops, SlotWork, Work, peak_flops, say_attention
 from pvvae.training.monitoring.throughput import Wait
@@ -53,12 +56,18 @@ def train_denoiser(config: DenoiserTrainingConfig, *, stage: str, count: CountFl
     run = Run(config, stage=stage)
     if not run.finished:
         config.check_text()
+        start_branch(config, stage=stage)
         trainer = DenoiserTrainer(config, count=count, folder=run.folder)
         latents = trainer.latents
         captions = "" if latents.captions is None else latents.captions.digest
         distributed.from_main(lambda: check_same_captions(run.folder, captions))
         record = partial(
-            record_data, run.folder, latents.schedule, unique=latents.unique, videos=latents.videos
+            record_data,
+            run.folder,
+            latents.schedule,
+            unique=latents.unique,
+            videos=latents.videos,
+            tokens=[math.prod(latents.scale.shape[1:])],
         )
         if distributed.is_main():
             record()
@@ -71,6 +80,7 @@ def train_denoiser(config: DenoiserTrainingConfig, *, stage: str, count: CountFl
             watch=config.watch,
             ended=record,
             warmup=config.optimizer.warmup,
+            cooldown_start=config.optimizer.cooldown_start(config.steps),
         )
     if config.early.target is not None and distributed.is_main():
         print(steps_to_fvd(read_metrics(run.folder, "held_out"), config.early.target), flush=True)
@@ -88,6 +98,9 @@ class DenoiserTrainer:
         say_idle(self.latents.schedule, team=config.sequence_parallel)
         self.slots = process_slots(config.slots, team=config.sequence_parallel)
         self.teams = teams_of(config.sequence_parallel)[1]
+        self._split = None
+        if config.validation is not None and self.latents.held_out:
+            self._split = ValidationSplit(config.validation, self.latents.held_out_ids())
         self._text_encoder = None
         if config.text is not None and self.latents.captions is not None:
             check_captions(self.latents.captions)
@@ -275,8 +288,10 @@ class DenoiserTrainer:
             )
 
         right, others = losses(own), shuffled(own)
-        flow = sum(right) / count
+        flow = sum(right) / count if self._split is None else self._split.mean(right, test=False)
         values = {"flow": flow, "score": -flow}
+        if self._split is not None:
+            values[f"{TEST}flow"] = self._split.mean(right, test=True)
         if any(others):
             wrong = losses([other or "" for other in others])
             values |= text_gain([wrong[i] - right[i] for i in range(count) if others[i]])

@@ -11,7 +11,7 @@ from pvvae.engine.activation_checkpointing import Recomputed
 
 @dataclass(frozen=True, kw_only=True)
 class OptimizerConfig:
-    """AdamW: linear warm-up, then constant or cosine decay."""
+    """AdamW: linear warm-up, then a cosine decay or a constant rate, with or without a cooldown."""
 
     lr: Share = 5e-5
     """Base learning rate (section 4.1)."""
@@ -23,21 +23,32 @@ class OptimizerConfig:
     """Decoupled weight decay of AdamW. The paper gives none, and Latte's public code uses 0."""
     warmup: Step = 1_000
     """Steps of linear warm-up. The paper gives no length, so this is SSVAE's."""
-    schedule: Literal["cosine", "constant"] = "cosine"
-    """Learning rate schedule after the warm-up."""
+    schedule: Literal["cosine", "constant", "cooldown"] = "cosine"
+    """Learning rate schedule after the warm-up. ``cooldown`` is constant, and then falls linearly
+    to zero."""
     final_ratio: Share = 0.1
     """Final learning rate of the cosine schedule, as a fraction of ``lr``: "decayed by a factor of
     10" (section 4.1)."""
+    cooldown: Annotated[float, Range(0.0, 1.0, above=True)] = 0.2
+    """Share of the steps in which the schedule ``cooldown`` falls. A fifth matches a cosine decay
+    in arXiv 2405.18392."""
 
     def __post_init__(self) -> None:
         check_ranges(self)
 
+    def cooldown_start(self, steps: int) -> int | None:
+        """The first step of the cooldown in a run of ``steps``; None under other schedules."""
+        if self.schedule != "cooldown":
+            return None
+        return steps - max(1, round(self.cooldown * steps))
+
     def rate(self, step: int, steps: int) -> float:
         """Learning rate of ``step`` (from 0) out of ``steps``."""
-        if step < self.warmup:
-            return self.lr * (step + 1) / self.warmup
-        if self.schedule == "constant":
-            return self.lr
+        rate = self.lr * (step + 1) / self.warmup if step < self.warmup else self.lr
+        if (start := self.cooldown_start(steps)) is not None and step >= start:
+            return rate * (steps - step) / (steps - start + 1)
+        if step < self.warmup or self.schedule != "cosine":
+            return rate
         part = (step - self.warmup) / max(1, steps - self.warmup)
         return self.lr * (
             self.final_ratio + (1 - self.final_ratio) * 0.5 * (1 + math.cos(math.pi * part))

@@ -165,6 +165,7 @@ def _without_past(config: VAETrainingConfig, folder: Path, processes: int) -> VA
     changed = {
         "run": str(folder / "run"),
         "init": None,
+        "branch": None,
         "teacher": teacher.untrained() if isinstance(teacher, PeerConfig) else teacher,
         "tracking": TrackingConfig(),
         "data": dataclasses.replace(data, train=str(clips), held_out=None, workers=0),
@@ -185,7 +186,14 @@ def _on_made_up_latents(config: DenoiserTrainingConfig, folder: Path) -> Denoise
     engine = dataclasses.replace(config.engine, compile=False)
     nothing = SampleFVDConfig()  # samples would be of made-up weights
     return dataclasses.replace(
-        config, init=None, latents=str(latents), engine=engine, early=nothing, text=None
+        config,
+        init=None,
+        branch=None,
+        validation=None,
+        latents=str(latents),
+        engine=engine,
+        early=nothing,
+        text=None,
     )
 
 

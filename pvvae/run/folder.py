@@ -31,6 +31,8 @@ BEGUN = (
 """What a run may write before its first result."""
 QUARANTINE = "quarantine.jsonl"
 """In the run folder: clips that could not be used, and which took their places."""
+BEST = '"kind": "best"'
+"""Marks the line of metrics.jsonl with which early stopping ends a run."""
 STAGE = re.compile(rb"^stage:", re.MULTILINE)
 
 
@@ -138,6 +140,13 @@ def step_of(line: str) -> int | None:
         return int(json.loads(line)["step"])
     except (ValueError, TypeError, LookupError, RecursionError, OverflowError):
         return None  # the last line of a killed run
+
+
+def lines_until(path: Path, step: int) -> str:
+    """The text of a run's log up to ``step``, without the line ``best``, which ends a run."""
+    lines = path.read_text().splitlines(keepends=True)
+    kept = [line for line in lines if (at := step_of(line)) is not None and at <= step]
+    return "".join(line for line in kept if BEST not in line)
 
 
 def is_begun(folder: Path) -> bool:

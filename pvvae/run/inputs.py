@@ -36,7 +36,17 @@ WEIGHTS = (
     "c3d_mean",
     "judges",
 )
-KEYS = (*WEIGHTS, "clips", "real", "first", "manifest", "samples", "nearest", "subset")
+KEYS = (
+    *WEIGHTS,
+    "clips",
+    "real",
+    "first",
+    "manifest",
+    "samples",
+    "nearest",
+    "subset",
+    "validation",
+)
 """Keys that name an input, at any depth of a config; so do those of ``data_seen.DATA``."""
 MADE = (LATENTS, "samples")
 """Inputs that are another run's results, and so can be out of date themselves."""

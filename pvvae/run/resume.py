@@ -49,11 +49,23 @@ FREE_GOING_ON = (
     "loop.checkpoint_every",
     "loop.checkpoint_minutes",
     "loop.keep_last",
+    "loop.keep_steps",
+    "branch",
 )
 """Paths of keys that decide what a run writes and when, not what it learns: it may go on with
 others, but they are part of what a run of a study is found again by."""
 MICRO_BATCHES = ("slots", "data.slots", "data.buckets")
 """Paths of keys that cut a step into micro-batches. They may change if the step keeps its size."""
+LENGTH = (
+    "steps",
+    *(
+        f"{optimizer}.{key}"
+        for optimizer in ("optimizer", "discriminator_optimizer")
+        for key in ("schedule", "cooldown", "final_ratio")
+    ),
+    "loop.patience",
+)
+"""Paths of keys that decide when and how a run ends. A branch may differ from its trunk in them."""
 PASSING = ("init", "early.vae", "early.real")
 """Inputs that do not affect the remaining steps of a training run."""
 
@@ -73,11 +85,7 @@ def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None
     if not is_begun(folder):
         check_latents_current(plain)
         return
-    then = read_config(folder)
-    now = restricted(plain, then) if config is None else plain
-    found = codec.differences(bound(with_defaults(then, config)), bound(now))
-    other = [line for line in found if not _may_change(line.partition(": ")[0], folder, plain)]
-    if other:
+    if other := _forbidden_changes(folder, plain, config):
         if other[0].startswith("batch: ") and "slots" in plain:
             other[0] += " (batch counts a whole step; to need less memory, raise only slots)"
         has_weights = "init" in plain and checkpoint_folders(folder / "checkpoints")
@@ -89,6 +97,29 @@ def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None
             f"pvvae train {folder / 'config.yaml'} run={folder}"
         )
     check_inputs(folder, plain, done=is_finished(folder) and not is_longer(folder, plain))
+
+
+def check_same_as_trunk(trunk: Path, plain: Mapping[str, Any], config: Any) -> None:
+    """Refuse a branch that could not resume its trunk, apart from the keys in ``LENGTH``.
+
+    Raises:
+        ConfigError: naming the first key that differs, or the inputs that have changed.
+    """
+    for line in _forbidden_changes(trunk, plain, config):
+        if line.partition(": ")[0] not in LENGTH:
+            raise ConfigError(
+                f"{trunk} was made with another config: {line}; a branch changes only steps and "
+                f"the schedule. To take only the weights, set init={trunk}"
+            )
+    other_data(trunk, plain)
+    check_inputs(trunk, plain, done=False)
+
+
+def _forbidden_changes(folder: Path, plain: Mapping[str, Any], config: Any) -> list[str]:
+    then = read_config(folder)
+    now = restricted(plain, then) if config is None else plain
+    found = codec.differences(bound(with_defaults(then, config)), bound(now))
+    return [line for line in found if not _may_change(line.partition(": ")[0], folder, plain)]
 
 
 def changes(folder: Path, plain: Mapping[str, Any]) -> list[str]:

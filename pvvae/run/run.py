@@ -25,7 +25,7 @@ from pvvae.files import raise_if_unwritable, write_json, write_text
 from pvvae.run.completeness import FINISHED, lost_file, record_results
 from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, value_at
 from pvvae.run.fingerprints import INPUTS
-from pvvae.run.folder import INHERITED, QUARANTINE, is_begun, is_finished, read_config, step_of
+from pvvae.run.folder import INHERITED, QUARANTINE, is_begun, is_finished, lines_until, read_config
 from pvvae.run.inputs import GENERATOR, keep_inputs, notes_on_inputs
 from pvvae.run.migrations import MIGRATED, migrated_settings, numeric_changes
 from pvvae.run.process_lifetime import lock_folder
@@ -45,8 +45,6 @@ from pvvae.run.tracking import Tracker, TrackingConfig
 HANG_SECONDS = 600.0
 """Seconds that a step of training may take on several GPUs. Ours: the slowest step compiles kernels
 for minutes."""
-BEST = '"kind": "best"'
-"""Marks the line of metrics.jsonl with which early stopping ends a run."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -205,15 +203,10 @@ class Run:
             self._tracker.video(step, name, path)
 
     def rewind(self, step: int) -> None:
-        """Forget the metrics and unusable clips after ``step``: they will be met again.
-
-        A line of kind ``best`` goes too, since it is written when the run ends.
-        """
+        """Forget the metrics and unusable clips after ``step``: they will be met again."""
         for path in (self.folder / "metrics.jsonl", self.folder / QUARANTINE):
             if distributed.is_main() and path.exists():
-                lines = path.read_text().splitlines(keepends=True)
-                kept = [line for line in lines if (at := step_of(line)) is not None and at <= step]
-                write_text(path, "".join(line for line in kept if BEST not in line))
+                write_text(path, lines_until(path, step))
 
     def write_metrics(self, lines: list[dict[str, Any]]) -> None:
         """Replace metrics.jsonl by ``lines``: for stages whose lines come out of order."""

@@ -5,7 +5,7 @@ early in ``best_step.py``.
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -48,6 +48,9 @@ class LoopConfig:
     keep_older: Number = 0
     """Number of further checkpoints to keep, evenly spread over the run. With them, a collapse that
     is noticed late can be undone."""
+    keep_steps: tuple[Steps, ...] = ()
+    """Steps whose checkpoints are written and never removed, for runs that ``branch`` from them.
+    The start of a cooldown is always among them."""
     max_skips: Count = 10
     """Consecutive steps with non-finite losses or gradients after which the run rolls back to its
     latest checkpoint and continues with different data. Our default: a bad clip or an overflow
@@ -90,12 +93,13 @@ def run_loop(
     ended: Callable[[int, bool], None] = lambda step, at_limit: None,
     warmup: int = 0,
     gan_start: int | None = None,
+    cooldown_start: int | None = None,
 ) -> None:
     """Train up to ``steps``, resuming from the run's latest checkpoint if it has one.
 
     With ``config.patience``, the main process calls ``ended`` with the best step, and with whether
     ``steps`` ended the run before the patience did. ``warmup`` and ``gan_start`` are for
-    :class:`BestStep`.
+    :class:`BestStep`. The checkpoint of ``cooldown_start`` is kept.
 
     Raises:
         ConfigError: if rollbacks do not cure non-finite steps, a network has stopped learning, or
@@ -110,6 +114,8 @@ def run_loop(
         warmup=warmup,
         gan_start=gan_start if gan_start is not None and gan_start < steps else None,
     )
+    if cooldown_start:
+        config = replace(config, keep_steps=(*config.keep_steps, cooldown_start))
     saver = _saver(trainer, run, log, best, steps=steps, config=config)
     recovery = Recovery(
         trainer, run, log, best, max_skips=config.max_skips, max_rollbacks=config.max_rollbacks
@@ -146,12 +152,22 @@ def _saver(
 ) -> Saver:
     older = min(config.keep_older, steps)
     marks = [steps * number // (older + 1) for number in range(1, older + 1)]
+    marks += config.keep_steps
     writer = checkpoints.Writer(
         run.checkpoints, keep_last=config.keep_last, marks=marks, best_since=best.since
     )
     clock = checkpoints.CheckpointClock(config.checkpoint_minutes, least=config.least_minutes)
-    every = config.checkpoint_every
-    return Saver(trainer, run, log, best, writer=writer, clock=clock, steps=steps, every=every)
+    return Saver(
+        trainer,
+        run,
+        log,
+        best,
+        writer=writer,
+        clock=clock,
+        steps=steps,
+        every=config.checkpoint_every,
+        kept=config.keep_steps,
+    )
 
 
 def write_snapshot(

@@ -1,5 +1,6 @@
 """When a training run saves a checkpoint, and when it leaves on request."""
 
+from collections.abc import Collection
 from typing import NoReturn
 
 from pvvae import distributed
@@ -12,7 +13,7 @@ from pvvae.training.training_log import TrainingLog
 
 
 class Saver:
-    """Saves at the last step, at a new best, by steps, by time, and before leaving."""
+    """Saves at the last step, at a new best, at set steps, by time, and before leaving."""
 
     def __init__(
         self,
@@ -25,9 +26,11 @@ class Saver:
         clock: checkpoints.CheckpointClock,
         steps: int,
         every: int,
+        kept: Collection[int] = (),
     ) -> None:
         self._trainer, self._run, self._log, self._best = trainer, run, log, best
         self.writer, self._clock, self._steps, self._every = writer, clock, steps, every
+        self._kept = kept
 
     def at_start(self, score: float | None) -> None:
         """Save the initial weights if early stopping may come back to them."""
@@ -50,12 +53,13 @@ class Saver:
         saves = (
             self._best.improves(done, score)
             or is_last
+            or done in self._kept
             or (done % self._every == 0 and not self._clock.too_early())
             or (at_line and self._clock.due())
         )
         if saves:
             self._clock.saved()
-            self._save(done, score)
+            self._save(done, score, *(() if at_line or is_last else (self._log.unlogged(done),)))
         # Check after every step: the next log line may come after the job's grace period.
         if not is_last and stop_asked():
             if not saves:

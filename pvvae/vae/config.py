@@ -29,6 +29,7 @@ from pvvae.pretrained.vae_source import check_foreign, is_foreign, load_foreign
 from pvvae.pretrained.widening import is_narrower, widen
 from pvvae.run.folder import is_run
 from pvvae.run.run import RunConfig
+from pvvae.training.branch import branch_point
 from pvvae.training.loop import LoopConfig
 from pvvae.training.monitoring.monitor import MonitorConfig
 from pvvae.vae.objective import ObjectiveConfig, build_pixel_losses
@@ -56,6 +57,9 @@ class VAETrainingConfig(RunConfig):
     ``hub:OWNER/NAME`` for one uploaded with `pvvae push`; another project's weights folder, if the
     backbone can read it; or Wan's single file. A VAE with fewer latent channels is widened.
     """
+    branch: str | None = None
+    """Run folder to continue from, with its optimizer state; this config may differ from its config
+    in ``steps`` and the schedule. The result is that of one uninterrupted run."""
     teacher: str | PeerConfig | None = None
     """A frozen VAE to distil into the backbone, named as ``vae`` is. Stage decoder_finetune keeps
     its encoder; the other stages train the backbone's encoder to match its latents."""
@@ -63,6 +67,9 @@ class VAETrainingConfig(RunConfig):
     """Weight of the squared error to the teacher's latents; null is 1, which is not tuned."""
     data: DataConfig
     held_out: HeldOutConfig
+    validation: str | None = None
+    """Folder from ``pvvae data subset`` of the held-out videos. Only its clips then give the
+    validation metrics; the others are logged as ``test_...``, and take part in no choice."""
     objective: ObjectiveConfig
     discriminator: DiscriminatorConfig | None
     """The discriminator network; null trains without a GAN."""
@@ -108,6 +115,13 @@ class VAETrainingConfig(RunConfig):
         start = self.objective.discriminator_start
         return self.discriminator_optimizer.rate(step - start, self.steps - start)
 
+    def rates(self, step: int) -> tuple[float, ...]:
+        """Learning rates at ``step``: the VAE's, and the discriminator's once it learns."""
+        rate = self.optimizer.rate(step, self.steps)
+        if self.discriminator is None or step < self.objective.discriminator_start:
+            return (rate,)
+        return rate, self.discriminator_rate(step)
+
     @property
     def init_run(self) -> Path | None:
         """The run folder that ``init`` names; None if it names other weights or none."""
@@ -127,6 +141,7 @@ class VAETrainingConfig(RunConfig):
     def check(self, processes: int) -> None:
         if isinstance(self.teacher, PeerConfig) and self.teacher.weights is None:
             raise ConfigError("teacher.weights: null means random weights; name trained ones")
+        branch_point(self)
         self.open(processes)
 
     def open(self, processes: int) -> "OpenedData":

@@ -20,6 +20,7 @@ from pvvae.engine import Engine, KernelFlags, compile_static, share_clips, step_
 from pvvae.pretrained.runs import checkpoint_of
 from pvvae.run import checkpoints
 from pvvae.run.run import Run
+from pvvae.training.branch import start_branch
 from pvvae.training.loop import run_loop, write_snapshot
 from pvvae.training.monitoring.flops import CountFlops, SlotWork, Work, peak_flops, say_attention
 from pvvae.training.monitoring.latent_health import (
@@ -41,7 +42,7 @@ from pvvae.vae.objective import (
     draw_slot,
     reconstruct,
 )
-from pvvae.vae.plugins import Draws
+from pvvae.vae.plugins import Draws, Grid
 from pvvae.vae.regularized import regularized
 from pvvae.vae.step_zero import copy_from_teacher
 from pvvae.vae.teacher_comparison import compare_with_teacher
@@ -64,11 +65,17 @@ def train(
     """
     run = Run(config, stage=stage)
     if not run.finished:
+        start_branch(config, stage=stage)
         trainer = VAETrainer(config, run, count=count, freeze_encoder=freeze_encoder)
         data = trainer.data
         videos = subset_videos(data.index) if distributed.is_main() else None
         record = partial(
-            record_data, run.folder, data.schedule, unique=len(data.samples), videos=videos
+            record_data,
+            run.folder,
+            data.schedule,
+            unique=len(data.samples),
+            videos=videos,
+            tokens=trainer.tokens,
         )
         if distributed.is_main():
             record()
@@ -81,6 +88,7 @@ def train(
             ended=record,
             warmup=config.optimizer.warmup,
             gan_start=None if trainer.discriminator is None else config.objective.gan_start,
+            cooldown_start=config.optimizer.cooldown_start(config.steps),
         )
         if config.teacher is not None and distributed.is_main():
             compare_with_teacher(config)
@@ -166,6 +174,9 @@ class VAETrainer:
         self.quarantine = self.data.quarantine
         say_idle(self.data.schedule, team=team)
         vae = build_vae(config)
+        grids = (Grid.of(vae.backbone, (b.frames, b.height, b.width)) for b in config.data.buckets)
+        self.tokens = [grid.groups * grid.height * grid.width for grid in grids]
+        """Latent cells of a clip, by bucket."""
         fit = DataFit(vae.backbone, self.data)
         if config.init is None:
             fit.initialise(run.checkpoints)
@@ -189,6 +200,7 @@ class VAETrainer:
             seed=config.seed,
             workers=config.data.workers,
             baseline=None if opened.held_out is None else fit.baseline(run.folder),
+            validation=config.validation,
         )
         self.generator = Engine(
             vae, config=config.engine, optimizer=config.optimizer, accumulation=len(self.slots)
@@ -322,10 +334,8 @@ class VAETrainer:
 
     def _rates(self, step: int) -> dict[Engine, float]:
         """Learning rate of each network that learns at ``step``."""
-        rates = {self.generator: self.config.optimizer.rate(step, self.config.steps)}
-        if self.discriminator is not None and self._discriminator_learns(step):
-            rates[self.discriminator.engine] = self.config.discriminator_rate(step)
-        return rates
+        engines = [self.generator, *([self.discriminator.engine] if self.discriminator else [])]
+        return dict(zip(engines, self.config.rates(step), strict=False))
 
     def rates(self, step: int) -> dict[str, Any]:
         """Learning rate and gradient norms of ``step``, and latent statistics since the last call.

@@ -12,7 +12,9 @@ from pvvae import distributed
 from pvvae.config import check_ranges
 from pvvae.data.clip_shape import ClipShape
 from pvvae.data.clips import DataConfig, HeldOutClips, to_pixels, to_uint8
+from pvvae.data.latent_shards import clip_id
 from pvvae.data.validation_clips import ValidationClips, frames_of
+from pvvae.data.validation_split import TEST, ValidationSplit
 from pvvae.data.video.pixels import in_8_bits
 from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
 from pvvae.distributed.slots import map_over_teams
@@ -29,6 +31,8 @@ from pvvae.vae.plugins import Draws
 
 SHOWN = 4
 """Number of clips saved for the report: enough to judge by eye, and 40 MB at 256 x 256."""
+TESTED = ("mse", "psnr", "lpips", "pca_mse", "pca_psnr")
+"""Metrics that test clips get."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -71,6 +75,7 @@ class HeldOut:
         seed: int,
         workers: int = 0,
         baseline: PredictiveVAE | None = None,
+        validation: str | None = None,
     ) -> None:
         """Read the clips with ``workers`` processes; a collective call.
 
@@ -80,9 +85,15 @@ class HeldOut:
         self.config, self.objective, self.team, self.seed = config, objective, team, seed
         self.baseline = None if baseline is None else baseline.to(distributed.device())
         self.clips: ValidationClips[Frames] | None = None
+        self._split: ValidationSplit | None = None
         if clips is not None:
             read = frames_of(clips, workers=workers)
             self.clips = ValidationClips(read, count=len(clips), team=team)
+            if validation is not None:
+                samples = map(clips.sample, self.clips.numbers)
+                self._split = ValidationSplit(
+                    validation, [clip_id(s.key, s.source) for s in samples]
+                )
 
     def measure(
         self, engine: Engine, *, folder: Path, step: int
@@ -122,6 +133,8 @@ class HeldOut:
             if self.baseline is not None:
                 pictures["baseline"] = self.baseline(x)[0]
                 row["pca_psnr"] = float(frame_psnr(_unit(pictures["baseline"]), _unit(x)).mean())
+                if self._split is not None:
+                    row["pca_mse"] = float((pictures["baseline"] - x).square().mean())
             if step == 0:
                 pictures["start"] = pictures["reconstruction"]
             if index < SHOWN and distributed.rank() % self.team == 0:
@@ -130,6 +143,10 @@ class HeldOut:
 
         rows = map_over_teams(count, look, team=self.team)
         means = {name: sum(row[name] for row in rows) / count for name in rows[0]}
+        if (split := self._split) is not None:
+            columns = {name: [row[name] for row in rows] for name in means}
+            means = {name: split.mean(one, test=False) for name, one in columns.items()}
+            means |= {TEST + n: split.mean(columns[n], test=True) for n in TESTED if n in columns}
         if means.get("repeated_mse"):
             means["prediction_ratio"] = means["prediction_mse"] / means["repeated_mse"]
         means |= latents.numbers(count, team=self.team)

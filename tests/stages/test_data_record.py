@@ -17,6 +17,10 @@ def test_stages_of_clips_and_of_latents_count_the_same_clips(whole):
     for of in facts.values():
         assert of["epochs"] == of["drawn"] / 8
     assert (facts["latte"]["drawn"], facts["latte"]["samples"]) == (20, 8)
+    assert facts["latte"]["tokens"] == 20 * 5 * 2 * 2
+    # Ten slots, each of one clip with 5 groups or of two with 3.
+    pairs = facts["predictive"]["drawn"] - 10
+    assert facts["predictive"]["tokens"] == ((10 - pairs) * 5 + pairs * 2 * 3) * 2 * 2
 
 
 def test_latents_of_mirrored_clips_are_of_no_more_clips(shards, whole, tmp_path):

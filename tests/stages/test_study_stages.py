@@ -129,3 +129,28 @@ def test_the_effect_of_no_change_is_none_and_that_of_a_change_is_signed(shards, 
     assert changed["psnr_lost"] != 0
     assert changed["predicted_motion_explained"] < 0.1
     assert changed["moving_error_ratio"] > 1  # an untrained VAE predicts worse than a blur
+
+
+@pytest.mark.parametrize(("stage", "loss"), [("predictive", "mse"), ("latte", "flow")])
+def test_validation_and_test_clips_divide_the_held_out_ones(
+    shards, whole, half, tmp_path, stage, loss
+):
+    held_out = shards / "train"  # the toy held-out clips are of a single video
+    count, taken = (len(ShardIndex.open(folder)) for folder in (held_out, half))
+    words = [f"data.held_out={held_out}", f"held_out.clips={count}"]
+    if stage == "latte":
+        run_stage("extract_latents", shards, whole, f"run={tmp_path}/z", f"held_out={held_out}")
+        words = [f"latents={tmp_path}/z", f"validation_clips={count}"]
+
+    def last(name, *more):
+        run_stage(stage, shards, whole, f"run={tmp_path / name}", "steps=1", *words, *more)
+        return read_metrics(tmp_path / name, "held_out")[-1]
+
+    both, split = last("both"), last("split", f"validation={half}")
+    assert split[loss] != split[f"test_{loss}"]
+    total = taken * split[loss] + (count - taken) * split[f"test_{loss}"]
+    assert total / count == pytest.approx(both[loss])
+    if stage == "predictive":
+        assert last("alone", f"data.held_out={half}")["score"] == pytest.approx(split["score"])
+    with pytest.raises(ConfigError, match=f"^validation: .* has 0 of the {count} held-out clips"):
+        last("refused", f"validation={shards}/held_out")

@@ -21,6 +21,13 @@ def test_constant_stays():
     assert {config.rate(step, 10) for step in range(10)} == {1e-4}
 
 
+def test_a_cooldown_is_constant_until_its_last_share_and_then_falls_linearly():
+    config = OptimizerConfig(lr=1.0, schedule="cooldown", cooldown=0.3, warmup=2)
+    assert config.cooldown_start(10) == 7
+    assert [config.rate(step, 10) for step in range(10)] == [0.5, *[1] * 6, 0.75, 0.5, 0.25]
+    assert [config.rate(step, 2) for step in range(2)] == [0.5, 0.5]  # within the warm-up
+
+
 @pytest.mark.usefixtures("group")
 @pytest.mark.parametrize("offload", ["none", "optimizer"])
 def test_on_a_gpu_too_the_optimizer_is_torchs_which_nobody_has_to_compile(offload):
