@@ -30,8 +30,10 @@ CONFIGS = Path(__file__).with_name("configs")
 SHAPES = dict(zip(("triangle", "square", "disc"), moving_shapes.CORNERS, strict=True))
 LEFT_OUT = [("triangle", "left"), ("square", "up"), ("disc", "right")]
 TRAINED = [pair for pair in product(SHAPES, moving_shapes.WAYS) if pair not in LEFT_OUT]
-SIDE, CLIPS, SAMPLES, BATCH = 64, 200, 144, 36
+SIDE, CLIPS, SAMPLES, BATCH = 32, 200, 288, 36
 """Pixels of a frame, clips of each combination, samples of each row, and samples made at once."""
+RADII, SPEEDS = (17.0, 20.0), (1.2, 1.5)
+"""In a frame of 64. Ours: shapes large enough for the VAE to keep their corners at 32 pixels."""
 Asked = Sequence[tuple[str, str]]
 """The shape and direction of each clip."""
 Clip = NDArray[np.uint8]
@@ -43,9 +45,11 @@ def caption(shape: str, way: str) -> str:
 
 
 def real_clips(asked: Asked, *, seed: int) -> Iterator[Clip]:
-    """Random clips of these combinations."""
+    """Random clips of these combinations, of 9 frames."""
     for i, (shape, way) in enumerate(asked):
-        yield moving_shapes.draw(way, np.random.default_rng([seed, i]), SIDE, corners=SHAPES[shape])
+        rng = np.random.default_rng([seed, i])
+        clip = moving_shapes.draw(way, rng, SIDE, corners=SHAPES[shape], radii=RADII, speeds=SPEEDS)
+        yield clip[::2]
 
 
 def shape_of(clip: Clip) -> str:
@@ -58,7 +62,9 @@ def shape_of(clip: Clip) -> str:
         drawn = [moving_shapes.cover(at, radius, SHAPES[shape], side) for at in places]
         return float(np.corrcoef(np.ravel(drawn), contrast)[0, 1])
 
-    return max(product(SHAPES, np.arange(7, 15, 0.5)), key=lambda one: match(*one))[0]
+    return max(product(SHAPES, np.arange(RADII[0] - 3, RADII[1] + 3)), key=lambda one: match(*one))[
+        0
+    ]
 
 
 def row(name: str, clips: Sequence[Clip], asked: Asked) -> str:
@@ -108,7 +114,7 @@ def train(folder: Path, keys: Sequence[str]) -> None:
             write_array(path, clip)
             write_text(path.with_suffix(".txt"), caption(*pair))
     data, latents = folder / "data", folder / "latents"
-    prepare = ["--short-side", str(SIDE), "--keep-cuts", "--keep-copies"]
+    prepare = ["--short-side", str(SIDE), "--frames", "9", "--keep-cuts", "--keep-copies"]
     splits = [f"{split}={data / split}" for split in ("train", "held_out")]
     latte = ["train", str(CONFIGS / "shapes_latte.yaml"), f"latents={latents}", *keys]
     for words in (
@@ -142,6 +148,7 @@ def main() -> None:
         ("Classes", classes, classes.denoiser(), seen),
         ("Text, step 0", text, untrained_denoiser(text), seen),
         ("Text", text, text.denoiser(), seen),
+        ("Text, combinations left out, step 0", text, untrained_denoiser(text), unseen),
         ("Text, combinations left out", text, text.denoiser(), unseen),
     ):
         print(row(name, samples(generator, denoiser, asked), asked), flush=True)

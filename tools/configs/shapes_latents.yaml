@@ -1,6 +1,7 @@
-# The latents of tools/prompted_shapes.py, which sets the folders. At 32 pixels this VAE loses half of the shapes.
+# The latents of tools/prompted_shapes.py, which sets the folders.
 stage: extract_latents
 vae: box:vit
-frames: 17
-height: 64
-width: 64
+frames: 9
+height: 32
+width: 32
+flips: false

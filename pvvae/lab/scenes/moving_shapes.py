@@ -67,13 +67,19 @@ def _sample(seed: int, index: int, side: int) -> dict[str, bytes]:
 
 
 def draw(
-    way: str, rng: np.random.Generator, side: int = SIDE, *, corners: int | None = None
+    way: str,
+    rng: np.random.Generator,
+    side: int = SIDE,
+    *,
+    corners: int | None = None,
+    radii: tuple[float, float] = RADIUS,
+    speeds: tuple[float, float] = SPEED,
 ) -> NDArray[np.uint8]:
     """A clip (17, side, side, 3) of a random shape that goes this way and stays in the frame.
 
-    ``corners``, one of ``CORNERS``, chooses the shape.
+    ``corners``, one of ``CORNERS``, chooses the shape; ``radii`` and ``speeds`` are ranges.
     """
-    radius, speed = rng.uniform(*RADIUS), rng.uniform(*SPEED)
+    radius, speed = rng.uniform(*radii), rng.uniform(*speeds)
     drawn, colour = CORNERS[rng.integers(len(CORNERS))], COLOURS[rng.integers(len(COLOURS))]
     corners = drawn if corners is None else corners
     path = _path(way, speed, rng)
