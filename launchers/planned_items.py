@@ -6,7 +6,7 @@ from math import ceil, inf, prod
 from pathlib import Path
 from typing import Any
 
-from arch.interface import Backbone, DenoiserConfig, PeerConfig
+from arch.interface import Backbone, PeerConfig
 from pvvae import config as codec
 from pvvae.addresses import is_remote
 from pvvae.data.clip_shape import latent_grid
@@ -22,12 +22,13 @@ from pvvae.planning.encoding_and_sampling import (
     decoding,
     denoising,
     encoding,
+    prompting,
 )
 from pvvae.planning.loader import StoredClips
 from pvvae.planning.plan import Machines
 from pvvae.planning.vae_rehearsal import META
 from pvvae.pretrained.box import located
-from pvvae.pretrained.denoisers import denoiser_config, holds_denoiser
+from pvvae.pretrained.denoisers import denoiser_config, generator_facts, holds_denoiser
 from pvvae.pretrained.vae_folder import is_published
 from pvvae.pretrained.vae_source import fresh_vae
 from pvvae.run.folder import is_run
@@ -153,25 +154,28 @@ def _sampled(config: generate.Config, path: Path, machines: Machines, earlier: E
     if config.known:
         grid = (learned[0], *grid[1:])
     if trained:
-        plain = {"denoiser": codec.encode(denoiser_config(latte))}
-    elif training is not None:
-        plain = {"denoiser": codec.encode(training.denoiser)}
+        layout = denoiser_config(latte)
+        text = generator_facts(latte).text if layout.text_channels else None
     else:
-        plain = _beside(config.latte, path, key="latte")
+        training = training or program.decode(_beside(config.latte, path, key="latte"), path)[1]
+        layout, text = training.denoiser, training.text
     denoiser = denoising(
-        codec.decode(DenoiserConfig, plain["denoiser"], "denoiser"),  # type: ignore[type-abstract]
+        layout,
         grid,
         config.sampler,
         batch=config.batch,
         precision=config.precision,
+        tokens=0 if text is None else text.tokens,
     )
     parts = {"denoiser": denoiser, "decoder": decoding(network, grid, batch=config.batch)}
+    if config.known:
+        parts = _rolled_out(parts, config, network, grid, frames)
     return ItemPlan(
         machines=machines,
         kind="samples",
         count=config.num,
         batch=config.batch,
-        parts=_rolled_out(parts, config, network, grid, frames) if config.known else parts,
+        parts=parts if text is None else {"text encoder": prompting(text), **parts},
         disk_bytes=frames * height * width * 3,
     )
 

@@ -1,4 +1,4 @@
-"""What a step takes beside arithmetic: what GPUs send each other, clips, checkpoints."""
+"""What a step takes beside arithmetic: what GPUs send each other, and the update."""
 
 from dataclasses import dataclass
 
@@ -6,6 +6,10 @@ from pvvae.distributed.slots import turns
 from pvvae.planning.loader import PIXELS_A_SECOND as PIXELS_A_SECOND
 from pvvae.planning.stage import Stage
 from pvvae.planning.states import FP32, Sizes, weight_bytes
+
+UPDATE = 56
+"""Bytes that an update moves for each element of a process's shard. Ours: 28 for AdamW, and as many
+to widen, measure and clip the gradient and to narrow the new weight."""
 
 
 @dataclass(frozen=True)
@@ -43,6 +47,17 @@ def sent_bytes(stage: Stage, *, zero: int, processes: int) -> Sent:
             gradients = sizes.trainable * (passes if level > 1 else 1)
             backward += (FP32 * others - width) * gradients
     return Sent(int(backward), int(after))
+
+
+def updated_bytes(stage: Stage, *, processes: int) -> int:
+    """Bytes of its own memory that a process moves in a step to reduce gradients and update."""
+    passes, moved = turns(stage.slots, processes // stage.team), 0
+    for sizes, config in stage.engines.values():
+        shard = sizes.trainable // (processes if config.zero_stage else 1)
+        moved += shard * (UPDATE + (0 if config.ema_decay is None else 3 * FP32))
+        if config.zero_stage:  # every gradient is copied into a bucket, and divided there
+            moved += passes * sizes.trainable * 4 * weight_bytes(config)
+    return moved
 
 
 def _elements(sizes: Sizes, zero: int, passes: int) -> tuple[int, int]:

@@ -11,10 +11,9 @@ from pvvae.data.schedule import Bucket, Schedule
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.distributed.slots import turns
 from pvvae.planning.beside import PIXELS_A_SECOND
-from pvvae.planning.floors import LAUNCH, Operator, kernel_seconds
+from pvvae.planning.floors import Limits, Operator, kernel_seconds
 from pvvae.planning.measure import flops_in, operators_of
 from pvvae.planning.stage import Stage, stage_of
-from pvvae.training.monitoring.flops import Device
 from pvvae.vae.config import VAETrainingConfig
 
 DRAWN_STEPS = 500
@@ -69,13 +68,13 @@ def slot_flops(stage: Stage, bucket: Bucket) -> SlotFlops:
     return _summed(stage, bucket, _rehearsed(stage, bucket), flops_in)
 
 
-def slot_work(stage: Stage, bucket: Bucket, device: Device) -> tuple[SlotFlops, ...]:
+def slot_work(stage: Stage, bucket: Bucket, limits: Limits) -> tuple[SlotFlops, ...]:
     """A slot's FLOPs, and the least seconds that its kernels and their launches take."""
     rehearsed = _rehearsed(stage, bucket)
     counts: list[Callable[[Counter[Operator]], float]] = [
         flops_in,
-        lambda operators: kernel_seconds(operators, device),
-        lambda operators: LAUNCH * operators.total(),
+        lambda operators: kernel_seconds(operators, limits),
+        lambda operators: limits.launch * operators.total(),
     ]
     return tuple(_summed(stage, bucket, rehearsed, count) for count in counts)
 

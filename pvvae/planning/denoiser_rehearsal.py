@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 
 import torch
@@ -19,6 +20,7 @@ from pvvae.errors import ConfigError
 from pvvae.planning.mixed_precision import cast_parameters
 from pvvae.planning.vae_rehearsal import META, dtype_of, rehearse_recomputing
 from pvvae.pretrained.box import located
+from pvvae.pretrained.text_encoder import encoder_size
 from pvvae.pretrained.vae_folder import is_published
 from pvvae.run.folder import is_run
 
@@ -67,6 +69,9 @@ class DenoiserRehearsal:
         if self.encoder is not None:
             self._encode(self.encoder, bucket.batch)
             yield ENCODING
+        if self.config.text is not None:
+            self._encode_text(bucket.batch * self.config.text.tokens)
+            yield "text"
         batch, channels = bucket.batch, self.config.denoiser.latent_channels
         size = (batch, channels, bucket.frames, bucket.height, bucket.width)
         x, noise = torch.empty(size, device=META), torch.empty(size, device=META)
@@ -87,6 +92,19 @@ class DenoiserRehearsal:
         yield "losses"  # a few elementwise operations, counted with the forward pass
         loss.backward()  # type: ignore[no-untyped-call]
         yield "backward"
+
+    @cached_property
+    def _text_size(self) -> tuple[int, int]:
+        assert self.config.text is not None
+        return encoder_size(self.config.text.model)
+
+    def _encode_text(self, tokens: int) -> None:
+        """The frozen text encoder, as square products with as many weights as it has."""
+        channels, parameters = self._text_size
+        x = torch.empty(tokens, channels, device=META, dtype=torch.bfloat16)
+        weight = x.new_empty(channels, channels)
+        for _ in range(round(parameters / channels**2)):
+            x = x @ weight
 
     @torch.no_grad()
     def _encode(self, encoder: Backbone, batch: int) -> None:

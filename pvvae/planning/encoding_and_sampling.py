@@ -8,13 +8,14 @@ from typing import Any, Literal
 import torch
 from torch import Tensor, nn
 
-from arch.interface import Backbone, DenoiserConfig
+from arch.interface import Backbone, DenoiserConfig, Text
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.planning.beside import PIXELS_A_SECOND
 from pvvae.planning.measure import memory_of
 from pvvae.planning.plan import Machines
 from pvvae.planning.table import columns
 from pvvae.planning.vae_rehearsal import META
+from pvvae.pretrained.text_encoder import TextConfig, encoder_size
 from pvvae.training.monitoring.flops import usable
 
 ASSUMPTIONS = """\
@@ -99,8 +100,9 @@ def denoising(
     *,
     batch: int,
     precision: Literal["fp32", "bf16"],
+    tokens: int = 0,
 ) -> Part:
-    """All evaluations that take noise of ``grid`` (t, h, w) to latents."""
+    """All evaluations that take noise of ``grid`` (t, h, w) to latents, with ``tokens`` of text."""
     dtype = torch.bfloat16 if precision == "bf16" else torch.float32
     with META:
         network = config.build().to(dtype).eval().requires_grad_(False)
@@ -110,11 +112,22 @@ def denoising(
     label = None
     if config.num_classes:
         label = torch.zeros(rows, device=META, dtype=torch.int64)
-    one = _part(network, lambda: network(x, torch.empty(rows, device=META), label), x)
+    prompts = []
+    if tokens:
+        lengths = torch.empty(rows, device=META, dtype=torch.int64)
+        prompts.append(Text(torch.empty(rows, tokens, config.text_channels, device=META), lengths))
+    one = _part(network, lambda: network(x, torch.empty(rows, device=META), label, *prompts), x)
     low, high = sampler.guidance_interval
     passes = 1 + (high - low) if guided else 1.0
     evaluations = sampler.steps * (1 if sampler.method == "euler" else 2)
     return dataclasses.replace(one, flops=one.flops * passes * evaluations, precision=precision)
+
+
+def prompting(config: TextConfig) -> Part:
+    """Encoding one prompt."""
+    parameters = encoder_size(config.model)[1]
+    flops = 2 * parameters * config.tokens
+    return Part(parameters=parameters, flops=flops, peak=2 * parameters, precision="bf16")
 
 
 def _part(network: nn.Module, work: Callable[[], object], given: Tensor) -> Part:

@@ -40,13 +40,33 @@ class Operator(NamedTuple):
     """Whether it computes in 16 bits; products in fp32 run in TF32, at half the rate."""
 
 
-def kernel_seconds(operators: Counter[Operator], device: Device) -> float:
+class Limits(NamedTuple):
+    """What single operators reach on a device."""
+
+    half_flops: float
+    full_flops: float
+    """FLOP/s of products in 16 bits, and in fp32."""
+    bandwidth: float
+    """Bytes a second."""
+    launch: float
+    """Seconds of the host for one operator."""
+    is_host: bool = False
+    """Whether the host runs the kernels itself, so that launches add to their time."""
+
+    @classmethod
+    def of(cls, device: Device) -> "Limits":
+        """The assumed limits of a GPU."""
+        peak = OF_PEAK * device.bf16_flops
+        return cls(peak, peak / 2, OF_BANDWIDTH * BANDWIDTH.get(device.name, torch.inf), LAUNCH)
+
+
+def kernel_seconds(operators: Counter[Operator], limits: Limits) -> float:
     """Time of the device, if each operator takes the longer of its arithmetic and its traffic."""
-    peak, rate = OF_PEAK * device.bf16_flops, OF_BANDWIDTH * BANDWIDTH.get(device.name, torch.inf)
-    return sum(
-        times * max(one.flops / (peak if one.is_half else peak / 2), one.moved / rate)
-        for one, times in operators.items()
-    )
+    seconds = limits.launch * operators.total() if limits.is_host else 0.0
+    for one, times in operators.items():
+        rate = limits.half_flops if one.is_half else limits.full_flops
+        seconds += times * max(one.flops / rate, one.moved / limits.bandwidth)
+    return seconds
 
 
 @contextmanager

@@ -7,9 +7,10 @@ from dataclasses import dataclass
 from pvvae.data.idle_teams import enough_teams
 from pvvae.data.schedule import Bucket
 from pvvae.engine import Recomputed
-from pvvae.planning.beside import Sent, sent_bytes
+from pvvae.planning.beside import Sent, sent_bytes, updated_bytes
 from pvvae.planning.compute import SlotFlops, StepFlops, schedule_of, slot_work, step_flops
 from pvvae.planning.denoiser_rehearsal import ENCODING
+from pvvae.planning.floors import Limits
 from pvvae.planning.largest_batch import BatchBytes
 from pvvae.planning.measure import MemoryPlan, memory_of
 from pvvae.planning.stage import Rehearsal, Stage
@@ -53,6 +54,13 @@ class Machines:
     fabric: float = 8 * 400e9 / 8
     """Bytes a second that a node can send to others. Ours: eight ports of 400 Gbit/s, as nodes of
     eight H100s have."""
+    measured_limits: Limits | None = None
+    """In place of the device's assumed limits."""
+
+    @property
+    def limits(self) -> Limits:
+        """What single operators reach."""
+        return self.measured_limits or Limits.of(self.device)
 
     @property
     def processes(self) -> int:
@@ -114,10 +122,12 @@ class Plan:
     checkpoint_every: int
     """Steps."""
     checkpoint_minutes: float | None
+    """Minutes after which there is one too."""
     least_minutes: float
     """Between two checkpoints that are due by steps."""
-    """Minutes after which there is one too."""
     sent: Sent
+    updated: int
+    """Bytes that each process moves to reduce gradients and update weights."""
     overlap: bool
     """Whether gradients are sent while the backward pass goes on. ZeRO 1 and 2 are taken to hide
     none of it: DeepSpeed 0.19.8 lets the GPU finish all its work before it sends a part."""
@@ -139,13 +149,15 @@ class Plan:
         sending = self.sent.seconds(self.machines.link, backward=hidden)
         moving = max(self.step.kernel_floor - slowest, 0.0)
         launching = max(self.step.launch_floor - slowest - moving, 0.0)
-        busy = slowest + moving + launching
+        updating = self.updated / self.machines.limits.bandwidth
+        busy = slowest + moving + launching + updating
         return {
             "computing": computing,
             **({"encoding clips": encoding} if encoding else {}),
             "waiting for the slowest GPU": slowest - computing - encoding,
             "moving bytes": moving,
             "launching operators": launching,
+            "updating weights": updating,
             "sending gradients and weights": sending,
             "waiting for clips": max(self.reading - busy - sending, 0.0),
         }
@@ -207,7 +219,7 @@ def make_plan(stage: Stage, machines: Machines) -> Plan:
         for zero, engines in by_zero.items()
     }
     rehearsals = {level: make() for level, make in stage.rehearsals.items()}
-    works = [slot_work(stage, bucket, machines.device) for bucket in stage.buckets]
+    works = [slot_work(stage, bucket, machines.limits) for bucket in stage.buckets]
     buckets = tuple(
         BucketPlan(
             bucket=bucket,
@@ -239,6 +251,7 @@ def make_plan(stage: Stage, machines: Machines) -> Plan:
         checkpoint_minutes=stage.loop.checkpoint_minutes,
         least_minutes=stage.loop.least_minutes or 0.0,
         sent=sent_bytes(stage, zero=main.zero_stage, processes=machines.processes),
+        updated=updated_bytes(stage, processes=machines.processes),
         overlap=main.overlap,
         readers=stage.readers,
         runs_at={zero: zero > 0 or main.precision == "fp32" for zero in ZERO_STAGES},

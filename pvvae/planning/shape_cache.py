@@ -101,8 +101,10 @@ def _traits(func: Any) -> _Traits:
     arguments, returns = func._schema.arguments, func._schema.returns
     takes_tensors = any("Tensor" in str(argument.type) for argument in arguments)
     made_of_others = func.has_kernel_for_dispatch_key(DispatchKey.CompositeImplicitAutograd)
+    # Some have both, such as SiLU's backward pass, which is one kernel and would count as six.
+    has_kernel = func.has_kernel_for_dispatch_key(DispatchKey.CPU)
     return _Traits(
-        composite=made_of_others and packet not in flop_registry,
+        composite=made_of_others and not has_kernel and packet not in flop_registry,
         makes_new=takes_tensors and all(one.alias_info is None for one in (*arguments, *returns)),
         is_kernel=not (func.is_view or "empty" in str(packet) or packet is aten._unsafe_view),
         flops=_convolution_backward

@@ -9,7 +9,7 @@ from pvvae.data.schedule import Bucket
 from pvvae.engine import Recomputed
 from pvvae.planning.beside import PIXELS_A_SECOND
 from pvvae.planning.dry_run import DryRun
-from pvvae.planning.floors import BANDWIDTH, LAUNCH, OF_BANDWIDTH, OF_PEAK
+from pvvae.planning.floors import OF_PEAK
 from pvvae.planning.loader import DECODED_A_SECOND, RESIZED_A_SECOND
 from pvvae.planning.plan import ZERO_STAGES, Machines, Plan
 from pvvae.training.monitoring.flops import RESERVED
@@ -191,9 +191,9 @@ def _assumptions(plan: Plan, *, own_fraction: bool) -> str:
         read=PIXELS_A_SECOND / 1e6,
         decoded=DECODED_A_SECOND / 1e6,
         resized=RESIZED_A_SECOND / 1e6,
-        bandwidth=OF_BANDWIDTH * BANDWIDTH[machines.device.name] / 1e12,
+        bandwidth=machines.limits.bandwidth / 1e12,
         best=OF_PEAK,
-        launch=LAUNCH * 1e6,
+        launch=machines.limits.launch * 1e6,
     )
 
 
