@@ -1,6 +1,7 @@
 # size=base: the paper's pipeline in a few hours on one node of 8 H800. Every number is ours, and none is tuned on a GPU.
 gpu: h800
 slurm: {nodes: 1, gpus-per-node: 8, cpus-per-task: 64, time: 0-08:00:00}
+fast_gpus: {image_pretrain: 4, latte: 4}
 store: video
 text: {model: google/flan-t5-base, tokens: 120}
 networks:                      # about equal training FLOPs

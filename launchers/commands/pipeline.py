@@ -35,6 +35,7 @@ The paper's pipelines, in configs/cnn and configs/vit, also take these:
   size=NAME       tiny (two CPU cores), small (one GPU), base (8 GPUs) or full (the paper; default)
   backbone=FILE   a YAML file with any other registered network
   text=true       Latte learns from captions instead of classes
+  recipe=fast     fewer GPU-hours for the same steps and clips; changes the numbers a little
   folder=DIR      where the runs and the report go; default: runs/NETWORK_SIZE
   prepare.X=Y     option --X of `pvvae data prepare`, such as prepare.fps=10
 

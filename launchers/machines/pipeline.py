@@ -50,7 +50,7 @@ class PipelineFile:
     replaces; a null one must be given."""
     sized: bool = False
     """Whether the commands are the paper's stages, and so take ``videos=``, ``images=``, ``size=``,
-    ``backbone=``, ``text=`` and ``folder=``."""
+    ``backbone=``, ``text=``, ``recipe=`` and ``folder=``."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -207,6 +207,7 @@ def _adapted(
 ) -> Pipeline:
     """The pipeline with the user's ``words``; the options in ``slurm`` win over those of a size."""
     from launchers.machines import adaptation  # with torch, which most pipelines begin without
+    from launchers.recipe.sizes import MOST_GPUS
 
     if not sized:
         commands = adaptation.with_words(pipeline.commands, words, variables=[*pipeline.variables])
@@ -216,6 +217,8 @@ def _adapted(
     if "size" in found.variables:
         kept = {name: value for name, value in options.items() if name not in adaptation.RESOURCES}
         options = codec.merge(kept | recipe.slurm, slurm)
+    elif MOST_GPUS in recipe.slurm:
+        options = codec.merge({MOST_GPUS: recipe.slurm[MOST_GPUS]}, options)
     return replace(
         pipeline,
         commands=found.commands,

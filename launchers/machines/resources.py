@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from launchers.machines.nodes import COUNT, gpus_per_node
+from launchers.recipe.sizes import MOST_GPUS
 from pvvae.errors import ConfigError
 
 Options = Mapping[str, Any]
@@ -23,6 +24,7 @@ WITH_GPUS = ("cpus-per-gpu", "mem-per-gpu", "ntasks-per-gpu", "gpus-per-socket",
 OF_PARTITION = ("constraint", "nodelist", "reservation")
 """Options that choose among the nodes of a partition, and do not hold in another."""
 CPU_STAGES = ("add_camera_motion",)
+TRAINING = ("image_pretrain", "predictive", "decoder_finetune", "latte")
 CPU_COMMANDS = ("data", "report", "export", "push", "status", "weights")
 ONE_GPU_COMMANDS = ("probe", "analyze", "sample", "reconstruct", "predict", "metrics", "compare")
 SHORT_COMMANDS = (("report",), ("status",), ("data", "subset"), ("data", "list"))
@@ -83,7 +85,38 @@ def for_stage(
         return limited(_one_node(own, gpus=gpus), EVALUATION_HOURS), processes
     if "steps" not in plain and plain.get("sequence_parallel", 1) == 1:
         own = _one_node(own, gpus=processes)
+    elif (most := most_gpus(slurm).get(stage)) is not None and processes is None:
+        own = _at_most(own, gpus=most)
     return (own if hours is None else limited(own, 2 * hours + 1)), processes
+
+
+def most_gpus(slurm: Options) -> Mapping[str, int]:
+    """The limits on the GPUs of stages that train.
+
+    Raises:
+        ConfigError: for anything but positive numbers by the names of such stages.
+    """
+    found = slurm.get(MOST_GPUS) or {}
+    if not isinstance(found, Mapping) or not all(
+        stage in TRAINING and type(most) is int and most > 0 for stage, most in found.items()
+    ):
+        raise ConfigError(
+            f"slurm.{MOST_GPUS}: takes a number of GPUs for any of {', '.join(TRAINING)}, as in "
+            f"slurm.{MOST_GPUS}.latte=4"
+        )
+    return found
+
+
+def _at_most(slurm: Options, *, gpus: int) -> dict[str, Any]:
+    """Whole nodes with at most ``gpus`` in all, or a part of one node."""
+    each = gpus_per_node(slurm)
+    nodes = gpus // each
+    if nodes >= fewest_nodes(slurm):
+        return dict(slurm)
+    own = _one_node(slurm, gpus=gpus)
+    if nodes > 1 and "gpus" in own:  # the only request that counts all nodes together
+        own["gpus"] = _with_gpus(own["gpus"], nodes * each)
+    return own | {"nodes": max(nodes, 1)}
 
 
 def for_command(slurm: Options, words: Sequence[str]) -> dict[str, Any]:

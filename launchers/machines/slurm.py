@@ -23,6 +23,7 @@ from launchers.machines.preparation import Preparation, preparation_of
 from launchers.machines.queue import JOBS, check_free, need_sbatch, queued_jobs, read_jobs
 from launchers.machines.shipped_configs import as_typed
 from launchers.machines.submission import Record, locked, post_guard, submit_record
+from launchers.recipe.sizes import MOST_GPUS
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_json
 from pvvae.run.resume import check_same_config, is_done
@@ -93,6 +94,7 @@ def check(pipeline: Pipeline) -> None:
     Raises:
         ConfigError: naming the key.
     """
+    resources.most_gpus(pipeline.slurm)
     for own in (pipeline.slurm, resources.for_cpus(pipeline.slurm)):
         options(own)
         exports(own)
@@ -234,7 +236,7 @@ def options(slurm: Mapping[str, Any]) -> list[str]:
     """
     words = []
     for name, value in slurm.items():
-        if name in (DOCTOR, resources.CPU):
+        if name in (DOCTOR, resources.CPU, MOST_GPUS):
             continue  # no options of sbatch
         if name == "time" and isinstance(value, int):
             raise ConfigError(

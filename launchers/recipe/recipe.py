@@ -7,6 +7,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from launchers.recipe.fast import with_cheaper_pixels, with_larger_slots
 from launchers.recipe.keys import Stage, keys_for, with_keys
 from launchers.recipe.own_data import OwnData
 from launchers.recipe.resolutions import (
@@ -18,13 +19,13 @@ from launchers.recipe.resolutions import (
     typical,
     without_unfilled,
 )
-from launchers.recipe.sizes import LADDER, Size, read_size, size_label
+from launchers.recipe.sizes import LADDER, MOST_GPUS, Size, read_size, size_label
 from pvvae import config as codec
 from pvvae.config.shipped import ROOT, find_config
 from pvvae.errors import ConfigError, quoted
 from stages import program
 
-VARIABLES = ("videos", "images", "size", "backbone", "text")
+VARIABLES = ("videos", "images", "size", "backbone", "text", "recipe")
 PREPARE = "prepare."
 """Prefix of the options of ``pvvae data prepare``, as in ``prepare.fps=10``."""
 NETWORKS = ("cnn", "vit")
@@ -47,7 +48,7 @@ class Recipe:
     """Stages after the variables and keys have been applied, and what else those imply."""
 
     name: str
-    """``NETWORK_SIZE``."""
+    """``NETWORK_SIZE``, or ``NETWORK_SIZE_fast``."""
     stages: list[Stage]
     slurm: dict[str, Any]
     gpu: str
@@ -73,14 +74,15 @@ def is_variable(name: str) -> bool:
 
 
 def recipe_name(stages: Sequence[Stage], variables: Mapping[str, str]) -> str:
-    """``NETWORK_SIZE``, with the backbone's registered name.
+    """``NETWORK_SIZE``, with the backbone's registered name, and ``_fast`` for that recipe.
 
     Raises:
         ConfigError: for a ``backbone`` that cannot be read.
     """
     backbone = variables.get("backbone")
     holder = _backbone_sets(backbone) if backbone else _backbone_of(stages).plain
-    return f"{holder['backbone'].get('name')}_{size_label(variables.get('size', 'full'))}"
+    name = f"{holder['backbone'].get('name')}_{size_label(variables.get('size', 'full'))}"
+    return f"{name}_fast" if _is_fast(variables) else name
 
 
 def apply_recipe(
@@ -93,7 +95,8 @@ def apply_recipe(
 
     Args:
         stages: at least one must train a VAE.
-        variables: ``videos``, ``images``, ``size``, ``backbone``, ``text`` and ``prepare.OPTION``.
+        variables: ``videos``, ``images``, ``size``, ``backbone``, ``text``, ``recipe`` and
+            ``prepare.OPTION``.
         keys: values by ``key.path``, as :func:`with_keys` takes them.
 
     Raises:
@@ -107,10 +110,12 @@ def apply_recipe(
     sized = _sized(stages, size, variables.get("backbone"), check=size_name not in LADDER)
     if _wants_text(variables):
         sized = [_with_text(stage, size) for stage in sized]
+    if _is_fast(variables):
+        sized = [with_cheaper_pixels(stage) for stage in sized]
 
     def completed(folders: Mapping[str, str]) -> list[Stage]:
         pairs = zip(sized, stages, strict=True)
-        own = [one.with_sets(_data_sets(one, folders)).with_sets(old.sets) for one, old in pairs]
+        own = [s.with_sets(_data_sets(s, folders, size)).with_sets(old.sets) for s, old in pairs]
         return with_keys(own, keys or {}, variables=VARIABLES)
 
     draft = completed({})
@@ -133,7 +138,18 @@ def apply_recipe(
     if "videos" in folders:
         recipe.train, recipe.held_out = (f"{folders['videos']}/{s}" for s in ("train", "held_out"))
     recipe.stages = [_with_channels(s, backbone.latent_channels, recipe) for s in recipe.stages]
+    if _is_fast(variables) and size.fast_gpus:
+        # Last, so that the clips of a step stay what the user's keys have made them.
+        recipe.stages = [with_larger_slots(stage, size.fast_gpus) for stage in recipe.stages]
+        recipe.slurm = size.slurm | {MOST_GPUS: dict(size.fast_gpus)}
     return recipe
+
+
+def _is_fast(variables: Mapping[str, str]) -> bool:
+    word = variables.get("recipe", "paper")
+    if word not in ("paper", "fast"):
+        raise ConfigError(f"recipe: must be paper or fast, got {quoted(word)}")
+    return word == "fast"
 
 
 def _sized(
@@ -243,13 +259,16 @@ def _source_of(stage: Stage, given: Mapping[str, object]) -> str:
     return "images" if stage.kind == "image_pretrain" and "images" in given else "videos"
 
 
-def _data_sets(stage: Stage, folders: Mapping[str, str]) -> dict[str, Any]:
+def _data_sets(stage: Stage, folders: Mapping[str, str], size: Size) -> dict[str, Any]:
     folder = folders.get(_source_of(stage, folders))
     if folder is None:
         return {}
     if stage.kind == "latte":
         return {"denoiser.num_classes": None}  # as many as the latents have
-    return {key: f"{folder}/{side}" for key, side in DATA_KEYS.get(stage.kind, {}).items()}
+    sets = {key: f"{folder}/{side}" for key, side in DATA_KEYS.get(stage.kind, {}).items()}
+    if stage.kind == "image_pretrain" and "images" not in folders and size.store == "video":
+        return sets | {"data.key_frames": True}  # or the GPUs would wait for decoding
+    return sets
 
 
 def _prepare(

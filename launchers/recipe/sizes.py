@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
 
+from arch.ranges import Count
 from launchers.recipe.keys import dotted
 from pvvae import config as codec
 from pvvae.config.shipped import ROOT, find_config
@@ -11,6 +12,8 @@ from pvvae.errors import ConfigError, quoted
 
 LADDER = ("tiny", "small", "base", "full")
 """The shipped sizes, smallest first."""
+MOST_GPUS = "most_gpus"
+"""Key of ``slurm:`` that limits the GPUs of stages that train, by their names."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -25,6 +28,8 @@ class Size:
     """How prepared clips are stored, as ``pvvae data prepare --store``."""
     text: dict[str, Any] = field(default_factory=dict)
     """Latte's key ``text`` under ``text=true``; empty is its default, a T5-XXL."""
+    fast_gpus: dict[str, Count] = field(default_factory=dict)
+    """By stage, its GPUs under ``recipe=fast``. Its slots are merged until each GPU has one."""
     networks: dict[str, dict[str, Any]] = field(default_factory=dict)
     """By the name of a backbone, keys that apply only with it."""
     set: dict[str, Any] = field(default_factory=dict)

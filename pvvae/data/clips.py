@@ -57,6 +57,9 @@ class DataConfig:
     image_ratio: Share = 0.0
     """Probability that a step is of images, where there are image and video buckets. From a video
     an image bucket takes one random frame."""
+    key_frames: bool = False
+    """Whether that frame is always a key frame, so that no others are decoded for it. Prepared
+    videos have one in eight."""
     bucket_per: BucketPer | None = None
     """Each slot draws a bucket of its own, as the paper's processes do (section 3.2), or all slots
     of a step have one, so that no process waits for another whose clips cost more; null is slot."""
@@ -150,6 +153,7 @@ class TrainingClips:
             flip=config.flip,
             resize=config.resize or "pillow",
             camera_motion=config.camera_motion or 0.0,
+            key_frames=config.key_frames,
         )
 
     def _look(self, i: int, folder: int) -> None:

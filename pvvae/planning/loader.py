@@ -19,6 +19,8 @@ DECODED_A_SECOND = 53e6
 RESIZED_A_SECOND = 35e6
 """Pixels of a crop that pillow scales down in a second. Both measured on clips of 512 rows, on a
 busy core of 2.4 GHz."""
+KEY_FRAME = 2.0
+"""Mean frames that take as long as opening a clip and decoding one key frame. Ours."""
 USUAL_KEY_EVERY = 8
 """Frames between key frames that ``pvvae data prepare`` writes."""
 
@@ -56,10 +58,9 @@ def clip_seconds(bucket: Bucket, stored: StoredClips, data: DataConfig) -> float
     """Seconds of one core for one clip of a bucket."""
     seconds = 0.0
     if stored.key_every > 1:
-        # A single frame is any one, and is decoded from the key frame before it.
-        frames = (
-            (stored.key_every + 1) / 2 if bucket.frames == 1 else bucket.span(data.frame_stride)
-        )
+        frames: float = bucket.span(data.frame_stride)
+        if bucket.is_image:  # it is decoded from the key frame before it
+            frames = KEY_FRAME if data.key_frames else (stored.key_every + 1) / 2
         seconds += frames * stored.height * stored.width / DECODED_A_SECOND
     short, long = sorted((stored.height, stored.width))
     scale = min(short / min(bucket.height, bucket.width), long / max(bucket.height, bucket.width))

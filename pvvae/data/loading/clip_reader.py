@@ -43,6 +43,7 @@ class ClipReader:
         flip: float,
         resize: Resize,
         camera_motion: float = 0.0,
+        key_frames: bool = False,
     ) -> None:
         """See ``DataConfig``."""
         self.samples, self._fitting = fitting.samples, fitting
@@ -50,7 +51,7 @@ class ClipReader:
         """Samples that are not to be touched, since they ended or held up who read them."""
         self._seed, self._stride, self._fps = seed, stride, fps
         self._min_scale, self._flip, self._resize = min_scale, flip, resize
-        self._camera_motion = camera_motion
+        self._camera_motion, self._key_frames = camera_motion, key_frames
 
     def read(
         self,
@@ -109,13 +110,16 @@ class ClipReader:
         )
         moves = not bucket.is_image and generator.random() < self._camera_motion
         looked = crop.shrunk if self._resize == "swscale" else crop.looked
+        every = (
+            max(index.sample(number).key_every, 1) if self._key_frames and bucket.is_image else 1
+        )
         clip = read_clip(
             index,
             number,
             frames=bucket.frames,
             stride=self._stride,
             fps=self._fps,
-            choose=lambda starts: int(begin * starts),
+            choose=lambda starts: every * int(begin * -(-starts // every)),
             looked=everything if moves else looked,
         )
         if moves:

@@ -18,6 +18,19 @@ a NaN gradient in the ``lpips`` package. Ours: real features are longer than 1, 
 with the package to float32."""
 
 
+class _Convolution(nn.Conv2d):
+    """On a CPU, bf16 is summed in float32 and then rounded, as a GPU does it.
+
+    torch's own bf16 takes twelve times as long on processors without instructions for it.
+    """
+
+    def _conv_forward(self, input: Tensor, weight: Tensor, bias: Tensor | None) -> Tensor:
+        if not (input.is_cpu and input.dtype == torch.bfloat16):
+            return super()._conv_forward(input, weight, bias)
+        bias = None if bias is None else bias.float()
+        return super()._conv_forward(input.float(), weight.float(), bias).bfloat16()
+
+
 class Perceptual(nn.Module):
     """LPIPS of each clip, through a frozen float32 trunk.
 
@@ -35,6 +48,9 @@ class Perceptual(nn.Module):
         """
         super().__init__()
         self.network = lpips_network(net, file=file, empty=empty)
+        for layer in self.network.net.modules():
+            if isinstance(layer, nn.Conv2d):
+                layer.__class__ = _Convolution
         self.min_side = TRUNKS[net].min_side
         self.compiled: Callable[[Tensor, Tensor, bool], Tensor] | None = None
         """A compiled :meth:`distance`, which is used wherever a gradient is wanted."""

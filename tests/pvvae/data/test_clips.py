@@ -255,6 +255,17 @@ def test_clips_that_shrink_as_they_become_rgb_are_the_same_but_for_roundings(tmp
     torch.testing.assert_close(quick.x, usual.x, rtol=0, atol=1.01 / 127.5)
 
 
+def test_with_key_frames_an_image_is_any_key_frame_and_no_other(tmp_path):
+    levels = range(0, 200, 10)
+    frames = [np.full((32, 32, 3), level, np.uint8) for level in levels]
+    write_video(tmp_path / "videos/a.mp4", frames, fps=25)
+    pack(tmp_path / "videos", tmp_path / "clips", frames=20, short_side=32, store="video")
+    bucket = Bucket(frames=1, height=32, width=32, batch=40)
+    data = DataConfig(train=str(tmp_path / "clips"), slots=1, buckets=(bucket,), key_frames=True)
+    means = TrainingClips(data, steps=1, seed=0).batch(0, 0).x.flatten(1).mean(1)
+    assert set(((means + 1) * 12.75).round().tolist()) == {0, 8, 16}
+
+
 def test_images_and_videos_each_come_from_their_own_folder(shards, image, tmp_path):
     (tmp_path / "pictures").mkdir()
     image.rename(tmp_path / "pictures" / image.name)

@@ -106,3 +106,10 @@ def test_bf16_stays_close_to_fp32_and_compiles_to_one_graph() -> None:
     assert torch.cosine_similarity(*gradients, dim=0) > 0.95
     lpips.compiled = torch.compile(lpips.distance, backend="eager", fullgraph=True)
     assert torch.equal(lpips(recon, x, bf16=True), rounded)
+
+
+def test_bf16_on_a_cpu_rounds_as_torchs_own_kernel() -> None:
+    layer = Perceptual("alex").network.net.slice1[0].bfloat16()
+    x = torch.rand(1, 3, 32, 32).bfloat16()
+    own = torch.conv2d(x, layer.weight, layer.bias, layer.stride, layer.padding)
+    torch.testing.assert_close(layer(x), own, rtol=2**-7, atol=2**-7)
