@@ -13,7 +13,7 @@ stages:
   decoder: {config: configs/cnn/decoder_finetune.yaml, set: {init: $vae}}
   rebuilt:
     config: configs/shared/evaluate_reconstruction.yaml
-    set: {vae: $decoder, train: "{train}", num: 48, latent_clips: 0, controls: true}
+    set: {vae: $decoder, num: 32, latent_clips: 0, controls: true}
 factors:
   recipe:
     paper:
@@ -33,7 +33,6 @@ measures:
   untrained_lpips: {stage: rebuilt, value: untrained_lpips, label: LPIPS at step 0}
   pca_psnr: {stage: rebuilt, value: pca_psnr}
   pca_lpips: {stage: rebuilt, value: pca_lpips, label: LPIPS of a PCA}
-  mean_frame: {stage: rebuilt, value: mean_frame_psnr}
 claims:
   - {subject: recipe=fast, measure: psnr, arm: fast}
   - {subject: recipe=fast, measure: lpips, arm: fast}
