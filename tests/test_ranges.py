@@ -28,6 +28,7 @@ LOOSE = {
     "latents_mean": (-1, 0),
     "range": (-1, 0),
     "paper": (-1, 0),
+    "flops": (10**20,),  # about one stage of the paper
 }
 ZERO = {
     # Zero is none of it, the first of them, or a probability.

@@ -2,6 +2,7 @@
 # What is generated is UCF101's, what is rebuilt Kinetics-400's (section 4.1); samples and
 # reconstructions are of the fine-tuned decoder.
 shares: [runs/studies/table4]   # runs that would be the same are taken from there
+pipelines: [runs/cnn, runs/vit]   # and from these
 stages:
   images:
     config: configs/cnn/image_pretrain.yaml
@@ -30,3 +31,8 @@ data: vae
 costs:
   parameters: {stage: rebuilt, value: parameters}
 slurm: {nodes: 2, gpus-per-node: 8, cpus-per-task: 40, time: 2-00:00:00, at_once: 4}
+with_variables:                # videos=DIR size=NAME, backbone=, text=true and keys of stages, as in the paper's pipelines
+  variables: {size: full}
+  note: The data or the settings are not the paper's, so its figures are not shown. Compare rows within this study.
+  paper: null
+  slurm: {nodes: null, gpus-per-node: null, cpus-per-task: null, time: null}   # those of the size

@@ -28,3 +28,14 @@ measures:
   predicted: {stage: rebuilt, value: predicted_mse}
 claims:
   - {subject: prediction, measure: gfvd, arm: {objective: Prediction}, against: {objective: Reconstruction}, over: checkpoint}
+with_variables:
+  stages:
+    vae: {set: {loop.checkpoint_every: "{0.2 * steps}"}}
+  factors:
+    checkpoint:
+      10K steps: null
+      30K steps: null
+      50K steps: null
+      20% of the steps: {checkpoint: {step: "{0.2 * vae.steps}"}}
+      60% of the steps: {checkpoint: {step: "{0.6 * vae.steps}"}}
+      all steps: {checkpoint: {step: "{vae.steps}"}}

@@ -17,3 +17,8 @@ measures:
 claims:
   - {subject: training on 9 frames instead of 17, measure: gfvd, arm: "9", against: "17"}
   - {subject: training on 33 frames instead of 17, measure: gfvd, arm: "33", against: "17"}
+with_variables:                # the size's buckets at these lengths, with about equal pixels a step
+  factors:
+    frames:
+      9: {vae: {data.buckets: null, clip_frames: 9}}
+      33: {vae: {data.buckets: null, clip_frames: 33}}

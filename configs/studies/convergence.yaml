@@ -37,3 +37,6 @@ claims:
 paper:
   Wan2.2 VAE: {early: 180.79}
   PV-VAE: {early: 146.37}
+with_variables:
+  stages:
+    latte: {set: {early.num: "{samples.num}", early.real: "{generated.real}", early.target: null, loop.evaluate_every: "{0.2 * steps}"}}

@@ -28,3 +28,11 @@ measures:
 claims:
   - {subject: prediction, measure: gfvd, arm: {objective: Prediction}, against: {objective: Reconstruction}, over: data}
   - {subject: prediction with all data, measure: gfvd, arm: {objective: Prediction, data: "1"}, against: {objective: Reconstruction, data: "1"}}
+with_variables:                # subsets of whole videos, from which every stage of the VAE learns; one that would be empty is left out
+  stages:
+    subset:
+      command: "pvvae data subset {clips} --fraction {fraction} --videos --seed 0 --out {run}"
+      set: {clips: "{latents.train}"}
+    images: {set: {data.train: $subset}}
+    decoder: {set: {data.train: $subset}}
+  answer: {x: videos}

@@ -27,3 +27,26 @@ claims:
   - {subject: a VAE of 0.31B instead of 1.2B, measure: gfvd, arm: 0.31B, against: 1.2B}
   - {subject: a VAE of 2.3B instead of 1.2B, measure: gfvd, arm: 2.3B, against: 1.2B}
 answer: {kind: pareto, x: parameters, y: gfvd}
+with_variables:                # half and one and a half times the size's width, at its FLOPs, each at its own learning rate
+  stages:
+    images: {flops: baseline, sweep: {}}
+    vae: {flops: baseline, sweep: {}}
+    decoder: {flops: baseline}
+  factors:
+    size:
+      0.31B: null
+      1.2B: null
+      2.3B: null
+      narrow:
+        images: &narrow {backbone.width: "{0.5 * backbone.width}", backbone.heads: "{0.5 * backbone.heads}"}
+        vae: *narrow
+        decoder: *narrow
+      usual: {}
+      wide:
+        images: &wide {backbone.width: "{1.5 * backbone.width}", backbone.heads: "{1.5 * backbone.heads}"}
+        vae: *wide
+        decoder: *wide
+  baseline: {size: usual}
+  claims:
+    - {subject: half the width, measure: gfvd, arm: narrow}
+    - {subject: one and a half times the width, measure: gfvd, arm: wide}

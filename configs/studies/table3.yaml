@@ -44,3 +44,28 @@ claims:
   - {subject: prediction, measure: epe_256, arm: w/ PR, against: w/o PR}
   - {subject: prediction, measure: mse, arm: w/ PR, against: w/o PR}
   - {subject: prediction, measure: auc, arm: w/ PR, against: w/o PR}
+with_variables:                # flow and tracks are probed on synthetic scenes of the size's resolution, at Latte's middle block
+  stages:
+    scenes:
+      command: "pvvae data scenes --out {run} --clips {clips} --seed 0 --size {height}x{width} --frames 17"
+      set: {clips: 1000, height: "{latents.height}", width: "{latents.width}"}
+    unseen:
+      command: "pvvae data scenes --out {run} --clips 100 --seed 1 --size {height}x{width} --frames 17"
+      set: {height: "{latents.height}", width: "{latents.width}"}
+    flow:
+      command: "pvvae probe flow {latte} --train {train} --clips {clips} --size {height}x{width} --steps {steps} --width {head} --seed {seed} --out {run}"
+      set: &probe {train: $scenes, clips: $unseen, height: "{latents.height}", width: "{latents.width}", steps: 2000, head: 64}
+    flow_256: null
+    next_frame:
+      command: "pvvae probe next-frame {latte} --train {train} --clips {clips} --size {height}x{width} --steps {steps} --width {head} --seed {seed} --out {run}"
+      set: {train: "{vae.data.train}", clips: "{rebuilt.clips}", height: "{latents.height}", width: "{latents.width}", steps: 2000, head: 64}
+    tracking:
+      command: "pvvae probe tracking {latte} --train {train} --clips {clips} --size {height}x{width} --steps {steps} --width {head} --seed {seed} --out {run}"
+      set: *probe
+  sizes:
+    tiny: {scenes: {clips: 256}, flow: &short {steps: 300, head: 16}, next_frame: *short, tracking: *short}
+  measures: {epe_256: null, still_256: null}
+  claims:
+    - {subject: prediction, measure: epe, arm: w/ PR, against: w/o PR}
+    - {subject: prediction, measure: mse, arm: w/ PR, against: w/o PR}
+    - {subject: prediction, measure: auc, arm: w/ PR, against: w/o PR}

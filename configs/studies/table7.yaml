@@ -38,3 +38,6 @@ claims:
   - {subject: the Transformer, measure: gfvd, arm: PV-VAE*, against: PV-VAE}
   - {subject: the Transformer, measure: psnr, arm: PV-VAE*, against: PV-VAE}
   - {subject: the Transformer, measure: ispeed, arm: PV-VAE*, against: PV-VAE}
+with_variables:
+  sizes:
+    tiny: {speed: {precision: fp32, warmup: 3, rounds: 20}}

@@ -48,6 +48,11 @@ def add(commands: "Commands") -> None:
         "--videos", action="store_true", help="take whole source videos instead of single clips"
     )
     subset.add_argument(
+        "--split",
+        action="store_true",
+        help="put the fraction in DIR/held_out and the rest in DIR/train",
+    )
+    subset.add_argument(
         "--seed",
         type=number(Seed),
         default=0,
@@ -61,21 +66,21 @@ def add(commands: "Commands") -> None:
 
 def _run(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out, sources=[arguments.shards])
-    from pvvae.data.shards.subset import make_subset
+    from pvvae.data.shards.subset import make_subset, split_shards
 
-    fraction = _fraction(arguments.fraction)
-    subset = make_subset(
-        arguments.shards,
-        arguments.out,
-        fraction=fraction,
-        seed=arguments.seed,
-        videos=arguments.videos,
-    )
-    print(f"{arguments.out}: {subset}")
+    folders = arguments.shards, arguments.out
+    how = {"fraction": parse_fraction(arguments.fraction), "seed": arguments.seed}
+    if arguments.split:
+        train, held_out = split_shards(*folders, **how, videos=arguments.videos)
+        print(f"{arguments.out}/train: {train}\n{arguments.out}/held_out: {held_out}")
+        arguments.then = ("pvvae data inspect {out}/train",)
+    else:
+        print(f"{arguments.out}: {make_subset(*folders, **how, videos=arguments.videos)}")
     return 0
 
 
-def _fraction(word: str) -> "Fraction":
+def parse_fraction(word: str) -> "Fraction":
+    """The value of ``--fraction``; raises ConfigError if it is no number."""
     from fractions import Fraction
 
     try:

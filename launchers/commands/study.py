@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 EXAMPLE = """\
 examples:
   pvvae study configs/studies/prediction.yaml videos=DIR size=small    the paper's claim on DIR
+  pvvae study configs/studies/backbones.yaml videos=DIR size=small     CNN against Transformer
   pvvae study configs/studies/scaling.yaml --dry-run         lists cells, runs, time and commands
   pvvae study configs/studies/scaling.yaml --at-once 2       runs it; run it again to continue
   pvvae study configs/studies/table4.yaml --slurm slurm.partition=gpu slurm.at_once=8
@@ -25,9 +26,11 @@ examples:
   pvvae study configs/studies/table4.yaml --report           the page, from what is there
 
 The file lists stages, factors that change them, seeds, and what is measured. A cell is one
-combination of factors. Runs that cells have in common are run once, or taken from the studies under
-`shares`. A run that fails is tried again; if it still fails, its cells are marked, and the others
-continue. The page is FOLDER/index.html.
+combination of factors. Runs that cells have in common are run once, or taken from the folders under
+`shares` and `pipelines`. A run that fails is tried again; if it still fails, its cells are marked,
+and the others continue. The page is FOLDER/index.html.
+
+The paper's studies take videos=, size=, backbone=, text= and keys of stages, as its pipelines do.
 
 If you change a config afterwards, the outcomes that depend on it are stale. --rerun runs these
 cells again (--seeds and --only limit which ones), --accept keeps them, marked.
@@ -145,7 +148,9 @@ def _study(arguments: argparse.Namespace) -> int:
     )
     if arguments.report:
         return _report(asked, out=arguments.out)
-    return _run(_fresh(asked, arguments), asked, arguments)
+    fresh = _fresh(asked, arguments)
+    asked.keep_counts()
+    return _run(fresh, asked, arguments)
 
 
 def _say_cluster_estimate(asked: "StudyRequest") -> None:
@@ -249,5 +254,6 @@ def _slurm(asked: "StudyRequest", arguments: argparse.Namespace) -> int:
         arguments.made = ""  # a script, and nothing else
     else:
         arrays.submit(_fresh(asked, arguments))
+        asked.keep_counts()
         arguments.made, arguments.then = "all jobs are submitted", ("pvvae status {folder}",)
     return 0

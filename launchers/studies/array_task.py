@@ -22,12 +22,15 @@ from launchers.machines.queue import JOBS
 from launchers.studies.attempt import ENDED, MISTAKE, last_word, marked
 from launchers.studies.local import machine
 from launchers.studies.request import StudyRequest
+from pvvae.config import apply_values, decode
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_text
 from pvvae.study.outcomes import is_complete
 from pvvae.study.runs.journal import Attempt, Journal
+from pvvae.study.runs.rate_choice import choose
 from pvvae.study.spec.expansion import Task
 from pvvae.study.spec.references import referred
+from pvvae.study.spec.sweeps import RATE, Sweep
 
 CONFIGS = "configs"
 """Folder beside the jobs of a study: what they run."""
@@ -49,6 +52,8 @@ class ArrayTask:
     words: tuple[str, ...]
     """Words of a command, without ``pvvae``."""
     retries: int
+    sweep: Sweep | None = None
+    """What chooses the learning rate of ``config``, when the task begins."""
 
     @property
     def line(self) -> str:
@@ -85,9 +90,21 @@ class ArrayTask:
                 )
 
     def write_config(self) -> Path:
-        """The YAML that is run."""
+        """The YAML that is run.
+
+        Raises:
+            ConfigError: if its sweep gives no learning rate.
+        """
+        config = self.config
+        if config is not None and self.sweep is not None:
+            try:
+                rate = choose(self.sweep, Journal(Path(self.study))).rate
+            except ConfigError as error:
+                self.note(MISTAKE, seconds=0.0, why=str(error))
+                raise ConfigError(f"{self.run}: not started: {error}") from None
+            config = apply_values(config, {RATE: rate})
         path = Path(self.study, JOBS).parent / CONFIGS / f"{self.address}.yaml"
-        write_text(path, yaml.safe_dump(self.config, sort_keys=False))
+        write_text(path, yaml.safe_dump(config, sort_keys=False))
         return path
 
     def give(self) -> int:
@@ -139,6 +156,7 @@ def array_task(asked: StudyRequest, task: Task) -> ArrayTask:
         config=None if command else _config(task, asked),
         words=asked.command(task).words if command else (),
         retries=asked.study.retries,
+        sweep=task.sweep,
     )
 
 
@@ -153,7 +171,8 @@ def read_array_task(path: Path) -> ArrayTask:
     if not 0 <= number < len(lines):
         raise ConfigError(f"{path}: has no line for task {number} of an array")
     plain = json.loads(lines[number])
-    return ArrayTask(**{**plain, "words": tuple(plain["words"])})
+    sweep = plain.get("sweep") and decode(Sweep, plain["sweep"])
+    return ArrayTask(**{**plain, "words": tuple(plain["words"]), "sweep": sweep})
 
 
 def log_path(study: Path, stage: str, *, array: str, task: str) -> Path:

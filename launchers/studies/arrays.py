@@ -1,13 +1,14 @@
 """A study on Slurm: an array of jobs for each stage, a set number of its tasks at once.
 
-An array begins when those of the stages that it builds on are over, however they ended. Each of its
-tasks then asks whether the runs that it builds on are complete, and does nothing if not: a run that
-failed costs its own cells alone (:mod:`launchers.studies.array_task`). The last job writes the
-page.
+An array is submitted to wait for those of the stages that it builds on, however they end. Each of
+its tasks is then told to wait only for its own inputs. When it begins, it asks whether they are
+complete, and does nothing if not: a run that failed costs its own cells alone
+(:mod:`launchers.studies.array_task`). The last job writes the page.
 """
 
 import hashlib
 import shlex
+import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,7 +16,7 @@ from typing import Any
 
 from launchers.machines import resources
 from launchers.machines.nodes import check_nodes, cores_option
-from launchers.machines.queue import JOBS, need_sbatch, queued_jobs, read_jobs, submitted
+from launchers.machines.queue import JOBS, need_sbatch, queued_jobs, read_jobs, submitted, told
 from launchers.machines.slurm import (
     SCRIPT,
     options,
@@ -66,7 +67,7 @@ def arrays(asked: StudyRequest, queued: Sequence[str] = ()) -> list[Array]:
         groups.setdefault(task.stage, []).append(task)
     return [
         _array(asked, stage, groups[stage], queued)
-        for stage in _in_order({s: _needs(tasks) for s, tasks in groups.items()})
+        for stage in _in_order({s: _needs(asked, tasks) for s, tasks in groups.items()})
     ]
 
 
@@ -81,7 +82,8 @@ def submit(asked: StudyRequest) -> None:
     queue = queued_jobs()
     records = {r["name"]: r for r in read_jobs(path) if r["job"] in queue}
     jobs: dict[str, list[str]] = {}  # ids by stage
-    for task in asked.expansion.tasks.values():
+    tasks = asked.expansion.tasks.values()
+    for task in tasks:
         if str(task.folder) in records:
             jobs.setdefault(task.stage, []).append(records[str(task.folder)]["job"])
     for array in arrays(asked, tuple(records)):
@@ -97,6 +99,8 @@ def submit(asked: StudyRequest) -> None:
             name = str(task.folder)
             records[name] = {"name": name, "job": f"{job}_{number}", "after": after, **facts}
         write_json(path, list(records.values()))
+        earlier = [t for t in tasks if t.stage in array.after and str(t.folder) in records]
+        _narrow(array, job, {task.address: records[str(task.folder)]["job"] for task in earlier})
         print(f"{array.stage}: job {job}, {counted(len(array.tasks), 'task')}", flush=True)
     everything = [job for ids in jobs.values() for job in ids]
     with_gpu = resources.one_gpu_instead(asked.study.slurm, resources.for_cpus(asked.study.slurm))
@@ -107,6 +111,7 @@ def script(asked: StudyRequest) -> Iterator[str]:
     """Lines of a shell script that would submit the same."""
     yield from script_header(asked.folder)
     variables: dict[str, str] = {}
+    ids: dict[str, dict[str, str]] = {}  # by stage and address
     for array in arrays(asked):
         if not array.tasks:
             yield f"# {one_line(array.stage)}: finished already"
@@ -118,6 +123,11 @@ def script(asked: StudyRequest) -> Iterator[str]:
         variables[array.stage] = f"job{len(variables) + 1}"
         command = shell_words(_sbatch(asked, array, after), jobs=after)
         yield f"{variables[array.stage]}=$({command})"
+        job = f"${{{variables[array.stage]}}}"
+        earlier = {a: one for stage in array.after for a, one in ids.get(stage, {}).items()}
+        for task, inputs in _own_inputs(array, job, earlier).items():
+            yield f"{' '.join(_narrowing(task, inputs))} || true"
+        ids[array.stage] = {task.address: f"{job}_{n}" for n, task in enumerate(array.tasks)}
     everything = list(variables.values())
     yield shell_words(_report(asked, everything), jobs=everything)
 
@@ -136,13 +146,47 @@ def _array(asked: StudyRequest, stage: str, tasks: Sequence[Task], queued: Seque
         tasks=tuple(left),
         lines=lines,
         path=(asked.folder / JOBS).parent / f"{stage}-{digest}.txt",
-        after=tuple(sorted(_needs(tasks))),
+        after=tuple(sorted(_needs(asked, tasks))),
         command=command,
     )
 
 
-def _needs(tasks: Sequence[Task]) -> set[str]:
-    return {stage for task in tasks for stage in task.needs}
+def _needs(asked: StudyRequest, tasks: Sequence[Task]) -> set[str]:
+    every = asked.expansion.tasks
+    return {every[address].stage for task in tasks for address in task.waits_for}
+
+
+def _own_inputs(array: Array, job: str, jobs: Mapping[str, str]) -> dict[str, list[str]]:
+    """By task of ``job``, the tasks that it needs, where the array waits for more than those.
+
+    Args:
+        array: submitted as ``job``, to wait for all of ``jobs``.
+        job: its id.
+        jobs: by address, the ids of the unfinished tasks of the stages in ``array.after``.
+    """
+    needed = [[jobs[a] for a in task.waits_for if a in jobs] for task in array.tasks]
+    return {f"{job}_{n}": ids for n, ids in enumerate(needed) if len(ids) < len(jobs)}
+
+
+def _narrowing(task: str, after: Sequence[str]) -> list[str]:
+    dependency = f"afterany:{':'.join(after)}" if after else ""
+    return ["scontrol", "update", f"JobId={task}", f"Dependency={dependency}"]
+
+
+def _narrow(array: Array, job: str, jobs: Mapping[str, str]) -> None:
+    """Let each task begin after its own inputs. If Slurm refuses, it begins after all of them."""
+    refused = []
+    for task, after in _own_inputs(array, job, jobs).items():
+        try:
+            told(_narrowing(task, after))
+        except ConfigError as error:
+            refused.append(str(error))
+    if refused:
+        print(
+            f"pvvae: {array.stage}: {counted(len(refused), 'task')} will wait for all runs of "
+            f"{', '.join(array.after)} ({refused[0]})",
+            file=sys.stderr,
+        )
 
 
 def _in_order(needs: Mapping[str, set[str]]) -> list[str]:

@@ -15,6 +15,7 @@ from pvvae.errors import ConfigError
 from pvvae.run.folder import is_finished
 from pvvae.run.stop_request import STOPPED
 from pvvae.study.outcomes import mark_complete
+from pvvae.study.runs.rate_choice import DIVERGED
 from pvvae.study.spec.expansion import Task
 
 LOGS = "logs"
@@ -25,6 +26,8 @@ ENDED = (130, STOPPED)
 """Statuses of a run that was ended from outside, which is no failure."""
 SLURM = ("srun: ", "slurmstepd: ")
 """How lines begin that Slurm adds, after a failure's own last word."""
+LOWER_RATE = "a lower optimizer.lr"
+"""What a run advises when its steps are not finite, or its network has stopped learning."""
 LONGEST = 240
 """Characters of a failure. Ours: three lines of the page."""
 
@@ -92,4 +95,5 @@ def last_word(log: Path, status: int) -> str:
     lines = [line for line in lines if line and not line.startswith(SLURM)]
     own = [line.removeprefix("pvvae: ") for line in lines if line.startswith("pvvae: ")]
     said = own[-1] if own and status == MISTAKE else lines[-1] if lines else "it said nothing"
+    said = DIVERGED + said if status == MISTAKE and LOWER_RATE in said else said
     return f"{said[:LONGEST]} (status {status}, see {log})"

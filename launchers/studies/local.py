@@ -14,9 +14,11 @@ from launchers.studies.request import StudyRequest
 from launchers.studies.scheduler import Order
 from launchers.studies.show import estimate
 from pvvae.distributed import visible_cores
+from pvvae.errors import ConfigError
 from pvvae.run.process_lifetime import hold_lifeline, lock_folder
 from pvvae.study.runs.gathering import is_done, settle
 from pvvae.study.runs.journal import Attempt
+from pvvae.study.runs.rate_choice import DIVERGED, choose, stored_choice
 from pvvae.study.spec.expansion import Task, Trial
 
 THREADS = "OMP_NUM_THREADS"
@@ -70,6 +72,7 @@ class _Runner:
         self._alone = {name for name, entry in asked.study.stages.items() if entry.alone}
         self._order = Order(tasks, done=done, alone=self._alone)
         self._total, self._over = len(tasks), len(done)
+        self._swept = {a for task in tasks.values() if task.sweep for a in task.sweep.addresses}
         self._tries: dict[str, int] = {}
         self._open = list(asked.expansion.cells)
         self._failed = 0  # cells
@@ -97,6 +100,9 @@ class _Runner:
             if task is None:
                 return
             self._asked.check_unchanged(task)
+            if why := self._choose_rate(task):
+                self._end(Ended(task=task, seconds=0.0, status=MISTAKE, failed=why), ())
+                continue
             self._asked.journal.begin(task.address)
             future = pool.submit(
                 self._devices.attempt,
@@ -107,6 +113,18 @@ class _Runner:
                 by=attempt,
             )
             running[future] = task
+
+    def _choose_rate(self, task: Task) -> str:
+        """Conclude the run's sweep, if it has one that is open; why not, if that fails."""
+        if task.sweep is None or stored_choice(task.sweep) is not None:
+            return ""
+        try:
+            choice = choose(task.sweep, self._asked.journal)
+        except ConfigError as error:
+            return str(error)
+        edge = f", the {choice.edge} of its sweep; a wider one may find a better one"
+        _say(f"{task.name}: takes the learning rate {choice.rate:g}{edge if choice.edge else ''}")
+        return ""
 
     def _threads(self, task: Task) -> dict[str, str]:
         """Runs beside one another share the cores; threads in excess would make both wait."""
@@ -128,11 +146,14 @@ class _Runner:
         )
         tries = self._tries[task.address] = self._tries.get(task.address, 0) + 1
         again = tries <= self._asked.study.retries and ended.status != MISTAKE
-        self._order.end(task, failed=ended.failed, again=again)
-        if ended.failed:
+        is_result = task.address in self._swept and ended.failed.startswith(DIVERGED)
+        self._order.end(task, failed="" if is_result else ended.failed, again=again)
+        if ended.failed and not is_result:
             _say(f"{task.name}: failed{', tried again' if again else ''}: {ended.failed}")
         else:
             self._over += 1
+        if is_result:
+            _say(f"{task.name}: diverged, so the sweep chooses among its other rates")
         self._settle_cells()
         if not ended.failed:
             self._report(ended, running)

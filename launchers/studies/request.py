@@ -1,40 +1,32 @@
 """A study's file, read and expanded: every config decoded by its stage, nothing run yet."""
 
-import io
-import shlex
 from collections.abc import Mapping, Sequence
-from contextlib import redirect_stdout
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
 
-from launchers import cli
 from launchers.machines.command import Command, ConsoleCommand, StageCommand, typed
-from launchers.machines.shipped_configs import config_named
+from launchers.studies.cell_sets import BUDGETS, CellSets
+from launchers.studies.pipeline_runs import PipelineRuns
+from launchers.studies.resolver import Resolver, command_words, config_path
+from launchers.studies.words import has_variables
 from pvvae import config as codec
 from pvvae.errors import ConfigError
+from pvvae.files import write_json
 from pvvae.study.outcomes import read_outcomes
 from pvvae.study.runs.journal import Journal
-from pvvae.study.spec.added_keys import without_added_defaults
-from pvvae.study.spec.entries import Sets, StageEntry
-from pvvae.study.spec.expansion import (
-    ASSUMED,
-    RUNS,
-    Expansion,
-    Task,
-    Trial,
-    expand,
-    without_assumed,
-)
+from pvvae.study.runs.rate_choice import stored_choice
+from pvvae.study.spec.entries import CONFIG
+from pvvae.study.spec.expansion import RUNS, Expansion, Task, Trial, expand, without_assumed
 from pvvae.study.spec.references import referred
 from pvvae.study.spec.study import Study, read_study
+from pvvae.study.spec.sweeps import RATE, with_sweep_stages
 
 GIVES_RESULTS = ("evaluate_", "measure_")
 """How stages begin that write results.json."""
 COMMANDS_WITH_RESULTS = ("pvvae probe ",)
 """How commands begin that do."""
-CONFIG = "config"
-"""Key by which a factor gives a stage another YAML; no stage has a key of this name."""
+UNCHOSEN = "BEST_OF_SWEEP"
+"""What a dry run shows for a learning rate that is yet to be chosen."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -55,6 +47,15 @@ class StudyRequest:
     """What the user should know about how the variables were applied."""
     problems: tuple[str, ...] = ()
     """What is wrong with the videos; the study can be planned and reported, but not run."""
+    gpu: str | None = None
+    """The GPU that its size is made for, as ``pvvae plan`` names it, or ``cpu``, if known."""
+    counts: Mapping[str, float] = field(default_factory=dict)
+    """The FLOPs from which the steps of its budgets follow."""
+
+    def keep_counts(self) -> None:
+        """Store ``counts``, so that the steps stay what they are once runs begin."""
+        if self.counts:
+            write_json(self.folder / BUDGETS, self.counts, shared=True)
 
     @property
     def folder(self) -> Path:
@@ -93,7 +94,7 @@ class StudyRequest:
             return
         tasks = self.expansion.tasks
         folders = {stage: str(tasks[address].folder) for stage, address in task.needs.items()}
-        now = without_assumed(_Resolver(self.study).resolve(task.stage, task.sets))
+        now = without_assumed(Resolver(self.study).resolve(task.stage, task.sets))
         then = referred(task.plain, folders)
         lines = codec.differences(then, {key: now[key] for key in now if key in then})
         if lines:
@@ -110,6 +111,10 @@ class StudyRequest:
             return ConsoleCommand(words=words)
         seed = {} if task.seed is None else {"seed": task.seed}
         sets = {key: value for key, value in task.sets.items() if key != CONFIG}
+        if task.sweep is not None:
+            choice = stored_choice(task.sweep)
+            sets.pop(RATE, None)  # it must come after a whole section `optimizer`
+            sets[RATE] = UNCHOSEN if choice is None else choice.rate
         if self.study.plugins:
             sets["plugins"] = list(task.plain["plugins"])
         return StageCommand(
@@ -135,16 +140,25 @@ def read(
     Raises:
         ConfigError: for anything wrong with the file or with the configs that it names.
     """
-    if codec.read_yaml(path).get("variables"):
+    stated, recipe = None, None
+    if has_variables(codec.read_yaml(path), overrides):
         from launchers.studies.variables import read_with_variables
 
-        study, recipe = read_with_variables(path, overrides)
-        notes, problems = tuple(recipe.notes), tuple(recipe.problems)
+        study, stated, recipe = read_with_variables(path, overrides)
     else:
-        study, notes, problems = read_study(path, overrides), (), ()
+        study = read_study(path, overrides)
     chosen = tuple(dict.fromkeys(study.seeds if seeds is None else seeds))
     try:
-        whole = expand(study, _with_earlier(study, chosen), _Resolver(study).resolve)
+        study = with_sweep_stages(study)
+        resolver = Resolver(study)
+        sets_of = CellSets(study, resolver, stated or study.sets)
+        whole = expand(
+            study,
+            _with_earlier(study, chosen),
+            resolver.resolve,
+            sets_of=sets_of,
+            find_run=PipelineRuns(study.pipelines).find,
+        )
         _check_readings(study, whole)
     except ConfigError as error:
         raise ConfigError(f"{path}: {error}") from None
@@ -156,85 +170,19 @@ def read(
         expansion=Expansion(cells=_chosen([c for c in whole.cells if c.seed in chosen], only)),
         whole=whole,
         journal=Journal(Path(study.folder), shared=taken(study, whole)),
-        notes=notes,
-        problems=problems,
+        notes=tuple(recipe.notes if recipe else ()),
+        problems=tuple(recipe.problems if recipe else ()),
+        gpu=recipe.gpu if recipe else None,
+        counts=sets_of.counts,
     )
 
 
 def taken(study: Study, whole: Expansion) -> dict[Path, set[str]]:
-    """Addresses of runs that lie in other studies' folders."""
+    """Addresses of runs that lie in the folders of other studies, or of pipelines."""
     return {
         other: {a for a, task in whole.tasks.items() if other in task.folder.parents}
-        for other in study.shared
+        for other in (*study.shared, *map(Path, study.pipelines))
     }
-
-
-def config_path(entry: StageEntry, sets: Sets) -> Path:
-    """A stage's YAML, or a factor's in its place; from here or from the project's own folder."""
-    return config_named(str(sets.get(CONFIG, entry.config)))
-
-
-def command_words(entry: StageEntry, sets: Sets, *, run: str, seed: int | None) -> tuple[str, ...]:
-    """Words of a command with its slots filled, without ``pvvae``.
-
-    Raises:
-        ConfigError: for a slot that ``set`` does not fill, or quotes that do not close.
-    """
-    assert entry.command is not None
-    slots = {**sets, "run": run, "seed": seed}
-    try:
-        _, *words = shlex.split(entry.command)
-        return tuple(word.format_map(slots) for word in words)
-    except KeyError as error:
-        raise ConfigError(
-            f"command: {{{error.args[0]}}} is not a key of its set; there are: {', '.join(slots)}"
-        ) from None
-    except ValueError as error:
-        raise ConfigError(f"command: {str(error).lower()}") from None
-    except (AttributeError, TypeError, IndexError) as error:
-        raise ConfigError(
-            f"command: braces hold a key of its set and nothing more, as in {{run}}: {error}"
-        ) from None
-
-
-class _Resolver:
-    """Decodes what cells make of the stages' configs; each YAML is read once."""
-
-    def __init__(self, study: Study) -> None:
-        self._study = study
-        self._files: dict[Path, Mapping[str, Any]] = {}
-
-    def resolve(self, stage: str, sets: Sets) -> Mapping[str, Any]:
-        """The whole config as plain data."""
-        entry = self._study.stages[stage]
-        if entry.command is not None:
-            self._check_command(entry, command_words(entry, sets, run="run", seed=0))
-            return {"command": entry.command, "set": sets}
-        from stages import program
-
-        path = config_path(entry, sets)
-        if path not in self._files:
-            self._files[path] = codec.read_yaml(path)
-        data = codec.merge({"run": "run"}, self._files[path])
-        changes = {key: value for key, value in sets.items() if key != CONFIG}
-        data = codec.apply_values(data, changes)
-        data["plugins"] = list(dict.fromkeys([*(data.get("plugins") or ()), *self._study.plugins]))
-        config = program.decode(data, path)[1]
-        plain = without_added_defaults(program.resolved(config), config)
-        if "latents" in data and "denoiser" in data and program.LIKE not in data["denoiser"]:
-            keys = ("latent_channels", "groups", "num_classes")
-            left = {key for key in keys if data["denoiser"].get(key) is None}
-            plain |= {ASSUMED: sorted(left)} if left else {}
-        return {key: value for key, value in plain.items() if key != "run"}
-
-    def _check_command(self, entry: StageEntry, words: Sequence[str]) -> None:
-        try:
-            with redirect_stdout(io.StringIO()):
-                cli.parse(words)
-        except SystemExit:  # argparse's way out after help
-            raise ConfigError(
-                f"command: {entry.command!r} asks for help and runs nothing"
-            ) from None
 
 
 def _check_readings(study: Study, whole: Expansion) -> None:

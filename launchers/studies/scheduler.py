@@ -26,7 +26,7 @@ class Order:
         if any(task.stage in self._alone for task in running):
             return None
         for task in self._left:
-            if all(address in self._done for address in task.needs.values()):
+            if all(address in self._done for address in task.waits_for):
                 if task.stage in self._alone and running:
                     return None  # it would never get its turn if others went first
                 self._left.remove(task)
@@ -45,7 +45,7 @@ class Order:
 
     def _hopeless(self, task: Task) -> bool:
         """Whether a run builds on one that was given up."""
-        hopeless = any(address in self._failed for address in task.needs.values())
+        hopeless = any(address in self._failed for address in task.waits_for)
         if hopeless:
             self._failed[task.address] = ""  # runs come after those that they build on
         return hopeless

@@ -1,22 +1,28 @@
 """A study with ``variables``: its stages on the user's videos, at a size of the ladder."""
 
+import json
 import shlex
 from collections.abc import Mapping, Sequence
-from dataclasses import fields, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from launchers.machines.shipped_configs import config_named
 from launchers.recipe import Recipe, Stage, apply_recipe, is_variable
+from launchers.recipe.keys import keys_for
+from launchers.recipe.resolutions import buckets
 from launchers.recipe.sizes import size_label
+from launchers.studies.cell_sets import is_relative
+from launchers.studies.subsets import without_empty_subsets
+from launchers.studies.words import is_own
 from pvvae import config as codec
 from pvvae.addresses import is_remote
 from pvvae.config.overrides import read_overrides
 from pvvae.data.shards.index import ShardIndex
-from pvvae.errors import ConfigError
-from pvvae.study.outcomes import MARK
-from pvvae.study.spec.entries import StageEntry
-from pvvae.study.spec.expansion import Task
+from pvvae.errors import ConfigError, quoted
+from pvvae.study.outcomes import MARK, Arm
+from pvvae.study.spec.entries import CONFIG, FLOPS, RATE_OF, Sets, StageEntry
+from pvvae.study.spec.expansion import SetsOf, Task
 from pvvae.study.spec.study import Study, read_study
 
 PREPARATION = "prepared"
@@ -25,21 +31,31 @@ OUT = "out"
 """Key of such a stage that names the prepared folder."""
 SHORT_SIDE = "prepare.short_side"
 SIDES = ("train", "held_out")
+BUCKETS, CLIP_FRAMES = "data.buckets", "clip_frames"
+SHAPING = (CONFIG, BUCKETS, CLIP_FRAMES)
+"""Keys of a factor that sizes and data depend on. ``clip_frames`` is no key of a stage: it gives
+every bucket that many frames, and a batch of about as many pixels as it had."""
+Variant = tuple[str, str]
+"""A stage's name, and as JSON the ``SHAPING`` keys that a cell's factors set in it."""
+PLAIN = "{}"
 
 
-def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Recipe]:
+def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf, Recipe]:
     """The study after its variables and its stages' keys have been applied.
 
     Args:
-        path: a study's file that has ``variables``.
+        path: a study's file that has ``variables`` or ``with_variables``.
         words: ``name=value`` for a key of the study, a variable, or a key of its stages.
+
+    Returns:
+        The study, what each cell sets in a stage, and the recipe.
 
     Raises:
         ConfigError: for anything wrong with these. Faults of the data are the recipe's problems.
     """
-    own_keys = {one.name for one in fields(Study)}
-    own = [w for w in words if "=" not in w or w.partition("=")[0].partition(".")[0] in own_keys]
-    study = read_study(path, own)
+    declared = codec.read_yaml(path).get("variables") or ()
+    own = [word for word in words if is_own(word) and word.partition("=")[0] not in declared]
+    study = read_study(path, own, adapted=len(own) < len(words))
     typed: dict[str, str] = {}
     keys: dict[str, Any] = {}
     for word in (word for word in words if word not in own):
@@ -52,39 +68,85 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, Recipe
     slots = {
         name: keys.pop(name, value) for name, value in study.variables.items() if name not in chosen
     }
+    variables = chosen | typed
+    sized = study.sizes.get(size_label(variables.get("size", "full")), {})
+    stated = {
+        name: _filled(one.set, slots) | sized.get(name, {}) for name, one in study.stages.items()
+    }
     try:
-        names, recipe = _recipe(study, chosen | typed, slots, keys)
+        sets, recipe = _recipe(study, stated, variables, keys)
+        study = without_empty_subsets(study, recipe)
     except ConfigError as error:
         raise ConfigError(f"{path}: {error}") from None
-    has_folder = not typed or any(word.startswith("folder=") for word in own)
-    return replace(
+    fixed = {word.partition("=")[0] for word in own} | (
+        {"folder"} if declared and not typed else set()
+    )
+    places = {key: value for key, value in _places(study, recipe).items() if key not in fixed}
+    study = replace(
         study,
-        folder=study.folder if has_folder else f"{study.folder}/{recipe.name}",
-        stages=_stages(study, dict(zip(names, recipe.sets, strict=True)), recipe),
+        stages=_stages(
+            study, stated | {n: s for (n, shape), s in sets.items() if shape == PLAIN}, recipe
+        ),
         slurm=codec.merge(recipe.slurm, study.slurm),
-    ), recipe
+        **places,
+    )
+
+    def sets_of(arm: Arm, stage: str) -> Sets:
+        variant = _variant(study, arm, stage)
+        if variant[1] == PLAIN:
+            return study.sets(arm, stage)
+        own = {k: v for k, v in _of_factors(study, arm, stage).items() if k not in SHAPING[1:]}
+        return _on_clips(sets[variant], recipe) | own
+
+    return study, sets_of, recipe
+
+
+def _places(study: Study, recipe: Recipe) -> dict[str, Any]:
+    """Its folder, and those whose runs it takes: each has one for every network and size."""
+    backbones = [stage.plain.get("backbone") for stage in recipe.stages]
+    networks = list(dict.fromkeys(one["name"] for one in backbones if isinstance(one, Mapping)))
+    size = recipe.name.removeprefix(f"{[one for one in backbones if one][-1]['name']}_")
+    names = [f"{network}_{size}" for network in networks]
+    return {
+        "folder": f"{study.folder}/{recipe.name if len(networks) == 1 else size}",
+        "shares": tuple(f"{folder}/{name}" for folder in study.shares for name in names),
+        "pipelines": tuple(
+            dict.fromkeys(
+                str(Path(folder).parent / name) for folder in study.pipelines for name in names
+            )
+        ),
+    }
+
+
+def _of_factors(study: Study, arm: Arm, stage: str) -> Sets:
+    values = (study.factors[factor][label].get(stage, {}) for factor, label in arm.items())
+    return {key: value for sets in values for key, value in sets.items()}
+
+
+def _variant(study: Study, arm: Arm, stage: str) -> Variant:
+    sets = _of_factors(study, arm, stage) if study.stages[stage].config else {}
+    return stage, json.dumps({key: sets[key] for key in SHAPING if sets.get(key) is not None})
 
 
 def _recipe(
-    study: Study, variables: Mapping[str, str], slots: Mapping[str, Any], keys: Mapping[str, Any]
-) -> tuple[list[str], Recipe]:
-    """The names of the stages that have a config, and their recipe."""
-    for factor, values in study.factors.items():
-        if any("config" in sets for value in values.values() for sets in value.values()):
-            raise ConfigError(
-                f"factors.{factor}: with `variables`, a size is applied to each stage's own "
-                "config, so a factor cannot name another; set its keys instead"
-            )
-    sized = study.sizes.get(size_label(variables.get("size", "full")), {})
-    stages = [
-        Stage(
-            config_named(entry.config),
-            {"run": name} | _filled(entry.set, slots) | sized.get(name, {}),
-            label=name,
-        )
-        for name, entry in study.stages.items()
-        if entry.config is not None
-    ]
+    study: Study, stated: Mapping[str, Sets], variables: Mapping[str, str], keys: Mapping[str, Any]
+) -> tuple[dict[Variant, Sets], Recipe]:
+    """The overrides of every variant of the stages that have a config, and their recipe."""
+    plain = [(name, PLAIN) for name, entry in study.stages.items() if entry.config is not None]
+    found = dict.fromkeys(_variant(study, arm, name) for arm in study.arms for name, _ in plain)
+    # The stages as they are declared come last, since the last VAE names the recipe.
+    variants = [*(one for one in found if one[1] != PLAIN), *plain]
+    stages = [_stage(study, variant, stated[variant[0]], variables) for variant in variants]
+    if (
+        "backbone" in variables
+        and len({s.plain["backbone"].get("name") for s in stages if "backbone" in s.plain}) > 1
+    ):
+        raise ConfigError("backbone: this study compares backbones itself; leave it out")
+    lengths = [json.loads(shape).get(CLIP_FRAMES) for _, shape in variants]
+    if any(length is not None for length in lengths):
+        size = {name: variables[name] for name in ("size", "backbone") if name in variables}
+        drafts = apply_recipe(stages, size, {k: v for k, v in keys.items() if k.endswith(BUCKETS)})
+        stages = list(map(_with_frames, stages, drafts.stages, lengths))
     recipe = apply_recipe(stages, variables, keys)
     moves = any(v for sets in recipe.sets for k, v in sets.items() if k.endswith("camera_motion"))
     words = recipe.preparations[0] if recipe.preparations else ()
@@ -92,7 +154,45 @@ def _recipe(
         # Crops are never enlarged, so they can only pan and zoom in larger frames.
         side = 2 * int(words[words.index("--short-side") + 1])
         recipe = apply_recipe(stages, {**variables, SHORT_SIDE: str(side)}, keys)
-    return [stage.label for stage in stages], _as_named(recipe, variables.get("videos"))
+    recipe = _as_named(recipe, variables.get("videos"))
+    names, sets = {name for stage in stages for name in stage.names}, {}
+    for variant, given, stage in zip(variants, stages, recipe.stages, strict=True):
+        typed = keys_for(given, keys, names=names)
+        later = {k: v for k, v in stated[variant[0]].items() if _is_late(k, v) and k not in typed}
+        sets[variant] = {key: value for key, value in stage.sets.items() if key != "run"} | later
+        if BUCKETS in typed and variant[1] != PLAIN:  # what a factor sets wins over a key
+            sets[variant] |= {k: v for k, v in given.sets.items() if k == BUCKETS}
+    return sets, recipe
+
+
+def _is_late(key: str, value: Any) -> bool:
+    """Whether an override is worked out after the size has been applied."""
+    return key in (FLOPS, RATE_OF) or is_relative(value)
+
+
+def _stage(study: Study, variant: Variant, stated: Sets, variables: Mapping[str, str]) -> Stage:
+    name, shape = variant[0], json.loads(variant[1])
+    sets = {key: value for key, value in stated.items() if not _is_late(key, value)}
+    sets |= {key: value for key, value in shape.items() if key == BUCKETS}
+    stage = Stage(config_named(str(shape.get(CONFIG, study.stages[name].config))), label=name)
+    if "images" in variables and stage.kind == "image_pretrain":
+        sets.pop("data.train", None)  # it names a part of the videos
+    return stage.with_sets({"run": name} | sets)
+
+
+def _with_frames(stage: Stage, sized: Stage, frames: Any) -> Stage:
+    if frames is None:
+        return stage
+    if not (isinstance(frames, int) and frames > 0 and buckets(sized)):
+        raise ConfigError(
+            f"{CLIP_FRAMES}: is a number of frames for a stage that trains a VAE, got "
+            f"{quoted(frames)} for {stage.label}"
+        )
+    changed = [
+        {**one, "frames": frames, "batch": max(1, round(one["batch"] * one["frames"] / frames))}
+        for one in buckets(sized)
+    ]
+    return stage.with_sets({BUCKETS: changed})
 
 
 def _as_named(recipe: Recipe, videos: str | None) -> Recipe:
@@ -122,17 +222,15 @@ def _stages(
         )
         for number, words in enumerate(recipe.preparations)
     }
-    folders = dict(zip(SIDES, (recipe.train, recipe.held_out), strict=True))
     return first | {
-        name: replace(
-            entry,
-            set=_filled(
-                {k: v for k, v in sets.get(name, entry.set).items() if k != "run"}, folders
-            ),
-            after=(*first, *entry.after),
-        )
+        name: replace(entry, set=_on_clips(sets[name], recipe), after=(*first, *entry.after))
         for name, entry in study.stages.items()
     }
+
+
+def _on_clips(sets: Mapping[str, Any], recipe: Recipe) -> dict[str, Any]:
+    """Overrides in which ``{train}`` and ``{held_out}`` have become the prepared videos."""
+    return _filled(sets, dict(zip(SIDES, (recipe.train, recipe.held_out), strict=True)))
 
 
 def _filled(sets: Mapping[str, Any], slots: Mapping[str, Any]) -> dict[str, Any]:

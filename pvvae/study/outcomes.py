@@ -59,6 +59,40 @@ Point = tuple[float, float]
 
 
 @dataclass(frozen=True, kw_only=True)
+class RateChoice:
+    """What a sweep over learning rates found on its validation clips."""
+
+    rate: float
+    """The best one."""
+    measure: str
+    """``psnr`` or ``flow``."""
+    steps: int
+    """Length of its runs."""
+    rates: tuple[float, ...]
+    """All that were tried, rising."""
+    scores: tuple[float | None, ...]
+    """For each of them; None where the run diverged."""
+
+    @classmethod
+    def of(cls, plain: Mapping[str, Any]) -> "RateChoice":
+        """The choice that was stored as ``plain``."""
+        scores = tuple(None if score is None else float(score) for score in plain["scores"])
+        rates = tuple(float(rate) for rate, _ in zip(plain["rates"], scores, strict=True))
+        return cls(
+            rate=float(plain["rate"]),
+            measure=str(plain["measure"]),
+            steps=int(plain["steps"]),
+            rates=rates,
+            scores=scores,
+        )
+
+    @property
+    def edge(self) -> str:
+        """``lowest`` or ``highest`` if the best rate is that of its grid; else empty."""
+        return {self.rates[0]: "lowest", self.rates[-1]: "highest"}.get(self.rate, "")
+
+
+@dataclass(frozen=True, kw_only=True)
 class Outcome:
     """What one cell found with one seed."""
 
@@ -83,6 +117,12 @@ class Outcome:
     times: Mapping[str, Mapping[str, float]] = field(default_factory=dict)
     """By stage of which a time or a speed is read: all of its times, their spread and the load of
     the machine. Older outcomes have none."""
+    flops: Mapping[str, float] = field(default_factory=dict)
+    """By measure whose curve is of a stage with a budget: the FLOPs of that stage alone."""
+    sweeps: Mapping[str, RateChoice] = field(default_factory=dict)
+    """By stage, the sweep that chose its learning rate."""
+    addresses: Mapping[str, str] = field(default_factory=dict)
+    """By stage, the address of a run whose folder is not named after it: that of a pipeline."""
     machine: str = ""
     """Where it ran, as "2 CPU cores, x86_64" or "8 x NVIDIA H800"."""
     failed: str = ""
@@ -121,9 +161,9 @@ def write_outcome(folder: Path, outcome: Outcome) -> Path:
 
 
 def plain_outcome(outcome: Outcome) -> dict[str, Any]:
-    """An outcome as JSON has it: those without times or hours are written as they were before there
-    were any."""
-    return {k: v for k, v in asdict(outcome).items() if v or k not in ("times", "hours")}
+    """An outcome as JSON has it. Keys that later releases added are left out where empty."""
+    later = ("times", "hours", "flops", "sweeps", "addresses")
+    return {key: value for key, value in asdict(outcome).items() if value or key not in later}
 
 
 def read_outcomes(folder: Path) -> list[Outcome]:
@@ -157,7 +197,8 @@ def read_outcome(path: Path) -> Outcome:
             for stage, clocks in plain.get("times", {}).items()
         }
         read = {"arm": arm, "curves": curves, "hours": hours, "shared": shared, "times": times}
-        return Outcome(**plain | read)
+        sweeps = {stage: RateChoice.of(one) for stage, one in plain.get("sweeps", {}).items()}
+        return Outcome(**plain | read | {"sweeps": sweeps})
     except formats.NewerFormatError:
         raise
     except (ValueError, KeyError, TypeError, AttributeError) as error:

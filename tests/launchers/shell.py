@@ -1,6 +1,7 @@
 """A shell with an sbatch that notes what it is given, and a name that tries to be a command."""
 
 import os
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -17,6 +18,7 @@ def submitted(script: str, folder: Path) -> list[list[str]]:
     sbatch.parent.mkdir()
     sbatch.write_text("#!/bin/sh\nprintf '%s\\0' \"$@\" '' >> \"$GIVEN\"\necho 1\n")
     sbatch.chmod(0o755)
+    sbatch.with_name("scontrol").symlink_to(shutil.which("true"))
     given = folder / "given"
     path = f"{sbatch.parent}:{os.environ['PATH']}"
     env = os.environ | {"PATH": path, "GIVEN": str(given)}

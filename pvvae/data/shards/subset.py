@@ -70,6 +70,45 @@ def make_subset(
         chosen = np.flatnonzero(np.isin(video, taken)).astype(np.int64)
     else:
         chosen = lowest(keys, fraction=fraction, seed=seed)
+    return _write(index, source, out, chosen, fraction=fraction, seed=seed)
+
+
+def split_shards(
+    source: Path, out: Path, *, fraction: Fraction, seed: int, videos: bool = False
+) -> tuple[Subset, Subset]:
+    """Make ``out/held_out`` of a fraction of ``source``, and ``out/train`` of the rest.
+
+    Each gets at least one sample, or with ``videos`` one source video. Returns train and held_out.
+
+    Raises:
+        ConfigError: as :func:`make_subset` does, and if there is only one to share out.
+    """
+    index, unit = ShardIndex.open(source), "video" if videos else "sample"
+    names, owner = np.unique(index.column("source" if videos else "key"), return_inverse=True)
+    if not 0 < fraction < 1:
+        raise ConfigError(f"--fraction: must be above 0 and below 1 with --split, got {fraction}")
+    if len(names) < 2:
+        raise ConfigError(f"{source}: has one {unit}, and a split needs two; add more")
+    # Ranked apart from subsets, of which the smaller would otherwise be held out whole.
+    share, order = max(fraction, Fraction(1, len(names))), seeding.key(seed, "split")
+    held = np.isin(owner, lowest(names, fraction=share, seed=order))
+    train, held_out = (
+        _write(index, source, out / side, np.flatnonzero(taken), fraction=part, seed=seed)
+        for side, taken, part in (("train", ~held, 1 - share), ("held_out", held, share))
+    )
+    return train, held_out
+
+
+def _write(
+    index: ShardIndex,
+    source: Path,
+    out: Path,
+    chosen: NDArray[np.int64],
+    *,
+    fraction: Fraction,
+    seed: int,
+) -> Subset:
+    keys = index.column("key")
     subset = Subset(
         source=str(source),
         source_samples=len(index),

@@ -16,9 +16,11 @@ from pvvae.report.study.data_files import plain_analysis, runs_csv
 from pvvae.report.study.palette import added_style, plot_file
 from pvvae.report.study.plots import Plot, curve_plots, paired_plots, pareto_plots, relation_plots
 from pvvae.report.study.scaling_plots import scaling_plots
+from pvvae.report.study.sweeps import sweep_plots, sweeps_grid
 from pvvae.report.study.tables import changes_grid, means_grid, runs_grid
 from pvvae.study.answers.analysis import Analysis, analyse
 from pvvae.study.answers.controls import control_warnings
+from pvvae.study.answers.learning_rates import edge_warnings
 from pvvae.study.answers.relations import is_seen
 from pvvae.study.answers.weak_rows import weak_row_warnings
 from pvvae.study.outcomes import Outcome, arm_name
@@ -41,6 +43,10 @@ REMARKS = {
     "curves": "A line a seed. Over cost, a cell's whole cost is spread evenly over the steps.",
     "hours": "A line a seed. Hours are those of the measured run's own training steps up to each "
     "look, times its processes. FLOPs are a cell's whole ones, spread evenly over the steps.",
+    "budget": "A line a seed. FLOPs and hours are those of the measured stage's own training "
+    "steps. FLOPs are spread evenly over them; hours are measured, times the run's processes.",
+    "sweeps": "One short run at each rate, on nine tenths of the training videos, scored on the "
+    "other tenth. All seeds then take the best rate.",
     "paired": "Dots are runs, thin lines join those of a seed. Upright marks are means; the tint "
     "is their 95% interval. Crosses are the same runs at step 0.",
 }
@@ -116,6 +122,7 @@ def write_study_page(
         "pareto": pareto_plots(analysis),
         "relation": relation_plots(analysis),
         "curves": curve_plots(analysis),
+        "sweeps": sweep_plots(analysis),
         "paired": paired_plots(analysis),
     }
     for plot in (plot for row in plots.values() for plot in row):
@@ -131,6 +138,7 @@ def _page(analysis: Analysis, plots: dict[str, list[Plot]]) -> str:
     study = analysis.study
     changes, first = changes_grid(analysis), _first_plot(analysis, plots)
     plots = {key: [plot for plot in row if plot not in first] for key, row in plots.items()}
+    sweeps = sweeps_grid(analysis)
     ranks = study.answer.kind == "benchmark" and not analysis.doubts
     sections = [
         Section(
@@ -161,8 +169,14 @@ def _page(analysis: Analysis, plots: dict[str, list[Plot]]) -> str:
         Section(
             key="curves",
             head="Convergence",
-            lead=REMARKS["hours" if _is_over_hours(analysis) else "curves"],
+            lead=_about_curves(analysis),
             body=_row(plots["curves"], "halves"),
+        ),
+        Section(
+            key="sweeps",
+            head="Learning rates",
+            lead=REMARKS["sweeps"],
+            body=_grid(sweeps) + _row(plots["sweeps"], "halves") if sweeps is not None else "",
         ),
         Section(
             key="changes",
@@ -187,10 +201,12 @@ def _page(analysis: Analysis, plots: dict[str, list[Plot]]) -> str:
     )
 
 
-def _is_over_hours(analysis: Analysis) -> bool:
-    """Whether curves are drawn over the hours of the runs that were measured."""
-    columns = analysis.study.columns
-    return any(time_of_curves(analysis.cells, measure) in HOURS for measure in columns)
+def _about_curves(analysis: Analysis) -> str:
+    """The remark that says which costs the curves are drawn over."""
+    if not any(time_of_curves(analysis.cells, m) in HOURS for m in analysis.study.columns):
+        return REMARKS["curves"]
+    has_budget = any(outcome.flops for cell in analysis.cells for outcome in cell.sound)
+    return REMARKS["budget" if has_budget else "hours"]
 
 
 def _first_plot(analysis: Analysis, plots: dict[str, list[Plot]]) -> list[Plot]:
@@ -201,7 +217,11 @@ def _first_plot(analysis: Analysis, plots: dict[str, list[Plot]]) -> list[Plot]:
 
 
 def _warnings(analysis: Analysis) -> list[str]:
-    return [*weak_row_warnings(analysis), *control_warnings(analysis)]
+    return [
+        *edge_warnings(analysis.sweeps),
+        *weak_row_warnings(analysis),
+        *control_warnings(analysis),
+    ]
 
 
 def _header(analysis: Analysis, first: Sequence[Plot]) -> str:
@@ -256,6 +276,8 @@ def markdown_page(analysis: Analysis) -> str:
     parts += [markdown_table(means_grid(analysis)), *map(escaped, remarks(analysis))]
     if analysis.details:
         parts += ["## Details", _bullets(analysis.details)]
+    if (sweeps := sweeps_grid(analysis)) is not None:
+        parts += ["## Learning rates", REMARKS["sweeps"], markdown_table(sweeps)]
     changes = changes_grid(analysis)
     if changes is not None:
         parts += ["## Changes", REMARKS["changes"], markdown_table(changes)]

@@ -110,7 +110,7 @@ def _pareto(analysis: Analysis, measure: Measure, cost: str, best: Mapping[str, 
     name = f"pareto-{cost}"
     kind = cost_of(cost)
     with mpl.rc_context(STYLE | {"svg.hashsalt": name}):
-        figure, axes = _panel()
+        figure, axes = panel()
         front = []
         for cell in analysis.cells:
             if cell.name not in best:
@@ -149,7 +149,7 @@ def relation_plots(analysis: Analysis) -> list[Plot]:
     across = next(m for m in analysis.study.columns if m.name == analysis.study.answer.x)
     colours = {cell.name: analysis.colour(cell) for cell in analysis.cells}
     with mpl.rc_context(STYLE | {"svg.hashsalt": name}):
-        figure, axes = _panel()
+        figure, axes = panel()
         axes.fill_between(found.places, *found.band, color=INK, alpha=0.13, linewidth=0)
         axes.plot(found.places, found.line, color=INK, linewidth=1.2)
         for cell, x, y in related.runs:
@@ -195,7 +195,7 @@ def _curves(analysis: Analysis, measure: Measure, over: str, curves: Curves) -> 
     name = f"curves-{measure.name}-{over}"
     cost = cost_of(over)
     with mpl.rc_context(STYLE | {"svg.hashsalt": name}):
-        figure, axes = _panel()
+        figure, axes = panel()
         values: list[float] = []
         drawn = [
             (cell.name, analysis.colour(cell), DASHES[place // EACH % len(DASHES)])
@@ -250,7 +250,8 @@ def _thousands(size: float) -> str:
     return f"{size:,.4g}"
 
 
-def _panel() -> tuple[Figure, Any]:
+def panel() -> tuple[Figure, Any]:
+    """An empty plot of the usual size, and its axes."""
     figure = Figure(figsize=(WIDTH, 2.9))
     return figure, figure.add_axes((0.13, 0.15, 0.84, 0.81))
 

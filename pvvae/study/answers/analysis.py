@@ -11,6 +11,7 @@ from pvvae.study.answers.claims import Answered, answer_claims
 from pvvae.study.answers.convergence import Sooner, convergence
 from pvvae.study.answers.cost_comparison import Compared, compare_at_equal_costs
 from pvvae.study.answers.doubts import curve_doubt, qualified, study_doubts
+from pvvae.study.answers.learning_rates import Swept, shared_rate_sentences, sweeps_of
 from pvvae.study.answers.relations import Related, relate
 from pvvae.study.answers.scaling_sentences import (
     difference_sentence,
@@ -76,11 +77,17 @@ class Analysis:
         return list(self.doubts) or [
             *(self.laws.doubts.values() if self.laws else ()),
             *(claim.sentence for claim in self.claims),
+            *shared_rate_sentences(self.study, self.cells, self.claims),
             *(self.laws.sentences if self.laws else ()),
             *(sooner.sentence for sooner in self.sooner),
             *(compared.sentence for compared in self.compared),
             *([self.related.sentence] if self.related else []),
         ]
+
+    @property
+    def sweeps(self) -> list[Swept]:
+        """The sweeps that chose learning rates."""
+        return sweeps_of(self.study, self.cells)
 
     @property
     def opening(self) -> list[str]:

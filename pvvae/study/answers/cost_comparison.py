@@ -123,7 +123,8 @@ def _whose(cells: Sequence[Condition], measure: Measure, cost: str) -> str:
     """Whether the time of other stages is in that of a curve: spread over its steps, it is not
     when they were taken."""
     several = any(looks(o, measure.name) and len(o.runs) > 1 for c in cells for o in c.sound)
-    if several and cost in HOURS:
+    own = cost == "flops" and any(measure.name in o.flops for c in cells for o in c.sound)
+    if several and (cost in HOURS or own):
         return " (of the stage that was measured, without those before it)"
     if cost != "seconds" or not several:
         return ""

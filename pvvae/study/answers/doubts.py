@@ -6,6 +6,7 @@ from dataclasses import replace
 from statistics import fmean
 
 from pvvae.study.answers.claims import Answered, compared_cells
+from pvvae.study.answers.learning_rates import own_rate_twin
 from pvvae.study.answers.scaling_sentences import loss_format
 from pvvae.study.answers.step_zero import is_unlearned, step_zero
 from pvvae.study.cells import Condition
@@ -45,14 +46,16 @@ def deciding_measures(study: Study) -> list[Measure]:
 
 
 def judged_cells(study: Study, cells: Sequence[Condition]) -> list[Condition]:
-    """All cells but those with a planted defect, which need not learn."""
+    """All cells but those with a planted defect or at another's rate, which need not learn."""
     planted = [
         arm.name
         for claim in study.comparisons
         if claim.expected == "worse"
         for arm, _ in compared_cells(study, claim, cells)
     ]
-    return [cell for cell in cells if cell.name not in planted]
+    return [
+        cell for cell in cells if cell.name not in planted and not own_rate_twin(study, cell.arm)
+    ]
 
 
 def qualified(

@@ -20,9 +20,10 @@ from pvvae.study.outcomes import (
     write_outcome,
 )
 from pvvae.study.runs.journal import Journal
+from pvvae.study.runs.rate_choice import DIVERGED, stored_choice
 from pvvae.study.runs.staleness import why_another, why_stale
 from pvvae.study.spec.entries import MeasureEntry, ValueReference
-from pvvae.study.spec.expansion import Task, Trial
+from pvvae.study.spec.expansion import DIGITS, Task, Trial
 from pvvae.study.spec.implied_controls import implied_controls
 from pvvae.study.spec.study import Study
 
@@ -119,9 +120,10 @@ def _failed(cell: Trial, why: str) -> Outcome:
 
 
 def _failure(cell: Trial, journal: Journal) -> str:
-    for task in cell.runs.values():
+    tried = {a for task in cell.tasks if task.sweep for a in task.sweep.addresses}
+    for task in cell.tasks:
         why = "" if is_done(task) else journal.failed(task.address)
-        if why:
+        if why and not (task.address in tried and why.startswith(DIVERGED)):
             return f"stage {task.stage} failed: {why}"
     return ""
 
@@ -133,8 +135,9 @@ def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> 
     seconds = [journal.seconds(task.address) for task in cell.runs.values()]
     if all(seconds):
         costs["seconds"] = sum(seconds)
+    budgeted = {stage: task for stage, task in cell.runs.items() if study.has_budget(stage)}
     wanted = study.answer.kind == "pareto" or study.answer.x == "flops"
-    if wanted and flops is not None and (spent := flops(cell)) is not None:
+    if (wanted or budgeted) and flops is not None and (spent := flops(cell)) is not None:
         costs["flops"] = spent
     return Outcome(
         arm=cell.arm,
@@ -154,6 +157,22 @@ def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> 
             if cell.runs[m.stage].seed is None
         },
         times=_times(study, cell),
+        flops={
+            name: own
+            for name, m in measures.items()
+            if m.of is not None and m.stage in budgeted and flops is not None
+            if (own := flops(replace(cell, runs={m.stage: budgeted[m.stage]})))
+        },
+        sweeps={
+            stage: choice
+            for stage, task in cell.runs.items()
+            if task.sweep and (choice := stored_choice(task.sweep))
+        },
+        addresses={
+            stage: task.address[:DIGITS]
+            for stage, task in cell.runs.items()
+            if not task.folder.name.endswith(task.address[:DIGITS])
+        },
         runs=_runs(cell),
         machine=journal.machine([task.address for task in cell.runs.values()]),
     )

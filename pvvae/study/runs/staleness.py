@@ -14,9 +14,11 @@ from pvvae.run.migrations import MIGRATED, migrate
 from pvvae.run.provenance_file import read_provenance
 from pvvae.run.resume import bound
 from pvvae.study.outcomes import Outcome
+from pvvae.study.runs.rate_choice import stored_choice
 from pvvae.study.spec.expansion import DIGITS, RUNS, Task, Trial
 from pvvae.study.spec.references import REFERENCE, referred
 from pvvae.study.spec.study import Study
+from pvvae.study.spec.sweeps import RATE
 
 
 def why_another(cell: Trial) -> str:
@@ -44,6 +46,11 @@ def _differences(task: Task, folders: Mapping[str, str]) -> list[str]:
     stored = _config(task.folder, (task.folder / "config.yaml").stat().st_mtime_ns)
     then = bound(stored)
     now = bound({**task.plain, "seed": task.seed} if task.seed is not None else task.plain)
+    if task.sweep is not None:
+        choice = stored_choice(task.sweep)
+        if choice is None:
+            return [f"its learning rate came from {task.sweep.file}, which is gone"]
+        now = codec.apply_values(now, {RATE: choice.rate})
     now = migrate(task.folder, stored, now) if MIGRATED in read_provenance(task.folder) else now
     asked = {key: _asked(now[key], then.get(key), folders) for key in now}
     return codec.differences(restricted(then, asked), asked)  # see added_keys.py
@@ -85,7 +92,7 @@ def why_stale(study: Study, cell: Trial, earlier: Outcome) -> str:
     """
     for stage, task in cell.runs.items():
         run = earlier.runs.get(stage)
-        if run is not None and run[-DIGITS:] != task.address[:DIGITS]:
+        if run is not None and earlier.addresses.get(stage, run[-DIGITS:]) != task.address[:DIGITS]:
             return f"{stage}: {_difference(Path(run), task)}"
     for name, measure in study.measures.items():
         if name in earlier.values and measure.stage not in earlier.runs:
@@ -99,9 +106,11 @@ def _difference(run: Path, task: Task) -> str:
         return f"was made otherwise, in {run}"
     then = {k: v for k, v in bound(read_config(run)).items() if k != "seed"}
     now = {k: v for k, v in bound(task.plain).items() if k != "seed"}
+    if task.sweep is not None and "optimizer" in then:
+        now = codec.apply_values(now, {RATE: then["optimizer"].get("lr")})
     lines = codec.differences(_masked(restricted(then, now)), _masked(now))
     if not lines:
-        return "builds on other runs"
+        return "builds on other runs" + (", or has another sweep" if task.sweep else "")
     path, _, values = lines[0].partition(": ")
     before, _, after = values.partition(" != ")
     others = len(lines) - 1

@@ -2,13 +2,13 @@
 
 import itertools
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 
 from pvvae.errors import ConfigError
 from pvvae.study.outcomes import arm_name, plain_name
-from pvvae.study.spec.declared import DeclaredStudy
-from pvvae.study.spec.entries import ClaimEntry, StageEntry
+from pvvae.study.spec.declared import DeclaredStudy, labelled
+from pvvae.study.spec.entries import FLOPS, RATE_OF, ClaimEntry, Sets, StageEntry, budget_of
 from pvvae.study.spec.references import known, references
 
 DATA = ("unique_samples", "epochs", "steps", "videos")
@@ -74,31 +74,41 @@ def _check_stages(study: DeclaredStudy) -> None:
         if not name.isidentifier():
             raise ConfigError(f"stages.{name}: a name has letters, digits and _, got {name!r}")
         with _at(f"stages.{name}.set"):
-            _check_keys(entry, entry.set)
+            _check_keys(study, entry, entry.set)
             for other in references(entry.set):
                 known(other, study.stages, "stage")
         with _at(f"stages.{name}.after"):
             for other in entry.after:
                 known(other, study.stages, "stage")
+        with _at(f"stages.{name}.sweep.by"):
+            for factor in (entry.sweep and entry.sweep.by) or ():
+                known(factor, study.factors, "factor")
     for size, changes in study.sizes.items():
         with _at(f"sizes.{size}"):
             if not study.variables:
                 raise ConfigError("needs `variables`, such as variables: {size: full}")
             for stage, keys in changes.items():
                 known(stage, study.stages, "stage")
-                _check_keys(study.stages[stage], keys)
+                _check_keys(study, study.stages[stage], keys)
     for factor, values in study.factors.items():
         for label, changes in values.items():
             with _at(f"factors.{factor}.{label}"):
                 for stage, keys in changes.items():
                     for named in (stage, *references(keys)):
                         known(named, study.stages, "stage")
-                    _check_keys(study.stages[stage], keys)
+                    _check_keys(study, study.stages[stage], keys)
 
 
-def _check_keys(entry: StageEntry, keys: Iterable[str]) -> None:
-    """Folder and seed are the study's to set."""
-    for key in keys:
+def _check_keys(study: DeclaredStudy, entry: StageEntry, keys: Sets) -> None:
+    """Folder and seed are the study's to set; budgets and borrowed rates can be worked out."""
+    for key, value in keys.items():
+        if key == FLOPS and entry.config:
+            budget_of(value)
+        if key == RATE_OF and entry.config and value is not None:
+            if entry.sweep is None or not isinstance(value, str | dict):
+                raise ConfigError(f"{key}: names a cell, as a claim does, in a stage with `sweep`")
+            with _at(key):
+                study.arm(labelled(value))
         if key == "run":
             raise ConfigError("run: a study names its runs' folders itself")
         if key == "seed" and entry.seeded:

@@ -10,6 +10,7 @@ from arch.ranges import Count, Number, Range, Seed
 from pvvae.errors import ConfigError
 from pvvae.study.outcomes import Arm
 from pvvae.study.spec.entries import (
+    FLOPS,
     Answer,
     ClaimEntry,
     Measure,
@@ -37,6 +38,10 @@ class DeclaredStudy:
     """Defaults of ``videos``, ``size`` and ``backbone``, which then work as in the paper's
     pipelines, and of variables of the study's own. A stage's key may have the value ``{NAME}`` of
     one of those, or ``{train}`` or ``{held_out}`` for the prepared videos."""
+    with_variables: dict[str, Any] = field(default_factory=dict)
+    """Keys that are merged over the others as soon as the command line has a variable or a stage's
+    key; null removes a stage, a factor's value, a measure or an option of Slurm. It lets a study on
+    the paper's data run on other videos, or at another size."""
     sizes: dict[str, dict[str, Sets]] = field(default_factory=dict)
     """Further overrides at a size, nested by size and stage."""
     seeds: tuple[Seed, ...] = (0, 1, 2)
@@ -60,6 +65,8 @@ class DeclaredStudy:
     opens the page in place of all conclusions."""
     shares: tuple[str, ...] = ()
     """Folders of other studies, whose complete runs stand for those here that would be the same."""
+    pipelines: tuple[str, ...] = ()
+    """Folders of pipelines, whose finished runs stand for those here that would be the same."""
     retries: Number = 1
     """How often a run that failed is tried again. Ours: once tells bad luck from a mistake."""
     at_once: Count = 1
@@ -126,6 +133,12 @@ class DeclaredStudy:
             merged |= self.factors[factor][label].get(stage, {})
         return merged
 
+    def has_budget(self, stage: str) -> bool:
+        """Whether the steps of a stage follow from FLOPs in any cell."""
+        values = (value for values in self.factors.values() for value in values.values())
+        stated = [self.stages[stage].set, *(value.get(stage, {}) for value in values)]
+        return bool(self.stages[stage].flops or any(sets.get(FLOPS) for sets in stated))
+
     @property
     def shared(self) -> tuple[Path, ...]:
         """Folders of those that it shares runs with; a base may name the study itself."""
@@ -137,3 +150,8 @@ class DeclaredStudy:
         """Stages in which something is read."""
         readings = [*self.measures.values(), *self.costs.values()]
         return tuple(dict.fromkeys(reading.stage for reading in readings))
+
+
+def labelled(cell: str | Mapping[str, Any]) -> str | dict[str, str]:
+    """A cell that an override names, with text for the labels that YAML read as numbers."""
+    return cell if isinstance(cell, str) else {f: str(label) for f, label in cell.items()}

@@ -1,10 +1,11 @@
 """Entries of a study's file: stages, measures and claims."""
 
+from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, Literal
+from typing import Annotated, Any, Literal
 
-from arch.ranges import Positive
-from pvvae.errors import ConfigError
+from arch.ranges import Positive, Range
+from pvvae.errors import ConfigError, quoted
 from pvvae.metrics.score_catalog import BYTES, Better, ScoreEntry, score_entry
 from pvvae.study.outcomes import Arm, arm_name
 
@@ -12,6 +13,44 @@ Sets = dict[str, Any]
 """Key path to value, as on the command line."""
 WHOLE = "all"
 """Name of the one curve where no factor tells several apart."""
+CONFIG, FLOPS, RATE_OF = "config", "flops", "rate_of"
+"""Keys that no stage has, by which a factor gives a stage another YAML, another budget, or the
+learning rate that the sweep of another cell chose (null keeps that of the config)."""
+BASELINE = "baseline"
+Flops = Annotated[float, Range(1.0, 1e30)]
+Rate = Annotated[float, Range(0.0, 1.0, above=True)]
+
+
+def budget_of(value: Any) -> float | str | None:
+    """A factor's ``flops``: a number, which YAML may have left as text, ``baseline``, or None.
+
+    Raises:
+        ConfigError: for anything else.
+    """
+    if value is None or value == BASELINE:
+        return None if value is None else BASELINE
+    with suppress(TypeError, ValueError, OverflowError):
+        if 1 < float(value) < 1e30:
+            return float(value)
+    raise ConfigError(f"{FLOPS}: must be a number of FLOPs or {BASELINE}, got {quoted(value)}")
+
+
+@dataclass(frozen=True, kw_only=True)
+class SweepEntry:
+    """Short runs that choose a stage's ``optimizer.lr``, once for all seeds."""
+
+    times: tuple[Positive, ...] = (0.25, 0.5, 1.0, 2.0, 4.0)
+    """The rates to try, as multiples of the cell's own."""
+    rates: tuple[Rate, ...] = ()
+    """The rates to try, in place of ``times``."""
+    share: Rate = 0.2
+    """Length of these runs, as a share of the stage's steps."""
+    by: tuple[str, ...] | None = None
+    """Factors whose values each get a sweep; the others keep their baseline. null is all."""
+
+    def __post_init__(self) -> None:
+        if len(set(self.rates or self.times)) < 2:
+            raise ConfigError(f"{'rates' if self.rates else 'times'}: needs at least two values")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -30,12 +69,19 @@ class StageEntry:
     """Whether all seeds share one run, with the seed of its YAML."""
     alone: bool = False
     """Whether nothing else may run meanwhile: where speed is measured."""
+    flops: Flops | Literal["baseline"] | None = None
+    """Training FLOPs of every cell, from which its steps follow; ``baseline`` is what the baseline
+    spends. Warm-ups, the GAN's start and the validations keep their share of the steps."""
+    sweep: SweepEntry | None = None
+    """Chooses each cell's learning rate; null keeps that of the config."""
 
     def __post_init__(self) -> None:
         if (self.config is None) == (self.command is None):
             raise ConfigError("needs one of config and command")
         if self.command is not None and not self.command.startswith("pvvae "):
             raise ConfigError(f"command: begins with pvvae, got {self.command!r}")
+        if self.command is not None and (self.flops or self.sweep):
+            raise ConfigError("flops and sweep are for a config that trains, not for a command")
 
     @property
     def seeded(self) -> bool:

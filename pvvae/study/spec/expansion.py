@@ -7,21 +7,25 @@ same is computed, unless a factor sets it.
 
 import hashlib
 import json
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 from pvvae.errors import ConfigError
 from pvvae.run.resume import FREE_KEYS, FREE_WITHIN, bound
 from pvvae.study.outcomes import Arm, arm_name, is_any_complete, plain_name
+from pvvae.study.spec import sweeps
 from pvvae.study.spec.checks import check_size
-from pvvae.study.spec.entries import Sets
+from pvvae.study.spec.entries import CONFIG, Sets
 from pvvae.study.spec.references import references, referred
 from pvvae.study.spec.study import Study
+from pvvae.study.spec.sweeps import Sweep
 
 RUNS = "runs"
 """Folder in a study's folder."""
+SWEEPS = "sweeps"
+"""Folder in a study's folder: the learning rates that were chosen."""
 DIGITS = 8
 """Hexadecimal digits of an address. Ours: a thousand runs share one with probability 1e-4."""
 LONGEST = 48
@@ -58,6 +62,10 @@ in no address: what was made without the key is the same run."""
 
 Resolve = Callable[[str, Sets], Mapping[str, Any]]
 """A stage's whole config as plain data, given what a cell sets in it; references stay."""
+SetsOf = Callable[[Arm, str], Sets]
+"""What a cell sets in a stage."""
+FindRun = Callable[[Mapping[str, Any]], Path | None]
+"""The folder of a finished run of a config, with its seed and inputs, that was made elsewhere."""
 ASSUMED = "assumed"
 """In such a config: keys of its denoiser that were left to the latents, which do not exist yet."""
 
@@ -86,6 +94,16 @@ class Task:
     """The resolved config, with references, and without run folder and seed."""
     needs: Mapping[str, str]
     """Stage to address of the runs that it builds on."""
+    sweep: Sweep | None = None
+    """What chooses its learning rate, which replaces that of ``sets`` and ``plain``."""
+    before: tuple["Task", ...] = field(default=(), compare=False, repr=False)
+    """Until the rate is chosen: the runs of the sweep, after those that they build on."""
+
+    @property
+    def waits_for(self) -> tuple[str, ...]:
+        """Addresses of the runs that must be over before it begins."""
+        swept = self.sweep.addresses if self.sweep and self.before else ()
+        return (*self.needs.values(), *swept)
 
     @property
     def name(self) -> str:
@@ -107,6 +125,11 @@ class Trial:
         """Arm and seed in words, as messages and pages show them."""
         return f"{arm_name(self.arm)}, seed {self.seed}"
 
+    @property
+    def tasks(self) -> Iterator[Task]:
+        """Its runs, each after those of a sweep that has yet to choose its rate."""
+        return (one for task in self.runs.values() for one in (*task.before, task))
+
 
 @dataclass(frozen=True, kw_only=True)
 class Expansion:
@@ -118,17 +141,24 @@ class Expansion:
     @property
     def tasks(self) -> dict[str, Task]:
         """All runs by address: the first cell's first, so that cells are finished one by one."""
-        return {task.address: task for cell in self.cells for task in cell.runs.values()}
+        return {task.address: task for cell in self.cells for task in cell.tasks}
 
 
-def expand(study: Study, seeds: Sequence[int], resolve: Resolve) -> Expansion:
-    """All cells with all seeds, and their runs.
+def expand(
+    study: Study,
+    seeds: Sequence[int],
+    resolve: Resolve,
+    *,
+    sets_of: SetsOf | None = None,
+    find_run: FindRun = lambda plain: None,
+) -> Expansion:
+    """All cells with all seeds, and their runs; ``sets_of`` replaces ``study.sets``.
 
     Raises:
         ConfigError: for a config that its stage refuses, or stages that wait for one another.
     """
     check_size(study, len(seeds))
-    expander = _Expander(study, resolve)
+    expander = _Expander(study, resolve, sets_of or study.sets, find_run)
     cells = tuple(expander.cell(arm, seed) for seed in seeds for arm in study.arms)
     _check_different(cells[: len(study.arms)])
     if study.answer.kind == "benchmark":
@@ -151,8 +181,9 @@ def _check_different(cells: Sequence[Trial]) -> None:
 
 
 class _Expander:
-    def __init__(self, study: Study, resolve: Resolve) -> None:
-        self._study, self._resolve = study, resolve
+    def __init__(self, study: Study, resolve: Resolve, sets_of: SetsOf, find: FindRun) -> None:
+        self._study, self._resolve, self._sets_of, self._find = study, resolve, sets_of, find
+        self._sweeps: dict[tuple[str, ...], tuple[Sweep, tuple[Task, ...]]] = {}
         self._plain: dict[object, tuple[Mapping[str, Any], str]] = {}
         self._tasks: dict[str, Task] = {}
         self._labels: dict[str, dict[str, str]] = {}  # factors that had a part in it, by address
@@ -176,32 +207,129 @@ class _Expander:
                 f"cell {arm_name(arm)!r}: stages wait for one another: "
                 f"{' -> '.join([*waiting, stage])}"
             )
-        sets = self._study.sets(arm, stage)
+        sets = self._sets_of(arm, stage)
+        needed = self._needed(stage, arm, seed, sets, runs, (*waiting, stage))
+        swept = sweeps.swept_arm(self._study, arm, stage)
+        sweep = (None, ()) if swept is None else self._sweep(stage, swept, (*waiting, stage))
+        runs[stage] = self._task(stage, arm, seed, sets, needed, sweep=sweep)
+
+    def _needed(
+        self,
+        stage: str,
+        arm: Arm,
+        seed: int,
+        sets: Sets,
+        runs: dict[str, Task],
+        waiting: tuple[str, ...],
+    ) -> dict[str, Task]:
+        """The runs that ``stage`` builds on with these ``sets``, which are added to ``runs``."""
         needed = tuple(dict.fromkeys((*self._study.stages[stage].after, *references(sets))))
         for other in needed:
-            self._add(other, arm, seed, runs, (*waiting, stage))
-        runs[stage] = self._task(stage, arm, seed, sets, {other: runs[other] for other in needed})
+            self._add(other, arm, seed, runs, waiting)
+        return {other: runs[other] for other in needed}
+
+    def _sweep(
+        self, stage: str, arm: Arm, waiting: tuple[str, ...]
+    ) -> tuple[Sweep, tuple[Task, ...]]:
+        """The sweep of a cell, and what must run for it."""
+        key, entry = (stage, *arm.values()), self._study.stages[stage].sweep
+        assert entry is not None
+        if key in self._sweeps:
+            return self._sweeps[key]
+        runs: dict[str, Task] = {}
+
+        def made(ending: str, sets: Sets, label: str = "") -> Task:
+            needed = self._needed(stage, arm, sweeps.SEED, sets, runs, waiting)
+            return self._task(stage + ending, arm, sweeps.SEED, sets, needed, label=label)
+
+        sets = self._sets_of(arm, stage)
+        plain = self._resolved(stage, arm, {}, sets)[0]
+        clips, on_split, encoding = self._split(stage, arm, plain)
+        runs[stage + sweeps.SPLIT] = made(sweeps.SPLIT, {"clips": clips})
+        if encoding is not None:
+            runs[stage + sweeps.LATENTS] = made(sweeps.LATENTS, encoding)
+        changes = sweeps.shortened(entry, plain) | on_split
+        rest = {k: v for k, v in sets.items() if k not in changes and k != sweeps.RATE}
+        rates = sweeps.grid(entry, plain)
+        own = [label for f, label in arm.items() if self._study.factors[f][label].get(stage)]
+        tried = [
+            made(sweeps.SWEEP, rest | changes | {sweeps.RATE: rate}, f"{rate:g} {' '.join(own)}")
+            for rate in rates
+        ]
+        addresses = tuple(task.address for task in tried)
+        name = f"{stage}-{_digest(addresses)[:DIGITS]}.json"
+        files = [
+            folder / SWEEPS / name for folder in (Path(self._study.folder), *self._study.shared)
+        ]
+        stored = next(filter(Path.is_file, files), None)
+        sweep = Sweep(
+            file=str(stored or files[0]),
+            steps=changes["steps"],
+            rates=tuple(rates),
+            addresses=addresses,
+            folders=tuple(str(task.folder) for task in tried),
+        )
+        earlier = Trial(arm=arm, seed=sweeps.SEED, runs=runs).tasks
+        self._sweeps[key] = sweep, () if stored else (*earlier, *tried)
+        return self._sweeps[key]
+
+    def _split(
+        self, stage: str, arm: Arm, plain: Mapping[str, Any]
+    ) -> tuple[str, Sets, Sets | None]:
+        """The clips that a stage learns from, its overrides for learning from their split, and
+        those for encoding that split, if it reads cached latents."""
+        latents = plain.get("latents")
+        if "optimizer" in plain and "data" in plain:
+            return plain["data"]["train"], sweeps.split_sets(stage, "data."), None
+        if "optimizer" in plain and isinstance(latents, Mapping):
+            return latents["train"], sweeps.split_sets(stage, "latents."), None
+        source = next(references(latents), "")
+        if "optimizer" not in plain or not (source and self._study.stages[source].config):
+            raise ConfigError(
+                f"stages.{stage}.sweep: is for a stage that trains on clips, or on the latents of "
+                "another stage, since it takes its validation clips from them; remove it"
+            )
+        sets = {CONFIG: self._study.stages[source].config} | self._sets_of(arm, source)
+        clips = plain.get("subset") or self._resolved(source, arm, {}, sets)[0]["train"]
+        sets = {key: value for key, value in sets.items() if key != "seed"}
+        on_split = {"latents": f"${stage}{sweeps.LATENTS}", "subset": None}
+        return clips, on_split, sets | sweeps.split_sets(stage, "")
 
     def _task(
-        self, stage: str, arm: Arm, seed: int, sets: Sets, needed: Mapping[str, Task]
+        self,
+        stage: str,
+        arm: Arm,
+        seed: int,
+        sets: Sets,
+        needed: Mapping[str, Task],
+        *,
+        sweep: tuple[Sweep | None, tuple[Task, ...]] = (None, ()),
+        label: str = "",
     ) -> Task:
         own = {f: label for f, label in arm.items() if self._study.factors[f][label].get(stage)}
         plain, text = self._resolved(stage, arm, own, sets)
-        seeded = self._study.stages[stage].seeded
+        drawn = seed if self._study.stages[stage].seeded else None
         needs = {name: task.address for name, task in needed.items()}
-        address = _digest([stage, text, seed if seeded else None, needs])
+        address = _digest([stage, text, drawn, needs, *(sweep[0].addresses if sweep[0] else ())])
         if address not in self._tasks:
             labels = {f: v for a in needs.values() for f, v in self._labels[a].items()} | own
             # This arm's values: a run that it builds on may bear another arm's.
             self._labels[address] = {f: arm[f] for f in arm if f in labels}
+            folders = {name: str(task.folder) for name, task in needed.items()}
+            folder = self._there.get(address[:DIGITS])
+            if folder is None and sweep[0] is None:
+                seeded = {} if drawn is None else {"seed": drawn}
+                folder = self._find(referred(plain, folders) | seeded)
             self._tasks[address] = Task(
                 stage=stage,
                 address=address,
-                seed=seed if seeded else None,
-                folder=self._folder(stage, address, seed if seeded else None),
-                sets=referred(sets, {name: str(task.folder) for name, task in needed.items()}),
+                seed=drawn,
+                folder=folder or self._folder(stage, address, drawn, label),
+                sets=referred(sets, folders),
                 plain=plain,
                 needs=needs,
+                sweep=sweep[0],
+                before=sweep[1],
             )
         return self._tasks[address]
 
@@ -209,7 +337,7 @@ class _Expander:
         self, stage: str, arm: Arm, own: Mapping[str, str], sets: Sets
     ) -> tuple[Mapping[str, Any], str]:
         """The whole config, and what its address is made of; the same for all seeds."""
-        key = (stage, *own.items())
+        key = (stage, repr(sets), *own.items())
         changes = [self._study.factors[f][label][stage] for f, label in own.items()]
         free = {k: v for change in changes for k, v in change.items() if _is_free(k, v)}
         if key not in self._plain:
@@ -226,12 +354,10 @@ class _Expander:
             self._plain[key] = plain, json.dumps([fixed, free] if free else fixed, sort_keys=True)
         return self._plain[key]
 
-    def _folder(self, stage: str, address: str, seed: int | None) -> Path:
-        """Where the run is, or will be: its name says what it is, its last digits find it again."""
+    def _folder(self, stage: str, address: str, seed: int | None, label: str) -> Path:
+        """Where a new run will be: its name says what it is, its last digits find it again."""
         short = address[:DIGITS]
-        if short in self._there:
-            return self._there[short]
-        labels = [plain_name(label) for label in self._labels[address].values()]
+        labels = [plain_name(one) for one in ([label] if label else self._labels[address].values())]
         label = "-".join(labels)[:LONGEST].strip("-")
         words = [label, "" if seed is None else f"seed{seed}", short]
         return Path(self._study.folder) / RUNS / stage / "-".join(word for word in words if word)

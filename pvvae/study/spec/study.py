@@ -17,9 +17,10 @@ a ``command`` of pvvae, in which ``{run}`` is its folder and any key of its ``se
 study that ``extends`` another gives up a key of it by null: ``costs: null``.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from pvvae import config as codec
 from pvvae.errors import ConfigError
@@ -35,13 +36,14 @@ class Study(DeclaredStudy):
         check_study(self)
 
 
-def read_study(path: Path, overrides: Sequence[str] = ()) -> Study:
-    """A study's file; nothing of what it names is opened.
+def read_study(path: Path, overrides: Sequence[str] = (), *, adapted: bool = False) -> Study:
+    """A study's file; nothing of what it names is opened. ``adapted`` applies ``with_variables``.
 
     Raises:
         ConfigError: for anything wrong with it.
     """
-    data = codec.apply_overrides(codec.read_yaml(path), overrides)
+    data = codec.read_yaml(path)
+    data = codec.apply_overrides(_adapted(data) if adapted else data, overrides)
     if "factors" not in data:
         raise ConfigError(f"{path}: not a study: it has no factors; see configs/studies")
     try:
@@ -49,3 +51,18 @@ def read_study(path: Path, overrides: Sequence[str] = ()) -> Study:
         return codec.decode(Study, {key: v for key, v in data.items() if v is not None})
     except ConfigError as error:
         raise ConfigError(f"{path}: {error}") from None
+
+
+def _adapted(data: dict[str, Any]) -> dict[str, Any]:
+    changes = data.get("with_variables")
+    if not isinstance(changes, Mapping):
+        return data
+    merged = codec.merge(data, changes)
+    depths = {"stages": 1, "measures": 1, "costs": 1, "slurm": 1, "factors": 2}
+    return {key: _without_nulls(value, depths.get(key, 0)) for key, value in merged.items()}
+
+
+def _without_nulls(value: Any, depth: int) -> Any:
+    if not (depth and isinstance(value, Mapping)):
+        return value
+    return {k: _without_nulls(part, depth - 1) for k, part in value.items() if part is not None}

@@ -127,6 +127,8 @@ def _on_the_way(outcome: Outcome, measure: Measure, cost: str) -> list[Point]:
     if cost in HOURS:
         return looks(outcome, measure.name, over_hours=True)
     found, spent = looks(outcome, measure.name), _spent(outcome, cost)
+    if cost == "flops":
+        spent = outcome.flops.get(measure.name, spent)
     if not found or spent is None or cost == "parameters":
         return []
     last = max(steps for steps, _ in outcome.curves[measure.name])  # though no number came of it

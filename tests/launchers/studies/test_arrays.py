@@ -18,6 +18,7 @@ from pvvae.files import write_json
 from tests.launchers.shell import HOSTILE, submitted
 
 Ask = Callable[..., StudyRequest]
+OWN_INPUTS = [f"update JobId=2_{task} Dependency=afterany:1_{task // 2}" for task in range(4)]
 
 
 def test_an_array_has_a_task_for_each_run_and_waits_for_what_it_builds_on(ask: Ask) -> None:
@@ -35,6 +36,9 @@ def test_the_script_of_a_dry_run_is_what_a_shell_takes(
     sbatch = tmp_path / "bin/sbatch"
     sbatch.write_text(f'#!/bin/sh\necho "$@" >> {tmp_path}/given\nwc -l < {tmp_path}/given\n')
     sbatch.chmod(0o755)
+    scontrol = tmp_path / "bin/scontrol"
+    scontrol.write_text(f'#!/bin/sh\necho "$@" >> {tmp_path}/updated\n')
+    scontrol.chmod(0o755)
     path = {"PATH": f"{tmp_path}/bin:{os.environ['PATH']}"}
     subprocess.run(
         ["bash", "-c", text], check=True, env=os.environ | path, stdout=subprocess.DEVNULL
@@ -44,6 +48,7 @@ def test_the_script_of_a_dry_run_is_what_a_shell_takes(
     assert "--dependency" not in images
     assert "--array=0-3%3" in vae and "--dependency=afterany:1 " in vae
     assert "--dependency=afterany:1:2 " in report and report.endswith("--report")
+    assert (tmp_path / "updated").read_text().splitlines() == OWN_INPUTS
     lines = next((tmp_path / "study/slurm").glob("vae-*.txt")).read_text().splitlines()
     assert len(lines) == 4 and all(
         "/runs/images/" in json.loads(x)["config"]["init"] for x in lines
@@ -79,7 +84,8 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     folder.mkdir()
     queue.touch()
     sbatch = f'echo "$@" >> {given}; echo "$(wc -l < {given});here"'
-    for name, body in {"sbatch": sbatch, "squeue": f"cat {queue}"}.items():
+    scontrol = f'echo "$@" >> {tmp_path}/updated'
+    for name, body in {"sbatch": sbatch, "squeue": f"cat {queue}", "scontrol": scontrol}.items():
         (folder / name).write_text(f"#!/bin/sh\n{body}\n")
         (folder / name).chmod(0o755)
     monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
@@ -102,6 +108,25 @@ def test_what_is_submitted_is_noted_and_waits_for_the_jobs_it_builds_on(
     assert all(r["after"] == ["1"] for r in records.values() if r["stage"] == "vae")
     printed = capsys.readouterr().out
     assert "images: job 1, 2 tasks" in printed and "vae: job 2, 4 tasks" in printed
+
+
+def test_a_task_waits_only_for_its_own_inputs(ask: Ask, cluster: Path, tmp_path: Path) -> None:
+    submit(ask())
+    assert (tmp_path / "updated").read_text().splitlines() == OWN_INPUTS
+
+
+def test_a_task_whose_inputs_are_finished_waits_for_nothing(ask, cluster, tmp_path) -> None:
+    write_json(ask().expansion.cells[0].runs["images"].folder / "finished.json", {})
+    submit(ask())
+    updated = (tmp_path / "updated").read_text().splitlines()
+    assert updated == ["update JobId=2_0 Dependency=", "update JobId=2_1 Dependency="]
+
+
+def test_tasks_wait_for_the_whole_stage_where_slurm_refuses_that(ask, cluster, capsys) -> None:
+    (cluster.parent / "bin/scontrol").write_text("#!/bin/sh\necho 'Access denied' >&2; exit 1\n")
+    submit(ask())
+    assert "vae: 4 tasks will wait for all runs of images" in capsys.readouterr().err
+    assert len(cluster.read_text().splitlines()) == 3
 
 
 def test_what_is_queued_is_waited_for_and_not_submitted_again(

@@ -3,21 +3,16 @@
 import json
 from pathlib import Path
 
-import numpy as np
 import pytest
 import yaml
 
 from launchers import cli
-from launchers.machines.command import ConsoleCommand
-from launchers.studies import local
-from launchers.studies.attempt import Ended
 from launchers.studies.request import read
 from pvvae import config as codec
-from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
-from pvvae.study.outcomes import mark_complete
-from stages import program
+from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.shipped import cells
+from tests.launchers.studies.waves import write_waves
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.tiny import CONFIGS
 
@@ -31,16 +26,6 @@ def _empty_folder(tmp_path, monkeypatch):
 
 def ask(*words):
     return read(STUDY, words, seeds=None, only=None)
-
-
-def write_waves(folder, *, count, side):
-    """Smooth colour waves, each video drifting right or left."""
-    t, y, x = np.ogrid[:17, :side, :side]
-    for number in range(count):
-        phases = np.random.default_rng(number).uniform(0, 2 * np.pi, (2, 3))
-        along = (x - (-1) ** number * t)[..., None] / 32 * 2 * np.pi
-        video = np.sin(along + phases[0]) + np.sin(y[..., None] / 32 * 2 * np.pi + phases[1])
-        write_video(Path(folder, f"{number}.mp4"), (127 + 60 * video).astype(np.uint8), fps=25)
 
 
 @pytest.mark.parametrize(("size", "backbone"), [("tiny", "vit"), ("small", "cnn"), ("base", "vit")])
@@ -110,41 +95,10 @@ def test_a_wrong_word_is_refused(word, message):
         ask(word)
 
 
-def in_this_process(task, asked, *, processes, environment):
-    """Runs a task's real stage, without the seconds that a new process takes to start."""
-    command = asked.command(task)
-    if isinstance(command, ConsoleCommand):
-        assert cli.main([*command.words, "--processes", "1"]) == 0
-        mark_complete(task.folder)
-    else:
-        start, config = program.load(command.config, command.overrides)
-        start(config)
-    return Ended(task=task, seconds=1.0, status=0, failed="")
-
-
-class AtOnce:
-    """An executor without threads: stages install signal handlers, which needs the main one."""
-
-    def __init__(self, workers):
-        pass
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *error):
-        return False
-
-    def submit(self, function, *arguments, **options):
-        future = local.Future()
-        future.set_result(function(*arguments, **options))
-        return future
-
-
 @pytest.mark.matrix
 @pytest.mark.usefixtures("group")
 def test_a_study_finds_a_planted_effect_and_none_between_identical_rows(monkeypatch):
-    monkeypatch.setattr(local, "attempt", in_this_process)
-    monkeypatch.setattr(local, "ThreadPoolExecutor", AtOnce)
+    run_in_this_process(monkeypatch)
     write_waves("videos", count=48, side=48)
     # A PCA has good latents at once, which leaves the test's time to Latte.
     Path("pca.yaml").write_text("backbone: {name: pca, latent_channels: 8, stride: [4, 16]}")

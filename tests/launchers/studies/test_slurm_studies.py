@@ -52,3 +52,16 @@ def to_its_end(cluster: Cluster, asked: StudyRequest) -> None:
 def values(folder: Path) -> dict[str, float]:
     """PSNR of each cell."""
     return {" ".join(o.arm.values()): o.values["psnr"] for o in read_outcomes(folder)}
+
+
+def test_a_sweep_chooses_the_same_rate_there_as_it_does_alone(cluster, ask, plain, tmp_path):
+    plain |= {"seeds": [0], "slurm": {"nodes": 1, "time": "0:10:00", "doctor": False}, "claims": []}
+    plain["stages"] = {"vae": plain["stages"]["vae"] | {"set": {"optimizer.warmup": 0}}}
+    plain["stages"]["vae"]["sweep"] = {"rates": [1e-4, 1e-2], "share": 1.0}
+    del plain["factors"]["objective"]["baseline"]
+    asked = ask()
+    to_its_end(cluster, asked)
+    assert cli.main(["study", str(asked.path), f"folder={tmp_path / 'alone'}"]) == 0
+    (there,), (alone,) = read_outcomes(asked.folder), read_outcomes(tmp_path / "alone")
+    assert there.sweeps["vae"].rate == alone.sweeps["vae"].rate == 1e-2
+    assert there.values == pytest.approx(alone.values, abs=1e-9)

@@ -7,7 +7,7 @@ import pytest
 from pvvae.data.clips import held_out_clips
 from pvvae.data.packing.pack import pack
 from pvvae.data.shards.index import ShardIndex
-from pvvae.data.shards.subset import lowest, make_subset
+from pvvae.data.shards.subset import lowest, make_subset, split_shards
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
 
@@ -142,3 +142,13 @@ def test_a_subset_of_videos_has_all_clips_of_each(tmp_path, shards, monkeypatch)
     assert taken[0] < taken[1] < taken[2]
     with pytest.raises(ConfigError, match="1/4 of 3 videos is none"):
         make_subset(shards, tmp_path / "none", fraction=Fraction(1, 4), seed=0, videos=True)
+
+
+def test_a_split_shares_out_whole_videos_and_leaves_neither_side_empty(shards, tmp_path):
+    split_shards(shards, tmp_path / "split", fraction=Fraction(1, 100), seed=0, videos=True)
+    sides = [tmp_path / "split" / side for side in ("train", "held_out")]
+    train, held_out = (set(ShardIndex.open(side).column("source").tolist()) for side in sides)
+    assert len(held_out) == 1 and train and not train & held_out
+    assert sorted(keys(sides[0]) + keys(sides[1])) == sorted(keys(shards))
+    with pytest.raises(ConfigError, match="has one video, and a split needs two"):
+        split_shards(sides[1], tmp_path / "again", fraction=Fraction(1, 2), seed=0, videos=True)

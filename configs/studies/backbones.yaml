@@ -1,0 +1,65 @@
+# The CNN against the Transformer on your videos: at equal training FLOPs, each at its own learning rate.
+# Run: pvvae study configs/studies/backbones.yaml videos=DIR size=small
+# The last two rows show what shared rates would have changed.
+title: "CNN or Transformer, at equal FLOPs"
+folder: runs/studies/backbones
+note: >-
+  Both VAEs train from random weights, on images and then on videos. In each stage the Transformer gets the CNN's FLOPs, and each gets the
+  best rate of its own sweep. The same Latte then learns their latents. No decoder is fine-tuned, so read gFVD beside the FVD of
+  reconstructions. The curves are of the video stage, whose step 0 is the end of image pretraining.
+variables: {videos: data/mine, size: full}
+seeds: [0, 1, 2]
+stages:
+  images:
+    config: configs/cnn/image_pretrain.yaml
+    flops: baseline
+    sweep: {}
+  vae:
+    config: configs/cnn/predictive.yaml
+    set: {init: $images, engine.activation_checkpointing: none}   # recomputing would count as the CNN's FLOPs
+    flops: baseline
+    sweep: {}
+  rebuilt:
+    config: configs/cnn/evaluate_reconstruction.yaml
+    set: {vae: $vae, predictor: null, train: "{train}", controls: true, real_features: runs/studies/features}
+  latents:
+    config: configs/cnn/extract_latents.yaml
+    set: {vae: $vae}
+  latte:
+    config: configs/cnn/latte.yaml
+    set: {latents: $latents}
+  samples:
+    config: configs/cnn/generate.yaml
+    set: {latte: $latte, vae: $vae}
+  generated:
+    config: configs/cnn/evaluate_generation.yaml
+    set: {samples: $samples, controls: true, real_features: runs/studies/features}
+sizes:
+  tiny: {vae: {held_out.clips: 32}}
+factors:
+  backbone:
+    CNN: {}
+    Transformer:
+      images: {config: configs/vit/image_pretrain.yaml}
+      vae: {config: configs/vit/predictive.yaml}
+    CNN, other's rates:
+      images: {rate_of: Transformer}
+      vae: {rate_of: Transformer}
+    Transformer, other's rates:
+      images: {config: configs/vit/image_pretrain.yaml, rate_of: CNN}
+      vae: {config: configs/vit/predictive.yaml, rate_of: CNN}
+data: vae
+costs:
+  parameters: {stage: rebuilt, value: parameters}
+answer: {kind: curves, y: heldout, summary: true}
+measures:
+  psnr: {stage: rebuilt, value: psnr}
+  pca: {stage: rebuilt, value: pca_psnr, better: higher}
+  lpips: {stage: rebuilt, value: lpips}
+  pca_lpips: {stage: rebuilt, value: pca_lpips, label: LPIPS of the PCA}
+  gfvd: {stage: generated, value: fvd}
+  heldout: {stage: vae, of: held_out, value: psnr}
+claims:
+  - {subject: the Transformer, measure: psnr, arm: Transformer}
+  - {subject: the Transformer, measure: gfvd, arm: Transformer}
+  - {subject: the Transformer, measure: lpips, arm: Transformer}

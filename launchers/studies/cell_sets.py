@@ -1,0 +1,165 @@
+"""What a cell sets in a stage, once relative values and budgets have become numbers."""
+
+import difflib
+import hashlib
+import json
+import re
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any
+
+from launchers.studies.flops import TRAINING
+from launchers.studies.resolver import Resolver
+from pvvae.config.reading import read_object
+from pvvae.errors import ConfigError, quoted
+from pvvae.study.outcomes import Arm, arm_name
+from pvvae.study.spec.entries import BASELINE, FLOPS, RATE_OF, Sets, budget_of
+from pvvae.study.spec.lengths import at_length, validation_interval
+from pvvae.study.spec.references import references
+from pvvae.study.spec.study import Study
+
+RELATIVE = re.compile(r"\{(?:(?P<times>\d*\.?\d+) *\* *|(?=\w+\.))(?P<key>[A-Za-z_][\w.]*)\}")
+"""A value such as ``{0.5 * backbone.width}``, ``{0.2 * vae.steps}`` or ``{samples.num}``."""
+BUDGETS = "budgets.json"
+"""In a study's folder: the FLOPs that its budgets were counted with. Counting takes seconds, and a
+later release may count otherwise, which would change the steps of a study that has begun."""
+UNCOUNTED = ("run", "seed", "init", "optimizer", "plugins", "loop")
+"""Keys that the FLOPs do not depend on."""
+
+
+def is_relative(value: Any) -> bool:
+    """Whether a value refers to that of a key."""
+    return isinstance(value, str) and RELATIVE.fullmatch(value) is not None
+
+
+class CellSets:
+    """The overrides of every cell and stage, as the stage takes them."""
+
+    def __init__(
+        self, study: Study, resolver: Resolver, stated: Callable[[Arm, str], Sets]
+    ) -> None:
+        """``stated`` gives them as the study's file and its variables have them."""
+        self._study, self._resolver, self._stated = study, resolver, stated
+        self._known: dict[tuple[str, ...], Sets] = {}
+        self._open: set[tuple[str, ...]] = set()
+        path = Path(study.folder, BUDGETS)
+        self.counts: dict[str, float] = read_object(path) if path.is_file() else {}
+        """What :data:`BUDGETS` should hold."""
+
+    def __call__(self, arm: Arm, stage: str) -> Sets:
+        """The overrides of one cell in one stage.
+
+        Raises:
+            ConfigError: for a relative value or a budget that cannot be worked out.
+        """
+        key = (stage, *arm.values())
+        if key in self._open:
+            raise ConfigError("relative values refer to one another in a circle")
+        if key not in self._known:
+            self._open.add(key)
+            try:
+                self._known[key] = self._within_budget(arm, stage)
+            except ConfigError as error:
+                if len(self._open) > 1:  # the cell that asked names the place
+                    raise
+                raise ConfigError(f"cell {arm_name(arm)!r}, stage {stage!r}: {error}") from None
+            finally:
+                self._open.discard(key)
+        return self._known[key]
+
+    def _unbudgeted(self, arm: Arm, stage: str) -> tuple[Sets, Any]:
+        """The overrides with their relative values filled in, and the budget."""
+        stated, entry = self._stated(arm, stage), self._study.stages[stage]
+        if entry.command is not None:
+            sets, budget = stated, None
+        else:
+            sets = {key: value for key, value in stated.items() if key not in (FLOPS, RATE_OF)}
+            budget = budget_of(stated.get(FLOPS, entry.flops))
+        fixed = {key: value for key, value in sets.items() if not is_relative(value)}
+        filled = {
+            k: self._value(k, v, arm, stage, fixed) for k, v in sets.items() if k not in fixed
+        }
+        return sets | filled, budget
+
+    def _value(self, key: str, text: str, arm: Arm, stage: str, fixed: Sets) -> Any:
+        found = RELATIVE.fullmatch(text)
+        assert found is not None
+        first, *path = found["key"].split(".")
+        other = first if path and first in self._study.stages else stage
+        path = path if path and first in self._study.stages else [first, *path]
+        value: Any = fixed if other == stage else self(arm, other)
+        if self._study.stages[other].config is not None:
+            value = self._resolver.whole(other, value)
+        for part in path:
+            if not isinstance(value, Mapping) or part not in value:
+                there = list(value) if isinstance(value, Mapping) else []
+                near = difflib.get_close_matches(part, there, n=1)
+                hint = f"; did you mean {near[0]!r}?" if near else ""
+                raise ConfigError(f"{key}: {text}: stage {other!r} has no key {part!r}{hint}")
+            value = value[part]
+        if found["times"] is None:
+            return value
+        if isinstance(value, bool) or not isinstance(value, int | float):
+            raise ConfigError(f"{key}: {text}: can only multiply a number, got {quoted(value)}")
+        product = float(found["times"]) * value
+        return round(product) if isinstance(value, int) else product
+
+    def _within_budget(self, arm: Arm, stage: str) -> Sets:
+        sets, budget = self._unbudgeted(arm, stage)
+        if budget is None:
+            return sets
+        plain = self._resolver.whole(stage, sets)
+        if plain["stage"] not in TRAINING:
+            raise ConfigError(f"{FLOPS}: is for stages that train, and {plain['stage']} does not")
+        if budget == BASELINE:
+            baseline = self._study.arm({})
+            if arm == baseline:
+                return sets
+            budget = self._flops(baseline, stage, self(baseline, stage))
+        steps = round(plain["steps"] * budget / (own := self._flops(arm, stage, sets)))
+        if steps < 1:
+            one = own / plain["steps"]
+            raise ConfigError(f"{FLOPS}: {budget:.3g} is less than a step, which takes {one:.3g}")
+        if steps == plain["steps"]:
+            return sets
+        changes = at_length(plain, steps) | validation_interval(plain, steps)
+        return {key: value for key, value in sets.items() if key not in changes} | changes
+
+    def _flops(self, arm: Arm, stage: str, sets: Sets) -> float:
+        """FLOPs of all steps of a stage with these overrides."""
+        from launchers.planned_items import coming_latents
+        from pvvae.planning.compute import slot_flops, step_flops
+        from pvvae.planning.stage import stage_of
+        from stages import program
+
+        plain = self._resolver.whole(stage, sets)
+        earlier = self._encoders(arm, plain.get("latents"))
+        content = [_counted(one) for one in (plain, *earlier.values())]
+        name = hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:16]
+        if name not in self.counts:
+            path = Path(stage)
+            config, grid = program.decode(plain, path)[1], None
+            if "denoiser" in plain:
+                made = {at: program.decode(one, path)[1] for at, one in earlier.items()}
+                config, grid = coming_latents(config, path, made)
+            frozen, team = plain["stage"] == "decoder_finetune", config.sequence_parallel
+            work = stage_of(config, freeze_encoder=frozen, processes=team, grid=grid)
+            slots = [slot_flops(work, bucket) for bucket in work.buckets]
+            self.counts[name] = work.steps * step_flops(work, slots, processes=team).all_processes
+        return self.counts[name]
+
+    def _encoders(self, arm: Arm, value: Any) -> dict[Path, Mapping[str, Any]]:
+        """The configs that decide the shape of a denoiser's latents, by their references."""
+        found = {}
+        for stage in references(value):
+            if self._study.stages[stage].config is not None:
+                plain = self._resolver.whole(stage, self(arm, stage))
+                found[Path(f"${stage}").absolute()] = plain
+                found |= self._encoders(arm, plain.get("vae"))
+        return found
+
+
+def _counted(plain: Mapping[str, Any]) -> dict[str, Any]:
+    """A config without the keys that leave its FLOPs as they are."""
+    rest = {key: value for key, value in plain.items() if key not in UNCOUNTED}
+    return rest | {"data": {**plain.get("data", {}), "train": None, "held_out": None}}

@@ -1,0 +1,47 @@
+"""Finished runs of pipelines, which a study takes in place of equal runs of its own."""
+
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from launchers.studies.resolver import as_in_study
+from pvvae import config as codec
+from pvvae.errors import ConfigError
+from pvvae.run.completeness import lost_weights
+from pvvae.run.folder import is_finished, read_config
+from pvvae.run.inputs import changed_inputs
+from pvvae.run.migrations import MIGRATED
+from pvvae.run.provenance_file import read_provenance
+from pvvae.run.resume import bound
+
+
+class PipelineRuns:
+    """The finished runs that lie directly in some folders."""
+
+    def __init__(self, folders: Iterable[str]) -> None:
+        self._runs: dict[Path, Mapping[str, Any]] = {}
+        for path in sorted(p for folder in folders for p in Path(folder).glob("*/config.yaml")):
+            with suppress(ConfigError):  # of another release or a missing plugin: it equals none
+                if is_finished(run := path.parent) and MIGRATED not in read_provenance(run):
+                    self._runs[run] = as_in_study(read_config(run), path)
+
+    def find(self, plain: Mapping[str, Any]) -> Path | None:
+        """The run of a resolved config, with its seed and the folders that it reads, if whole."""
+        for folder, stored in self._runs.items():
+            if (
+                _is_equal(plain, stored)
+                and (stored.get("controls") or not plain.get("controls"))
+                and not lost_weights(folder)
+                and not changed_inputs(folder)
+            ):
+                return folder
+        return None
+
+
+def _is_equal(plain: Mapping[str, Any], stored: Mapping[str, Any]) -> bool:
+    if "denoiser" in plain and "denoiser" in stored:  # a study leaves some keys to the latents
+        left = {"latent_channels", "groups", "num_classes"} - plain["denoiser"].keys()
+        denoiser = {key: value for key, value in stored["denoiser"].items() if key not in left}
+        stored = {**stored, "denoiser": denoiser}
+    return not codec.differences(bound(stored), bound(plain))

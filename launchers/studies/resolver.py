@@ -1,0 +1,109 @@
+"""Decoding what a study's cells make of the stages' configs and commands."""
+
+import io
+import shlex
+from collections.abc import Mapping, Sequence
+from contextlib import redirect_stdout
+from pathlib import Path
+from typing import Any
+
+from launchers import cli
+from launchers.machines.shipped_configs import config_named
+from pvvae import config as codec
+from pvvae.errors import ConfigError
+from pvvae.study.spec.added_keys import without_added_defaults
+from pvvae.study.spec.entries import CONFIG, Sets, StageEntry
+from pvvae.study.spec.expansion import ASSUMED
+from pvvae.study.spec.study import Study
+
+
+def config_path(entry: StageEntry, sets: Sets) -> Path:
+    """A stage's YAML, or a factor's in its place; from here or from the project's own folder."""
+    return config_named(str(sets.get(CONFIG, entry.config)))
+
+
+def command_words(entry: StageEntry, sets: Sets, *, run: str, seed: int | None) -> tuple[str, ...]:
+    """Words of a command with its slots filled, without ``pvvae``.
+
+    Raises:
+        ConfigError: for a slot that ``set`` does not fill, or quotes that do not close.
+    """
+    assert entry.command is not None
+    slots = {**sets, "run": run, "seed": seed}
+    try:
+        _, *words = shlex.split(entry.command)
+        return tuple(word.format_map(slots) for word in words)
+    except KeyError as error:
+        raise ConfigError(
+            f"command: {{{error.args[0]}}} is not a key of its set; there are: {', '.join(slots)}"
+        ) from None
+    except ValueError as error:
+        raise ConfigError(f"command: {str(error).lower()}") from None
+    except (AttributeError, TypeError, IndexError) as error:
+        raise ConfigError(
+            f"command: braces hold a key of its set and nothing more, as in {{run}}: {error}"
+        ) from None
+
+
+def as_in_study(data: Mapping[str, Any], path: Path) -> dict[str, Any]:
+    """A config that was read from ``path``, resolved as a study's addresses need it.
+
+    Raises:
+        ConfigError: if its stage refuses it.
+    """
+    from stages import program
+
+    config = program.decode(data, path)[1]
+    plain = without_added_defaults(program.resolved(config), config)
+    return {key: value for key, value in plain.items() if key != "run"}
+
+
+class Resolver:
+    """Decodes what cells make of the stages' configs; each YAML is read once."""
+
+    def __init__(self, study: Study) -> None:
+        self._study = study
+        self._files: dict[Path, Mapping[str, Any]] = {}
+
+    def resolve(self, stage: str, sets: Sets) -> Mapping[str, Any]:
+        """The whole config as plain data."""
+        entry = self._study.stages[stage]
+        if entry.command is not None:
+            self._check_command(entry, command_words(entry, sets, run="run", seed=0))
+            return {"command": entry.command, "set": sets}
+        from stages import program
+
+        data = self._data(entry, sets)
+        plain = as_in_study(data, config_path(entry, sets))
+        if "latents" in data and "denoiser" in data and program.LIKE not in data["denoiser"]:
+            keys = ("latent_channels", "groups", "num_classes")
+            left = {key for key in keys if data["denoiser"].get(key) is None}
+            plain |= {ASSUMED: sorted(left)} if left else {}
+        return plain
+
+    def whole(self, stage: str, sets: Sets) -> Mapping[str, Any]:
+        """The config of a stage that has one, with the keys that are in no address too."""
+        from stages import program
+
+        entry = self._study.stages[stage]
+        return program.resolved(
+            program.decode(self._data(entry, sets), config_path(entry, sets))[1]
+        )
+
+    def _data(self, entry: StageEntry, sets: Sets) -> dict[str, Any]:
+        path = config_path(entry, sets)
+        if path not in self._files:
+            self._files[path] = codec.read_yaml(path)
+        data = codec.merge({"run": "run"}, self._files[path])
+        data = codec.apply_values(data, {key: v for key, v in sets.items() if key != CONFIG})
+        data["plugins"] = list(dict.fromkeys([*(data.get("plugins") or ()), *self._study.plugins]))
+        return data
+
+    def _check_command(self, entry: StageEntry, words: Sequence[str]) -> None:
+        try:
+            with redirect_stdout(io.StringIO()):
+                cli.parse(words)
+        except SystemExit:  # argparse's way out after help
+            raise ConfigError(
+                f"command: {entry.command!r} asks for help and runs nothing"
+            ) from None

@@ -1,0 +1,125 @@
+"""The paper's studies on other videos and at other sizes."""
+
+from pathlib import Path
+
+import pytest
+
+from launchers.machines.command import StageCommand
+from launchers.machines.pipeline import read_pipeline
+from launchers.recipe.sizes import LADDER
+from launchers.studies.request import read
+from pvvae.denoiser import latent_shape
+from pvvae.errors import ConfigError
+from pvvae.files import write_json
+from stages import program
+from tests.launchers.studies.shipped import cells
+from tests.launchers.studies.waves import write_waves
+from tests.tiny import CONFIGS
+
+NAMES = [
+    path.stem
+    for path in sorted((CONFIGS / "studies").glob("*.yaml"))
+    if "\nextends: base.yaml\n" in path.read_text()
+]
+
+
+@pytest.fixture(scope="module")
+def waves(tmp_path_factory):
+    """Twenty videos of 33 frames with captions, prepared by no one."""
+    folder = tmp_path_factory.mktemp("waves")
+    write_waves(folder, count=1, side=64, frames=33)
+    for number in range(20):
+        (folder / f"v{number}.mp4").write_bytes((folder / "0.mp4").read_bytes())
+        (folder / f"v{number}.txt").write_text("waves")
+    (folder / "0.mp4").unlink()
+    return folder
+
+
+@pytest.fixture(autouse=True)
+def _empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(latent_shape, "encoder_size", lambda model: (512, 0))
+
+
+@pytest.fixture
+def ask(waves):
+    def give(name, *words):
+        words = [f"videos={waves}", "size=tiny", *words]
+        return read(CONFIGS / f"studies/{name}.yaml", words, seeds=[0], only=None)
+
+    return give
+
+
+@pytest.mark.matrix
+@pytest.mark.parametrize("size", LADDER)
+@pytest.mark.parametrize("name", [*NAMES, "backbones"])
+def test_every_study_expands_at_every_size_with_text_and_without_the_paper_s_data(ask, name, size):
+    asked = ask(name, f"size={size}", "text=true")
+    assert not asked.study.paper and asked.folder.name.endswith(size)
+    for task in asked.expansion.tasks.values():
+        text = repr(task.plain)
+        assert not any(f"data/{data}" in text for data in ("ucf101", "kinetics", "images", "MPI"))
+        assert task.plain.get("stage") != "latte" or task.plain["text"]["model"]
+
+
+@pytest.mark.parametrize("more", [[], ["text=true", "latte.steps=50", "data.slots=2"]])
+def test_table_7_takes_every_run_of_both_pipelines_with_the_same_variables(ask, waves, more):
+    made = set()
+    for network in ("cnn", "vit"):
+        words = [f"videos={waves}", "size=tiny", *more]
+        for command in read_pipeline(CONFIGS / network / "pipeline.yaml", words).commands:
+            if isinstance(command, StageCommand):
+                config = command.load()
+                write_json(Path(config.run, "config.yaml"), program.resolved(config))
+                write_json(Path(config.run, "finished.json"), {})
+                made.add(Path(config.run))
+    asked = ask("table7", *more)
+    own = {task.stage for task in asked.expansion.tasks.values() if task.folder not in made}
+    assert own == {"prepared", "speed"} and len(made) == 16
+    assert asked.study.folder == "runs/studies/table7/tiny" and not asked.study.paper
+    assert "gpus-per-node" not in asked.study.slurm
+    other = ask("table7", *more[1:], *([] if more else ["text=true"]))
+    assert {t.stage for t in other.expansion.tasks.values() if t.folder in made} == {
+        *("images", "vae", "decoder", "rebuilt")
+    }
+
+
+def test_without_variables_a_study_is_the_paper_s():
+    study = read(CONFIGS / "studies/table7.yaml", ["slurm.nodes=4"], seeds=[0], only=None).study
+    assert study.folder == "runs/studies/table7" and study.paper and not study.note
+
+
+def test_subsets_are_of_videos_for_all_of_the_vae_s_stages_and_none_is_empty(ask):
+    asked = ask("figure5b")
+    assert list(asked.study.factors["data"]) == ["1/16", "1/8", "1/4", "1/2", "1"]
+    assert "data 1/64, 1/32 would have none" in asked.notes[0]
+    runs = cells(asked)["1/4, Prediction"].runs
+    words = asked.command(runs["subset"]).words
+    assert words[2] == runs["latents"].plain["train"] and "--videos" in words
+    assert {runs[s].plain["data"]["train"] for s in ("images", "vae", "decoder")} == {"$subset"}
+
+
+def test_lengths_of_clips_and_checkpoints_follow_the_size(ask):
+    asked = ask("clip_length")
+    runs = cells(asked)["33"].runs
+    found = [(b["frames"], b["height"], b["batch"]) for b in runs["vae"].plain["data"]["buckets"]]
+    assert found == [(33, 32, 8), (33, 64, 2)]
+    assert "--frames 33" in " ".join(asked.command(runs["prepared"]).words)
+    asked = ask("checkpoints", "vae.steps=1000")
+    exports = [t for t in asked.expansion.tasks.values() if t.stage == "checkpoint"]
+    assert {task.sets["step"] for task in exports} == {200, 600, 1000}
+    vae = cells(asked)["all steps, Prediction"].runs["vae"]
+    assert vae.plain["loop"]["checkpoint_every"] == 200
+
+
+@pytest.mark.parametrize(
+    ("word", "message"),
+    [
+        ("backbone=vit", "compares backbones itself"),
+        ("vae.step=3", "did you mean 'vae.steps'"),
+        ("titel=Mine", "did you mean 'title'"),
+    ],
+)
+def test_a_wrong_word_is_refused(ask, word, message):
+    with pytest.raises(ConfigError, match=message):
+        ask("table7", word)
