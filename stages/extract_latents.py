@@ -23,6 +23,7 @@ from pvvae.data.latent_shards import (
 )
 from pvvae.data.loading.ahead import read_ahead
 from pvvae.data.random_crops import RandomCrops
+from pvvae.denoiser.given_latents import encode_given_alone
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.clip_rate import keep_rate
@@ -56,6 +57,9 @@ class Config(EncodedClips):
     """Smallest side of a random crop, relative to the largest that fits."""
     camera_motion: Share = 0.0
     """Share of the crops that pan and zoom at a constant speed, as with ``data.camera_motion``."""
+    known: Count | None = None
+    """First groups to encode from their own frames alone, for a denoiser that is given so many.
+    With an encoder that is not causal, ``history`` otherwise runs the VAE at every step."""
     clips_per_shard: Count = 512
     """Clips per file of latents. The default gives 170 MB a file at the paper's size. A killed run
     repeats at most one file per process."""
@@ -140,6 +144,10 @@ def run(config: Config) -> None:
     if record.finished:
         return
     vae = config.opened_vae()
+    if config.known is not None and config.known >= (groups := config.grid(vae.backbone)[0]):
+        raise ConfigError(
+            f"known: a clip has {groups} groups, so at most {groups - 1} can be given"
+        )
     folders = {"train": config.train, "held_out": config.held_out}
     splits = [
         _LatentSplit(name, path, config) for name, path in folders.items() if path is not None
@@ -206,7 +214,7 @@ def _encode_shard(
     clips = shard.split.read(indices, workers=config.workers or 0, quarantine=quarantine)
     while chosen := list(islice(clips, config.batch)):
         x = torch.cat([to_pixels(clip.frames) for clip in chosen]).to(distributed.device())
-        posterior = vae.backbone.encode(x)
+        posterior = encode_given_alone(vae.backbone, x, known=config.known or 0)
         means.append(posterior.mean.cpu())
         logvars.append(posterior.logvar.cpu())
         labels += [-1 if clip.label is None else clip.label for clip in chosen]

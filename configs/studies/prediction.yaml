@@ -22,7 +22,7 @@ stages:
     set: {init: $images, data.held_out: $clips/held_out, data.camera_motion: "{camera_motion}"}
   latents:
     config: configs/cnn/extract_latents.yaml
-    set: {vae: $vae, held_out: null, crops: 2, camera_motion: "{camera_motion}"}
+    set: {vae: $vae, held_out: null, crops: 2, known: 2, camera_motion: "{camera_motion}"}
   latte:
     config: configs/cnn/latte.yaml
     set:

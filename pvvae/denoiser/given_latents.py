@@ -4,12 +4,13 @@ Such an encoder puts the future into the first latents of a whole clip, and a de
 to read it there. Sampling has only the first frames, so training must encode them alone too.
 """
 
+from collections.abc import Collection
 from pathlib import Path
 
 import torch
 from torch import Tensor
 
-from arch.interface import Backbone
+from arch.interface import Backbone, Posterior
 from pvvae import distributed
 from pvvae.denoiser.latent_source import LatentSource
 from pvvae.denoiser.rollout import frames_of
@@ -18,8 +19,27 @@ from pvvae.pretrained.vae_source import bare_backbone, open_vae
 from pvvae.run.progress_bar import say
 
 
-def leaking_backbone(latents: LatentSource) -> Backbone | None:
-    """The network that made the latents, on this device, if its encoder sees later frames."""
+def encode_given_alone(backbone: Backbone, x: Tensor, *, known: int) -> Posterior:
+    """The posterior of clips (B, 3, T, H, W), whose first ``known`` groups see no later frames."""
+    whole = backbone.encode(x)
+    if backbone.causal or not known:
+        return whole
+    first = backbone.encode(x[:, :, : frames_of(known, backbone)])
+    return Posterior(
+        torch.cat([first.mean, whole.mean[:, :, known:]], dim=2),
+        torch.cat([first.logvar, whole.logvar[:, :, known:]], dim=2),
+    )
+
+
+def leaking_backbone(
+    latents: LatentSource, *, given: Collection[int] | None = None
+) -> Backbone | None:
+    """The network that made the latents, on this device, if they hold frames after the given ones.
+
+    ``given`` are the numbers of groups that may be given; None is any.
+    """
+    if given and set(given) == {latents.known}:
+        return None
     try:
         vae = latents.vae
         if isinstance(vae, str) and bare_backbone(Path(vae)).causal:
@@ -30,7 +50,10 @@ def leaking_backbone(latents: LatentSource) -> Backbone | None:
         return None
     if backbone.causal:
         return None
-    say("history: the encoder is not causal, so given frames are encoded again at every step")
+    say(
+        "history: the encoder is not causal, so given frames are encoded again at every step; "
+        "latents that are extracted with known=K spare that for history_groups=[K]"
+    )
     return backbone.to(distributed.device())
 
 

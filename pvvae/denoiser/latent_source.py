@@ -108,6 +108,8 @@ class LatentSource(ABC):
     """Clips, or shards of cached latents, that could not be used."""
     captions: SourceCaptions | None = None
     """None unless they are needed."""
+    known: int | None = None
+    """First groups that were encoded without the later frames."""
 
     @property
     @abstractmethod
@@ -164,6 +166,7 @@ class CachedLatents(LatentSource):
             ConfigError: if the run is unfinished, or most validation latents are damaged.
         """
         self._run, self._train = run, LatentDataset(run / "train")
+        self.known = read_config(run).get("known") if is_run(run) else None
         self._held_out: ValidationClips[Tensor] | None = None
         if (run / "held_out").is_dir():
             held_out = LatentDataset(run / "held_out")

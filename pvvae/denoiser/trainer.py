@@ -126,7 +126,9 @@ class DenoiserTrainer:
             self.early = SampleFVD(
                 config.early, self.latents, seed=config.seed, team=config.sequence_parallel
             )
-        self._leaking = leaking_backbone(self.latents) if config.history else None
+        self._leaking = None
+        if config.history:
+            self._leaking = leaking_backbone(self.latents, given=config.history_groups)
         self.wait = Wait()
         self.work = Work(count if peak_flops(config.watch.peak_tflops) else None)
         self._batches: Iterator[LatentBatch] = iter(())

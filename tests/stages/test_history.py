@@ -8,10 +8,16 @@ import torch
 from arch import registry
 from arch.interface import DenoiserConfig
 from pvvae import config as codec
-from pvvae.data.latent_shards import channel_statistics, shard_path, write_shard, write_statistics
+from pvvae.data.latent_shards import (
+    LatentDataset,
+    channel_statistics,
+    shard_path,
+    write_shard,
+    write_statistics,
+)
 from pvvae.denoiser import trainer
 from pvvae.denoiser.generator import open_generator
-from pvvae.denoiser.given_latents import with_encoded_prefixes
+from pvvae.denoiser.given_latents import encode_given_alone, with_encoded_prefixes
 from pvvae.denoiser.rectified_flow import SamplerConfig, continuing, sample
 from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.folder import read_metrics
@@ -100,3 +106,16 @@ def test_training_encodes_the_given_frames_alone_if_the_encoder_is_not_causal(
     for number, latents in enumerate(("runs/latents", "runs/leaking", online)):
         train("latte", f"run={Path('runs', str(number))}", f"latents={latents}", "steps=1")
     assert had_pixels == [False, True]  # the causal VAE's latents are used as they are
+
+    stored = encode_given_alone(full_attention, x, known=2).mean
+    torch.testing.assert_close(stored, given, rtol=0, atol=1e-4)
+    train("latents", "run=runs/known", "vae=runs/full", "known=2")
+    (alone, *_), (whole, *_) = (
+        LatentDataset(Path("runs", name, "train"))[0] for name in ("known", "leaking")
+    )
+    assert not torch.equal(alone[:, :2], whole[:, :2]) and torch.equal(alone[:, 2], whole[:, 2])
+    for groups, encoded_again in (("[2]", []), ("[1, 2]", [False])):
+        had_pixels.clear()
+        keys = (f"history_groups={groups}", "latents=runs/known", "steps=1")
+        train("latte", f"run=runs/given{len(groups)}", *keys)
+        assert had_pixels == encoded_again
