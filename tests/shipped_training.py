@@ -31,12 +31,12 @@ def training_files():
 
 def study_files():
     """Paths below configs/ of the studies."""
-    return [name for name, plain in _files().items() if "factors" in plain]
+    return [name for name, plain in _files().items() if "stages" in plain]
 
 
 def training_runs(name):
     """The resolved config of a training file, or those of a study's training runs."""
-    if "factors" not in _files()[name]:
+    if name not in study_files():
         return [program.resolved(program.load(ROOT / name, [])[1])]
     cells = read(ROOT / name, [], seeds=[0], only=None).expansion.cells
     runs = {task.address: task.plain for cell in cells for task in cell.runs.values()}

@@ -40,11 +40,12 @@ GIVEN_TO = {
     "commands": "pipeline",
     "subjects": "evaluate TABLE",
     "factors": "study",
+    "laws": "study",
 }
 """The command that takes a config, by the key that shows its kind."""
 RUNNABLE = re.compile(rf"^({'|'.join(GIVEN_TO)}):", re.MULTILINE)
-"""A stage's config has a run folder, a pipeline commands, a table subjects, a study factors; a
-fragment none."""
+"""A stage's config has a run folder, a pipeline commands, a table subjects, a study factors or
+laws; a fragment none."""
 
 
 def add(commands: "Commands") -> None:

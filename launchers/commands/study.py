@@ -19,6 +19,7 @@ EXAMPLE = """\
 examples:
   pvvae study configs/studies/prediction.yaml videos=DIR size=small    the paper's claim on DIR
   pvvae study configs/studies/backbones.yaml videos=DIR size=small     CNN against Transformer
+  pvvae study configs/studies/scaling_law.yaml videos=DIR size=small   which size, how many steps
   pvvae study configs/studies/scaling.yaml --dry-run         lists cells, runs, time and commands
   pvvae study configs/studies/scaling.yaml --at-once 2       runs it; run it again to continue
   pvvae study configs/studies/table4.yaml --slurm slurm.partition=gpu slurm.at_once=8
@@ -228,6 +229,7 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
     from pvvae.study.cells import cells_of, standing
     from pvvae.study.outcomes import file_name, read_outcomes, write_outcome
     from pvvae.study.runs.gathering import found_now
+    from pvvae.study.spec.law_study import LawStudy
 
     arithmetic = TrainingFlops(out or asked.folder)
     found = {file_name(one.arm, one.seed): one for one in read_outcomes(asked.folder)}
@@ -241,6 +243,10 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
     outcomes = [found[name] for name in sorted(found)]
     if not mark:  # counted by outcomes, which are kept when their runs are deleted
         print(f"{asked.study.title}: {standing(cells_of(asked.reported, outcomes))}")
+    if isinstance(study := asked.reported, LawStudy) and out is None:
+        from launchers.studies.withheld import write_forecasts
+
+        write_forecasts(study, asked.whole.cells, outcomes)
     print(write_study_page(asked.reported, outcomes, out or asked.folder, command=asked.again))
     return 0
 

@@ -17,6 +17,7 @@ from pvvae.study.runs.journal import Journal
 from pvvae.study.runs.rate_choice import stored_choice
 from pvvae.study.spec.entries import CONFIG
 from pvvae.study.spec.expansion import RUNS, Expansion, Task, Trial, expand, without_assumed
+from pvvae.study.spec.law_study import LawStudy
 from pvvae.study.spec.references import referred
 from pvvae.study.spec.study import Study, read_study
 from pvvae.study.spec.sweeps import RATE, with_sweep_stages
@@ -148,7 +149,13 @@ def read(
     else:
         study = read_study(path, overrides)
     chosen = tuple(dict.fromkeys(study.seeds if seeds is None else seeds))
+    problems = list(recipe.problems) if recipe else []
     try:
+        if study.laws:
+            from launchers.studies.laws import too_few_videos, with_laws
+
+            study, stated = with_laws(study), None
+            problems += too_few_videos(study, recipe) if recipe else []
         study = with_sweep_stages(study)
         resolver = Resolver(study)
         sets_of = CellSets(study, resolver, stated or study.sets)
@@ -162,16 +169,22 @@ def read(
         _check_readings(study, whole)
     except ConfigError as error:
         raise ConfigError(f"{path}: {error}") from None
+    cells = _chosen([c for c in whole.cells if c.seed in chosen], only)
+    if isinstance(study, LawStudy):
+        from launchers.studies.withheld import cells_to_run, missing_forecasts
+
+        cells = cells_to_run(study, cells)
+        problems += missing_forecasts(study, cells)
     return StudyRequest(
         path=path,
         overrides=tuple(overrides),
         study=study,
         seeds=chosen,
-        expansion=Expansion(cells=_chosen([c for c in whole.cells if c.seed in chosen], only)),
+        expansion=Expansion(cells=cells),
         whole=whole,
         journal=Journal(Path(study.folder), shared=taken(study, whole)),
         notes=tuple(recipe.notes if recipe else ()),
-        problems=tuple(recipe.problems if recipe else ()),
+        problems=tuple(problems),
         gpu=recipe.gpu if recipe else None,
         counts=sets_of.counts,
     )

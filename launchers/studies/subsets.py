@@ -30,7 +30,7 @@ def without_empty_subsets(study: Study, recipe: Recipe) -> Study:
     ]
     if not stages or recipe.problems or recipe.train is None or study.cells or study.answer.curves:
         return study
-    count, factors = _training_videos(recipe), {}
+    count, factors = training_videos(recipe), {}
     for factor, values in study.factors.items():
         empty = [
             label
@@ -52,7 +52,7 @@ def _is_empty(fraction: object, count: int) -> bool:
     return False
 
 
-def _training_videos(recipe: Recipe) -> int:
+def training_videos(recipe: Recipe) -> int:
     """Their number; if the study prepares them, an estimate that is the same afterwards."""
     for words in recipe.preparations:
         if recipe.train == f"{words[3]}/train":

@@ -79,6 +79,7 @@ class Inputs:
     def placed(self, config):
         """The config with every path pointing at a replacement."""
         config = config | {"run": str(self.folder("run") / "run"), "init": None}
+        config |= {"branch": None, "validation": None}
         if "denoiser" in config:
             latents = self.latents(config["denoiser"]["latent_channels"])
             subset = config.get("subset") and str(self.shards / "train")

@@ -44,7 +44,7 @@ def plain_analysis(analysis: Analysis) -> dict[str, Any]:
         "runs": [_plain_run(outcome) for cell in analysis.cells for outcome in _all(cell.outcomes)],
         "foreign": [_plain_run(outcome) for outcome in analysis.foreign],
     }
-    finite: dict[str, Any] = _finite(plain)
+    finite: dict[str, Any] = without_nan(plain)
     return finite
 
 
@@ -82,12 +82,12 @@ def runs_csv(analysis: Analysis) -> str:
     return csv_table(rows)
 
 
-def _finite(plain: Any) -> Any:
+def without_nan(plain: Any) -> Any:
     """JSON has no NaN and no infinity: what is no number is null."""
     if isinstance(plain, Mapping):
-        return {key: _finite(value) for key, value in plain.items()}
+        return {key: without_nan(value) for key, value in plain.items()}
     if isinstance(plain, list | tuple):
-        return [_finite(value) for value in plain]
+        return [without_nan(value) for value in plain]
     return None if isinstance(plain, float) and not math.isfinite(plain) else plain
 
 

@@ -13,6 +13,7 @@ from pvvae.report.formats.html import html_table, printed
 from pvvae.report.formats.markdown import code_block, escaped, markdown_table, paragraph
 from pvvae.report.html_shell import Section, shell
 from pvvae.report.study.data_files import plain_analysis, runs_csv
+from pvvae.report.study.law_page import write_law_page
 from pvvae.report.study.palette import added_style, plot_file
 from pvvae.report.study.plots import Plot, curve_plots, paired_plots, pareto_plots, relation_plots
 from pvvae.report.study.scaling_plots import scaling_plots
@@ -24,6 +25,7 @@ from pvvae.study.answers.learning_rates import edge_warnings
 from pvvae.study.answers.relations import is_seen
 from pvvae.study.answers.weak_rows import weak_row_warnings
 from pvvae.study.outcomes import Outcome, arm_name
+from pvvae.study.spec.law_study import LawStudy
 from pvvae.study.spec.study import Study
 from pvvae.study.statistics.effects import POWER
 from pvvae.study.statistics.equal_cost import HOURS, time_of_curves
@@ -116,6 +118,8 @@ def write_study_page(
     Raises:
         ConfigError: if the disk is full or refuses.
     """
+    if isinstance(study, LawStudy):
+        return write_law_page(study, outcomes, folder, command=command)
     analysis = analyse(study, outcomes, command=command)
     plots = {
         "law": scaling_plots(analysis),

@@ -8,6 +8,7 @@ from pathlib import Path
 from pvvae.config.reading import read_config_file
 from pvvae.config.shipped import find_config, shipped_name
 from pvvae.errors import ConfigError
+from pvvae.study.spec.law_study import LawStudy
 from pvvae.study.spec.study import Study, read_study
 from pvvae.study.statistics import correlation, model_selection
 
@@ -18,6 +19,10 @@ RELEASED = Path(__file__).parents[1] / "spec" / "released_studies.json"
 def shortcomings(study: Study, seeds: Collection[int]) -> list[str]:
     """One line for each question that the study's cells and these seeds cannot answer."""
     answer, found = study.answer, []
+    if isinstance(study, LawStudy):
+        found += [line for design in study.designs for line in design.shortcomings()]
+        if len(seeds) < 2:
+            found.append("seeds: a law needs intervals, which one seed cannot give; list two")
     if answer.kind == "scaling" or answer.curves:
         if study.drawn.higher_is_better:
             found.append(

@@ -20,6 +20,7 @@ from pvvae.study.outcomes import (
     write_outcome,
 )
 from pvvae.study.runs.journal import Journal
+from pvvae.study.runs.law_data import law_data
 from pvvae.study.runs.rate_choice import DIVERGED, stored_choice
 from pvvae.study.runs.staleness import why_another, why_stale
 from pvvae.study.spec.entries import MeasureEntry, ValueReference
@@ -143,7 +144,7 @@ def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> 
         arm=cell.arm,
         seed=cell.seed,
         values=values | _controls(study, cell),
-        data={} if study.data is None else _data(cell.runs[study.data]),
+        data={} if study.data is None else _data(cell.runs[study.data]) | law_data(study, cell),
         costs=costs,
         curves={name: _curve(m, cell) for name, m in measures.items() if m.of is not None},
         hours={

@@ -23,6 +23,10 @@ def check_study(study: DeclaredStudy) -> None:
     Raises:
         ConfigError: saying where.
     """
+    if study.laws and not study.factors:  # it is checked again when its laws have become factors
+        _check_stages(study)
+        _check_laws(study)
+        return
     _check_whole(study)
     check_size(study, len(study.seeds))
     _check_stages(study)
@@ -66,6 +70,14 @@ def _check_whole(study: DeclaredStudy) -> None:
     for factor, values in study.factors.items():
         if not values:
             raise ConfigError(f"factors.{factor}: has no values")
+
+
+def _check_laws(study: DeclaredStudy) -> None:
+    for name, law in study.laws.items():
+        with _at(f"laws.{name}.stage"):
+            known(law.stage, [n for n, one in study.stages.items() if one.config], "stage")
+        with _at(f"laws.{name}.subset"):
+            known(law.subset, references(study.stages[law.stage].set), "stage that it reads")
 
 
 def _check_stages(study: DeclaredStudy) -> None:

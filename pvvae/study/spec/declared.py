@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Annotated, Any
 
-from arch.ranges import Count, Number, Range, Seed
+from arch.ranges import Count, Number, Positive, Range, Seed
 from pvvae.errors import ConfigError
 from pvvae.study.outcomes import Arm
 from pvvae.study.spec.entries import (
@@ -19,6 +19,7 @@ from pvvae.study.spec.entries import (
     StageEntry,
     ValueReference,
 )
+from pvvae.study.spec.law_entry import LawEntry
 from pvvae.study.spec.references import known
 
 
@@ -31,9 +32,15 @@ class DeclaredStudy:
     folder: str
     """Folder of outcomes and page; all runs are below it."""
     stages: dict[str, StageEntry]
-    factors: dict[str, dict[str, dict[str, Sets]]]
+    factors: dict[str, dict[str, dict[str, Sets]]] = field(default_factory=dict)
     """Config overrides, nested by factor, value and stage."""
-    measures: dict[str, MeasureEntry]
+    measures: dict[str, MeasureEntry] = field(default_factory=dict)
+    laws: dict[str, LawEntry] = field(default_factory=dict)
+    """Joint scaling laws by name, in place of ``factors`` and ``measures``."""
+    hours: tuple[Positive, ...] = ()
+    """Budgets in GPU-hours that the laws advise on; by default multiples of their costliest run."""
+    withheld: bool = False
+    """Whether to run the runs that the laws forecast; each needs its forecast to be written."""
     variables: dict[str, Any] = field(default_factory=dict)
     """Defaults of ``videos``, ``size`` and ``backbone``, which then work as in the paper's
     pipelines, and of variables of the study's own. A stage's key may have the value ``{NAME}`` of

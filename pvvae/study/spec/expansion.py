@@ -211,6 +211,8 @@ class _Expander:
         needed = self._needed(stage, arm, seed, sets, runs, (*waiting, stage))
         swept = sweeps.swept_arm(self._study, arm, stage)
         sweep = (None, ()) if swept is None else self._sweep(stage, swept, (*waiting, stage))
+        for trunk in references(sets.get("branch")):  # a branch has the rate of its trunk
+            sweep = runs[trunk].sweep, runs[trunk].before
         runs[stage] = self._task(stage, arm, seed, sets, needed, sweep=sweep)
 
     def _needed(

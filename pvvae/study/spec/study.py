@@ -27,6 +27,8 @@ from pvvae.errors import ConfigError
 from pvvae.study.spec.checks import check_study
 from pvvae.study.spec.declared import DeclaredStudy
 
+MADE_BY_LAWS = ("factors", "cells", "measures", "claims", "answer")
+
 
 @dataclass(frozen=True, kw_only=True)
 class Study(DeclaredStudy):
@@ -44,7 +46,9 @@ def read_study(path: Path, overrides: Sequence[str] = (), *, adapted: bool = Fal
     """
     data = codec.read_yaml(path)
     data = codec.apply_overrides(_adapted(data) if adapted else data, overrides)
-    if "factors" not in data:
+    if data.get("laws") and any(data.get(key) for key in MADE_BY_LAWS):
+        raise ConfigError(f"{path}: laws: make their own {', '.join(MADE_BY_LAWS)}; remove those")
+    if "factors" not in data and not data.get("laws"):
         raise ConfigError(f"{path}: not a study: it has no factors; see configs/studies")
     try:
         # null is absent: a study can give up what the one that it extends has.

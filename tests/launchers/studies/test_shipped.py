@@ -38,7 +38,7 @@ def test_a_shipped_study_expands_and_opens_with_what_it_is(name: str) -> None:
     text = (ROOT / "studies" / name).read_text()
     assert text.startswith("# ") and f"pvvae study configs/studies/{name}" in text
     asked = ask(name)
-    assert len(asked.expansion.cells) == len(asked.study.arms) * len(asked.study.seeds)
+    assert len(asked.whole.cells) == len(asked.study.arms) * len(asked.study.seeds)
     assert asked.study.folder == f"runs/studies/{Path(name).with_suffix('')}"
 
 

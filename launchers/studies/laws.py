@@ -1,0 +1,183 @@
+"""From a study's ``laws`` to its stages, factors and cells."""
+
+import math
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from fractions import Fraction
+from typing import Any
+
+import torch
+
+from arch.interface import BackboneConfig, DenoiserConfig
+from launchers.recipe import Recipe
+from launchers.studies.cell_sets import CellSets
+from launchers.studies.resolver import Resolver
+from launchers.studies.subsets import training_videos
+from pvvae import config as codec
+from pvvae.engine.settings import OptimizerConfig
+from pvvae.errors import ConfigError, said_of
+from pvvae.study.spec.entries import CONFIG, MeasureEntry, Sets, StageEntry
+from pvvae.study.spec.law_entry import LawEntry, fractions
+from pvvae.study.spec.law_study import (
+    BRANCH,
+    LOSS,
+    MODEL,
+    PCA,
+    PSNR,
+    STEPS,
+    TRUNK,
+    VALIDATION,
+    VIDEOS,
+    LawDesign,
+    LawStudy,
+    ModelSize,
+)
+from pvvae.study.spec.study import Study
+
+HEAD_MULTIPLE = 8
+"""Channels that a head's width is a multiple of, as attention kernels need."""
+
+
+def _measure(value: str, label: str, fallback: str | None = None) -> MeasureEntry:
+    """A value of the branch's last validation; one without a fallback is only a VAE's."""
+    return MeasureEntry(
+        stage=BRANCH,
+        of="held_out",
+        value=value,
+        fallback=fallback,
+        label=label,
+        optional=not fallback,
+    )
+
+
+def with_laws(study: Study) -> LawStudy:
+    """The study with a trunk for each model and share of the videos, and a branch for each length.
+
+    Raises:
+        ConfigError: for a stage that a law cannot be made of.
+    """
+    if taken := sorted({TRUNK, BRANCH} & study.stages.keys()):
+        raise ConfigError(f"stages.{taken[0]}: laws need this name; rename the stage")
+    resolver = Resolver(study)
+    sets_of = CellSets(study, resolver, study.sets)
+    designs, models = [], {}
+    for name, entry in study.laws.items():
+        sets = sets_of({}, entry.stage)
+        plain = resolver.whole(entry.stage, sets)
+        try:
+            design = _design(name, entry, plain)
+        except ConfigError as error:
+            raise ConfigError(f"laws.{name}: {error}") from None
+        designs.append(design)
+        models |= dict(_models(design, {CONFIG: study.stages[entry.stage].config, **sets}, plain))
+    first, *others = (study.stages[entry.stage] for entry in study.laws.values())
+    if any(other.sweep != first.sweep for other in others):
+        raise ConfigError("laws: their stages must have the same `sweep`")
+    trained = StageEntry(config=first.config, after=first.after)
+    sweep = first.sweep and replace(first.sweep, by=(MODEL,))
+    templates = {e.stage: replace(study.stages[e.stage], sweep=None) for e in study.laws.values()}
+    subsets = dict.fromkeys(entry.subset for entry in study.laws.values())
+    shares = sorted({share for design in designs for share in design.videos})
+    lengths = sorted({steps for design in designs for steps in design.lengths})
+    added = {
+        TRUNK: replace(trained, sweep=sweep),
+        BRANCH: replace(trained, set={"branch": f"${TRUNK}"}),
+    }
+    expanded = replace(
+        study,
+        stages=study.stages | templates | added,
+        factors={
+            MODEL: models,
+            VIDEOS: {str(s): {stage: {"fraction": str(s)} for stage in subsets} for s in shares},
+            STEPS: {str(steps): {BRANCH: {"steps": steps}} for steps in lengths},
+        },
+        cells=tuple(dict(arm) for design in designs for arm in design.arms),
+        # Sweeps run on the most videos that are fitted.
+        baseline={VIDEOS: str(max(design.videos[-2] for design in designs))},
+        measures={
+            LOSS: _measure("test_flow", "held-out loss", "test_mse"),
+            VALIDATION: _measure("flow", "validation loss", "mse"),
+            PCA: _measure("test_pca_mse", "MSE of the PCA"),
+            PSNR: _measure("test_psnr", "PSNR"),
+        },
+        data=BRANCH,
+    )
+    return LawStudy(**vars(expanded), designs=tuple(designs))
+
+
+def too_few_videos(study: LawStudy, recipe: Recipe) -> list[str]:
+    """A line for each law whose smallest share would hold no video."""
+    if recipe.problems or recipe.train is None:
+        return []
+    count = training_videos(recipe)
+    return [
+        f"laws.{design.name}.videos: {design.videos[0]} of about {count} training videos is none; "
+        "list larger shares"
+        for design in study.designs
+        if design.videos[0] * count < 1
+    ]
+
+
+def _design(name: str, entry: LawEntry, plain: Mapping[str, Any]) -> LawDesign:
+    network = _network_key(plain)
+    if not isinstance(plain.get(network), Mapping) or "optimizer" not in plain:
+        raise ConfigError(f"stage: {entry.stage} trains no network; name one that does")
+    if "width" not in plain[network]:
+        raise ConfigError(
+            f"scales {network}.width, which {plain[network]['name']} does not have; choose a "
+            "Transformer"
+        )
+    if plain["optimizer"]["schedule"] != "cooldown" or plain["validation"] is None:
+        raise ConfigError(
+            f"stage {entry.stage} needs optimizer.schedule: cooldown, for its branches, and "
+            "`validation`, to choose among them; see configs/studies/scaling_law.yaml"
+        )
+    unit = HEAD_MULTIPLE * plain[network].get("heads", 1)
+
+    def width(times: Fraction) -> int:
+        return unit * max(1, round(times * plain[network]["width"] / unit))
+
+    widths = sorted({width(times) for times in fractions("widths", entry.widths)})
+    widths.append(width(*fractions("withheld_width", (entry.withheld_width,))))
+    videos = [*fractions("videos", entry.videos), *fractions("", (entry.withheld_videos,))]
+    for key, values in (("width", widths), ("videos", videos)):
+        if values[-1] <= values[-2]:
+            raise ConfigError(f"withheld_{key}: gives {values[-1]}, and must exceed {values[-2]}")
+    lengths = {
+        max(2, round(times * plain["steps"])) for times in fractions("lengths", entry.lengths)
+    }
+    return LawDesign(
+        name=name,
+        loss="flow loss" if network == "denoiser" else "MSE",
+        models={
+            f"{name} {w}": ModelSize(width=w, parameters=_parameters(plain, w)) for w in widths
+        },
+        videos=tuple(videos),
+        lengths=tuple(sorted(lengths)),
+    )
+
+
+def _network_key(plain: Mapping[str, Any]) -> str:
+    return "denoiser" if "denoiser" in plain else "backbone"
+
+
+def _parameters(plain: Mapping[str, Any], width: int) -> int:
+    key = _network_key(plain)
+    family: Any = DenoiserConfig if key == "denoiser" else BackboneConfig
+    config = codec.decode(family, {**plain[key], "width": width}, key)
+    with torch.device("meta"), said_of(key):
+        return sum(math.prod(p.shape) for p in config.build().parameters())
+
+
+def _models(
+    design: LawDesign, sets: Sets, plain: Mapping[str, Any]
+) -> Iterator[tuple[str, dict[str, Sets]]]:
+    """Each value of the factor ``MODEL``."""
+    optimizer = codec.decode(OptimizerConfig, plain["optimizer"])
+    *shorter, longest = design.lengths
+    # The trunk is the longest run, so the branch of that length only repeats the last step.
+    kept = [*(max(1, optimizer.cooldown_start(steps) or 0) for steps in shorter), longest - 1]
+    for label, size in design.models.items():
+        own = {k: v for k, v in sets.items() if k != "steps"}
+        own[f"{_network_key(plain)}.width"] = size.width
+        yield label, {TRUNK: own | {"steps": longest, "loop.keep_steps": kept}, BRANCH: own}

@@ -1,0 +1,88 @@
+"""A study whose ``laws`` have become stages, factors and cells."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from fractions import Fraction
+
+from pvvae.study.outcomes import Arm
+from pvvae.study.spec.study import Study
+
+MODEL, VIDEOS, STEPS = "model", "videos", "steps"
+"""Its factors."""
+TRUNK, BRANCH = "trunk", "branch"
+"""Its stages: the longest run of a model on some videos, and each length."""
+LOSS, VALIDATION, PCA, PSNR = "loss", "validation", "pca", "psnr"
+"""Its measures. All but ``VALIDATION`` are of the held-out clips that choose nothing."""
+ALL_VIDEOS = "all_videos"
+"""Key of an outcome's ``data``: the training videos that its subset was taken from."""
+FEWEST = {"widths": 3, "videos": 5, "lengths": 3}
+"""Values that a law needs of each key. Ours: an exponent and a floor take three."""
+BEYOND = 2
+"""How many times the parameters and the videos of any fitted run the withheld one should have."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class ModelSize:
+    """One width of a network."""
+
+    width: int
+    parameters: int
+
+
+@dataclass(frozen=True, kw_only=True)
+class LawDesign:
+    """The runs of one law."""
+
+    name: str
+    loss: str
+    """What its loss is called."""
+    models: Mapping[str, ModelSize]
+    """By label, rising; the last one is withheld."""
+    videos: tuple[Fraction, ...]
+    """Shares of the videos, rising; the last one is withheld."""
+    lengths: tuple[int, ...]
+
+    @property
+    def withheld(self) -> str:
+        """The label of the withheld model."""
+        return list(self.models)[-1]
+
+    @property
+    def arms(self) -> list[Arm]:
+        """Its cells: the fitted ones, then the withheld ones."""
+        *fitted, withheld = self.models
+        runs = [(model, share) for model in fitted for share in self.videos[:-1]]
+        return [
+            {MODEL: model, VIDEOS: str(share), STEPS: str(steps)}
+            for model, share in (*runs, (withheld, self.videos[-1]))
+            for steps in self.lengths
+        ]
+
+    def shortcomings(self) -> list[str]:
+        """Why it could not give a law, or not test it, whatever the runs find."""
+        counts = (len(self.models) - 1, len(self.videos) - 1, len(self.lengths))
+        found = [
+            f"laws.{self.name}.{key}: a law needs {least} different values, not {count}; add more"
+            for (key, least), count in zip(FEWEST.items(), counts, strict=True)
+            if count < least
+        ]
+        *_, largest, withheld = (size.parameters for size in self.models.values())
+        ratios = {"width": withheld / largest, "videos": float(self.videos[-1] / self.videos[-2])}
+        return found + [
+            f"laws.{self.name}.withheld_{key}: gives {ratio:.2f} times the "
+            f"{'parameters' if key == 'width' else key} of a fitted run, and a forecast should "
+            f"reach {BEYOND}; raise it"
+            for key, ratio in ratios.items()
+            if ratio < BEYOND
+        ]
+
+
+@dataclass(frozen=True, kw_only=True)
+class LawStudy(Study):
+    """A study of joint scaling laws."""
+
+    designs: tuple[LawDesign, ...]
+
+    def is_withheld(self, arm: Arm) -> bool:
+        """Whether a cell belongs to a run that a law forecasts."""
+        return any(arm[MODEL] == design.withheld for design in self.designs)

@@ -1,0 +1,236 @@
+"""configs/studies/scaling_law.yaml: on outcomes of a known law, and through its real stages."""
+
+import json
+from dataclasses import replace
+from fractions import Fraction
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from launchers import cli
+from launchers.studies.request import read
+from launchers.studies.withheld import missing_forecasts, write_forecasts
+from pvvae.errors import ConfigError
+from pvvae.report.study.page import write_study_page
+from pvvae.run.folder import read_config, read_metrics
+from pvvae.study.answers.answerable import shortcomings
+from pvvae.study.answers.law_analysis import analyse_law
+from pvvae.study.answers.law_sentences import law_sentences
+from pvvae.study.outcomes import Outcome, read_outcomes
+from pvvae.study.statistics.training_law import TrainingLaw
+from tests.launchers.studies.in_process import run_in_this_process
+from tests.launchers.studies.waves import write_waves
+from tests.tiny import CONFIGS
+
+FILE = CONFIGS / "studies/scaling_law.yaml"
+ALL, PER_STEP = 827, 320
+UNITS = (2.8e6, 2400 * PER_STEP, 275)
+TRUTH = TrainingLaw((0.012, 0.008, 0.012, 0.002, 0.5, 0.45, 0.55, 0.3, 0.1), UNITS)
+
+
+def hours_of(parameters, tokens):
+    return tokens * (0.15 + 6e-8 * parameters) / PER_STEP / 3600
+
+
+def ask(*words):
+    return read(FILE, ["videos=absent", "size=tiny", *words], seeds=None, only=None)
+
+
+@pytest.fixture(scope="module")
+def shipped():
+    return ask()
+
+
+@pytest.fixture
+def study(shipped, tmp_path):
+    """The law of the VAE alone."""
+    return replace(shipped.study, folder=str(tmp_path), designs=shipped.study.designs[:1])
+
+
+def simulated(study, truth=TRUTH, *, noise=0.003, withheld=None):
+    """The outcomes of all fitted cells, and of the withheld ones at ``withheld`` times the law."""
+    random, design, found = np.random.default_rng(0), study.designs[0], []
+    for seed, arm in ((seed, arm) for seed in study.seeds for arm in design.arms):
+        times = withheld if study.is_withheld(arm) else 1.0
+        parameters, steps = design.models[arm["model"]].parameters, int(arm["steps"])
+        videos, tokens = int(Fraction(arm["videos"]) * ALL), steps * PER_STEP
+        losses = truth.loss(parameters, tokens, videos) * np.exp(noise * random.normal(size=2))
+        if times is not None:
+            loss, validation = (times * losses).tolist()
+            found.append(
+                Outcome(
+                    arm=arm,
+                    seed=seed,
+                    values={"loss": loss, "validation": validation, "pca": 0.02},
+                    data={"videos": videos, "steps": steps, "tokens": tokens, "all_videos": ALL},
+                    curves={"loss": ((0.0, 0.4), (steps, loss))},
+                    hours={"loss": ((0.0, 0.4), (hours_of(parameters, tokens), loss))},
+                    runs={"branch": f"{arm}-{seed}"},
+                    machine="1 x NVIDIA H800",
+                )
+            )
+    return found
+
+
+def analysed(study, outcomes):
+    law = analyse_law(study, study.designs[0], outcomes)
+    return law, " ".join(law_sentences(law))
+
+
+def test_the_shipped_design_can_test_a_forecast(shipped):
+    assert shortcomings(shipped.study, shipped.seeds) == []
+    assert [[size.width for size in d.models.values()] for d in shipped.study.designs] == [
+        [64, 96, 160, 256]
+    ] * 2
+    assert len(shipped.expansion.cells) == 2 * 3 * 5 * 4 * 2
+    assert len(shipped.whole.cells) == len(shipped.expansion.cells) + 2 * 4 * 2
+    fitted = shipped.expansion.tasks.values()
+    assert all(task.plain.get("backbone", {}).get("width") != 256 for task in fitted)
+    for cell in shipped.whole.cells:
+        trunk, branch = cell.runs["trunk"], cell.runs["branch"]
+        assert branch.sweep == trunk.sweep is not None
+        assert branch.plain.get("init") is None and branch.sets["branch"] == str(trunk.folder)
+    assert len({cell.runs["trunk"].sweep for cell in shipped.whole.cells}) == 8
+
+
+def test_the_advice_is_that_of_the_true_law(study):
+    law, words = analysed(replace(study, hours=(2.0,)), simulated(study))
+    assert law.identified and "not identify" not in words
+    sizes, tokens = np.geomspace(1e5, 1e9, 500)[:, None], np.geomspace(1e4, 1e9, 500)
+
+    def best(videos):
+        losses = np.where(hours_of(sizes, tokens) <= 2, TRUTH.loss(sizes, tokens, videos), np.inf)
+        row, column = np.unravel_index(losses.argmin(), losses.shape)
+        return sizes[row, 0], tokens[column] / PER_STEP, losses.min()
+
+    (advice,) = law.advice
+    parameters, steps, loss = best(ALL)
+    truths = (parameters, steps, loss, 1 - best(2 * ALL)[2] / loss)
+    estimates = (advice.parameters, advice.steps, advice.loss, advice.gain)
+    for truth, estimate in zip(truths, estimates, strict=True):
+        assert estimate.value == pytest.approx(truth, rel=0.15)
+    assert advice.beyond["videos"] == ALL / 275
+    assert "With these 827 videos and 2 GPU-hours, train " in words
+    assert "3 times the most videos; the gain extrapolates to 6 times the most videos" in words
+
+
+def test_a_budget_that_would_overfit_is_not_spent(study):
+    overfits = replace(TRUTH, values=(0.012, 0.008, 0.012, 0.006, 0.5, 0.45, 0.3, 0.5, 0.5))
+    law, words = analysed(replace(study, hours=(1000.0,)), simulated(study, overfits))
+    assert law.advice[0].used < 10 and "more steps would overfit" in words
+
+
+@pytest.mark.parametrize(("scale", "axis"), [(1, "parameters"), (3, "videos")])
+def test_a_loss_that_ignores_one_quantity_gets_no_advice(study, scale, axis):
+    values = [0.0 if i == scale else value for i, value in enumerate(TRUTH.values)]
+    values[-1] = 0.0
+    law, words = analysed(study, simulated(study, replace(TRUTH, values=tuple(values))))
+    assert law.flat == [axis] and not (law.identified or law.advice)
+    assert words.startswith("The runs do not identify the law, so it gives no advice")
+
+
+def test_one_seed_and_an_unfinished_study_say_so(study):
+    outcomes = simulated(study)
+    words = analysed(study, [one for one in outcomes if one.seed == 0])[1]
+    assert "one seed gives no intervals" in words and "15 of 30 runs are in the fit" in words
+    assert analysed(study, outcomes[:6])[1].startswith("No law yet: 1 of 30 runs")
+
+
+def test_validation_clips_choose_the_length(study):
+    outcomes = simulated(study)
+    outcomes[1] = replace(outcomes[1], values={"validation": 1e-3, "loss": 0.3})
+    run = analysed(study, outcomes)[0].runs[0]
+    assert run.chosen is outcomes[1] and run.fitted == tuple(outcomes[:3])
+
+
+def test_the_forecast_is_written_before_the_withheld_run_and_then_stays(shipped, study, tmp_path):
+    cells, path = shipped.whole.cells, tmp_path / "forecast-vae.json"
+    write_forecasts(study, cells, simulated(study)[1:])
+    assert not path.exists() and len(missing_forecasts(study, cells)) == 1
+    write_forecasts(study, cells, simulated(study))
+    written = json.loads(path.read_text())
+    truth = TRUTH.loss(written["parameters"], UNITS[1], ALL)
+    assert (written["videos"], written["steps"]) == (ALL, 2400)
+    assert written["loss"]["value"] == pytest.approx(truth, rel=0.01)
+    assert not missing_forecasts(study, cells)
+
+    missed = simulated(study, noise=0.002, withheld=1.1)
+    write_forecasts(study, cells, missed)
+    assert json.loads(path.read_text()) == written
+    law, words = analysed(study, missed)
+    assert max(point.videos for point in law.fitted.points) == 275
+    assert "too low, which misses the aim of 3%, and the result is outside its interval" in words
+
+    page = write_study_page(study, simulated(study, withheld=1.0), tmp_path).read_text()
+    assert "meets the aim of 3%" in page and page.count("<svg") == 3 and "step 0" in page
+    assert "meets the aim of 3%" in (tmp_path / "study.md").read_text()
+    assert len((tmp_path / "runs.csv").read_text().splitlines()) == 1 + 32 * 4
+
+
+@pytest.mark.parametrize(
+    ("word", "line"),
+    [
+        ("laws.VAE.widths=[1/0]", "widths: takes fractions such as 1/3"),
+        ("laws.VAE.videos=[2]", "a share of the videos is at most 1"),
+        ("laws.VAE.stage=vea", "laws.VAE.stage: no stage is called 'vea'"),
+        ("laws.VAE.withheld_width=1/2", "withheld_width: gives 128, and must exceed 160"),
+        ("vae.optimizer.schedule=cosine", "needs optimizer.schedule: cooldown"),
+    ],
+)
+def test_a_wrong_law_is_one_line(word, line):
+    with pytest.raises(ConfigError, match=line):
+        ask(word)
+
+
+def test_a_design_that_could_not_test_its_forecast_is_named(study):
+    design = study.designs[0]
+    near = replace(design, videos=(*design.videos[1:-1], Fraction(1, 2)))
+    assert near.shortcomings() == [
+        "laws.VAE.videos: a law needs 5 different values, not 4; add more",
+        "laws.VAE.withheld_videos: gives 1.50 times the videos of a fitted run, and a forecast "
+        "should reach 2; raise it",
+    ]
+
+
+GRID = ("widths=[1/4, 1/2]", "videos=[1/8, 1/3]", "lengths=[1/2, 1]")
+SHORT = [
+    *("height=32", "width=32", "held_out.height=32", "held_out.width=32", "clips.num_held_out=8"),
+    *("data.buckets=[{frames: 17, height: 32, width: 32, batch: 2}]", "objective.weight_lpips=0"),
+    *("backbone.encoder_blocks=1", "backbone.decoder_blocks=1", "denoiser.depth=2"),
+    *("vae.steps=10", "latte.steps=10", "latte.batch=4", "optimizer.warmup=2", "seeds=[0]"),
+    *(f"stages.{stage}.sweep={{times: [0.5, 2]}}" for stage in ("vae", "latte")),
+    *(f"laws.{name}.{key}" for name in ("VAE", "Latte") for key in GRID),
+]
+
+
+@pytest.mark.matrix
+@pytest.mark.timeout(900)
+@pytest.mark.usefixtures("group")
+def test_both_laws_forecast_and_then_run_their_withheld_runs(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    run_in_this_process(monkeypatch)
+    write_waves("videos", count=48, side=32)
+    command = ["study", str(FILE), "videos=videos", "size=tiny", "folder=study", *SHORT]
+    assert cli.main(command) == 2  # too few sizes
+    assert cli.main([*command, "withheld=true", "--pilot"]) == 2
+    assert "forecast-vae.json is not there yet" in capsys.readouterr().err
+    assert cli.main([*command, "--pilot"]) == 0
+    forecasts = {path: path.read_text() for path in Path("study").glob("forecast-*.json")}
+    assert len(forecasts) == 2 and not list(Path("study/runs").glob("*/*-256-*"))
+    assert cli.main([*command, "withheld=true"]) == 0
+    assert forecasts == {path: path.read_text() for path in forecasts}
+    assert Path("study/study.md").read_text().count("Result of 1 of 1 seeds") == 2
+    outcomes = read_outcomes(Path("study"))
+    assert len(outcomes) == 2 * 5 * 2
+    for one in outcomes:
+        branch, trunk = Path(one.runs["branch"]), Path(one.runs["trunk"])
+        assert read_config(branch)["optimizer"]["lr"] == one.sweeps["trunk"].rate
+        assert one.data["tokens"] == one.data["steps"] * 20 * (2 if "pca" in one.values else 4)
+        if one.arm["steps"] == "10":
+            last = (read_metrics(run, "held_out")[-1]["score"] for run in (branch, trunk))
+            assert next(last) == next(last)
+        if "256" in one.arm["model"]:
+            name = one.arm["model"].split()[0].lower()
+            forecast = json.loads(forecasts[Path(f"study/forecast-{name}.json")])
+            assert forecast["videos"] == one.data["videos"]
