@@ -17,6 +17,8 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
+from arch.ranges import Positive
+from launchers.arguments import number
 from launchers.machines.local import UNFINISHED, exit_status
 from launchers.machines.nodes import (
     LAUNCH,
@@ -35,8 +37,10 @@ from launchers.machines.queue import DESK, claim, patiently, queued_jobs, told
 from launchers.machines.shipped_configs import config_named
 from launchers.studies.array_task import ArrayTask, read_array_task
 from launchers.studies.attempt import MISTAKE
+from launchers.tuning.group import Group
 from pvvae.accelerator import settle_accelerator
 from pvvae.config import read_overrides
+from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
 from pvvae.run.folder import checkpoint_folders, is_finished
@@ -65,15 +69,29 @@ def main(words: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="launchers/slurm.sbatch", description=__doc__)
     parser.add_argument("config", type=config_named, help="a YAML file that names a stage")
     parser.add_argument("overrides", nargs="*", metavar="key.path=value")
+    parser.add_argument("--measure", action="store_true", help="`pvvae plan --measure`; no run")
+    parser.add_argument("--minutes", type=number(Positive), help="with --measure")
+    parser.add_argument("--out", type=Path, help="with --measure")
     given = sys.argv[1:] if words is None else list(words)
     settle_accelerator()
     try:
         if given[:1] == [TASKS]:
             return _array_task(read_array_task(Path(given[1])))
-        arguments = parser.parse_args(given)
+        arguments = parser.parse_intermixed_args(given)
+        if arguments.measure:
+            return _measure(arguments)
         return _job(arguments.config, arguments.overrides)
     except ConfigError as error:
         return _say(str(error), MISTAKE)
+
+
+def _measure(arguments: argparse.Namespace) -> int:
+    from launchers.tuning.overrides_file import measure_into_file
+
+    _id()
+    group, out, minutes = _group(_nodes()), arguments.out, arguments.minutes
+    measure_into_file(arguments.config, arguments.overrides, group, out=out, minutes=minutes)
+    return 0
 
 
 def _array_task(task: ArrayTask) -> int:
@@ -102,6 +120,8 @@ def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) ->
         if _may_exclude(run, tuple(wrong)):
             return _again(run, job, STOPPED, without=tuple(wrong))
     Path(node_environment(run)["PVVAE_FAILED"]).unlink(missing_ok=True)
+    if plain.get("tuning"):
+        overrides = [*overrides, *_tuned(path, overrides, nodes, task)]
     if task is not None:
         task.begin()
     try:
@@ -119,6 +139,28 @@ def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) ->
         stopped = ended or (again and status == STOPPED)
         task.note(status, seconds=time.monotonic() - began, stopped=stopped)
     return _again(run, job, status, without=failing) if again else status
+
+
+def _group(nodes: Sequence[str]) -> Group:
+    """The processes of a measurement: those that the run would have."""
+    environment, each = step_environment({}), int(_processes())
+    return Group(processes=each, nodes=len(nodes), srun=_srun(nodes), environment=environment)
+
+
+def _tuned(
+    path: Path, overrides: Sequence[str], nodes: Sequence[str], task: ArrayTask | None
+) -> list[str]:
+    """The overrides that ``tune=true`` has chosen for the run, measured now if they are new."""
+    from launchers.tuning.choice import tuned
+    from stages import program
+
+    try:
+        sets = tuned(program.resume(path, read_overrides(overrides)).config, _group(nodes))
+    except ConfigError as error:
+        if task is not None:
+            task.note(MISTAKE, seconds=0.0, why=str(error))
+        raise
+    return [write_override(key, value) for key, value in sets.items()]
 
 
 def _failing(run: Path) -> tuple[str, ...]:

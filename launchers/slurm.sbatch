@@ -9,7 +9,8 @@
 # processes x (1 + data.workers) cores. `pvvae doctor` looks at every node first, unless
 # PVVAE_DOCTOR=0; a node that is wrong, or twice the first to fail, is done without. Five minutes
 # before the time limit the run saves, and the job queues itself again; so it does when a node dies.
-# The same line again goes on from what is there.
+# The same line again goes on from what is there. With --measure, the job runs `pvvae plan
+# --measure` on its nodes instead.
 #SBATCH --job-name=pvvae
 #SBATCH --nodes=1
 #SBATCH --ntasks-per-node=1

@@ -9,6 +9,7 @@ from typing import Any
 
 from arch.ranges import Steps
 from pvvae.errors import ConfigError
+from pvvae.planning.cost import planned_step
 from pvvae.planning.flops import slot_counter
 from pvvae.pretrained.inherited import inherited_from
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
@@ -55,4 +56,5 @@ def run(config: Config) -> None:
         stage="decoder_finetune",
         count=slot_counter(config, freeze_encoder=True),
         freeze_encoder=True,
+        planned=lambda: planned_step(config, freeze_encoder=True),
     )

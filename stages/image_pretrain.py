@@ -5,6 +5,7 @@ from typing import Any
 
 from arch.interface import DiscriminatorConfig
 from arch.ranges import Steps
+from pvvae.planning.cost import planned_step
 from pvvae.planning.flops import slot_counter
 from pvvae.pretrained.inherited import inherited_from
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
@@ -35,4 +36,9 @@ class Config(VAETrainingConfig):
 
 def run(config: Config) -> None:
     """Train to the last step, resuming from the latest checkpoint if there is one."""
-    train(config, stage="image_pretrain", count=slot_counter(config))
+    train(
+        config,
+        stage="image_pretrain",
+        count=slot_counter(config),
+        planned=lambda: planned_step(config),
+    )

@@ -7,6 +7,7 @@ from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.trainer import train_denoiser
 from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
+from pvvae.planning.cost import planned_step
 from pvvae.planning.flops import slot_counter
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
 
@@ -37,4 +38,6 @@ class Config(DenoiserTrainingConfig):
 
 def run(config: Config) -> None:
     """Train to the last step, resuming from the latest checkpoint if there is one."""
-    train_denoiser(config, stage="latte", count=slot_counter(config))
+    train_denoiser(
+        config, stage="latte", count=slot_counter(config), planned=lambda: planned_step(config)
+    )

@@ -27,7 +27,8 @@ examples:
 The file lists the commands under `commands:`. If one fails, the pipeline stops. Run it again to
 continue from there. key.path=value reaches every stage that has the key, and STAGE.key.path=value
 only that stage. Before anything starts, its data, metric weights, disk and memory are checked, and
-a table shows what each job takes.
+a table shows what each job takes. With tune=true, each stage that trains first runs `pvvae plan
+--measure`, once, and keeps the fastest options.
 
 The paper's pipelines, in configs/cnn and configs/vit, also take these:
   videos=DIR      anything that `pvvae data prepare` reads, or a prepared folder

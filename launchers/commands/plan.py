@@ -2,9 +2,10 @@
 
 import argparse
 import re
+from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
-from arch.ranges import Count, Range
+from arch.ranges import Count, Positive, Range
 from launchers.arguments import add_command, add_overrides, number
 from launchers.machines.shipped_configs import config_named
 from pvvae.errors import ConfigError
@@ -32,10 +33,16 @@ examples:
   pvvae plan configs/lapped/gpu.yaml --nodes 1 --gpus 1 --device 4090
   pvvae plan configs/cnn/latte.yaml --nodes 16 --fabric 4x200G
   pvvae plan configs/cnn/latte.yaml --json
+  pvvae plan configs/vit/predictive.yaml --measure
 
 Estimates parameters, FLOPs, GPU memory for each ZeRO stage, the largest batches that fit, hours and
 what limits them, and disk space. Needs no GPU, no data and no earlier stage: it runs the stage's
 own networks and losses on tensors without memory. The assumptions are listed below the tables.
+
+--measure times real steps on this machine, under the options that leave the method unchanged:
+recomputation, ZeRO stage, overlap, compiling, memory format, attention kernel and loader workers.
+It drops those that fail or change the numbers, and writes a config with the winners. Later plans
+use its times. On Slurm: sbatch --nodes=2 --gpus-per-node=8 launchers/slurm.sbatch CONFIG --measure
 """
 
 
@@ -68,13 +75,14 @@ def add(commands: "Commands") -> None:
         "--gpus",
         type=number(Count),
         metavar="N",
-        help="GPUs per node; default: as many as the config can use, at most 8",
+        help="GPUs per node; default: as many as the config can use, at most 8. With --measure: "
+        "processes on this machine",
     )
     plan.add_argument(
         "--device",
-        default="h800",
         metavar="NAME",
-        help="kind of GPU: h800, h100, h200, a100, a40, 4090, 3090, 4080 or 3070; default: h800",
+        help="kind of GPU: h800, h100, h200, a100, a40, 4090, 3090, 4080 or 3070; default: the "
+        "one that the config was last measured on, or h800",
     )
     plan.add_argument(
         "--fraction",
@@ -89,6 +97,49 @@ def add(commands: "Commands") -> None:
         help=f"interconnect: ports per node x Gbit/s per port; default: {FABRIC}",
     )
     plan.add_argument("--json", action="store_true", help="print JSON, for programs")
+    plan.add_argument(
+        "--measure", action="store_true", help="time real steps, and find the fastest options"
+    )
+    plan.add_argument(
+        "--minutes",
+        type=number(Positive),
+        metavar="M",
+        help="with --measure: after these, only compiling and workers are tried; default: 10",
+    )
+    plan.add_argument(
+        "--out",
+        type=Path,
+        metavar="FILE",
+        help="with --measure: the config to write; default: RUN.tuned.yaml",
+    )
+
+
+def _measure(arguments: argparse.Namespace, config: object) -> int:
+    import json
+
+    from launchers.machines.command import StageCommand
+    from launchers.tuning.group import Group
+    from launchers.tuning.overrides_file import measure_into_file
+    from pvvae.config import encode
+
+    if (arguments.nodes or 1) > 1 or arguments.device or arguments.fraction:
+        raise ConfigError(
+            "--measure: times this machine, so it takes no --nodes, --device or --fraction; for "
+            "several nodes: sbatch --nodes=N launchers/slurm.sbatch CONFIG --measure"
+        )
+    command = StageCommand(config=arguments.config, processes=arguments.gpus)
+    found, arguments.out = measure_into_file(
+        arguments.config,
+        arguments.overrides,
+        Group(processes=command.processes_for(config)),
+        out=arguments.out,
+        minutes=arguments.minutes,
+        quiet=arguments.json,
+    )
+    if arguments.json:
+        print(json.dumps(encode(found), indent=1))
+    arguments.made, arguments.then = "{out}", ("pvvae plan {out}", "pvvae train {out}")
+    return 0
 
 
 def _plan(arguments: argparse.Namespace) -> int:
@@ -97,11 +148,16 @@ def _plan(arguments: argparse.Namespace) -> int:
     from launchers.planned_items import clip_encoder, planned_items
     from pvvae.denoiser.config import DenoiserTrainingConfig
     from pvvae.planning import encoding_and_sampling, table
+    from pvvae.planning.measured import measured_step
     from pvvae.planning.plan import make_plan
     from pvvae.planning.stage import stage_of
     from stages import decoder_finetune, program
 
     _, config = program.load(arguments.config, arguments.overrides)
+    if arguments.measure:
+        return _measure(arguments, config)
+    if arguments.minutes or arguments.out:
+        raise ConfigError("--minutes and --out: are for --measure; add it, or leave them out")
     machines = _machines(arguments, config)
     items = planned_items(config, arguments.config, machines)
     if items is not None:
@@ -112,7 +168,15 @@ def _plan(arguments: argparse.Namespace) -> int:
     freeze = isinstance(config, decoder_finetune.Config)
     encoder = clip_encoder(config, arguments.config)
     stage = stage_of(config, freeze_encoder=freeze, processes=machines.processes, encoder=encoder)
-    plan = make_plan(stage, machines)
+    measured = None
+    if arguments.fraction is None:
+        measured = measured_step(
+            config,
+            processes=machines.processes,
+            device=machines.device,
+            is_known=bool(arguments.device),
+        )
+    plan = make_plan(stage, machines, measured=measured)
     if arguments.json:
         print(json.dumps(table.data(plan), indent=1))
     else:
@@ -134,12 +198,17 @@ def _fitted(page: str) -> str:
 
 def _machines(arguments: argparse.Namespace, config: object) -> "Machines":
     fraction = FRACTION if arguments.fraction is None else arguments.fraction
+    from pvvae.planning.measured import device_in, measurements
     from pvvae.planning.plan import Machines
     from pvvae.planning.stage import usual_machines
+    from pvvae.planning.synthetic_data import Training
     from pvvae.training.monitoring.flops import device_named
 
-    device = device_named(arguments.device)
+    device = device_named(arguments.device or "h800")
     nodes, gpus = usual_machines(config)
+    found = measurements(config) if isinstance(config, Training) and not arguments.device else ()
+    if last := next((one for one in found if one.on_gpu), None):
+        device, nodes, gpus = device_in(last.device) or device, last.nodes, last.processes
     if arguments.nodes or arguments.gpus:
         nodes, gpus = arguments.nodes or 1, arguments.gpus or gpus
     return Machines(

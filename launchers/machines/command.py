@@ -5,10 +5,11 @@ study's ``command:``) become a command here. Nothing in between joins words or t
 """
 
 import contextlib
+import os
 import shlex
 import sys
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -90,13 +91,39 @@ class StageCommand:
                 return number
         return 1
 
+    @property
+    def is_tuned(self) -> bool:
+        """Whether it asks for the fastest options."""
+        return bool(codec.apply_values(codec.read_yaml(self.config), self.sets).get("tuning"))
+
+    def tuned(
+        self, *, processes: int, environment: Mapping[str, str] | None = None
+    ) -> "StageCommand":
+        """The command with the options that were chosen for it, which may take minutes to measure.
+
+        Raises:
+            ConfigError: if they cannot be measured.
+        """
+        if not self.is_tuned:
+            return self
+        if self.hostfile is not None:
+            raise ConfigError(
+                "tune: measures on this machine or on Slurm; leave it or --hostfile out"
+            )
+        from launchers.tuning.choice import tuned
+        from launchers.tuning.group import Group
+
+        group = Group(processes=processes, environment={**os.environ, **(environment or {})})
+        return replace(self, sets={**self.sets, **tuned(self.load(), group)})
+
     def run(self) -> int:
         """Run the stage to its end, or go on from where it stands; the exit status.
 
         Raises:
             ConfigError: for a config or a number of processes that cannot be.
         """
-        if "torch" not in sys.modules and self.hostfile is None and is_single(self.processes):
+        is_alone = self.hostfile is None and is_single(self.processes)
+        if "torch" not in sys.modules and is_alone and not self.is_tuned:
             return run_single(self.config, self.sets, self.overrides)
         stage = program.resume(self.config, self.sets)
         config = stage.config
@@ -106,8 +133,9 @@ class StageCommand:
             return 0
         if self.hostfile is None:
             config.check(processes)
+        overrides = self.tuned(processes=processes).overrides
         status = run_to_end(
-            folder, self.config, self.overrides, processes=processes, hostfile=self.hostfile
+            folder, self.config, overrides, processes=processes, hostfile=self.hostfile
         )
         explain(status, folder)
         return status

@@ -24,6 +24,7 @@ from pvvae.errors import ConfigError, one_line
 from pvvae.planning import FRACTION
 from pvvae.planning.cost import Cost, training_cost
 from pvvae.planning.loader import StoredClips
+from pvvae.planning.measured import device_in, measured_step
 from pvvae.planning.plan import Machines
 from pvvae.planning.stage import check_shares
 from pvvae.run.resume import is_done
@@ -84,12 +85,6 @@ def place_of(pipeline: Pipeline, *, slurm: bool, dry_run: bool) -> Place:
     known = device_in(named) or (None if dry_run else _device_of_partition(pipeline.slurm))
     device = known or meant or DEVICES[PAPER_GPU]
     return Place(device=device, slurm=pipeline.slurm, is_known=known is not None)
-
-
-def device_in(text: str) -> Device | None:
-    """The kind of GPU that a text names, such as ``gpu:a100:8``."""
-    words = re.split(r"[^a-z0-9]+|rtx", text.lower())
-    return next((device for word, device in DEVICES.items() if word in words), None)
 
 
 def _device_of_partition(slurm: Mapping[str, Any]) -> Device | None:
@@ -160,7 +155,9 @@ def _stage_job(command: StageCommand, place: Place, earlier: Mapping[Path, Any])
     device = place.device or DEVICES[PAPER_GPU]
     machines = Machines(nodes=nodes, gpus=processes, device=device, fraction=FRACTION)
     try:
-        cost = stage_cost(config, command.config, machines, earlier, timed=uses_gpus)
+        cost = stage_cost(
+            config, command.config, machines, earlier, timed=uses_gpus, is_known=place.is_known
+        )
     except Exception as error:  # a network that only runs on real tensors may still train
         return replace(job, note=one_line(error))
     return replace(job, cost=cost)
@@ -175,7 +172,13 @@ def _most_sharing(config: Any, gpus: int) -> int:
 
 
 def stage_cost(
-    config: Any, path: Path, machines: Machines, earlier: Mapping[Path, Any], *, timed: bool = True
+    config: Any,
+    path: Path,
+    machines: Machines,
+    earlier: Mapping[Path, Any],
+    *,
+    timed: bool = True,
+    is_known: bool = True,
 ) -> Cost:
     """The cost of a stage; an empty one where ``pvvae plan`` has no model of it.
 
@@ -184,7 +187,8 @@ def stage_cost(
         path: of its file.
         machines: that run it.
         earlier: what is known of the folders that earlier commands make.
-        timed: whether to count the hours.
+        timed: whether it runs on GPUs; on CPUs only measured steps give hours.
+        is_known: as in ``measured_step``.
 
     Raises:
         ConfigError: if it cannot be planned.
@@ -195,11 +199,16 @@ def stage_cost(
             config, grid = coming_latents(config, path, earlier)
         elif isinstance(coming := earlier.get(Path(config.data.train).absolute()), StoredClips):
             stored = coming
+        device = machines.device if timed else None
+        measured = measured_step(
+            config, processes=machines.processes, device=device, is_known=is_known, grid=grid
+        )
         return training_cost(
             config,
             machines,
             freeze_encoder=isinstance(config, decoder_finetune.Config),
             timed=timed,
+            measured=measured,
             encoder=clip_encoder(config, path, earlier),
             grid=grid,
             stored=stored,

@@ -33,6 +33,8 @@ def job_table(jobs: Sequence[JobCost], place: Place) -> list[str]:
         assumed = "" if place.is_known else " (assumed)"
         lines.append(f"Estimates of `pvvae plan` for {place.device.name} GPUs{assumed}.")
     lines[-1] += f" Memory is for each process; {UNKNOWN} is not estimated."
+    if any(job.cost.is_measured for job in left):
+        lines.append("* From steps that were measured.")
     return lines + [one_line(f"{job.name}: not estimated: {job.note}") for job in left if job.note]
 
 
@@ -50,7 +52,7 @@ def _row(job: JobCost) -> list[str]:
         f"{job.nodes} x {job.processes}" if job.gpus and job.nodes > 1 else str(job.gpus),
         "" if cost.zero_stage is None else str(cost.zero_stage),
         gib(cost.memory),
-        _hours(cost.hours),
+        _hours(cost.hours) + "*" * cost.is_measured,
         _hours(None if cost.hours is None else cost.hours * job.gpus) if job.gpus else "",
         UNKNOWN if cost.disk is None else in_units(cost.disk),
     ]

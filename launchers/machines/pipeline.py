@@ -51,6 +51,8 @@ class PipelineFile:
     sized: bool = False
     """Whether the commands are the paper's stages, and so take ``videos=``, ``images=``, ``size=``,
     ``backbone=``, ``text=``, ``recipe=`` and ``folder=``."""
+    tune: bool = False
+    """Whether each stage that trains first measures its fastest options, once."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -196,10 +198,22 @@ def read_pipeline(path: Path, overrides: Sequence[str] = ()) -> Pipeline:
         without_box=file.without_box,
         variables=variables,
     )
-    if not others:
-        return pipeline
-    stated = codec.apply_overrides({"slurm": {}}, own)["slurm"]
-    return _adapted(pipeline, others, sized=file.sized, slurm=stated)
+    if others:
+        stated = codec.apply_overrides({"slurm": {}}, own)["slurm"]
+        pipeline = _adapted(pipeline, others, sized=file.sized, slurm=stated)
+    return _tuned(pipeline) if file.tune else pipeline
+
+
+def _tuned(pipeline: Pipeline) -> Pipeline:
+    from launchers.tuning.choice import tuning_sets  # with torch
+
+    def tuned(command: Command) -> Command:
+        if not isinstance(command, StageCommand):
+            return command
+        more = tuning_sets(command.config, [command.sets], folder=pipeline.folder)
+        return replace(command, sets={**command.sets, **more})
+
+    return replace(pipeline, commands=list(map(tuned, pipeline.commands)))
 
 
 def _adapted(

@@ -12,6 +12,7 @@ from typing import Annotated, Any, Union, get_args, get_origin
 
 from arch import ranges, registry
 from pvvae import config as codec
+from pvvae.config.overrides import dotted as dotted
 from pvvae.errors import ConfigError, quoted
 from stages import program
 
@@ -94,17 +95,6 @@ def keys_for(stage: Stage, keys: Mapping[str, Any], *, names: set[str]) -> dict[
     that name, and takes precedence there.
     """
     return {path: keys[key] for key, path in _reaching(stage, keys, names).items()}
-
-
-def dotted(nested: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
-    """Nested mappings as values by ``key.path``."""
-    flat: dict[str, Any] = {}
-    for key, value in nested.items():
-        if isinstance(value, Mapping) and value:
-            flat |= dotted(value, f"{prefix}{key}.")
-        else:
-            flat[f"{prefix}{key}"] = value
-    return flat
 
 
 def _reaching(stage: Stage, keys: Mapping[str, Any], names: set[str]) -> dict[str, str]:

@@ -65,6 +65,17 @@ def write_override(path: str, value: Any) -> str:
     return f"{path}={json.dumps(value, ensure_ascii=False)}"
 
 
+def dotted(nested: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
+    """Nested mappings as values by ``key.path``."""
+    flat: dict[str, Any] = {}
+    for key, value in nested.items():
+        if isinstance(value, Mapping) and value:
+            flat |= dotted(value, f"{prefix}{key}.")
+        else:
+            flat[f"{prefix}{key}"] = value
+    return flat
+
+
 def apply_values(data: Mapping[str, Any], values: Mapping[str, Any]) -> dict[str, Any]:
     """Apply values by ``key.path``, one after another.
 

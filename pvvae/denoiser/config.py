@@ -29,6 +29,7 @@ from pvvae.run.run import RunConfig
 from pvvae.training.branch import branch_point
 from pvvae.training.loop import LoopConfig
 from pvvae.training.monitoring.monitor import MonitorConfig
+from pvvae.training.tuning import TuningConfig
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -97,6 +98,8 @@ class DenoiserTrainingConfig(RunConfig):
     steps: Steps
     loop: LoopConfig = LoopConfig()
     watch: MonitorConfig = MonitorConfig()
+    tuning: TuningConfig | None = None
+    """Start with the options that ``pvvae plan --measure`` finds fastest; null changes nothing."""
 
     def __post_init__(self) -> None:
         check_ranges(self)

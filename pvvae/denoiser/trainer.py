@@ -36,19 +36,27 @@ from pvvae.run.run import Run
 from pvvae.training.branch import start_branch
 from pvvae.training.loop import run_loop, write_snapshot
 from pvvae.training.monitoring.flops import CountFlops, SlotWork, Work, peak_flops, say_attention
+from pvvae.training.monitoring.slow_steps import Planned
 from pvvae.training.monitoring.throughput import Wait
 
 VALIDATION_TIMES = (0.1, 0.3, 0.5, 0.7, 0.9)
 """Times at which the validation loss is measured: evenly spaced, without the two ends."""
 
 
-def train_denoiser(config: DenoiserTrainingConfig, *, stage: str, count: CountFlops) -> None:
+def train_denoiser(
+    config: DenoiserTrainingConfig,
+    *,
+    stage: str,
+    count: CountFlops,
+    planned: Planned = lambda: None,
+) -> None:
     """Run the stage to completion. The process group must have been started.
 
     Args:
         config: the stage's config.
         stage: the stage's name.
         count: returns the FLOPs of a slot.
+        planned: returns the seconds that a step should take.
 
     Raises:
         ConfigError: if the config, latents or run folder cannot be used.
@@ -81,6 +89,7 @@ def train_denoiser(config: DenoiserTrainingConfig, *, stage: str, count: CountFl
             ended=record,
             warmup=config.optimizer.warmup,
             cooldown_start=config.optimizer.cooldown_start(config.steps),
+            planned=planned,
         )
     if config.early.target is not None and distributed.is_main():
         print(steps_to_fvd(read_metrics(run.folder, "held_out"), config.early.target), flush=True)

@@ -15,6 +15,7 @@ from pvvae.engine.activation_checkpointing import recompute
 from pvvae.engine.compile import compile_segments, leave_hooks_out
 from pvvae.engine.gradient_order import OrderedReduction
 from pvvae.engine.gradients import Gradients
+from pvvae.engine.memory_format import channels_first
 from pvvae.engine.precision import check_precision
 from pvvae.engine.reduction import deepspeed_engine
 from pvvae.engine.settings import EngineConfig, OptimizerConfig, deepspeed_settings
@@ -60,6 +61,8 @@ class Engine:
         self.config = config
         self.trained = sum(p.numel() for p in trainable)
         """Number of trainable parameters, before sharding."""
+        if config.memory_format == "channels_first":
+            channels_first(network)
         if config.compile:
             compile_segments(network)
         recompute(network, config.activation_checkpointing)
@@ -85,6 +88,11 @@ class Engine:
     def network(self) -> nn.Module:
         """The underlying module, without the hooks that the engine puts on its output."""
         return self._engine.module  # type: ignore[no-any-return]
+
+    @property
+    def sharding(self) -> Sharding:
+        """This process's part of the fp32 weights and of the optimizer's state."""
+        return self._sharding
 
     @property
     def dtype(self) -> torch.dtype:

@@ -81,6 +81,9 @@ class EngineConfig:
     """Compile each segment with torch.compile, once per input shape. Off by default: the first
     steps take minutes, and the gain on a GPU has not been measured. ZeRO 3 causes a graph break
     wherever it gathers weights. On a GPU, a VAE's LPIPS loss is compiled too."""
+    memory_format: Literal["channels_first"] | None = None
+    """channels_first copies what 3D convolutions read and write into plain order, in case a GPU has
+    faster kernels for that. null leaves it to the network, which mostly has channels last."""
     offload: Literal["none", "optimizer"] = "none"
     """Keep fp32 weights, optimizer state and EMA in CPU memory, and run the optimizer there. This
     saves GPU memory (`pvvae plan` says how much), but slows every step."""

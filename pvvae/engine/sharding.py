@@ -47,6 +47,11 @@ class Sharding:
         sized = self._trained.items()
         return {n: p.ds_shape if self._stage == 3 else p.shape for n, p in sized}  # type: ignore[attr-defined]
 
+    @property
+    def is_split(self) -> bool:
+        """Whether each element has one process, and is not held by all."""
+        return self._stage > 0
+
     def network_elements(self) -> int:
         """Trainable elements that the module holds on this process between passes."""
         if self._stage < 3:

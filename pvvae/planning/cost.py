@@ -3,21 +3,27 @@
 import functools
 import hashlib
 import json
+import os
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
+import torch
+
 import arch
 import pvvae
 from arch.interface import Backbone
+from pvvae import distributed
 from pvvae.config import encode
 from pvvae.config.reading import read_object
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.metrics.weight_catalog import default_cache
+from pvvae.planning import FRACTION
 from pvvae.planning.denoiser_rehearsal import latent_bucket
 from pvvae.planning.loader import StoredClips, stored_clips
+from pvvae.planning.measured import device_in, measured_step
 from pvvae.planning.plan import (
     Machines,
     checkpoint_bytes,
@@ -26,9 +32,10 @@ from pvvae.planning.plan import (
     make_plan,
 )
 from pvvae.planning.stage import stage_of
+from pvvae.training.monitoring.flops import DEVICES, peak_flops
 from pvvae.vae.config import VAETrainingConfig
 
-NO_WORK = ("run", "init", "tracking", "seed")
+NO_WORK = ("run", "init", "tracking", "seed", "tuning")
 """Keys of a config that change no cost, or only the draws that it is a mean of."""
 
 
@@ -42,6 +49,8 @@ class Cost:
     host_memory: int = 0
     """Bytes that each process offloads to the CPU."""
     hours: float | None = None
+    is_measured: bool = False
+    """Whether the hours follow from timed steps."""
     disk: int | None = None
     """Most bytes that it keeps at a time."""
     least_disk: int = 0
@@ -54,6 +63,7 @@ def training_cost(
     *,
     freeze_encoder: bool,
     timed: bool = True,
+    measured: float | None = None,
     encoder: Backbone | None = None,
     grid: tuple[int, int, int] | None = None,
     stored: StoredClips | None = None,
@@ -65,6 +75,7 @@ def training_cost(
         machines: that run it.
         freeze_encoder: whether a VAE's decoder is trained alone.
         timed: false leaves out the hours, which take longest to count, and mean nothing on a CPU.
+        measured: as in ``make_plan``; with it there are always hours.
         encoder: as in ``stage_of``.
         grid: as in ``stage_of``.
         stored: as in ``stage_of``.
@@ -82,7 +93,8 @@ def training_cost(
         shapes = stored = stored or stored_clips(config.data)
         plain["data"] |= {"train": None, "held_out": None}
     plugins = [_written(Path(name)) for name in plain.get("plugins") or ()]
-    asked = [plain, machines, freeze_encoder, timed, encoder, shapes, plugins, _source_state()]
+    asked = [plain, machines, freeze_encoder, timed, measured, encoder, shapes, plugins]
+    asked.append(_source_state())
     digest = hashlib.sha256(json.dumps(asked, sort_keys=True, default=repr).encode())
     path = default_cache() / "plans" / f"{digest.hexdigest()[:32]}.json"
     with suppress(ConfigError, OSError, TypeError):  # absent or damaged
@@ -106,11 +118,34 @@ def training_cost(
         disk=one * kept_checkpoints(stage),
         least_disk=one * max(min(loop.keep_last + loop.keep_older, due), 1),
     )
-    if timed:
-        cost = replace(cost, hours=make_plan(replace(stage, rehearsals={}), machines).hours)
+    if timed or measured is not None:
+        plan = make_plan(replace(stage, rehearsals={}), machines, measured=measured)
+        cost = replace(cost, hours=plan.hours, is_measured=measured is not None)
     with suppress(ConfigError, OSError):  # a cache that cannot be written only costs time
         write_json(path, asdict(cost), shared=True)
     return cost
+
+
+def planned_step(
+    config: VAETrainingConfig | DenoiserTrainingConfig, *, freeze_encoder: bool = False
+) -> float | None:
+    """Seconds of a step on the processes of this run; None if it cannot be planned for them."""
+    device, processes = None, distributed.world_size()
+    if torch.cuda.is_available():
+        device = device_in(torch.cuda.get_device_name()) if peak_flops(None) else None
+    each = min(int(os.environ.get("LOCAL_SIZE", processes)), processes)
+    machines = Machines(
+        nodes=processes // each, gpus=each, device=device or DEVICES["h800"], fraction=FRACTION
+    )
+    # The plan of a denoiser would lack the VAE that encodes its clips.
+    timed = device is not None and isinstance(getattr(config, "latents", ""), str)
+    with suppress(Exception):  # a network that only runs on real tensors still trains
+        assumed = machines.device if torch.cuda.is_available() else None
+        measured = measured_step(config, processes=processes, device=assumed, is_known=bool(device))
+        if timed or measured is not None:
+            cost = training_cost(config, machines, freeze_encoder=freeze_encoder, measured=measured)
+            return 3600 * (cost.hours or 0.0) / config.steps
+    return None
 
 
 @functools.cache

@@ -31,8 +31,8 @@ def checkpoint_bytes(stage: Stage) -> int:
 
 
 def kept_checkpoints(stage: Stage) -> int:
-    """The newest, the older ones, the best, and the one that is being written."""
-    return stage.loop.keep_last + stage.loop.keep_older + 2
+    """The newest, the older and the named ones, the best, and the one that is being written."""
+    return stage.loop.keep_last + stage.loop.keep_older + len(stage.loop.keep_steps or ()) + 2
 
 
 ZERO_STAGES = (0, 1, 2, 3)
@@ -135,6 +135,8 @@ class Plan:
     """Processes that decode clips for each GPU."""
     runs_at: dict[int, bool]
     """Whether DeepSpeed runs this precision at each ZeRO stage."""
+    measured: float | None = None
+    """Seconds of a step by ``pvvae plan --measure``, which replace the estimate."""
 
     @property
     def parts(self) -> dict[str, float]:
@@ -186,7 +188,7 @@ class Plan:
     @property
     def seconds_per_step(self) -> float:
         """Until the last process is done."""
-        return sum(self.parts.values())
+        return self.measured or sum(self.parts.values())
 
     @property
     def hours(self) -> float:
@@ -210,8 +212,8 @@ class Plan:
         return max((each.levels[level] for each in self.buckets), key=lambda at: at.memory.peak)
 
 
-def make_plan(stage: Stage, machines: Machines) -> Plan:
-    """Measure a stage."""
+def make_plan(stage: Stage, machines: Machines, *, measured: float | None = None) -> Plan:
+    """Count a stage; ``measured`` is the time of a trial's step on these machines, if known."""
     helper = stage.text_bytes + (0 if stage.helper is None else FP32 * stage.helper.total)
     by_zero = {zero: _states(stage, zero, machines.processes) for zero in ZERO_STAGES}
     room = {
@@ -231,6 +233,14 @@ def make_plan(stage: Stage, machines: Machines) -> Plan:
     flops, floors = [work[0] for work in works], [work[1:] for work in works]
     networks = {name: sizes for name, (sizes, _) in stage.engines.items()}
     (_, main), *_ = stage.engines.values()
+    step = step_flops(stage, flops, processes=machines.processes, floors=floors)
+    if measured is not None:  # a trial has the GAN from the start, and may drop no groups
+        skipped = None if stage.trials_drop_nothing else stage.skipped
+        tried = dataclasses.replace(
+            stage, skipped=skipped, gan_steps=stage.steps * bool(stage.gan_steps)
+        )
+        most = step_flops(tried, flops, processes=machines.processes).slowest_process
+        measured *= step.slowest_process / most
     return Plan(
         machines=machines,
         steps=stage.steps,
@@ -243,7 +253,8 @@ def make_plan(stage: Stage, machines: Machines) -> Plan:
         helper_bytes=helper,
         usable_bytes=usable(machines.device),
         buckets=buckets,
-        step=step_flops(stage, flops, processes=machines.processes, floors=floors),
+        step=step,
+        measured=measured,
         enough=stage.team * enough_teams(schedule_of(stage), machines.processes // stage.team),
         checkpoint_bytes=checkpoint_bytes(stage),
         checkpoints=kept_checkpoints(stage),

@@ -1,11 +1,14 @@
-"""Random data in the layout and shapes of a stage's own, for dry runs."""
+"""A stage without its earlier stages and its data, for dry runs and measurements."""
 
 from collections.abc import Sequence
+from dataclasses import fields, replace
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import torch
 
+from arch.interface import PeerConfig
 from pvvae.data.latent_shards import (
     channel_statistics,
     shard_path,
@@ -15,6 +18,46 @@ from pvvae.data.latent_shards import (
 from pvvae.data.packing.pack import pack
 from pvvae.data.schedule import Bucket
 from pvvae.data.video.video import write_video
+from pvvae.denoiser.config import DenoiserTrainingConfig
+from pvvae.denoiser.validation_fvd import SampleFVDConfig
+from pvvae.planning.denoiser_rehearsal import latent_bucket
+from pvvae.run.tracking import TrackingConfig
+from pvvae.vae.config import VAETrainingConfig
+
+Training = VAETrainingConfig | DenoiserTrainingConfig
+
+
+def from_scratch(config: object, folder: Path) -> Training:
+    """A stage's training from fresh weights, without validation, with the GAN from step 0."""
+    kind = VAETrainingConfig if isinstance(config, VAETrainingConfig) else DenoiserTrainingConfig
+    keys: dict[str, Any] = {field.name: vars(config)[field.name] for field in fields(kind)}
+    keys |= dict.fromkeys(("init", "branch", "validation", "tuning"))
+    keys |= {"run": str(folder / "run"), "tracking": TrackingConfig()}
+    if not isinstance(config, VAETrainingConfig):
+        return kind(**keys | {"early": SampleFVDConfig()})
+    keys["data"] = replace(config.data, held_out=None)
+    keys["objective"] = replace(config.objective, gan_start=0, discriminator_warmup=0)
+    return kind(**keys)
+
+
+def on_made_up_data(config: Training, folder: Path, *, processes: int) -> Training:
+    """The same on random clips or latents, which are written into ``folder``."""
+    if isinstance(config, VAETrainingConfig):
+        data, teacher = config.data, config.teacher
+        clips = made_up_clips(folder, data.buckets, stride=data.frame_stride, processes=processes)
+        return replace(
+            config,
+            data=replace(data, train=str(clips), workers=0),
+            teacher=teacher.untrained() if isinstance(teacher, PeerConfig) else teacher,
+        )
+    shape = latent_bucket(config)
+    latents = made_up_latents(
+        folder / "latents",
+        (shape.frames, shape.height, shape.width),
+        channels=config.denoiser.latent_channels,
+        classes=config.denoiser.num_classes,
+    )
+    return replace(config, latents=str(latents), subset=None, text=None)
 
 
 def made_up_clips(folder: Path, buckets: Sequence[Bucket], *, stride: int, processes: int) -> Path:

@@ -30,7 +30,7 @@ What this rests on
             and fragments (ours). ZeRO as in DeepSpeed 0.19.8, which does not run bf16 at stage 0.
   Time      The slowest GPU of each step that the stage's schedule draws, at {fraction:.0%} of the
             {peak:.0f} TFLOP/s of dense bf16: {whose}.
-            Evaluation costs nothing.
+            Evaluation costs nothing. After --measure, the hours follow from the measured step.
   Floors    A step takes longer if its uncompiled operators do: each the longer of its bytes at
             {bandwidth:.1f} TB/s and its FLOPs at {best:.0%} of the peak, half that in fp32; and
             {launch:.0f} microseconds of the host to launch it. All ours, and not measured.
@@ -158,9 +158,11 @@ def _starred(value: object, configured: object) -> str:
 
 
 def _time(plan: Plan) -> str:
-    parts, whole = plan.parts, plan.seconds_per_step
+    parts, whole = plan.parts, sum(plan.parts.values())
     rows = [[name, f"{part:,.3g}", f"{part / whole:.0%}"] for name, part in parts.items()]
     rows += [["a step", f"{whole:,.3g}", ""]]
+    if plan.measured is not None:
+        rows += [["a step, measured", f"{plan.measured:,.3g}", ""]]
     most = max(parts, key=lambda name: parts[name])
     steps = columns(["Seconds of a step", "", ""], rows) + f"\n  Bound by {most}."
     if plan.enough < plan.machines.processes:

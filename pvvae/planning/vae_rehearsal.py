@@ -113,6 +113,11 @@ class VAERehearsal:
         return Grid.of(self.vae.backbone, (bucket.frames, bucket.height, bucket.width))
 
 
+def drops_nothing(config: VAETrainingConfig) -> bool:
+    """Whether trials encode whole clips: each number of dropped groups would be compiled anew."""
+    return config.objective.masking is None and config.objective.drop != "sample"
+
+
 def rehearse_recomputing(network: nn.Module, config: EngineConfig) -> None:
     """Recompute the segments that the engine would, with fused attention in both passes."""
     recompute(network, config.activation_checkpointing, again=FusedAttention)

@@ -21,7 +21,7 @@ from pvvae.run.migrations import migrated_settings
 
 FREE_KEYS = (
     *("run", "tracking", "plugins", "watch", "sequence_parallel", "real_features"),
-    *("accept_data", "controls"),
+    *("accept_data", "controls", "tuning"),
 )
 """Keys that may differ between the runs of one folder: they change no result, or (as the number of
 processes) nothing but its rounding. ``controls`` only adds metrics."""
@@ -43,6 +43,7 @@ FREE_GOING_ON = (
     "workers",
     "data.workers",
     "latents.workers",
+    "engine.memory_format",
     "max_unusable",
     "loop.log_every",
     "loop.evaluate_every",
@@ -159,6 +160,8 @@ def _may_change(path: str, folder: Path, plain: Mapping[str, Any]) -> bool:
     if path == "steps":
         return is_longer(folder, plain) and _any_length(plain)
     if path.partition(".")[0] == "sampler" and _recommends(plain):
+        return True
+    if path.endswith(".attention_backend") and "steps" in plain:  # it changes only the rounding
         return True
     if path in MICRO_BATCHES:
         return bool(_clips_per_step(plain) == _clips_per_step(read_config(folder)))

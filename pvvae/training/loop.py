@@ -18,6 +18,7 @@ from pvvae.run.progress_bar import progress
 from pvvae.run.run import Run
 from pvvae.training.best_step import BestStep
 from pvvae.training.monitoring.monitor import MonitorConfig
+from pvvae.training.monitoring.slow_steps import Planned
 from pvvae.training.recovery import Recovery
 from pvvae.training.saving import Saver
 from pvvae.training.trainer import Trainer
@@ -94,6 +95,7 @@ def run_loop(
     warmup: int = 0,
     gan_start: int | None = None,
     cooldown_start: int | None = None,
+    planned: Planned = lambda: None,
 ) -> None:
     """Train up to ``steps``, resuming from the run's latest checkpoint if it has one.
 
@@ -106,7 +108,7 @@ def run_loop(
             the disk is full.
         Stopped: after a stop request, once a checkpoint has been saved.
     """
-    log = TrainingLog(trainer, run, watch, steps=steps, every=config.log_every)
+    log = TrainingLog(trainer, run, watch, steps=steps, every=config.log_every, planned=planned)
     best = BestStep(
         run,
         patience=config.patience,

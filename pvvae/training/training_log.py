@@ -8,6 +8,7 @@ from pathlib import Path
 from torch import Tensor
 from tqdm import tqdm
 
+from pvvae import distributed
 from pvvae.run import checkpoints
 from pvvae.run.progress_bar import say
 from pvvae.run.run import Run
@@ -16,6 +17,7 @@ from pvvae.training.monitoring.dead_networks import DeadNetworks, end_if
 from pvvae.training.monitoring.interval import first, summary
 from pvvae.training.monitoring.monitor import Monitor, MonitorConfig
 from pvvae.training.monitoring.ranks import note_ranks
+from pvvae.training.monitoring.slow_steps import Planned, SlowSteps
 from pvvae.training.monitoring.throughput import memory
 from pvvae.training.trainer import Trainer
 
@@ -24,14 +26,21 @@ class TrainingLog:
     """Collects the values of steps, and writes a line of their means ``every`` steps."""
 
     def __init__(
-        self, trainer: Trainer, run: Run, watch: MonitorConfig, *, steps: int, every: int
+        self,
+        trainer: Trainer,
+        run: Run,
+        watch: MonitorConfig,
+        *,
+        steps: int,
+        every: int,
+        planned: Planned = lambda: None,
     ) -> None:
         self._trainer, self._run, self._watch = trainer, run, watch
         self._steps, self.every = steps, every
         self.monitor = Monitor(watch, folder=run.folder)
         self._interval = self.monitor.window(trainer.wait, trainer.work)
         self._dead = DeadNetworks(watch.max_dead)
-        self._waiting = DataWait()
+        self._advisers = (DataWait(), SlowSteps(planned)) if distributed.is_main() else ()
 
     def restart(self) -> None:
         """Forget what was counted before a resume or a rollback."""
@@ -67,8 +76,9 @@ class TrainingLog:
         times = interval.times | memory() | note_ranks(run.folder, done, interval.own)
         run.log(done, "train", means | rates, times=times)
         say(summary(done, self._steps, means, times))
-        if advice := self._waiting.advice(times, steps=self.every):
-            say(advice)
+        for adviser in self._advisers:
+            if advice := adviser.advice(times, steps=self.every):
+                say(advice)
         end_if(self._dead.line(means, steps=self.every, done=done), run.folder)
         bar.set_postfix(first(means, 4), refresh=False)
 

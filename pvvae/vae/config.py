@@ -32,6 +32,7 @@ from pvvae.run.run import RunConfig
 from pvvae.training.branch import branch_point
 from pvvae.training.loop import LoopConfig
 from pvvae.training.monitoring.monitor import MonitorConfig
+from pvvae.training.tuning import TuningConfig
 from pvvae.vae.objective import ObjectiveConfig, build_pixel_losses
 from pvvae.vae.plugins import Grid
 from pvvae.vae.regularized import regularized
@@ -86,6 +87,8 @@ class VAETrainingConfig(RunConfig):
     steps: Steps
     loop: LoopConfig = LoopConfig()
     watch: MonitorConfig = MonitorConfig()
+    tuning: TuningConfig | None = None
+    """Start with the options that ``pvvae plan --measure`` finds fastest; null changes nothing."""
 
     def __post_init__(self) -> None:
         check_ranges(self)

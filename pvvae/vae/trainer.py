@@ -29,6 +29,7 @@ from pvvae.training.monitoring.latent_health import (
     load_moments,
     moments_state,
 )
+from pvvae.training.monitoring.slow_steps import Planned
 from pvvae.training.monitoring.throughput import Wait
 from pvvae.vae.config import VAETrainingConfig, build_discriminator, build_vae
 from pvvae.vae.data_fit import DataFit
@@ -50,7 +51,12 @@ from pvvae.vae.validation import HeldOut
 
 
 def train(
-    config: VAETrainingConfig, *, stage: str, count: CountFlops, freeze_encoder: bool = False
+    config: VAETrainingConfig,
+    *,
+    stage: str,
+    count: CountFlops,
+    freeze_encoder: bool = False,
+    planned: Planned = lambda: None,
 ) -> None:
     """Run one VAE stage to completion. The process group must have been started.
 
@@ -58,6 +64,7 @@ def train(
         config: the stage's config.
         stage: the stage's name.
         count: returns the FLOPs of a slot.
+        planned: returns the seconds that a step should take.
         freeze_encoder: train only the decoder; the pad is frozen with the encoder.
 
     Raises:
@@ -89,6 +96,7 @@ def train(
             warmup=config.optimizer.warmup,
             gan_start=None if trainer.discriminator is None else config.objective.gan_start,
             cooldown_start=config.optimizer.cooldown_start(config.steps),
+            planned=planned,
         )
         if config.teacher is not None and distributed.is_main():
             compare_with_teacher(config)

@@ -9,13 +9,15 @@ import torch
 
 from arch.layers.attention import attention, kernels, splitting
 from launchers import cli
-from launchers.lab.gpu_checks import attention_kernels, checkpoint_pause, large_clips, stage_steps
+from launchers.lab.gpu_checks import attention_kernels, checkpoint_pause, large_clips
 from launchers.lab.gpu_checks.check_commands import TINY_LATTE, TINY_SPEEDS
 from launchers.lab.gpu_checks.measurements import MODULES, measurement_named
 from pvvae import distributed
 from pvvae.config import encode
 from pvvae.denoiser.trainer import DenoiserTrainer
 from pvvae.evaluation.timing import speed
+from pvvae.planning.synthetic_data import on_made_up_data
+from pvvae.planning.trial import for_trials, take_trial
 from pvvae.run.folder import is_finished
 from pvvae.run.stop_request import VARIABLE
 from pvvae.training.monitoring.monitor import Monitor
@@ -183,13 +185,12 @@ def test_the_doctors_benchmarks_run_in_bf16(words, monkeypatch):
     assert cli.main(list(words)) == 0
 
 
-def test_the_doctor_takes_steps_with_zero_3_and_offloading(monkeypatch):
-    monkeypatch.setitem(speed.SIDES, "cuda", 64)
-    monkeypatch.setattr(stage_steps, "pretend", lambda processes: None)  # there is a group already
-    monkeypatch.setattr(stage_steps, "STEPS", 3)
+def test_a_trial_takes_steps_with_zero_3_and_offloading(tmp_path):
     words = [*THIN, *BF16, "engine.zero_stage=3", "engine.overlap=true", "engine.offload=optimizer"]
-    words += ["data.buckets=[{frames: 5, height: 32, width: 32, batch: 1}]"]
-    assert stage_steps.stage_steps(CONFIGS / "tiny/vit/predictive.yaml", 1, words).batch == 1
+    words += ["data.slots=1", "data.buckets=[{frames: 5, height: 32, width: 32, batch: 1}]"]
+    config = for_trials(program.load(CONFIGS / "tiny/vit/predictive.yaml", words)[1], tmp_path)
+    config = on_made_up_data(config, tmp_path, processes=1)
+    assert take_trial(config, freeze_encoder=False, seconds=0.0, steps=1).numbers["mse"]
 
 
 def at_cpu_sizes(module, monkeypatch) -> None:

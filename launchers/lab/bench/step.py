@@ -23,6 +23,7 @@ HELP = "a VAE's training step beside a plain PyTorch loop or another checkout"
 EXAMPLE = """\
 examples:
   pvvae bench step configs/lapped/cpu/cnn.yaml --against ../pvvae-before
+  pvvae bench step configs/lapped/cpu/cnn.yaml --instead objective.lpips_frames=2
   pvvae bench step configs/lapped/cpu/cnn.yaml --busy
   pvvae bench step configs/cnn/predictive.yaml --peer wan2.2 --batch 1 --steps 1
 
@@ -44,6 +45,7 @@ class Candidate:
 
     checkout: Path = HOME
     peer: str = ""
+    overrides: Sequence[str] = ()
     environment: Mapping[str, str] = field(default_factory=lambda: dict(os.environ))
 
 
@@ -56,6 +58,9 @@ def declare(parser: argparse.ArgumentParser) -> None:
         "--peer", metavar="MODEL", help="a peer, or a YAML of configs/peers, in a plain loop"
     )
     other.add_argument("--against", type=Path, metavar="DIR", help="another checkout of PV-VAE")
+    other.add_argument(
+        "--instead", nargs="+", metavar="key.path=value", help="the same config with these keys"
+    )
     other.add_argument(
         "--busy",
         action="store_true",
@@ -106,7 +111,11 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
             with ExitStack() as stack:
                 turns = {}
                 for one in group:
-                    own = [*words, f"run={tempfile.mkdtemp(dir=folder)}/run"]
+                    own = [
+                        *words,
+                        *candidates[one].overrides,
+                        f"run={tempfile.mkdtemp(dir=folder)}/run",
+                    ]
                     turns[one] = stack.enter_context(_worker(one, candidates[one], own))
                 if arguments.busy:
                     spinner = subprocess.Popen([sys.executable, "-c", SPINNER])
@@ -149,6 +158,8 @@ def _candidates(arguments: argparse.Namespace, clip: tuple[int, int, int]) -> di
             "default": replace(ours, environment=plain),
             "one thread": replace(ours, environment=plain | {"OMP_NUM_THREADS": "1"}),
         }
+    if arguments.instead:
+        return {"ours": ours, "other": replace(ours, overrides=arguments.instead)}
     if arguments.against is not None:
         if not (arguments.against / "pvvae" / "packages.py").is_file():
             raise ConfigError(f"--against: {arguments.against} is not a checkout of PV-VAE")

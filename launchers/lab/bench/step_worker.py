@@ -6,14 +6,11 @@ checkout to be measured on the import path. So it may use only what earlier rele
 
 import json
 import os
+import runpy
 import sys
-import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from torch import Tensor
+from typing import Any
 
 
 def main() -> None:
@@ -32,44 +29,36 @@ def main() -> None:
     from stages import program
 
     config = program.load(Path(path), overrides)[1]
-    step = _plain(config, peer) if peer else _ours(config)
+    # Both checkouts are timed by this one's code.
+    shared = runpy.run_path(str(Path(__file__).parents[3] / "pvvae/planning/real_steps.py"))
+    step = _plain(config, peer) if peer else _ours(shared["trainer_of"], config)
     print("{}", file=answers, flush=True)
     count = int(steps)
     for block, _ in enumerate(sys.stdin):
-        began, cpu = time.perf_counter(), time.process_time()
-        losses = [step(block * count + index) for index in range(count)]
+        timed = shared["timed_steps"](step, range(block * count, (block + 1) * count))
         report = {
-            "loss": float(losses[-1]),  # waits for a GPU
-            "seconds": (time.perf_counter() - began) / count,
-            "cpu": (time.process_time() - cpu) / count,
+            "loss": timed.values[-1]["mse"],
+            "seconds": timed.seconds,
+            "cpu": timed.cpu,
             "threads": torch.get_num_threads(),
         }
         print(json.dumps(report), file=answers, flush=True)
 
 
-def _ours(config: Any) -> Callable[[int], "Tensor"]:
+def _ours(trainer_of: Callable[[Any], Any], config: Any) -> Any:
     from pvvae.engine import start
-    from pvvae.run.run import Run
-    from pvvae.vae.trainer import VAETrainer
 
     start()
-    run = Run(config, stage="predictive")
-    trainer = VAETrainer(config, run, count=lambda _: 0.0, freeze_encoder=False)
+    trainer = trainer_of(config)
     trainer.start(0, rollbacks=0)
-
-    def step(number: int) -> "Tensor":
-        losses = trainer.step(number)
-        if losses is None:
-            raise FloatingPointError(f"step {number} was skipped: its gradient is not finite")
-        return losses["mse"]
-
-    return step
+    return trainer.step
 
 
-def _plain(config: Any, peer: str) -> Callable[[int], "Tensor"]:
+def _plain(config: Any, peer: str) -> Any:
     from launchers.lab.bench.plain_loop import PlainLoop
 
-    return PlainLoop(config, peer).step
+    loop = PlainLoop(config, peer)
+    return lambda number: {"mse": loop.step(number).detach()}
 
 
 if __name__ == "__main__":

@@ -7,12 +7,11 @@ the time: a network of such norms that kept plain order would make them as well.
 
 import copy
 from collections.abc import Iterator
-from contextlib import contextmanager
 from functools import partial
 
 import torch
 import torch.nn.functional as F
-from torch import Tensor, nn
+from torch import Tensor
 
 from arch.interface import Backbone
 from launchers.lab.gpu_checks.figure import Figure
@@ -20,6 +19,7 @@ from launchers.lab.gpu_checks.in_turn import median_seconds
 from launchers.lab.gpu_checks.rounding import DTYPES, within_rounding
 from launchers.lab.gpu_checks.shipped_networks import fresh, shipped_backbone
 from pvvae import distributed
+from pvvae.engine.memory_format import channels_first
 
 TINY = ("tiny/cnn", (1, 3, 5, 32, 32))
 """Backbone and clip whose numbers are compared."""
@@ -36,14 +36,14 @@ def channels_last() -> Iterator[Figure]:
     network, clip = _made(*TINY)
     exact = _learn(copy.deepcopy(network).double(), clip.double())
     network, clip = network.to(DTYPES[kind]), clip.to(DTYPES[kind])
-    plain = _learn_in_plain_order(network, clip)
+    plain = _learn(_in_plain_order(network), clip)
     yield within_rounding("plain order", plain, usual=_learn(network, clip), exact=exact)
     network, clip = _made(*TIMED[kind])
     network, clip = network.to(DTYPES[kind]), clip.to(DTYPES[kind])
     seconds = median_seconds(
         {
             "last": partial(_learn, network, clip),
-            "plain": partial(_learn_in_plain_order, network, clip),
+            "plain": partial(_learn, _in_plain_order(network), clip),
         }
     )
     ratio = seconds["last"] / seconds["plain"]
@@ -51,26 +51,10 @@ def channels_last() -> Iterator[Figure]:
     yield Figure(name="times the seconds of plain order:", value=ratio, most=MOST[kind])
 
 
-@contextmanager
-def plain_order(network: nn.Module) -> Iterator[None]:
-    """Put each convolution's input and output in plain order meanwhile."""
-    convolutions = [module for module in network.modules() if isinstance(module, nn.Conv3d)]
-    hooks = [each.register_forward_pre_hook(_contiguous) for each in convolutions]
-    # An upsampling convolution builds its kernel channels-last, and its output follows that.
-    hooks += [each.register_forward_hook(_contiguous_output, prepend=True) for each in convolutions]
-    try:
-        yield
-    finally:
-        for hook in hooks:
-            hook.remove()
-
-
-def _contiguous(_: nn.Module, inputs: tuple[Tensor, ...]) -> tuple[Tensor, ...]:
-    return tuple(x.contiguous() for x in inputs)
-
-
-def _contiguous_output(_: nn.Module, inputs: tuple[Tensor, ...], output: Tensor) -> Tensor:
-    return output.contiguous()
+def _in_plain_order(network: Backbone) -> Backbone:
+    other = copy.deepcopy(network)
+    channels_first(other)
+    return other
 
 
 def _made(name: str, shape: tuple[int, ...]) -> tuple[Backbone, Tensor]:
@@ -85,8 +69,3 @@ def _learn(network: Backbone, clip: Tensor) -> list[Tensor]:
     recon = network.decode(network.encode(clip).mean)
     gradients = torch.autograd.grad(F.mse_loss(recon, clip), list(network.parameters()))
     return [recon.detach(), torch.cat([gradient.flatten() for gradient in gradients])]
-
-
-def _learn_in_plain_order(network: Backbone, clip: Tensor) -> list[Tensor]:
-    with plain_order(network):
-        return _learn(network, clip)

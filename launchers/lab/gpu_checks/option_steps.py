@@ -6,7 +6,7 @@ import torch
 
 from launchers.lab.gpu_checks.figure import Figure
 from launchers.lab.gpu_checks.paper_steps import steps_of
-from launchers.lab.gpu_checks.stage_steps import STEPS
+from pvvae.planning.trial import TIMED
 
 STAGES = {"cuda": "vit/predictive", "cpu": "tiny/vit/predictive"}
 
@@ -25,5 +25,5 @@ def offload() -> Iterator[Figure]:
 def _with_options(*overrides: str) -> Iterator[Figure]:
     name = STAGES["cuda" if torch.cuda.is_available() else "cpu"]
     found = list(steps_of(name, *overrides))  # raises unless all losses were finite
-    yield Figure(name="steps with finite losses:", value=STEPS)
+    yield Figure(name="steps with finite losses:", value=TIMED.start)
     yield from found

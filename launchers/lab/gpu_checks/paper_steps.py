@@ -1,17 +1,13 @@
 """Training steps of the paper's networks: largest batch, step time, FLOP/s and memory."""
 
-import json
-import subprocess
-import sys
 from collections.abc import Callable, Iterator
 from functools import partial
 
 import torch
 
 from launchers.lab.gpu_checks.figure import Figure
-from launchers.lab.gpu_checks.stage_steps import NO_MEMORY, StageSteps
-from pvvae.errors import ConfigError
-from pvvae.launch import python_module
+from launchers.lab.gpu_checks.stage_steps import StageSteps, stage_steps
+from launchers.machines.shipped_configs import ROOT
 
 STAGES = {
     "cuda": ("cnn/predictive", "vit/predictive", "cnn/latte"),
@@ -48,7 +44,7 @@ def steps_of(name: str, *overrides: str) -> Iterator[Figure]:
     Raises:
         ConfigError: if there were none, or their losses were not finite.
     """
-    divisor, found = largest(partial(_attempt, name, overrides))
+    divisor, found = largest(partial(stage_steps, ROOT / f"{name}.yaml", overrides))
     yield from figures(name, divisor, found)
 
 
@@ -78,20 +74,3 @@ def largest(attempt: TrySize) -> tuple[int, StageSteps]:
     while (found := attempt(divisor)) is None:
         divisor *= 2
     return divisor, found
-
-
-def _attempt(name: str, overrides: tuple[str, ...], divisor: int) -> StageSteps | None:
-    """A process of its own: what is left of one that ran out of memory is no measure."""
-    command = python_module("launchers.lab.gpu_checks.stage_steps")
-    words = [f"configs/{name}.yaml", str(divisor), *overrides]
-    done = subprocess.run([*command, *words], capture_output=True, text=True)
-    print(done.stderr, end="", file=sys.stderr)
-    if done.returncode == NO_MEMORY:
-        return None
-    if done.returncode:
-        why = done.stderr.strip().rpartition("\n")[2]
-        raise ConfigError(f"{name}: no steps could be taken: {why}")
-    plain = json.loads(done.stdout.splitlines()[-1])
-    if plain is None:
-        raise ConfigError(f"{name}: not even one clip fits into this GPU's memory")
-    return StageSteps(**plain)

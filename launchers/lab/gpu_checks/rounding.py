@@ -10,12 +10,10 @@ import torch
 from torch import Tensor
 
 from launchers.lab.gpu_checks.figure import Figure
+from pvvae.planning.trial import TIMES
 
 DTYPES = {"cuda": torch.bfloat16, "cpu": torch.float32}
 """What networks are trained in, by device."""
-TIMES = 4.0
-"""How often the usual error another way may have. Ours: another order of sums changes an error by
-a part of it; a wrong mask, order of axes or past makes it tens of times as large, even in bf16."""
 
 
 def within_rounding(

@@ -3,11 +3,11 @@
 import torch
 from torch import Tensor, nn
 
-from launchers.lab.gpu_checks.channels_last import plain_order
 from launchers.lab.gpu_checks.shipped_networks import fresh, shipped_backbone
+from pvvae.engine.memory_format import channels_first
 
 
-def test_convolutions_get_plain_order_while_it_is_asked_for() -> None:
+def test_convolutions_get_plain_order_once_it_is_asked_for() -> None:
     network, plain = fresh(shipped_backbone("tiny/cnn")), list[bool]()
 
     def see(_: nn.Module, inputs: tuple[Tensor, ...], output: Tensor) -> None:
@@ -17,9 +17,9 @@ def test_convolutions_get_plain_order_while_it_is_asked_for() -> None:
     for module in wide:
         module.register_forward_hook(see)
     clip = torch.zeros(1, 3, 5, 32, 32)
-    with plain_order(network):
-        network.decode(network.encode(clip).mean)
-    assert len(plain) == len(wide) and all(plain)
-    plain.clear()
     network.decode(network.encode(clip).mean)
     assert plain.count(False) > len(wide) / 2  # those that follow a norm
+    plain.clear()
+    channels_first(network)
+    network.decode(network.encode(clip).mean)
+    assert len(plain) == len(wide) and all(plain)

@@ -1,0 +1,97 @@
+"""Starting a module's processes on this machine, or on all nodes of a Slurm job.
+
+DeepSpeed's launcher would import torch twice more for every trial. As a program, this file is the
+task of one node.
+"""
+
+import os
+import socket
+import subprocess
+import sys
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import IO
+
+from pvvae.launch import python_module
+from pvvae.run.process_lifetime import VARIABLE, hold_lifeline
+
+
+@dataclass(frozen=True, kw_only=True)
+class Group:
+    """The processes that a stage would have."""
+
+    processes: int
+    """On each node."""
+    nodes: int = 1
+    srun: Sequence[str] = ()
+    """The words that start one task on each node; none for this machine."""
+    environment: Mapping[str, str] = field(default_factory=lambda: dict(os.environ))
+
+    @property
+    def size(self) -> int:
+        """Processes on all nodes."""
+        return self.nodes * self.processes
+
+    def run(self, module: str, words: Sequence[str], *, log: Path) -> int:
+        """Run all to their end, or until one fails; the first status that is not 0, or 0.
+
+        Raises:
+            KeyboardInterrupt: if the holder of the environment's lifeline has ended them.
+        """
+        with socket.socket() as probe:
+            probe.bind(("127.0.0.1", 0))
+            port = probe.getsockname()[1]
+        environment = dict(self.environment) | {
+            "MASTER_ADDR": socket.gethostname() if self.nodes > 1 else "127.0.0.1",
+            "MASTER_PORT": str(port),
+            "WORLD_SIZE": str(self.size),
+            "LOCAL_SIZE": str(self.processes),
+        }
+        with log.open("w") as file:
+            if not self.srun:
+                return _run_node(module, words, environment, node=0, log=file)
+            environment.pop(VARIABLE, None)  # a file of this node alone
+            command = [*self.srun, *python_module(__name__), module, *words]
+            return subprocess.run(command, env=environment, stdout=file, stderr=file).returncode
+
+
+def _run_node(
+    module: str,
+    words: Sequence[str],
+    environment: Mapping[str, str],
+    *,
+    node: int,
+    log: IO[str] | None = None,
+) -> int:
+    count, started = int(environment["LOCAL_SIZE"]), []
+    with ExitStack() as stack:
+        environment = {**stack.enter_context(hold_lifeline()), **environment}
+        for rank in range(count):
+            ranks = {"RANK": str(node * count + rank), "LOCAL_RANK": str(rank)}
+            process = subprocess.Popen(
+                [*python_module(module), *words],
+                env={**environment, **ranks},
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+            )
+            stack.enter_context(process)
+            stack.callback(process.kill)
+            started.append(process)
+        while True:
+            statuses = [process.poll() for process in started]
+            if any(statuses) or None not in statuses:
+                break
+            time.sleep(0.1)
+        if not Path(environment[VARIABLE]).exists():
+            raise KeyboardInterrupt
+    return next(filter(None, statuses), 0)
+
+
+if __name__ == "__main__":
+    status = _run_node(sys.argv[1], sys.argv[2:], os.environ, node=int(os.environ["SLURM_NODEID"]))
+    sys.exit(128 - status if status < 0 else status)

@@ -1,0 +1,49 @@
+"""Disturbing an engine's weights and sampling its gradient, equally under any sharding."""
+
+from collections.abc import Callable
+
+import torch
+from torch import Tensor
+
+from pvvae import distributed, seeding
+from pvvae.engine.sharding import MOMENTS, Sharding
+
+SAMPLES = 256
+"""Elements of each parameter. Ours: the size of an error is then known to a tenth."""
+PERIOD = 65_537
+"""Elements after which the noise repeats: a prime, so that no two rows have the same."""
+
+
+def disturb(sharding: Sharding, change: Callable[[Tensor, Tensor], Tensor]) -> None:
+    """Replace the weights by ``change(weights, noise)``; a collective call."""
+    flats, noise = sharding.weights(), torch.randn(PERIOD, generator=torch.Generator().manual_seed(0))
+    for place in sharding.places:
+        weights, begin = place.of(flats), seeding.key(0, "disturb", place.name) + place.start
+        own = noise.roll(-(begin % PERIOD)).to(weights).repeat(place.length // PERIOD + 1)
+        weights.copy_(change(weights, own[: place.length]))
+    sharding.copy_to_compute_weights()
+
+
+def first_moments(sharding: Sharding) -> dict[str, Tensor]:
+    """Evenly spaced elements of AdamW's first moments, by parameter; a collective call.
+
+    With a first beta of 0, these are the last step's gradient.
+    """
+    flats = sharding.moments(MOMENTS[0])
+    chosen = {name: _spread(shape.numel()) for name, shape in sharding.shapes.items()}
+    found = {name: torch.zeros(len(indices)) for name, indices in chosen.items()}
+    for place in sharding.places:
+        indices = chosen[place.name] - place.start
+        here = (indices >= 0) & (indices < place.length)
+        moments = place.of(flats)
+        found[place.name][here] = moments[indices[here].to(moments.device)].float().cpu()
+    whole = distributed.sum_(torch.cat(list(found.values())).to(distributed.device())).cpu()
+    if not sharding.is_split:
+        whole /= distributed.world_size()
+    return dict(zip(found, whole.split([len(one) for one in found.values()]), strict=True))
+
+
+def _spread(elements: int) -> Tensor:
+    """Odd steps, so that not all lie in the same few columns."""
+    step = (elements // SAMPLES - 1) | 1 if elements > SAMPLES else 1
+    return torch.arange(0, elements, step)[:SAMPLES]

@@ -1,0 +1,62 @@
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import yaml
+
+from launchers.machines.command import StageCommand
+from launchers.machines.job_costs import Place, job_costs
+from launchers.machines.job_table import job_table
+from launchers.machines.pipeline import read_pipeline
+from pvvae import config as codec
+from pvvae.errors import ConfigError
+from pvvae.run.resume import check_same_config
+from stages import program
+from tests.launchers.tuning.conftest import CONFIG, SMALL, without_recomputing_is_fastest
+
+RECOMPUTED = "engine.activation_checkpointing"
+
+
+def write_pipeline():
+    keys = codec.apply_overrides({"extends": str(CONFIG), "run": "runs/a", "steps": 72000}, SMALL)
+    Path("a.yaml").write_text(yaml.safe_dump(keys))
+    commands = "[pvvae train a.yaml objective.max_drop_ratio=0, pvvae report runs]"
+    Path("pipeline.yaml").write_text(f"folder: runs\nresult: runs\ncommands: {commands}")
+
+
+def level(command, **sets):
+    started = replace(command, sets={**command.sets, **sets}).tuned(processes=1)
+    return program.load(started.config, started.overrides)[1].engine.activation_checkpointing
+
+
+def test_a_stage_is_measured_once_for_each_network_and_its_table_has_that_time(scripted):
+    write_pipeline()
+    taken = scripted(without_recomputing_is_fastest)
+    assert level(read_pipeline(Path("pipeline.yaml")).commands[0]) == "half" and not taken
+    pipeline = read_pipeline(Path("pipeline.yaml"), ["tune=true"])
+    command = pipeline.commands[0]
+    assert level(command) == "none"
+    place = Place(device=None)
+    assert "10.0*" in job_table(job_costs(pipeline, place), place)[1]
+    taken.clear()
+    assert level(command) == level(command, seed=1, **{"objective.weight_diff": 0}) == "none"
+    kept = read_pipeline(Path("pipeline.yaml"), ["tune=true", f"{RECOMPUTED}=all"]).commands[0]
+    assert level(kept) == "all" and not taken
+    assert level(command, **{"backbone.decoder_blocks": 2}) == "none" and taken
+    for path in Path("runs/tuning").glob("*/choice.json"):
+        path.write_text("{")
+    with pytest.raises(ConfigError, match="delete it to measure again"):
+        level(command)
+
+
+def test_a_run_that_was_tuned_is_the_same_run_as_its_config():
+    write_pipeline()
+    chosen = {"backbone.attention_backend": "sdpa", "engine.memory_format": "channels_first"}
+    began = StageCommand(config=Path("a.yaml"), sets=chosen | {"tuning.folder": "runs"}).load()
+    Path("runs/a").mkdir(parents=True)
+    Path("runs/a/config.yaml").write_text(yaml.safe_dump(program.resolved(began)))
+    Path("runs/a/finished.json").write_text("{}")
+    plain = program.resolved(config := program.load(Path("a.yaml"), [])[1])
+    check_same_config(Path("runs/a"), plain, config)
+    with pytest.raises(ConfigError, match="another config: seed"):
+        check_same_config(Path("runs/a"), plain | {"seed": 5}, config)
