@@ -49,7 +49,12 @@ def attempt(
     """Give the run's command, and wait for its end."""
     log = asked.folder / LOGS / f"{task.stage}-{task.folder.name}.log"
     log.parent.mkdir(parents=True, exist_ok=True)
-    command = _command(task, asked, processes=processes)
+    try:
+        command = _command(task, asked, processes=processes, environment=environment)
+    except ConfigError as error:  # from measuring its options, like the next
+        return Ended(task=task, seconds=0.0, status=MISTAKE, failed=str(error))
+    except KeyboardInterrupt:
+        return Ended(task=task, seconds=0.0, status=ENDED[0], failed="interrupted")
     began = time.monotonic()
     with log.open("ab") as file:
         # In a session of its own: Ctrl-C would make every process of it print a traceback.
@@ -81,10 +86,13 @@ def marked(folder: Path) -> tuple[int, str]:
     return 0, ""
 
 
-def _command(task: Task, asked: StudyRequest, *, processes: int) -> list[str]:
+def _command(
+    task: Task, asked: StudyRequest, *, processes: int, environment: Mapping[str, str]
+) -> list[str]:
     command = asked.command(task)
     if isinstance(command, ConsoleCommand):
         return command.line
+    command = command.tuned(processes=processes, environment=environment)
     return stage_command(command.config, command.overrides, processes=processes)
 
 

@@ -8,6 +8,7 @@ from typing import Any
 from launchers.studies.resolver import as_in_study
 from pvvae import config as codec
 from pvvae.errors import ConfigError
+from pvvae.planning.measured import is_option
 from pvvae.run.completeness import lost_weights
 from pvvae.run.folder import is_finished, read_config
 from pvvae.run.inputs import changed_inputs
@@ -44,4 +45,5 @@ def _is_equal(plain: Mapping[str, Any], stored: Mapping[str, Any]) -> bool:
         left = {"latent_channels", "groups", "num_classes"} - plain["denoiser"].keys()
         denoiser = {key: value for key, value in stored["denoiser"].items() if key not in left}
         stored = {**stored, "denoiser": denoiser}
-    return not codec.differences(bound(stored), bound(plain))
+    found = codec.differences(bound(stored), bound(plain))
+    return all(stored.get("tuning") and is_option(line.partition(": ")[0]) for line in found)

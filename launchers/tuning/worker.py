@@ -23,20 +23,31 @@ STARTING = 1200.0
 """Seconds until the first step. Ours: as long as a run may take."""
 
 
-def _take(request: dict[str, Any], folder: Path) -> None:
+def set_up() -> None:
+    """What a stage's process does before it imports torch."""
+    follow_lifeline()
+    settle_accelerator()
+    if on_cpu():
+        keep_freed_memory()
+
+
+def config_of(plain: dict[str, Any]) -> Any:
+    """The config of a trial, which belongs to no stage."""
     from pvvae import config as codec
-    from pvvae import distributed
     from pvvae.denoiser.config import DenoiserTrainingConfig
+    from pvvae.vae.config import VAETrainingConfig
+
+    codec.load_plugins(plain)
+    return codec.decode(VAETrainingConfig if "backbone" in plain else DenoiserTrainingConfig, plain)
+
+
+def _take(request: dict[str, Any], folder: Path) -> None:
+    from pvvae import distributed
     from pvvae.engine import start, stop
     from pvvae.files import write_text
     from pvvae.planning.trial import take_trial
-    from pvvae.vae.config import VAETrainingConfig
 
-    plain = request["config"]
-    codec.load_plugins(plain)
-    config = codec.decode(
-        VAETrainingConfig if "backbone" in plain else DenoiserTrainingConfig, plain
-    )
+    config = config_of(request["config"])
     gc.freeze()
     gc.enable()
     start()
@@ -54,12 +65,9 @@ def _take(request: dict[str, Any], folder: Path) -> None:
 
 def main(folder: Path) -> int:
     """The exit status. The first process that fails says why."""
-    follow_lifeline()
+    set_up()
     faulthandler.dump_traceback_later(STARTING, exit=True)
     gc.disable()  # as a stage's process does, while it imports
-    settle_accelerator()
-    if on_cpu():
-        keep_freed_memory()
     try:
         _take(json.loads((folder / REQUEST).read_text()), folder)
     except Exception as error:

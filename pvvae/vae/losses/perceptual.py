@@ -4,6 +4,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import torch
+import torch.nn.functional as F
 from einops import rearrange
 from torch import Tensor, nn
 from torch.func import functional_call
@@ -25,10 +26,11 @@ class _Convolution(nn.Conv2d):
     """
 
     def _conv_forward(self, input: Tensor, weight: Tensor, bias: Tensor | None) -> Tensor:
+        layout = self.stride, self.padding, self.dilation, self.groups
         if not (input.is_cpu and input.dtype == torch.bfloat16):
-            return super()._conv_forward(input, weight, bias)
+            return F.conv2d(input, weight, bias, *layout)
         bias = None if bias is None else bias.float()
-        return super()._conv_forward(input.float(), weight.float(), bias).bfloat16()
+        return F.conv2d(input.float(), weight.float(), bias, *layout).bfloat16()
 
 
 class Perceptual(nn.Module):

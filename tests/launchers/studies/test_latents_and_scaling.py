@@ -66,7 +66,7 @@ def test_every_seed_has_its_own_subsets_and_every_run_stops_early(size):
 
 
 def test_the_estimate_counts_every_training_run_at_the_plan_s_rate(monkeypatch):
-    def cost(config, path, machines, earlier):
+    def cost(config, path, machines, earlier, **_):
         return Cost(hours=config.steps / 1000 / machines.processes)
 
     monkeypatch.setattr(gpu_hours, "stage_cost", cost)
@@ -76,7 +76,7 @@ def test_the_estimate_counts_every_training_run_at_the_plan_s_rate(monkeypatch):
 
 
 def test_a_config_that_cannot_be_counted_yet_does_not_fail_the_dry_run(monkeypatch):
-    def missing(*_):
+    def missing(*_, **__):
         raise ConfigError("teacher: no such run folder")
 
     monkeypatch.setattr(gpu_hours, "stage_cost", missing)
