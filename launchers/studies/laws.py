@@ -60,7 +60,8 @@ def with_laws(study: Study) -> LawStudy:
         raise ConfigError(f"stages.{taken[0]}: laws need this name; rename the stage")
     resolver = Resolver(study)
     sets_of = CellSets(study, resolver, study.sets)
-    designs, models = [], {}
+    designs = []
+    models: dict[str, dict[str, Sets]] = {}
     for name, entry in study.laws.items():
         sets = sets_of({}, entry.stage)
         plain = resolver.whole(entry.stage, sets)
@@ -132,10 +133,10 @@ def _design(name: str, entry: LawEntry, plain: Mapping[str, Any]) -> LawDesign:
             f"stage {entry.stage} needs optimizer.schedule: cooldown, for its branches, and "
             "`validation`, to choose among them; see configs/studies/scaling_law.yaml"
         )
-    unit = HEAD_MULTIPLE * plain[network].get("heads", 1)
+    unit = HEAD_MULTIPLE * int(plain[network].get("heads", 1))
 
     def width(times: Fraction) -> int:
-        return unit * max(1, round(times * plain[network]["width"] / unit))
+        return unit * max(1, round(times * int(plain[network]["width"]) / unit))
 
     widths = sorted({width(times) for times in fractions("widths", entry.widths)})
     widths.append(width(*fractions("withheld_width", (entry.withheld_width,))))

@@ -100,4 +100,4 @@ def _width(parameters: float, sizes: Sequence[ModelSize]) -> int:
     widths = np.array([size.width for size in sizes], float)
     per_width = np.array([size.parameters for size in sizes]) / widths
     a, b = nnls(np.column_stack([widths, np.ones_like(widths)]), per_width)[0]
-    return max(1, round(2 * parameters / (b + np.sqrt(b * b + 4 * a * parameters))))
+    return max(1, round(float(2 * parameters / (b + np.sqrt(b * b + 4 * a * parameters)))))

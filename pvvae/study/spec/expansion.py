@@ -210,6 +210,7 @@ class _Expander:
         sets = self._sets_of(arm, stage)
         needed = self._needed(stage, arm, seed, sets, runs, (*waiting, stage))
         swept = sweeps.swept_arm(self._study, arm, stage)
+        sweep: tuple[Sweep | None, tuple[Task, ...]]
         sweep = (None, ()) if swept is None else self._sweep(stage, swept, (*waiting, stage))
         for trunk in references(sets.get("branch")):  # a branch has the rate of its trunk
             sweep = runs[trunk].sweep, runs[trunk].before
