@@ -181,6 +181,9 @@ HELD_OUT: Mapping[str, ScoreEntry] = {
 """Values on held-out clips of a training run, by their names in metrics.jsonl."""
 
 DERIVED: Mapping[str, ScoreEntry] = {
+    "compression": ScoreEntry(
+        label="Compression", unit="pixel values per latent value", form=".4g"
+    ),
     "above_mean_frame": ScoreEntry(
         label="PSNR over that of the mean frame",
         unit="dB",
@@ -198,7 +201,7 @@ DERIVED: Mapping[str, ScoreEntry] = {
         parts=("prediction",),
     ),
 }
-"""Scores that tables compute from two others."""
+"""Scores that tables compute from other results."""
 
 PROBES: Mapping[str, ScoreEntry] = {
     "epe": ScoreEntry(label="EPE", unit="px", better="lower", form=".3f"),

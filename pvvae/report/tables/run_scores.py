@@ -1,5 +1,6 @@
 """The scores of a run, in the order of comparison tables."""
 
+import re
 from collections.abc import Callable
 from dataclasses import replace
 
@@ -13,6 +14,7 @@ from pvvae.report.tables.scores import (
     TRAINING,
     Found,
     Score,
+    at,
     counts_of,
     declared,
     held_out,
@@ -36,6 +38,21 @@ def above_mean_frame(found: Found) -> float | None:
     psnr = number(found, RECONSTRUCTION, "psnr")
     mean = number(found, RECONSTRUCTION, "mean_frame_psnr")
     return psnr - mean if psnr is not None and mean is not None else None
+
+
+def latent_of(found: Found) -> str:
+    """The latent shape ``tTsScC`` that an evaluation or a timing recorded; empty without one."""
+    shapes = (at(source, "latent")(found) for source in (RECONSTRUCTION, REBUILDING, TRAINING))
+    return next((shape for shape in shapes if isinstance(shape, str)), "")
+
+
+def compression(found: Found) -> float | None:
+    """Pixel values for each latent value, on long clips."""
+    shape = re.fullmatch(r"t(\d{1,6})s(\d{1,6})c([1-9]\d{0,6})", latent_of(found))
+    if shape is None:
+        return None
+    time, space, channels = map(int, shape.groups())
+    return 3 * time * space**2 / channels
 
 
 def _computed(name: str, compute: Callable[[Found], float | None]) -> Score:
@@ -97,6 +114,7 @@ SCORES = (
     replace(measured(GENERATION, "kvd"), beside=counts_of(GENERATION)),
     measured(GENERATION, "motion_distance"),
     *(measured(GENERATION, name) for name in INCEPTION_SCORES),
+    replace(_computed("compression", compression), beside=latent_of),
     measured(RECONSTRUCTION, "parameters"),
     timed(RECONSTRUCTION, "encode_seconds"),
     timed(RECONSTRUCTION, "decode_seconds"),
