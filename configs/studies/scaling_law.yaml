@@ -57,10 +57,10 @@ stages:
       loop.keep_older: 0
     sweep: {}
 sizes:
-  tiny:                          # long enough to overfit the smaller subsets
+  tiny:                          # about 16 core-hours; each clip of the smallest subsets is seen over a hundred times
     clips: {num_held_out: 128}
-    vae: {steps: 2400}
-    latte: {steps: 2000, denoiser.width: 256}
+    vae: {steps: 2000}
+    latte: {steps: 1600, denoiser.width: 256}
 laws:
   VAE: {stage: vae, widths: [1/4, 2/5, 5/8], videos: [1/243, 1/81, 1/27, 1/9, 1/3]}
   Latte: {stage: latte, widths: [1/4, 2/5, 5/8], videos: [1/48, 1/24, 1/12, 1/6, 1/3]}   # a video gives few latents, which are soon memorised

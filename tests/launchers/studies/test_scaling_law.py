@@ -25,7 +25,7 @@ from tests.tiny import CONFIGS
 
 FILE = CONFIGS / "studies/scaling_law.yaml"
 ALL, PER_STEP = 827, 320
-UNITS = (2.8e6, 2400 * PER_STEP, 275)
+UNITS = (2.8e6, 2000 * PER_STEP, 275)
 TRUTH = TrainingLaw((0.012, 0.008, 0.012, 0.002, 0.5, 0.45, 0.55, 0.3, 0.1), UNITS)
 
 
@@ -151,7 +151,7 @@ def test_the_forecast_is_written_before_the_withheld_run_and_then_stays(shipped,
     write_forecasts(study, cells, simulated(study))
     written = json.loads(path.read_text())
     truth = TRUTH.loss(written["parameters"], UNITS[1], ALL)
-    assert (written["videos"], written["steps"]) == (ALL, 2400)
+    assert (written["videos"], written["steps"]) == (ALL, 2000)
     assert written["loss"]["value"] == pytest.approx(truth, rel=0.01)
     assert not missing_forecasts(study, cells)
 
