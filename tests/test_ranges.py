@@ -47,7 +47,7 @@ ZERO = {
 """Keys of which 0 means something in every class that has them, but for those in ``NEEDED``."""
 NEEDED = {"ViTConfig.encoder_blocks", "ViTConfig.decoder_blocks", "HeldOutConfig.clips"}
 NEEDED |= {"SceneSet.clips", "SampleFVDConfig.known", "stages.evaluate_continuation.Config.known"}
-NEEDED |= {"stages.evaluate_effect.Config.known"}
+NEEDED |= {"stages.evaluate_effect.Config.known", "stages.extract_latents.Config.known"}
 FIRST = {"SampleFVDConfig.num", "SpeedConfig.warmup", "SampleFigure.frames"}
 FIRST |= {"MixtureConfig.weights", "LocalCorrelationConfig.threshold"}
 FIRST |= {f"{loss}Config.weight" for loss in ("Alignment", "Dino", "LocalCorrelation", "LogError")}

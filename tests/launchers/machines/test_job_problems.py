@@ -5,6 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
+import huggingface_hub
 import pytest
 import yaml
 
@@ -83,7 +84,7 @@ def test_the_text_encoder_is_fetched_before_anything_starts(monkeypatch, started
         Path("model.safetensors").touch()
         return "."
 
-    monkeypatch.setattr("huggingface_hub.snapshot_download", download)
+    monkeypatch.setattr(huggingface_hub, "snapshot_download", download)
     keys = "run=runs/a text.model=google/flan-t5-small denoiser.num_classes=0"
     pipeline = read_pipeline(Path(written(f"pvvae train {ROOT}/configs/cnn/latte.yaml {keys}")))
     jobs = job_costs(pipeline, place := Place(device=None))
