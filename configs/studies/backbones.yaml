@@ -21,7 +21,7 @@ stages:
     sweep: {}
   rebuilt:
     config: configs/cnn/evaluate_reconstruction.yaml
-    set: {vae: $vae, predictor: null, train: "{train}", controls: true, real_features: runs/studies/features}
+    set: {vae: $vae, predictor: null, controls: true, real_features: runs/studies/features}
   latents:
     config: configs/cnn/extract_latents.yaml
     set: {vae: $vae}

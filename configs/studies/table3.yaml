@@ -54,7 +54,7 @@ with_variables:                # flow and tracks are probed on synthetic scenes 
       set: {height: "{latents.height}", width: "{latents.width}"}
     flow:
       command: "pvvae probe flow {latte} --train {train} --clips {clips} --size {height}x{width} --steps {steps} --width {head} --seed {seed} --out {run}"
-      set: &probe {train: $scenes, clips: $unseen, height: "{latents.height}", width: "{latents.width}", steps: 2000, head: 64}
+      set: &probe {sintel: null, train: $scenes, clips: $unseen, height: "{latents.height}", width: "{latents.width}", steps: 2000, head: 64}
     flow_256: null
     next_frame:
       command: "pvvae probe next-frame {latte} --train {train} --clips {clips} --size {height}x{width} --steps {steps} --width {head} --seed {seed} --out {run}"

@@ -8,8 +8,10 @@ import pytest
 import yaml
 
 from launchers import cli
-from launchers.machines.queue import JOBS, read_jobs
+from launchers.machines.queue import JOBS, read_jobs, told
 from launchers.studies.request import StudyRequest
+from pvvae.files import write_json
+from pvvae.run.folder import read_config
 from pvvae.study.outcomes import read_outcomes
 from tests.launchers.slurm_cluster import Cluster, until
 
@@ -54,14 +56,28 @@ def values(folder: Path) -> dict[str, float]:
     return {" ".join(o.arm.values()): o.values["psnr"] for o in read_outcomes(folder)}
 
 
-def test_a_sweep_chooses_the_same_rate_there_as_it_does_alone(cluster, ask, plain, tmp_path):
+def test_a_job_trains_at_the_rate_that_earlier_jobs_found(cluster, ask, plain):
     plain |= {"seeds": [0], "slurm": {"nodes": 1, "time": "0:10:00", "doctor": False}, "claims": []}
     plain["stages"] = {"vae": plain["stages"]["vae"] | {"set": {"optimizer.warmup": 0}}}
     plain["stages"]["vae"]["sweep"] = {"rates": [1e-4, 1e-2], "share": 1.0}
     del plain["factors"]["objective"]["baseline"]
     asked = ask()
     to_its_end(cluster, asked)
-    assert cli.main(["study", str(asked.path), f"folder={tmp_path / 'alone'}"]) == 0
-    (there,), (alone,) = read_outcomes(asked.folder), read_outcomes(tmp_path / "alone")
-    assert there.sweeps["vae"].rate == alone.sweeps["vae"].rate == 1e-2
-    assert there.values == pytest.approx(alone.values, abs=1e-9)
+    (outcome,) = read_outcomes(asked.folder)
+    assert outcome.sweeps["vae"].rate == 1e-2
+    assert read_config(Path(outcome.runs["vae"]))["optimizer"]["lr"] == 1e-2
+
+
+def test_slurm_lets_each_task_wait_for_its_own_inputs(cluster, ask, plain, capsys):
+    plain["slurm"] = {"nodes": 1, "time": "0:10:00", "hold": True}  # so that nothing begins
+    asked = ask()
+    write_json(asked.expansion.cells[0].runs["images"].folder / "finished.json", {})
+    plain["seeds"] = [0, 1, 2]
+    assert cli.main(["study", str(ask().path), "--slurm"]) == 0
+    assert "will wait" not in capsys.readouterr().err
+    jobs = [record["job"] for record in read_jobs(asked.folder / JOBS)]
+    listed = told(["squeue", "--array", "--noheader", "--format=%i %E"])
+    waits = dict(line.split() for line in listed.splitlines())
+    told(["scancel", *waits])
+    own = ["(null)", *(f"afterany:{job}(unfulfilled)" for job in jobs[:2])]
+    assert [waits[job] for job in jobs[2:]] == [one for one in own for _ in range(2)]

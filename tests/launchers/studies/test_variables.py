@@ -7,6 +7,7 @@ import pytest
 from launchers.machines.command import StageCommand
 from launchers.machines.pipeline import read_pipeline
 from launchers.recipe.sizes import LADDER
+from launchers.studies import cell_sets
 from launchers.studies.request import read
 from pvvae.denoiser import latent_shape
 from pvvae.errors import ConfigError
@@ -53,7 +54,8 @@ def ask(waves):
 @pytest.mark.matrix
 @pytest.mark.parametrize("size", LADDER)
 @pytest.mark.parametrize("name", [*NAMES, "backbones"])
-def test_every_study_expands_at_every_size_with_text_and_without_the_paper_s_data(ask, name, size):
+def test_every_study_expands_at_every_size_with_text_and_own_data(ask, name, size, monkeypatch):
+    monkeypatch.setattr(cell_sets.CellSets, "_flops", lambda *_: 1e15)  # counting takes minutes
     asked = ask(name, f"size={size}", "text=true")
     assert not asked.study.paper and asked.folder.name.endswith(size)
     for task in asked.expansion.tasks.values():
