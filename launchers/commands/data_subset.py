@@ -1,18 +1,14 @@
 """``pvvae data subset``: nested random subsets of a data set."""
 
 import argparse
-import re
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Seed
 from launchers.arguments import add_command, folder_here, number
 from launchers.outputs import check_data_folder
-from pvvae.errors import ConfigError
 
 if TYPE_CHECKING:
-    from fractions import Fraction
-
     from launchers.arguments import Commands
 
 MORE = """\
@@ -66,7 +62,7 @@ def add(commands: "Commands") -> None:
 
 def _run(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out, sources=[arguments.shards])
-    from pvvae.data.shards.subset import make_subset, split_shards
+    from pvvae.data.shards.subset import make_subset, parse_fraction, split_shards
 
     folders = arguments.shards, arguments.out
     how = {"fraction": parse_fraction(arguments.fraction), "seed": arguments.seed}
@@ -77,15 +73,3 @@ def _run(arguments: argparse.Namespace) -> int:
     else:
         print(f"{arguments.out}: {make_subset(*folders, **how, videos=arguments.videos)}")
     return 0
-
-
-def parse_fraction(word: str) -> "Fraction":
-    """The value of ``--fraction``; raises ConfigError if it is no number."""
-    from fractions import Fraction
-
-    try:
-        if re.fullmatch(r"[0-9./]{1,40}", word):  # 1e999999999 would take hours to write out
-            return Fraction(word)
-    except (ValueError, ZeroDivisionError):
-        pass
-    raise ConfigError(f"--fraction: must be a number such as 1/8 or 0.125, got {word!r}")

@@ -7,10 +7,10 @@ from dataclasses import replace
 import numpy as np
 
 from launchers import cli
-from launchers.commands.data_subset import parse_fraction
 from launchers.recipe import Recipe
 from launchers.recipe.own_data import sources_of
 from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.subset import parse_fraction
 from pvvae.errors import ConfigError
 from pvvae.study.spec.study import Study
 

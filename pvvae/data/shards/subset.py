@@ -7,6 +7,7 @@ fractions; and half of a half is the quarter.
 
 import hashlib
 import os
+import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 from fractions import Fraction
@@ -45,6 +46,16 @@ class Subset:
             f"{self.unique_samples} of {self.source_samples} samples of {self.source} "
             f"({self.fraction}, seed {self.seed})"
         )
+
+
+def parse_fraction(word: str) -> Fraction:
+    """The value of ``--fraction``; raises ConfigError if it is no number."""
+    try:
+        if re.fullmatch(r"[0-9./]{1,40}", word):  # 1e999999999 would take hours to write out
+            return Fraction(word)
+    except (ValueError, ZeroDivisionError):
+        pass
+    raise ConfigError(f"--fraction: must be a number such as 1/8 or 0.125, got {word!r}")
 
 
 def make_subset(
