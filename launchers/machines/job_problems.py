@@ -134,7 +134,9 @@ def _check_stage(job: JobCost, coming: Sequence[Path], missing: dict[str, list[s
     if not absent:
         config.check(processes)
     elif isinstance(config, VAETrainingConfig) and absent == {"init"}:
-        replace(config, init=None).check(processes)
+        config.check_processes(processes)
+        config.check_shapes()
+        config.open_data()
     else:
         if isinstance(config, VAETrainingConfig):
             config.check_shapes()

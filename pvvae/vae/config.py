@@ -160,6 +160,10 @@ class VAETrainingConfig(RunConfig):
                 _check_before(self.init_run, self.backbone)
             else:
                 check_foreign(self.backbone, located(self.init))
+        return self.open_data()
+
+    def open_data(self) -> "OpenedData":
+        """Open the training and validation data; raises ConfigError if they cannot be used."""
         return OpenedData(
             train=TrainingClips(
                 self.data, steps=self.steps, seed=self.seed, mixed=not self.objective.by_slot

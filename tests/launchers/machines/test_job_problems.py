@@ -125,6 +125,12 @@ def test_what_earlier_commands_make_is_present_and_what_is_finished_needs_nothin
     assert len(started) == 4
 
 
+def test_the_papers_pipeline_passes_its_check_on_prepared_videos(shards, started):
+    pipeline = f"{ROOT}/configs/vit/pipeline.yaml"
+    assert cli.main(["pipeline", pipeline, f"videos={shards}", "size=tiny"]) == 0
+    assert any("decoder_finetune" in str(command) for command in started)
+
+
 def test_a_full_disk_is_refused_and_a_tight_one_is_a_warning(config, monkeypatch, told, capsys):
     path = written(f"pvvae train {config} run=runs/a")
     (job,) = job_costs(read_pipeline(Path(path)), Place(device=None))
