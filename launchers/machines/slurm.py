@@ -240,8 +240,7 @@ def options(slurm: Mapping[str, Any]) -> list[str]:
             continue  # no options of sbatch
         if name == "time" and isinstance(value, int):
             raise ConfigError(
-                f"slurm.time: YAML reads 24:00:00 as a number of seconds (here {value}); write "
-                "days-hours:minutes:seconds, like 1-00:00:00"
+                f"slurm.time: {value} has no unit; write hours:minutes:seconds, like 24:00:00"
             )
         if isinstance(value, list | dict) or value is None:
             raise ConfigError(f"slurm.{name}: must be one value, as in --{name}=value of sbatch")

@@ -64,6 +64,7 @@ class PlainLoader(_Bounded, Events):  # type: ignore[misc]
     """Constructs core types alone.
 
     Dates stay the texts that they are: no key of a config is a date, and run names look like some.
+    So do 24:00:00 and 4090:1, which YAML 1.1 reads in base 60.
     """
 
 
@@ -80,7 +81,9 @@ def _fault(problem: str, mark: Any) -> yaml.MarkedYAMLError:
     return yaml.MarkedYAMLError(problem=problem, problem_mark=mark)
 
 
-def _construct_whole(loader: PlainLoader, node: Any) -> int:
+def _construct_whole(loader: PlainLoader, node: Any) -> int | str:
+    if isinstance(node.value, str) and ":" in node.value:
+        return node.value
     try:
         number: int = loader.construct_yaml_int(node)  # type: ignore[no-untyped-call]
     except (ValueError, IndexError):

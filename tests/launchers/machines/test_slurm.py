@@ -157,7 +157,7 @@ def test_two_runs_in_one_folder_are_refused(
         (["--slurm"], "--slurm: there is no sbatch here; give the command on a login node"),
         (["slurm.nodes=2"], "pipeline: slurm.nodes=2 is for Slurm; add --slurm"),
         (["--slurm", "nodes=2"], "'nodes': no stage has this key; did you mean"),
-        (["--slurm", "--dry-run", "slurm.time=24:00:00"], "slurm.time: YAML reads 24:00:00 as a"),
+        (["--slurm", "--dry-run", "slurm.time=24"], "slurm.time: 24 has no unit; write hours"),
         (["--slurm", "--dry-run", "slurm.nodes=[1]"], "slurm.nodes: must be one value"),
         (["--slurm", "--dry-run", "slurm.cpu=4"], "slurm.cpu: takes options of sbatch, as in"),
     ],
