@@ -210,7 +210,8 @@ def _tuned(pipeline: Pipeline) -> Pipeline:
     def tuned(command: Command) -> Command:
         if not isinstance(command, StageCommand):
             return command
-        more = tuning_sets(command.config, [command.sets], folder=pipeline.folder)
+        stage = str(codec.apply_values(codec.read_yaml(command.config), command.sets).get("stage"))
+        more = tuning_sets(stage, [command.sets], folder=pipeline.folder)
         return replace(command, sets={**command.sets, **more})
 
     return replace(pipeline, commands=list(map(tuned, pipeline.commands)))

@@ -238,7 +238,7 @@ def options(slurm: Mapping[str, Any]) -> list[str]:
     for name, value in slurm.items():
         if name in (DOCTOR, resources.CPU, MOST_GPUS):
             continue  # no options of sbatch
-        if name == "time" and isinstance(value, int):
+        if name == "time" and type(value) is int:
             raise ConfigError(
                 f"slurm.time: {value} has no unit; write hours:minutes:seconds, like 24:00:00"
             )

@@ -184,4 +184,5 @@ def _config(task: Task, asked: StudyRequest) -> Mapping[str, Any]:
     tasks = asked.expansion.tasks
     folders = {stage: str(tasks[address].folder) for stage, address in task.needs.items()}
     seed = {} if task.seed is None else {"seed": task.seed}
-    return {**referred(task.plain, folders), "run": str(task.folder), **seed}
+    plain = {**referred(task.plain, folders), "run": str(task.folder), **seed}
+    return apply_values(plain, asked.tuning(task))

@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import Any
 
 from launchers.machines.command import Command, ConsoleCommand, StageCommand, typed
 from launchers.studies.cell_sets import BUDGETS, CellSets
@@ -118,9 +119,18 @@ class StudyRequest:
             sets[RATE] = UNCHOSEN if choice is None else choice.rate
         if self.study.plugins:
             sets["plugins"] = list(task.plain["plugins"])
-        return StageCommand(
-            config=config_path(entry, task.sets), sets={"run": str(task.folder), **sets, **seed}
-        )
+        sets = {"run": str(task.folder), **sets, **seed, **self.tuning(task)}
+        return StageCommand(config=config_path(entry, task.sets), sets=sets)
+
+    def tuning(self, task: Task) -> dict[str, Any]:
+        """The overrides that ``tune`` adds to a run; all runs of a stage keep the same keys."""
+        if not self.study.tune or "command" in task.plain:
+            return {}
+        from launchers.tuning.choice import tuning_sets
+
+        kind = task.plain["stage"]
+        alike = (one.sets for one in self.whole.tasks.values() if one.plain.get("stage") == kind)
+        return tuning_sets(kind, alike, folder=self.folder)
 
 
 def read(

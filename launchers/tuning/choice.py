@@ -36,9 +36,9 @@ FOLDER = "tuning"
 MEMORY = ("engine.activation_checkpointing", "engine.zero_stage", "engine.overlap")
 
 
-def tuning_sets(config: Path, sets: Iterable[Mapping[str, Any]], *, folder: Path) -> dict[str, Any]:
+def tuning_sets(stage: str, sets: Iterable[Mapping[str, Any]], *, folder: Path) -> dict[str, Any]:
     """Overrides that have a stage tuned, if it trains. Options that ``sets`` name are kept."""
-    if not issubclass(program.config_class(_stage(config)), Training):
+    if stage not in program.names() or not issubclass(program.config_class(stage), Training):
         return {}
     named = (item for one in sets for item in dotted(one).items())
     keep = sorted({key for key, value in named if is_option(key) and value != "auto"})
@@ -84,13 +84,6 @@ def tuned(config: object, group: Group) -> dict[str, Any]:
         )
         return {key: value for key, value in sets.items() if key not in MEMORY}
     return sets
-
-
-def _stage(config: Path) -> str:
-    name = str(codec.read_yaml(config).get("stage"))
-    if name not in program.names():
-        program.load(config, ())  # raises, and lists the stages
-    return name
 
 
 def _changed(config: Training, sets: Mapping[str, Any]) -> Training:

@@ -16,7 +16,10 @@ PERIOD = 65_537
 
 def disturb(sharding: Sharding, change: Callable[[Tensor, Tensor], Tensor]) -> None:
     """Replace the weights by ``change(weights, noise)``; a collective call."""
-    flats, noise = sharding.weights(), torch.randn(PERIOD, generator=torch.Generator().manual_seed(0))
+    flats, noise = (
+        sharding.weights(),
+        torch.randn(PERIOD, generator=torch.Generator().manual_seed(0)),
+    )
     for place in sharding.places:
         weights, begin = place.of(flats), seeding.key(0, "disturb", place.name) + place.start
         own = noise.roll(-(begin % PERIOD)).to(weights).repeat(place.length // PERIOD + 1)

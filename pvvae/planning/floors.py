@@ -38,6 +38,8 @@ class Operator(NamedTuple):
     """Bytes that it reads and writes."""
     is_half: bool
     """Whether it computes in 16 bits; products in fp32 run in TF32, at half the rate."""
+    channels: int = 0
+    """Of a convolution, the fewer of those that it reads and writes; 0 for other operators."""
 
 
 class Limits(NamedTuple):
@@ -52,6 +54,8 @@ class Limits(NamedTuple):
     """Seconds of the host for one operator."""
     is_host: bool = False
     """Whether the host runs the kernels itself, so that launches add to their time."""
+    narrow: float = 0.0
+    """Channels at which a convolution reaches half the rate; 0 takes all to reach the whole."""
 
     @classmethod
     def of(cls, device: Device) -> "Limits":
@@ -65,6 +69,7 @@ def kernel_seconds(operators: Counter[Operator], limits: Limits) -> float:
     seconds = limits.launch * operators.total() if limits.is_host else 0.0
     for one, times in operators.items():
         rate = limits.half_flops if one.is_half else limits.full_flops
+        rate /= 1 + (limits.narrow / one.channels if one.channels else 0)
         seconds += times * max(one.flops / rate, one.moved / limits.bandwidth)
     return seconds
 

@@ -20,6 +20,8 @@ from pvvae.planning.floors import Operator
 from pvvae.planning.storages import LiveStorages
 
 aten = torch.ops.aten
+WEIGHT_AT = {aten.convolution: 1, aten.convolution_backward: 2}
+"""Which argument of a convolution is its kernel."""
 
 
 class KnownShapes(LiveStorages):  # type: ignore[no-untyped-call]
@@ -53,6 +55,8 @@ class KnownShapes(LiveStorages):  # type: ignore[no-untyped-call]
             if not traits.is_kernel:
                 return out
             work = _work(traits.flops(*args, **kwargs, out_val=out), (args, kwargs, out))
+            if func._overloadpacket in WEIGHT_AT:
+                work = work._replace(channels=min(args[WEIGHT_AT[func._overloadpacket]].shape[:2]))
             if signature is not None:
                 self._inferred[signature] = _described(out), work
         if work.moved:

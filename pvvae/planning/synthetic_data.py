@@ -40,8 +40,10 @@ def from_scratch(config: object, folder: Path) -> Training:
     return kind(**keys)
 
 
-def on_made_up_data(config: Training, folder: Path, *, processes: int) -> Training:
-    """The same on random clips or latents, which are written into ``folder``."""
+def on_made_up_data(
+    config: Training, folder: Path, *, processes: int, grid: tuple[int, int, int] | None = None
+) -> Training:
+    """The same on random clips or latents, which are written into ``folder``; see ``stage_of``."""
     if isinstance(config, VAETrainingConfig):
         data, teacher = config.data, config.teacher
         clips = made_up_clips(folder, data.buckets, stride=data.frame_stride, processes=processes)
@@ -50,7 +52,7 @@ def on_made_up_data(config: Training, folder: Path, *, processes: int) -> Traini
             data=replace(data, train=str(clips), workers=0),
             teacher=teacher.untrained() if isinstance(teacher, PeerConfig) else teacher,
         )
-    shape = latent_bucket(config)
+    shape = latent_bucket(config, grid=grid)
     latents = made_up_latents(
         folder / "latents",
         (shape.frames, shape.height, shape.width),

@@ -126,7 +126,9 @@ def ceiling(device: torch.device, dtype: torch.dtype) -> float:
     return max(kernel_rates(device, dtype).values())
 
 
-def kernel_rates(device: torch.device, dtype: torch.dtype) -> dict[str, float]:
+def kernel_rates(
+    device: torch.device, dtype: torch.dtype, *, clock: Callable[[], float] | None = None
+) -> dict[str, float]:
     """FLOP/s of each kind of kernel, at the best of some tries.
 
     On a CPU, torch's product and its convolutions come from different libraries, and which is the
@@ -148,7 +150,7 @@ def kernel_rates(device: torch.device, dtype: torch.dtype) -> dict[str, float]:
     ):
         work = partial(convolve, x, random(channels, *taps, channels))  # no padding to skip
         kernels[name] = work, 2.0 * work().numel() * channels * 3 ** len(taps)
-    timers = {name: timed(work, clock=now) for name, (work, _) in kernels.items()}
+    timers = {name: timed(work, clock=clock or now) for name, (work, _) in kernels.items()}
     seconds = interleaved(timers, warmup=0, rounds=5)
     return {name: count / min(seconds[name]) for name, (_, count) in kernels.items()}
 

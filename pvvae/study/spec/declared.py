@@ -78,6 +78,9 @@ class DeclaredStudy:
     """How often a run that failed is tried again. Ours: once tells bad luck from a mistake."""
     at_once: Count = 1
     """Runs at the same time on this machine."""
+    tune: bool = False
+    """Whether runs that train start with the fastest options. These are measured once for each
+    stage, network and kind of GPU, and those that the study sets are kept."""
     slurm: dict[str, Any] = field(default_factory=dict)
     """Options of sbatch, and ``at_once``: tasks of an array at the same time."""
     plugins: tuple[str, ...] = ()

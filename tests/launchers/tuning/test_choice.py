@@ -1,3 +1,4 @@
+import json
 from dataclasses import replace
 from pathlib import Path
 
@@ -8,6 +9,9 @@ from launchers.machines.command import StageCommand
 from launchers.machines.job_costs import Place, job_costs
 from launchers.machines.job_table import job_table
 from launchers.machines.pipeline import read_pipeline
+from launchers.studies.array_task import array_task
+from launchers.studies.gpu_hours import cluster_estimate
+from launchers.studies.request import read
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.run.resume import check_same_config
@@ -60,3 +64,30 @@ def test_a_run_that_was_tuned_is_the_same_run_as_its_config():
     check_same_config(Path("runs/a"), plain, config)
     with pytest.raises(ConfigError, match="another config: seed"):
         check_same_config(Path("runs/a"), plain | {"seed": 5}, config)
+
+
+def test_the_arms_of_a_study_share_one_choice_and_keep_their_addresses(scripted):
+    write_pipeline()
+    arms = {"a": {"vae": {"engine.zero_stage": 1}}, "b": {"vae": {"objective.weight_diff": 0.0}}}
+    study = {
+        "title": "t",
+        "folder": "runs/study",
+        "seeds": [0, 1],
+        "stages": {"vae": {"config": "a.yaml", "set": {"objective.max_drop_ratio": 0}}},
+        "factors": {"arm": arms},
+        "measures": {"psnr": {"stage": "vae", "of": "held_out", "value": "psnr"}},
+    }
+    Path("study.yaml").write_text(yaml.safe_dump(study))
+    plain, asked = (
+        read(Path("study.yaml"), words, seeds=None, only=None) for words in ([], ["tune=true"])
+    )
+    tasks = asked.expansion.tasks
+    assert tasks.keys() == plain.expansion.tasks.keys()
+    taken = scripted(without_recomputing_is_fastest)
+    assert [level(asked.command(task)) for task in tasks.values()] == ["none"] * 4
+    assert taken == [{}, {RECOMPUTED: "none"}]
+    on_slurm = {"folder": "runs/study/tuning", "keep": ["engine.zero_stage"]}
+    assert all(array_task(asked, task).config["tuning"] == on_slurm for task in tasks.values())
+    (path,) = Path("cache/measured").glob("*/*.json")
+    path.write_text(json.dumps(json.loads(path.read_text()) | {"on_gpu": True}))
+    assert cluster_estimate(asked).endswith("with measured steps for 2")

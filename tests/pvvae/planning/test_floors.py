@@ -26,6 +26,8 @@ def test_each_kernel_takes_the_longer_of_its_arithmetic_and_its_traffic():
     assert kernel_seconds(operators, Limits.of(H800)) == pytest.approx(wanted)
     on_host = Limits.of(H800)._replace(is_host=True)
     assert kernel_seconds(operators, on_host) == pytest.approx(wanted + 6 * 15e-6)
+    limits, thin = Limits(1.0, 1.0, 1.0, 0.0, narrow=48), Operator(5, 1, is_half=True, channels=16)
+    assert kernel_seconds(Counter([thin]), limits) == 20
 
 
 def test_the_backward_pass_of_silu_is_one_kernel():
