@@ -14,6 +14,7 @@ APART = {
 }
 """What no test file has, and why."""
 FOR_USERS = {
+    "_conv_forward": "torch calls it",
     "check_null_label": "arch/aliases.toml: a name of the first release",
     "decode_packed": "the way back from `ViT.encode_packed`",
     "do_GET": "http.server calls it",

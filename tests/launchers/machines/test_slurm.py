@@ -21,7 +21,7 @@ from launchers.machines.local import LAUNCHER
 from launchers.machines.nodes import LAUNCH, cores_option
 from launchers.machines.pipeline import Pipeline, read_pipeline
 from launchers.machines.queue import Queued, claim
-from launchers.machines.slurm import plan, script
+from launchers.machines.slurm import options, plan, script
 from pvvae.accelerator import GIVEN, VISIBLE
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
@@ -405,3 +405,7 @@ def test_the_signal_becomes_a_file_that_the_run_finds(slurm, tmp_path: Path) -> 
 
 def test_a_run_that_does_not_leave_in_time_is_queued_again_all_the_same(slurm) -> None:
     assert slurm("kill -USR2 $PPID; exec sleep 60") == (75, "requeue 7\n")
+
+
+def test_a_pipeline_needs_no_time_limit():
+    assert options({"time": False, "nodes": 1}) == ["--nodes=1"]

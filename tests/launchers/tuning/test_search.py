@@ -2,13 +2,16 @@ import json
 from pathlib import Path
 
 import pytest
+import torch
 
 from launchers import cli
+from launchers.tuning import search as searching
 from launchers.tuning import trials
 from launchers.tuning.group import Group
 from launchers.tuning.options import Option
 from launchers.tuning.search import measure, table
 from launchers.tuning.worker import NO_MEMORY
+from pvvae import distributed
 from pvvae.errors import ConfigError
 from pvvae.planning.cost import planned_step
 from pvvae.planning.synthetic_data import on_made_up_data
@@ -55,7 +58,7 @@ def test_a_slow_loader_hides_no_gain_and_gets_more_workers(scripted, shards, mon
         return trial(seconds, waited=seconds - busy)
 
     scripted(answer)
-    monkeypatch.setattr("pvvae.distributed.visible_cores", lambda: 22)
+    monkeypatch.setattr(distributed, "visible_cores", lambda: 22)
     found = search(f"data.train={shards}/train", "data.workers=4")
     assert found.best == {RECOMPUTED: "none", "data.workers": 10}
 
@@ -92,8 +95,8 @@ def test_a_plan_takes_the_gpus_and_the_time_of_the_last_measurement(scripted, mo
     words = [*SMALL, "objective.max_drop_ratio=0"]
     scripted(lambda sets: trial(7.0))
     with monkeypatch.context() as patch:
-        patch.setattr("launchers.tuning.search.processor_name", lambda: "NVIDIA A100-SXM4-80GB")
-        patch.setattr("torch.cuda.is_available", lambda: True)
+        patch.setattr(searching, "processor_name", lambda: "NVIDIA A100-SXM4-80GB")
+        patch.setattr(torch.cuda, "is_available", lambda: True)
         search(*words, options=lambda *_: [])
     plans = []
     for more in ([], ["--device", "h800"]):
