@@ -43,7 +43,7 @@ def first_moments(sharding: Sharding) -> dict[str, Tensor]:
     whole = distributed.sum_(torch.cat(list(found.values())).to(distributed.device())).cpu()
     if not sharding.is_split:
         whole /= distributed.world_size()
-    return dict(zip(found, whole.split([len(one) for one in found.values()]), strict=True))
+    return dict(zip(found, torch.split(whole, [len(one) for one in found.values()]), strict=True))
 
 
 def _spread(elements: int) -> Tensor:

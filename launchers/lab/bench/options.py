@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from arch.ranges import Count, Positive
-from launchers.arguments import add_blocks, add_overrides, number
+from launchers.arguments import add_blocks, number
 from launchers.machines.shipped_configs import config_named
 from pvvae.errors import ConfigError
 
@@ -33,7 +33,7 @@ STEPS = 2
 def declare(parser: argparse.ArgumentParser) -> None:
     """The options of this bench."""
     parser.add_argument("config", type=config_named, help="a YAML file of a stage that trains")
-    add_overrides(parser)
+    parser.add_argument("overrides", nargs="*", metavar="key.path=value", help="changes to it")
     parser.add_argument(
         "--processes", type=number(Count), default=2, metavar="N", help="default: 2"
     )
@@ -78,7 +78,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
         config, group, within=Path(tempfile.gettempdir()), keep=keep, seconds=arguments.seconds
     )
     with trials_of(config, group) as trials:
-        configs = {}
+        configs: dict[str, Any] = {}
         for values in itertools.product(LEVELS, range(4), (False, True)):
             sets = dict(zip(KEYS, values, strict=True))
             with suppress(ConfigError):  # such as ZeRO 0 with overlap

@@ -145,7 +145,7 @@ def _limits() -> "Limits":
         x = one
         for _ in range(500):
             x = x * one
-        x.sum().backward()
+        torch.autograd.grad(x.sum(), one)
 
     one = torch.ones(1, device=device, requires_grad=True)
     a, b, c = torch.ones(3, ELEMENTS[device.type], device=device)

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 import torch
 import torch.nn.functional as F
@@ -26,7 +27,7 @@ class _Convolution(nn.Conv2d):
     """
 
     def _conv_forward(self, input: Tensor, weight: Tensor, bias: Tensor | None) -> Tensor:
-        layout = self.stride, self.padding, self.dilation, self.groups
+        layout: Any = self.stride, self.padding, self.dilation, self.groups
         if not (input.is_cpu and input.dtype == torch.bfloat16):
             return F.conv2d(input, weight, bias, *layout)
         bias = None if bias is None else bias.float()

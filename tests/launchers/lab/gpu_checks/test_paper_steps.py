@@ -1,6 +1,8 @@
 """The largest batch that fits is found by halves, and memory is held against the plan."""
 
-from launchers.lab.gpu_checks.paper_steps import figures, largest
+import pytest
+
+from launchers.lab.gpu_checks.paper_steps import figures, largest, steps_of
 from launchers.lab.gpu_checks.stage_steps import StageSteps, smaller
 from stages import program
 from tests.processes import ROOT
@@ -39,3 +41,10 @@ def test_a_config_is_cut_to_one_shape_and_a_part_of_its_clips() -> None:
             assert [bucket.batch for bucket in half.data.buckets] == [1]
             assert len(config.data.buckets) == 3
         assert smaller(config, 32) is None
+
+
+@pytest.mark.matrix
+def test_a_stage_takes_real_steps_in_a_trial() -> None:
+    first, share, *_ = steps_of("tiny/cnn/latte", "denoiser.depth=2")
+    assert first.line.startswith("tiny/cnn/latte, batch 4 (the config's):")
+    assert share.line.startswith("tiny/cnn/latte, of a matrix product's FLOP/s:")
