@@ -43,14 +43,17 @@ matrix: $(READY)
 	@OMP_NUM_THREADS=1 $(BIN)/pytest -m matrix -n $(WORKERS) --dist loadfile --timeout 1500
 
 # The long tests that CI runs: every shipped config, the wheel, the paper's pipelines, the quickstart,
-# ZeRO stages, process counts, offloading, recomputation, gradient order, sequence parallelism, rollback, and a study
-# with a planted effect.
+# ZeRO stages, process counts, offloading, recomputation, gradient order, sequence parallelism, rollback, branches,
+# the search for options, a joint law, and a study with a planted effect.
 matrix-core: $(READY)
 	@OMP_NUM_THREADS=1 $(BIN)/pytest -m matrix -n $(WORKERS) --dist loadfile --timeout 1500 \
 		tests/stages/test_curves.py tests/stages/test_distillation.py tests/stages/test_lapped_recipe.py \
 		tests/stages/test_paper.py tests/stages/test_resume.py tests/pvvae/engine/test_engine.py tests/test_packages.py \
 		tests/stages/test_shipped_training.py tests/stages/test_rollback.py \
 		tests/stages/test_elastic.py::test_two_processes_finish_what_one_began_also_with_offloading_or_recomputation \
+		tests/stages/test_branches.py tests/launchers/studies/test_variables.py \
+		tests/launchers/studies/test_scaling_law.py::test_both_laws_forecast_and_then_run_their_withheld_runs \
+		tests/launchers/tuning/test_search.py::test_two_processes_reject_a_wrong_option_and_survive_a_crash_and_a_hang \
 		tests/launchers/studies/test_prediction.py::test_a_study_finds_a_planted_effect_and_none_between_identical_rows \
 		tests/pvvae/engine/test_gradient_order.py::test_processes_may_compute_in_another_order \
 		'tests/pvvae/engine/test_sequence_parallel.py::test_a_team_computes_what_one_transformer_does[2of2-causal]' \
