@@ -242,7 +242,8 @@ def test_a_plan_counts_the_attention_to_text_and_the_encoder_without_a_download(
 
     (plain, nothing), (flops, held) = planned(), planned("text.model=google/flan-t5-xxl")
     queries_and_output = 3 * 2 * (5 * 16 * 16) * 2 * 1152**2  # forward and backward, of one block
-    assert 1 < (flops - plain) / queries_and_output < 1.6
+    encoder = 2 * 4_762_310_656 * 120  # forward only
+    assert 1 < (flops - plain - encoder) / queries_and_output < 1.6
     assert nothing == 0 and held == pytest.approx(9.5e9, rel=0.01)
 
 
