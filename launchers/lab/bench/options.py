@@ -35,7 +35,11 @@ def declare(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("config", type=config_named, help="a YAML file of a stage that trains")
     parser.add_argument("overrides", nargs="*", metavar="key.path=value", help="changes to it")
     parser.add_argument(
-        "--processes", type=number(Count), default=2, metavar="N", help="default: 2"
+        "--processes",
+        type=number(Count),
+        default=2,
+        metavar="N",
+        help="processes of every trial; default: 2",
     )
     parser.add_argument(
         "--seconds",
