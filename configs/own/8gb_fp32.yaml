@@ -2,5 +2,5 @@
 # Run: pvvae data prepare VIDEOS data/mine; pvvae train configs/own/8gb_fp32.yaml
 extends: 8gb.yaml
 run: runs/own/8gb_fp32
-engine: {zero_stage: 0, precision: fp32}  # ours: `pvvae plan` finds 6 GiB
+engine: {zero_stage: 0, precision: fp32}  # ours: `pvvae plan` finds 5 GiB
 discriminator_engine: {zero_stage: 0, precision: fp32}

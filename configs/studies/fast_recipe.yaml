@@ -31,7 +31,7 @@ measures:
   lpips: {stage: rebuilt, value: lpips}
   untrained_psnr: {stage: rebuilt, value: untrained_psnr, label: PSNR at step 0, unit: dB, better: higher}
   untrained_lpips: {stage: rebuilt, value: untrained_lpips, label: LPIPS at step 0}
-  pca_psnr: {stage: rebuilt, value: pca_psnr}
+  pca_psnr: {stage: rebuilt, value: pca_psnr, better: higher}
   pca_lpips: {stage: rebuilt, value: pca_lpips, label: LPIPS of a PCA}
 claims:
   - {subject: recipe=fast, measure: psnr, arm: fast}
