@@ -11,7 +11,8 @@ from tests.processes import ROOT
 
 RESULTS = ROOT / "docs" / "results"
 STUDIES = sorted(path.parent for path in RESULTS.glob("*/outcomes"))
-PAGE = (ROOT / "docs/results.md").read_text() + (RESULTS / "README.md").read_text()
+PAGES = ("performance.md", "results.md", "results/README.md")
+PAGE = "\n## ".join((ROOT / "docs" / name).read_text() for name in PAGES)
 PASSAGES = [
     passage
     for section in PAGE.split("\n## ")

@@ -225,6 +225,7 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
     the page says of them that they are, either way. With ``out``, only the page is written, there.
     """
     from launchers.studies.flops import TrainingFlops
+    from pvvae.addresses import is_remote
     from pvvae.report.study.page import write_study_page
     from pvvae.study.cells import cells_of, standing
     from pvvae.study.outcomes import file_name, read_outcomes, write_outcome
@@ -233,7 +234,12 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
 
     arithmetic = TrainingFlops(out or asked.folder)
     found = {file_name(one.arm, one.seed): one for one in read_outcomes(asked.folder)}
-    for cell in asked.whole.cells:
+    # The configs follow from the videos, so without them nothing can be called stale.
+    videos = str(asked.study.variables.get("videos") or "")
+    is_elsewhere = bool(videos) and not mark and not is_remote(videos) and not Path(videos).exists()
+    if is_elsewhere:
+        print(f"{videos} is not here, so the outcomes are not checked against the study's file")
+    for cell in () if is_elsewhere else asked.whole.cells:
         outcome = found_now(asked.study, cell, asked.journal, flops=arithmetic.of)
         if outcome is None:
             continue
