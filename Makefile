@@ -13,7 +13,7 @@ BIN := .venv/bin
 READY := .venv/.ready
 WORKERS ?= 2
 
-.PHONY: demo quickstart test test-all matrix matrix-core remote slurm slurm-core browser
+.PHONY: demo quickstart test test-slow test-all matrix matrix-core remote slurm slurm-core browser
 .PHONY: fake-gpu fake-gpu-setup fake-gpu-compiled fake-gpu-kernels
 .PHONY: soak fuzz check docs format setup clean
 .DELETE_ON_ERROR:
@@ -33,10 +33,14 @@ endif
 
 # Each worker has one thread and takes whole files, whose tests share their trained fixtures.
 # Bytecode is always written, so that the next run starts sooner.
+TESTS := env -u PYTHONDONTWRITEBYTECODE OMP_NUM_THREADS=1 $(BIN)/pytest -n $(WORKERS) --dist loadfile
 test: $(READY)
-	@env -u PYTHONDONTWRITEBYTECODE OMP_NUM_THREADS=1 $(BIN)/pytest -n $(WORKERS) --dist loadfile
+	@$(TESTS) --tier quick
 
-test-all: test matrix slurm remote browser fake-gpu
+test-slow: $(READY)
+	@$(TESTS) --tier slow
+
+test-all: test test-slow matrix slurm remote browser fake-gpu
 
 # The long tests. Many start several processes, hence the generous timeout.
 matrix: $(READY)

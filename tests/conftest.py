@@ -20,6 +20,7 @@ from tests.web_server import Server
 
 LONGEST = ("stages", "launchers", "arch")
 """Folders whose tests run whole programs or compile networks."""
+SLOW = {ROOT / line for line in (ROOT / "tests/slow.txt").read_text().splitlines()[1:]}
 
 follow_lifeline()  # `pvvae doctor` runs some of these tests, and they end when it is killed
 forget_power_loss()
@@ -51,6 +52,18 @@ def group() -> None:
 
     torch.set_num_threads(1)
     start()
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--tier", choices=("quick", "slow"), help="by tests/slow.txt; default: both")
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Files of the other tier are not even imported."""
+    tier = config.getoption("tier")
+    if tier is None or not collection_path.match("test_*.py"):
+        return None
+    return (collection_path in SLOW) != (tier == "slow") or None
 
 
 @pytest.hookimpl(trylast=True)

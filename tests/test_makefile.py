@@ -25,5 +25,10 @@ def test_your_own_videos_go_to_the_cpu_pipeline(folder, tmp_path):
     assert quickstart(tmp_path, f"VIDEOS={folder}") == expected
 
 
+def test_every_file_of_the_slow_tier_exists():
+    names = (ROOT / "tests/slow.txt").read_text().splitlines()[1:]
+    assert names and [name for name in names if not (ROOT / name).is_file()] == []
+
+
 def test_without_videos_the_bundled_ones_are_used(tmp_path):
     assert quickstart(tmp_path)[1:] == ["configs/lapped/quickstart/pipeline.yaml", "--with-parent"]
