@@ -2,6 +2,8 @@
 
 import os
 import sys
+from collections.abc import Callable
+from typing import TextIO
 
 from tqdm import tqdm
 
@@ -21,19 +23,53 @@ class Bar(tqdm):  # type: ignore[misc]  # its types are not known
         super().update(n)
 
 
+class LogBar(Bar):
+    """A bar for a log file: it writes whole lines, and none that only repeats the last count."""
+
+    _written: float | None = None
+
+    @staticmethod
+    def status_printer(file: TextIO) -> Callable[[str], None]:
+        """Write each state on its own line."""
+        return lambda text: print(text, file=file, flush=True)
+
+    def display(self, msg: str | None = None, pos: int | None = None) -> bool:
+        """Write the state if the count has changed."""
+        if self.n != self._written:
+            self._written = self.n
+            self.sp(str(self))
+        return True
+
+    def clear(self, nolock: bool = False) -> None:
+        """Do nothing: a message needs no room in a log."""
+
+    def refresh(self, nolock: bool = False, lock_args: object = None) -> None:
+        """Write the state, except after a message, where tqdm passes ``nolock`` to redraw it."""
+        if not nolock:
+            super().refresh(lock_args=lock_args)
+
+    def close(self) -> None:
+        """Write the last state, without the empty line that tqdm adds."""
+        if not self.disable:
+            self.display()
+            self.sp = None
+        super().close()
+
+
 def progress(title: str, total: int, *, start: int = 0) -> "tqdm[None]":
     """A bar of ``total`` units of which ``start`` are done; silent on other processes.
 
     Without a terminal it prints a line every ten seconds rather than rewriting one.
     """
     place = os.environ.get(PLACE)
-    return Bar(
+    terminal = sys.stderr.isatty()
+    return (Bar if terminal else LogBar)(
         total=total,
         initial=start,
         desc=f"[{place}] {title}" if place else title,
         disable=not distributed.is_main(),
         dynamic_ncols=True,
-        mininterval=0.5 if sys.stderr.isatty() else 10.0,
+        mininterval=0.5 if terminal else 10.0,
         file=sys.stderr,
     )
 
@@ -47,4 +83,5 @@ def say(text: str) -> None:
 def say_here(text: str) -> None:
     """One line to the user about what this process alone has met, without tearing a bar."""
     # The bar is the main process's; another process cannot take it away, and begins a new line.
-    tqdm.write(text if distributed.is_main() else f"\n{text}", file=sys.stderr)
+    tears = sys.stderr.isatty() and not distributed.is_main()
+    tqdm.write(f"\n{text}" if tears else text, file=sys.stderr)

@@ -167,5 +167,5 @@ def test_bars_say_which_command_of_how_many_they_belong_to(
 
     assert run_pipeline(pipeline, give=give) == 1
     progress("alone", 1).close()
-    titles = [line.split(":")[0] for line in capsys.readouterr().err.split("\r") if ":" in line]
+    titles = [line.split(":")[0] for line in capsys.readouterr().err.split("\n") if "%|" in line]
     assert list(dict.fromkeys(titles)) == ["[1/3] train", "[2/3] train", "[3/3] report", "alone"]
