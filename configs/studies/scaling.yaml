@@ -1,6 +1,7 @@
+# Superseded by configs/studies/scaling_law.yaml.
 # How much data do a denoiser and a VAE need? Real video under a moving camera, sized for about 45 minutes of two CPU cores.
 # Run: pvvae data prepare VIDEOS data/mine --short-side 128; pvvae study configs/studies/scaling.yaml
-# It needs at least 512 training videos. docs/studies.md explains the design.
+# It needs at least 512 training videos.
 title: "How much data do a denoiser and a VAE need?"
 folder: runs/studies/scaling
 note: >-

@@ -26,7 +26,8 @@ examples:
 FEATURED = {
     "a rehearsal": ("cnn/pipeline.yaml",),
     "a cluster": ("vit/pipeline.yaml", "own/wan2.2.yaml"),
-    "a comparison": ("studies/prediction.yaml", "studies/table4.yaml", "studies/scaling.yaml"),
+    "a comparison": ("studies/prediction.yaml", "studies/backbones.yaml", "studies/table4.yaml"),
+    "a scaling law": ("studies/scaling_law.yaml",),
     "small models": (
         "lapped/cpu/pipeline.yaml",
         "lapped/gpu/pipeline.yaml",

@@ -20,8 +20,8 @@ examples:
   pvvae study configs/studies/prediction.yaml videos=DIR size=small    the paper's claim on DIR
   pvvae study configs/studies/backbones.yaml videos=DIR size=small     CNN against Transformer
   pvvae study configs/studies/scaling_law.yaml videos=DIR size=small   which size, how many steps
-  pvvae study configs/studies/scaling.yaml --dry-run         lists cells, runs, time and commands
-  pvvae study configs/studies/scaling.yaml --at-once 2       runs it; run it again to continue
+  pvvae study configs/studies/table4.yaml --dry-run          lists cells, runs, time and commands
+  pvvae study configs/studies/table4.yaml --at-once 2        runs it; run it again to continue
   pvvae study configs/studies/table4.yaml --slurm slurm.partition=gpu slurm.at_once=8
   pvvae study configs/studies/table4.yaml --seeds 0 1 2 3    a fourth seed, nothing repeated
   pvvae study configs/studies/table4.yaml --report           the page, from what is there

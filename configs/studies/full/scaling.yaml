@@ -1,3 +1,4 @@
+# Superseded by configs/studies/scaling_law.yaml.
 # The study on scaling at 256 pixels, with all ten sizes for every model, for Slurm. It has never run on a GPU, and stores 220 GB of crops.
 # Run: pvvae data prepare VIDEOS data/mine --short-side 512 --store video; pvvae study configs/studies/full/scaling.yaml --slurm
 # Add --dry-run for the jobs and GPU-hours; early stopping makes most runs far shorter.
