@@ -18,8 +18,8 @@ SHORT = [
     *("held_out.height=32", "held_out.width=32"),
     "images.data.buckets=[{frames: 1, height: 32, width: 32, batch: 8}]",
     "vae.data.buckets=[{frames: 17, height: 32, width: 32, batch: 2}]",
-    *("images.steps=20", "vae.steps=12", "optimizer.warmup=2", "vae.objective.gan_start=10"),
-    *("loop.log_every=2", "loop.evaluate_every=4", "latte.steps=4", "sampler.steps=2"),
+    *("images.steps=20", "vae.steps=24", "optimizer.warmup=2", "vae.objective.gan_start=20"),
+    *("loop.log_every=2", "loop.evaluate_every=12", "latte.steps=4", "sampler.steps=2"),
     *("denoiser.depth=2", "seeds=[0, 1]"),
     *(f"stages.{stage}.sweep={{times: [0.25, 1, 4], share: 0.5}}" for stage in ("images", "vae")),
 ]
@@ -36,7 +36,7 @@ def test_both_backbones_spend_equal_flops_each_at_both_rates(tmp_path, monkeypat
         assert cli.main(["study", str(CONFIGS / "studies/backbones.yaml"), *words]) == 0
     cells = {o.arm["backbone"]: o for o in read_outcomes(Path("study")) if o.seed == 1}
     cnn, vit = cells["CNN"], cells["Transformer"]
-    assert vit.flops["heldout"] == pytest.approx(cnn.flops["heldout"], rel=0.1)  # of 12 steps
+    assert vit.flops["heldout"] == pytest.approx(cnn.flops["heldout"], rel=0.05)
     for name, lender in {"CNN, other's rates": vit, "Transformer, other's rates": cnn}.items():
         for stage, choice in lender.sweeps.items():
             assert read_config(Path(cells[name].runs[stage]))["optimizer"]["lr"] == choice.rate
