@@ -26,6 +26,7 @@ class Bar(tqdm):  # type: ignore[misc]  # its types are not known
 class LogBar(Bar):
     """A bar for a log file: it writes whole lines, and none that only repeats the last count."""
 
+    sp: Callable[[str], None] | None
     _written: float | None = None
 
     @staticmethod
@@ -35,7 +36,7 @@ class LogBar(Bar):
 
     def display(self, msg: str | None = None, pos: int | None = None) -> bool:
         """Write the state if the count has changed."""
-        if self.n != self._written:
+        if self.sp and self.n != self._written:
             self._written = self.n
             self.sp(str(self))
         return True
