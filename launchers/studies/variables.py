@@ -88,6 +88,7 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
             study, stated | {n: s for (n, shape), s in sets.items() if shape == PLAIN}, recipe
         ),
         slurm=codec.merge(recipe.slurm, study.slurm),
+        variables=study.variables | typed,
         **places,
     )
 

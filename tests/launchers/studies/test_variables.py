@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from launchers import cli
 from launchers.machines.command import StageCommand
 from launchers.machines.pipeline import read_pipeline
 from launchers.recipe.sizes import LADDER
@@ -12,6 +13,7 @@ from launchers.studies.request import read
 from pvvae.denoiser import latent_shape
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
+from pvvae.study.outcomes import Outcome, write_outcome
 from stages import program
 from tests.launchers.studies.shipped import cells
 from tests.launchers.studies.waves import write_waves
@@ -84,6 +86,17 @@ def test_table_7_takes_every_run_of_both_pipelines_with_the_same_variables(ask, 
     assert {t.stage for t in other.expansion.tasks.values() if t.folder in made} == {
         *("images", "vae", "decoder", "rebuilt")
     }
+
+
+@pytest.mark.parametrize("name", ["prediction", "table7"])
+def test_a_report_looks_for_the_videos_that_were_named(ask, waves, name, capsys):
+    asked = ask(name)
+    write_outcome(asked.folder, Outcome(arm=asked.study.arm({}), seed=0, failed="stopped"))
+    words = ["study", str(CONFIGS / f"studies/{name}.yaml"), "size=tiny", f"folder={asked.folder}"]
+    assert cli.main([*words, f"videos={waves}", "--report"]) == 0
+    assert "is not here" not in capsys.readouterr().out
+    assert cli.main([*words, "videos=gone", "--report"]) == 0
+    assert "gone is not here" in capsys.readouterr().out
 
 
 def test_without_variables_a_study_is_the_paper_s():
