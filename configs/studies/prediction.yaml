@@ -62,6 +62,6 @@ measures:
   psnr: {stage: vae, of: held_out, value: psnr}
   pca: {stage: vae, of: held_out, value: pca_psnr, better: higher, optional: true}
 claims:
-  - {subject: the paper's objective, measure: motion, arm: Paper's objective}
-  - {subject: the paper's objective, measure: gfvd, arm: Paper's objective}
+  - {subject: The paper's objective, measure: motion, arm: Paper's objective}
+  - {subject: The paper's objective, measure: gfvd, arm: Paper's objective}
   - {subject: recoding the latents, measure: motion, arm: Recoded control, expected: worse}

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from jinja2 import Environment
@@ -217,6 +218,7 @@ def _first_plot(analysis: Analysis, plots: dict[str, list[Plot]]) -> list[Plot]:
     """The one plot of a study's summary; none without a summary, or before the first outcome."""
     answer = analysis.study.answer
     paired = [plot for plot in plots["paired"] if plot.name == f"paired-{answer.y}"]
+    paired = [replace(p, title=f"{p.title}: dots are seeds, crosses step 0") for p in paired]
     return [*plots["law"], *plots["relation"], *paired][:1] if answer.summary else []
 
 

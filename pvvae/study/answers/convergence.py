@@ -40,8 +40,10 @@ def convergence(study: Study, cells: Sequence[Condition]) -> list[Sooner]:
         for cell in cells:
             if cell is baseline:
                 continue
-            theirs = baseline.looks(measure.name)
-            if cell.looks(measure.name) and theirs and not _is_constant(baseline, measure):
+            own, theirs = cell.looks(measure.name), baseline.looks(measure.name)
+            if own == theirs:  # the arms share the run that this curve is of
+                continue
+            if own and theirs and not _is_constant(baseline, measure):
                 found.append(_sooner(measure, cell, baseline))
     return found
 

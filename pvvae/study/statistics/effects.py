@@ -123,6 +123,8 @@ def mean_with_interval(values: Floats) -> tuple[float, ConfidenceInterval | None
     mean = float(values.mean())
     if len(values) < 2:
         return mean, None
+    if (values == values[0]).all():  # rounding in the mean would leave a tiny spread
+        return float(values[0]), (float(values[0]), float(values[0]))
     reach = float(student_reach(values))
     return mean, (mean - reach, mean + reach)
 

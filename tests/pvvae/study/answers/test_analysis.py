@@ -99,6 +99,12 @@ def test_an_arm_that_is_as_good_sooner_says_so() -> None:
     assert first.effect.changes[0] == pytest.approx(100 * 3.5**0.5 / 700 - 1)
 
 
+def test_arms_that_share_a_curve_are_not_compared_on_it() -> None:
+    found = sooner_outcomes()
+    shared = [replace(outcome, curves=found[0].curves) for outcome in found]
+    assert not analyse(curve_question(), shared).sooner
+
+
 def test_a_look_that_is_no_number_takes_no_part_and_is_named() -> None:
     question, found = replace(curve_question(), seeds=(0, 1)), broken_outcomes()
     analysis = analyse(question, found)

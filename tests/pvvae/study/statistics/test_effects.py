@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from pvvae.metrics.intervals import mean_interval
-from pvvae.study.statistics.effects import paired_effect, student_reach
+from pvvae.study.statistics.effects import mean_with_interval, paired_effect, student_reach
 
 
 def test_a_relative_effect_is_the_geometric_mean_of_ratios() -> None:
@@ -24,6 +24,11 @@ def test_an_absolute_effect_is_the_mean_difference_with_students_interval() -> N
     assert effect.interval == pytest.approx((2 - reach, 2 + reach))
     assert effect.seen is False
     assert effect.bootstrap == pytest.approx((1.0, 3.0))
+
+
+def test_equal_values_have_no_spread() -> None:
+    for value in np.random.default_rng(0).uniform(0, 1e5, 50):
+        assert mean_with_interval(np.full(3, value)) == (value, (value, value))
 
 
 def test_only_seeds_of_both_arms_are_paired() -> None:
