@@ -18,8 +18,9 @@ PASSAGES = [
     for section in PAGE.split("\n## ")
     for passage in (section.split("\n- ") if section.startswith("Older") else [section])
 ]
-ROWS = [(text, name) for text in PASSAGES for name in re.findall(r"\(`([\w/]+)\.yaml`", text)]
-"""Each section or list item that cites a study, and that study's name."""
+CITED = re.compile(r"\(`([\w/]+)\.yaml((?: \w+=[^\s`]+)*)`")
+ROWS = [(text, *found) for text in PASSAGES for found in CITED.findall(text)]
+"""Each section or list item that cites a study, that study's name, and its variables."""
 CHANGE = re.compile(r"[-\d.,]+%? (?:dB )?\[[-\d., ]+\]")
 """A value with its interval, such as 32% [27, 37]."""
 
@@ -37,11 +38,10 @@ def test_a_page_is_made_from_the_committed_outcomes(
     folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys
 ) -> None:
     monkeypatch.chdir(ROOT)
-    (study,) = {name for _, name in ROWS if folder_of(name) == folder.name}
+    ((study, variables),) = {row[1:] for row in ROWS if folder_of(row[1]) == folder.name}
     (tmp_path / "outcomes").symlink_to(folder / "outcomes")
-    assert (
-        cli.main(["study", f"configs/studies/{study}.yaml", f"folder={tmp_path}", "--report"]) == 0
-    )
+    file = f"configs/studies/{study}.yaml"
+    assert cli.main(["study", file, *variables.split(), f"folder={tmp_path}", "--report"]) == 0
     page = (tmp_path / "study.md").read_text()
     outcomes = read_outcomes(folder)
     finished, planned = re.search(r"(\d+) of (\d+) runs", page).groups()
@@ -51,4 +51,4 @@ def test_a_page_is_made_from_the_committed_outcomes(
     assert ("This study cannot tell" in page) == (study in ("latents", "scaling"))
     if finished != planned:
         assert study == "real_video"  # its last rows are optional; all others are stored whole
-    assert changes("".join(row for row, name in ROWS if name == study)) <= changes(page)
+    assert changes("".join(row for row, name, _ in ROWS if name == study)) <= changes(page)
