@@ -33,7 +33,7 @@ stages:
       loop.evaluate_every: 10000000  # only before the first step and after the last
       loop.keep_last: 1
       loop.keep_older: 0
-    sweep: {}
+    sweep: &sweep {times: [0.5, 1, 2, 4, 8]}   # a narrower network wants a higher rate, about in proportion
   tokenizer:                     # flow losses are comparable only on the same latents
     config: configs/vit/predictive.yaml
     set: {<<: *vae, data.train: "{train}", backbone.width: "{0.5 * vae.backbone.width}", steps: "{vae.steps}"}
@@ -55,11 +55,12 @@ stages:
       loop.evaluate_every: 10000000
       loop.keep_last: 1
       loop.keep_older: 0
-    sweep: {}
+    sweep: *sweep
 sizes:
   tiny:                          # about 16 core-hours; each clip of the smallest subsets is seen over a hundred times
     clips: {num_held_out: 128}
-    vae: {steps: 2000}
+    vae: {steps: 2000, optimizer.lr: 1.25e-4}
+    tokenizer: {optimizer.lr: 2.5e-4}
     latte: {steps: 1600, denoiser.width: 256}
 laws:
   VAE: {stage: vae, widths: [1/4, 2/5, 5/8], videos: [1/243, 1/81, 1/27, 1/9, 1/3]}
