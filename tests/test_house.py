@@ -26,6 +26,7 @@ FOR_USERS = {
     "latte_classes": "arch/aliases.toml: a name of the first release",
     "log_message": "http.server calls it",
     "sample_dropped": "docs/api.md: public since the first release",
+    "status_printer": "tqdm calls it",
     "strided_queries": "docs/studies.md: probes of one's own",
     "tracking_means": "docs/studies.md: probes of one's own",
 }
