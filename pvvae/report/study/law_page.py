@@ -18,7 +18,7 @@ from pvvae.report.study.palette import added_style, plot_file
 from pvvae.report.study.plots import Plot
 from pvvae.study.answers.law_analysis import LawAnalysis, analyse_law
 from pvvae.study.answers.law_sentences import law_sentences
-from pvvae.study.answers.learning_rates import edge_warnings, sweeps_of
+from pvvae.study.answers.learning_rates import law_edge_warnings
 from pvvae.study.cells import cells_of, standing
 from pvvae.study.outcomes import Outcome, arm_name, plain_name
 from pvvae.study.spec.law_study import LawStudy
@@ -37,7 +37,7 @@ def write_law_page(
     laws = [analyse_law(study, design, outcomes) for design in study.designs]
     cells = cells_of(study, outcomes)
     unsound = [o for cell in cells for o in cell.outcomes.values() if o.failed or o.stale]
-    notes = [*edge_warnings(sweeps_of(study, cells)), standing(cells)]
+    notes = [*law_edge_warnings(study, cells), standing(cells)]
     problems = [f"{arm_name(o.arm)}, seed {o.seed}: {o.failed or o.stale}" for o in unsound]
     plots = {law.design.name: law_plots(law) for law in laws}
     for plot in (plot for row in plots.values() for plot in row):

@@ -7,6 +7,7 @@ from pvvae.study.answers.claims import Answered, amount, effect_of, ends_of
 from pvvae.study.cells import Condition, cell_of
 from pvvae.study.outcomes import Arm, RateChoice, arm_name
 from pvvae.study.spec.entries import RATE_OF, Measure
+from pvvae.study.spec.law_study import MODEL, TRUNK, LawStudy
 from pvvae.study.spec.study import Study
 from pvvae.study.spec.sweeps import swept_arm
 from pvvae.study.statistics.effects import Effect
@@ -40,6 +41,24 @@ def edge_warnings(sweeps: Sequence[Swept]) -> list[str]:
         f"its best. Widen stages.{one.stage}.sweep."
         for one in sweeps
         if one.choice.edge
+    ]
+
+
+def law_edge_warnings(study: LawStudy, cells: Sequence[Condition]) -> list[str]:
+    """As ``edge_warnings``, for each width. The laws share their multiples of the rate."""
+    choices = {
+        cell.arm[MODEL]: outcome.sweeps[TRUNK]
+        for cell in cells
+        for outcome in cell.sound
+        if TRUNK in outcome.sweeps
+    }
+    return [
+        f"Warning: the best learning rate of {model}, {choice.rate:g}, is the {choice.edge} that "
+        "was tried, so this width may not be at its best. Move the grid with "
+        f"{study.laws[design.name].stage}.optimizer.lr."
+        for design in study.designs
+        for model, choice in choices.items()
+        if model in design.models and choice.edge
     ]
 
 

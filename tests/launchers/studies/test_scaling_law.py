@@ -17,7 +17,7 @@ from pvvae.run.folder import read_config, read_metrics
 from pvvae.study.answers.answerable import shortcomings
 from pvvae.study.answers.law_analysis import analyse_law
 from pvvae.study.answers.law_sentences import law_sentences
-from pvvae.study.outcomes import Outcome, read_outcomes
+from pvvae.study.outcomes import Outcome, RateChoice, read_outcomes
 from pvvae.study.statistics.training_law import TrainingLaw
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.waves import write_waves
@@ -135,6 +135,18 @@ def test_one_seed_and_an_unfinished_study_say_so(study):
     words = analysed(study, [one for one in outcomes if one.seed == 0])[1]
     assert "one seed gives no intervals" in words and "15 of 30 runs are in the fit" in words
     assert analysed(study, outcomes[:6])[1].startswith("No law yet: 1 of 30 runs")
+
+
+def test_a_rate_at_the_edge_is_named_once_with_a_key_of_the_users_file(study, tmp_path):
+    grid = {"measure": "psnr", "steps": 9, "rates": (1e-3, 2e-3, 4e-3), "scores": (1.0, 2.0, 3.0)}
+    outcomes = []
+    for one in simulated(study):
+        choice = RateChoice(rate=4e-3 if one.arm["model"] == "VAE 64" else 2e-3, **grid)
+        outcomes.append(replace(one, sweeps={"trunk": choice, "branch": choice}))
+    write_study_page(study, outcomes, tmp_path)
+    page = (tmp_path / "study.md").read_text()
+    (warning,) = (line for line in page.splitlines() if line.startswith("Warning"))
+    assert "of VAE 64, 0.004, is the highest" in warning and warning.endswith("vae.optimizer.lr.")
 
 
 def test_validation_clips_choose_the_length(study):
