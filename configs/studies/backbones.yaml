@@ -13,12 +13,12 @@ stages:
   images:
     config: configs/cnn/image_pretrain.yaml
     flops: baseline
-    sweep: {}
+    sweep: &sweep {times: [0.125, 0.25, 0.5, 1, 2, 4, 8]}   # wide, since the two networks' best rates may lie far apart
   vae:
     config: configs/cnn/predictive.yaml
     set: {init: $images, engine.activation_checkpointing: none}   # recomputing would count as the CNN's FLOPs
     flops: baseline
-    sweep: {}
+    sweep: *sweep
   rebuilt:
     config: configs/cnn/evaluate_reconstruction.yaml
     set: {vae: $vae, predictor: null, controls: true, real_features: runs/studies/features}
@@ -35,7 +35,7 @@ stages:
     config: configs/cnn/evaluate_generation.yaml
     set: {samples: $samples, controls: true, real_features: runs/studies/features}
 sizes:
-  tiny: {vae: {held_out.clips: 32}}
+  tiny: {vae: {held_out.clips: 32}, rebuilt: {num: 64}, samples: {num: 64}, generated: {num: 64}}
 factors:
   backbone:
     CNN: {}
