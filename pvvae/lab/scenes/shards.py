@@ -161,7 +161,7 @@ def _save_index(out: Path, scenes: SceneSet, identity: dict[str, Any]) -> None:
     for number, (path, part) in enumerate(zip(paths, scenes.parts(), strict=True)):
         members = tars.list_tar(path)
         if list(members) != [f"{index:09d}" for index in part]:
-            raise ConfigError(f"{path}: not of these scenes; delete it and give the command again")
+            raise ConfigError(f"{path}: not of these scenes; delete it and repeat the command")
         for index, (key, extents) in zip(part, members.items(), strict=True):
             samples.append(
                 Sample(

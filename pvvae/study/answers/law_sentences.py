@@ -15,7 +15,7 @@ AIM = 0.03
 REMEDIES = {
     "parameters": "widths that lie further apart",
     "steps": "a wider range of lengths",
-    "videos": "smaller shares of the videos or longer runs",
+    "videos": "smaller shares of the videos",
 }
 
 
@@ -56,8 +56,8 @@ def _identification(law: LawAnalysis) -> str:
         return seen
     return (
         f"The runs do not identify the law's exponent of {listed(law.loose)} "
-        f"({', '.join(AXES[axis] for axis in law.loose)}), so do not trust it beyond them; try "
-        f"{listed([REMEDIES[axis] for axis in law.loose])}, or more seeds. {seen}"
+        f"({', '.join(AXES[axis] for axis in law.loose)}), so do not trust it beyond them. Try "
+        f"{listed([*(REMEDIES[axis] for axis in law.loose), 'more seeds'])}. {seen}"
     )
 
 

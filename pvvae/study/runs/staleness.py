@@ -31,7 +31,7 @@ def why_another(cell: Trial) -> str:
         if lines:
             return (
                 f"stage {stage}: {task.folder} was made with another config: {lines[0]}; move "
-                "it aside and give the study again"
+                "it aside and run the study again"
             )
         # Runs of the study itself are known by their addresses.
         if changes := [one for one in changed_inputs(task.folder) if not A_RUN.match(one.name)]:

@@ -63,7 +63,7 @@ def test_what_differs_is_named(cell: Trial, changes: dict[str, Any], said: str) 
     write(cell, **changes)
     assert why_another(cell) == (
         f"stage rebuilt: {cell.runs['rebuilt'].folder} was made with another config: {said}; "
-        "move it aside and give the study again"
+        "move it aside and run the study again"
     )
 
 
