@@ -38,8 +38,9 @@ def test_a_page_is_made_from_the_committed_outcomes(
     folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys
 ) -> None:
     monkeypatch.chdir(ROOT)
-    ((study, variables),) = {row[1:] for row in ROWS if folder_of(row[1]) == folder.name}
-    (tmp_path / "outcomes").symlink_to(folder / "outcomes")
+    ((study, variables),) = {row[1:] for row in ROWS if folder_of(row[1]) == folder_of(folder.name)}
+    for stored in (folder / "outcomes", *folder.glob("forecast-*.json")):
+        (tmp_path / stored.name).symlink_to(stored)
     file = f"configs/studies/{study}.yaml"
     assert cli.main(["study", file, *variables.split(), f"folder={tmp_path}", "--report"]) == 0
     page = (tmp_path / "study.md").read_text()
@@ -50,5 +51,6 @@ def test_a_page_is_made_from_the_committed_outcomes(
     assert f"{finished} of {planned} runs" in said and "left" not in said.partition("\n")[0]
     assert ("This study cannot tell" in page) == (study in ("latents", "scaling"))
     if finished != planned:
-        assert study == "real_video"  # its last rows are optional; all others are stored whole
+        # The first one's last rows are optional, and the second has only the VAE's law.
+        assert study in ("real_video", "scaling_law")
     assert changes("".join(row for row, name, _ in ROWS if name == study)) <= changes(page)
