@@ -35,7 +35,7 @@ stages:
     config: configs/cnn/evaluate_generation.yaml
     set: {samples: $samples, controls: true, real_features: runs/studies/features}
 sizes:
-  tiny: {vae: {held_out.clips: 32}, rebuilt: {num: 64}, samples: {num: 64}, generated: {num: 64}}
+  tiny: {vae: {held_out.clips: 32, optimizer.lr: 2.5e-4}, rebuilt: {num: 64}, samples: {num: 64}, generated: {num: 64}}
 factors:
   backbone:
     CNN: {}
