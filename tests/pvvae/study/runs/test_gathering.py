@@ -172,8 +172,7 @@ def test_a_cell_with_a_run_of_another_config_is_failed_not_counted(
     assert found is not None and found.values == {}
     assert found.failed == (
         f"stage vae: {folder} was made with another config: steps: 200 != 300; move it aside "
-        "and give "
-        "the study again"
+        "and run the study again"
     )
 
 
