@@ -30,7 +30,7 @@ answer: {kind: pareto, x: parameters, y: gfvd}
 with_variables:                # half and one and a half times the size's width, at its FLOPs, each at its own learning rate
   stages:
     images: {flops: baseline, sweep: {}}
-    vae: {flops: baseline, sweep: {}}
+    vae: {flops: baseline, sweep: {prediction: true}}
     decoder: {flops: baseline}
   factors:
     size:

@@ -65,7 +65,7 @@ class RateChoice:
     rate: float
     """The best one."""
     measure: str
-    """``psnr`` or ``flow``."""
+    """``psnr``, ``mean_mse`` or ``flow``."""
     steps: int
     """Length of its runs."""
     rates: tuple[float, ...]

@@ -11,7 +11,11 @@ from pvvae.report.svg import INK, STYLE, scale, stand_in, svg_of
 from pvvae.study.answers.analysis import Analysis
 from pvvae.study.answers.learning_rates import Swept
 
-MEASURES = {"psnr": ("Validation PSNR (dB)", ".2f"), "flow": ("Validation flow loss", ".4f")}
+MEASURES = {
+    "psnr": ("Validation PSNR (dB)", ".2f"),
+    "mean_mse": ("Validation MSE, reconstructed and predicted", ".4f"),
+    "flow": ("Validation flow loss", ".4f"),
+}
 """By the measure of a sweep, its label and its format."""
 
 

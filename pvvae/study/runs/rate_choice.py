@@ -1,8 +1,10 @@
 """Choosing a learning rate from the runs of a sweep, once."""
 
 import math
+from collections.abc import Mapping
 from dataclasses import asdict
 from pathlib import Path
+from typing import Any
 
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
@@ -39,7 +41,7 @@ def choose(sweep: Sweep, journal: Journal) -> RateChoice:
     if (stored := stored_choice(sweep)) is not None:
         return stored
     found = [
-        _score(Path(folder), journal.failed(address))
+        _score(Path(folder), journal.failed(address), prediction=sweep.prediction)
         for address, folder in zip(sweep.addresses, sweep.folders, strict=True)
     ]
     scored = [(rate, *one) for rate, one in zip(sweep.rates, found, strict=True) if one]
@@ -59,7 +61,7 @@ def choose(sweep: Sweep, journal: Journal) -> RateChoice:
     return choice
 
 
-def _score(folder: Path, failed: str) -> tuple[str, float] | None:
+def _score(folder: Path, failed: str, *, prediction: bool) -> tuple[str, float] | None:
     """The validation measure and its value at the step where a run ends; None if it diverged."""
     names_in(folder)  # another node may have written it
     if not is_finished(folder):
@@ -73,6 +75,17 @@ def _score(folder: Path, failed: str) -> tuple[str, float] | None:
     if not lines:
         raise ConfigError(f"{folder}: has no validation; delete it, and run the study again")
     name, best = ("psnr", max) if "psnr" in lines[-1] else ("flow", min)
+    if prediction and "prediction_mse" in lines[-1]:
+        name, best = "mean_mse", min
+        lines = [line | {name: _mean_mse(line)} for line in lines]
     counted = lines if read_config(folder)["loop"].get("patience") else lines[-1:]
     values = [v for line in counted if isinstance(v := line.get(name), float) and math.isfinite(v)]
     return (name, best(values)) if values else None
+
+
+def _mean_mse(line: Mapping[str, Any]) -> float:
+    """Mean of the reconstruction and prediction errors of a validation, with pixels in [0, 1]."""
+    psnr, predicted = line["psnr"], line["prediction_mse"]
+    if not (isinstance(psnr, float) and isinstance(predicted, float)):
+        return math.nan
+    return (math.pow(10, -psnr / 10) + predicted) / 2

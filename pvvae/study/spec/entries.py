@@ -47,6 +47,8 @@ class SweepEntry:
     """Length of these runs, as a share of the stage's steps."""
     by: tuple[str, ...] | None = None
     """Factors whose values each get a sweep; the others keep their baseline. null is all."""
+    prediction: bool = False
+    """Score a VAE by the mean MSE of reconstructed and predicted frames, instead of PSNR."""
 
     def __post_init__(self) -> None:
         if len(set(self.rates or self.times)) < 2:

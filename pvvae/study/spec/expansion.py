@@ -260,7 +260,8 @@ class _Expander:
             for rate in rates
         ]
         addresses = tuple(task.address for task in tried)
-        name = f"{stage}-{_digest(addresses)[:DIGITS]}.json"
+        scored = sweeps.identity(addresses, prediction=entry.prediction)
+        name = f"{stage}-{_digest(scored)[:DIGITS]}.json"
         files = [
             folder / SWEEPS / name for folder in (Path(self._study.folder), *self._study.shared)
         ]
@@ -271,6 +272,7 @@ class _Expander:
             rates=tuple(rates),
             addresses=addresses,
             folders=tuple(str(task.folder) for task in tried),
+            prediction=entry.prediction,
         )
         earlier = Trial(arm=arm, seed=sweeps.SEED, runs=runs).tasks
         self._sweeps[key] = sweep, () if stored else (*earlier, *tried)
@@ -313,7 +315,8 @@ class _Expander:
         plain, text = self._resolved(stage, arm, own, sets)
         drawn = seed if self._study.stages[stage].seeded else None
         needs = {name: task.address for name, task in needed.items()}
-        address = _digest([stage, text, drawn, needs, *(sweep[0].addresses if sweep[0] else ())])
+        swept = sweep[0] and sweeps.identity(sweep[0].addresses, prediction=sweep[0].prediction)
+        address = _digest([stage, text, drawn, needs, *(swept or ())])
         if address not in self._tasks:
             labels = {f: v for a in needs.values() for f, v in self._labels[a].items()} | own
             # This arm's values: a run that it builds on may bear another arm's.

@@ -37,6 +37,13 @@ class Sweep:
     rates: tuple[float, ...]
     addresses: tuple[str, ...]
     folders: tuple[str, ...]
+    prediction: bool = False
+    """Whether predicted frames count in the score."""
+
+
+def identity(addresses: tuple[str, ...], *, prediction: bool) -> tuple[str, ...]:
+    """All that a sweep's choice depends on: its runs, and how they are scored."""
+    return (*addresses, "prediction") if prediction else addresses
 
 
 def with_sweep_stages(study: S) -> S:

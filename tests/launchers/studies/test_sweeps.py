@@ -37,7 +37,7 @@ def of_stage(asked, stage):
     return [task for task in asked.expansion.tasks.values() if task.stage == stage]
 
 
-def end(asked, task, psnr=None, failed=""):
+def end(asked, task, psnr=None, failed="", **more):
     """Let a run of a sweep end with a score, or with a failure."""
     if failed:
         facts = {"address": task.address, "stage": task.stage, "run": str(task.folder)}
@@ -45,7 +45,8 @@ def end(asked, task, psnr=None, failed=""):
         return
     write_json(task.folder / "finished.json", {})
     (task.folder / "config.yaml").write_text(yaml.safe_dump(dict(task.plain)))
-    lines = [{"kind": "held_out", "step": step, "psnr": v} for step, v in ((0, 99.0), (2, psnr))]
+    scores = {0: 99.0, 2: psnr}
+    lines = [{"kind": "held_out", "step": step, "psnr": v, **more} for step, v in scores.items()]
     (task.folder / "metrics.jsonl").write_text("".join(f"{json.dumps(x)}\n" for x in lines))
 
 
@@ -118,6 +119,21 @@ def test_a_diverged_rate_loses_but_another_failure_leaves_the_choice_open(ask):
     again = ask(only="baseline")
     assert not of_stage(again, "vae_sweep")
     assert again.command(of_stage(again, "vae")[0]).load().optimizer.lr == 1e-3
+
+
+def test_with_prediction_the_rate_that_learns_nothing_does_not_win(ask):
+    asked = ask(only="baseline")
+    scores = [(20.0, 0.07), (19.0, 0.02), (10.0, 0.1)]
+    for task, (psnr, error) in zip(of_stage(asked, "vae_sweep"), scores, strict=True):
+        end(asked, task, psnr, prediction_mse=error)
+    (plain,) = {task.sweep for task in of_stage(asked, "vae")}
+    assert choose(plain, Journal(asked.folder)).rate == 1e-4
+    again = ask("stages.vae.sweep.prediction=true", only="baseline")
+    (sweep,) = {task.sweep for task in of_stage(again, "vae")}
+    choice = choose(sweep, Journal(asked.folder))
+    assert (choice.rate, choice.measure) == (1e-3, "mean_mse")
+    assert choice.scores == pytest.approx((0.04, 0.0163, 0.1), abs=1e-4)
+    assert of_stage(again, "vae")[0].address != of_stage(asked, "vae")[0].address
 
 
 def test_a_job_waits_for_the_sweep_and_takes_its_rate_when_it_begins(ask, tmp_path, monkeypatch):
