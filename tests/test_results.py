@@ -51,6 +51,5 @@ def test_a_page_is_made_from_the_committed_outcomes(
     assert f"{finished} of {planned} runs" in said and "left" not in said.partition("\n")[0]
     assert ("This study cannot tell" in page) == (study in ("latents", "scaling"))
     if finished != planned:
-        # The first one's last rows are optional, and the second has only the VAE's law.
-        assert study in ("real_video", "scaling_law")
+        assert study == "real_video"  # its last rows are optional; all others are stored whole
     assert changes("".join(row for row, name, _ in ROWS if name == study)) <= changes(page)

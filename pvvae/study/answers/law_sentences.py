@@ -105,17 +105,30 @@ def _forecast(law: LawAnalysis) -> list[str]:
     if not runs:
         return [f"{said} Commit it, then repeat the command with withheld=true.", *notes]
     result = fmean(run.chosen.values[LOSS] for run in runs)
-    error = forecast.loss.value / result - 1
+    error, trivial = forecast.loss.value / result - 1, _largest_loss(law)
     steps = sorted({int(run.chosen.arm[STEPS]) for run in runs})
     inside = "inside" if forecast.loss.low <= result <= forecast.loss.high else "outside"
     within = f", and the result is {inside} its interval" if forecast.loss.high < math.inf else ""
     return [
         f"{said} Result of {len(runs)} of {law.seeds} seeds: {digits(result)} at "
-        f"{listed([f'{one:,}' for one in steps])} steps. The forecast is {percent(abs(error))} too "
-        f"{'high' if error > 0 else 'low'}, which {'meets' if abs(error) <= AIM else 'misses'} "
-        f"the aim of {AIM:.0%}{within}.",
+        f"{listed([f'{one:,}' for one in steps])} steps. The forecast is {_off(error)}, "
+        f"which {'meets' if abs(error) <= AIM else 'misses'} the aim of {AIM:.0%}{within}. "
+        f"The trivial forecast, the largest fitted run's {digits(trivial)}, is "
+        f"{_off(trivial / result - 1)}.",
         *notes,
     ]
+
+
+def _largest_loss(law: LawAnalysis) -> float:
+    """The loss of the widest fitted network on the most videos, over its seeds."""
+    largest = max((run.size.parameters, run.videos) for run in law.runs)
+    return fmean(
+        run.chosen.values[LOSS] for run in law.runs if (run.size.parameters, run.videos) == largest
+    )
+
+
+def _off(error: float) -> str:
+    return f"{percent(abs(error))} too {'high' if error > 0 else 'low'}"
 
 
 def ranged(estimate: Estimate, form: Callable[[float], str]) -> str:

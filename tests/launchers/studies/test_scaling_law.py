@@ -173,6 +173,8 @@ def test_the_forecast_is_written_before_the_withheld_run_and_then_stays(shipped,
     law, words = analysed(study, missed)
     assert max(point.videos for point in law.fitted.points) == 275
     assert "too low, which misses the aim of 3%, and the result is outside its interval" in words
+    trivial = float(words.partition("the largest fitted run's ")[2].partition(",")[0])
+    assert trivial == pytest.approx(TRUTH.loss(*UNITS), rel=0.01)
 
     page = write_study_page(study, simulated(study, withheld=1.0), tmp_path).read_text()
     assert "meets the aim of 3%" in page and page.count("<svg") == 3 and "step 0" in page
