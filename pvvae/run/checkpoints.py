@@ -251,9 +251,11 @@ def _disk_trouble(partial: Path) -> Iterator[None]:
             removed |= partial in Path(error.filename or "").parents
         shutil.rmtree(partial, ignore_errors=True)
         # Making a folder that is removed meanwhile fails with "it exists", which is no refusal.
-        if not (removed and isinstance(error, FileExistsError)):
+        # An atomic write has already put that into a line of its own.
+        raced = removed and FileExistsError in (type(error), type(error.__context__))
+        if not raced:
             raise_if_unwritable(error, partial.parent)
-        if removed and not isinstance(error, ConfigError):
+        if raced or (removed and not isinstance(error, ConfigError)):
             raise ConfigError(
                 f"{partial.parent}: the disk is full; another process gave up, and nothing "
                 "already saved is lost. Free some space and give the same command again"

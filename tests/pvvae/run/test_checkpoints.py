@@ -13,6 +13,7 @@ import torch
 from safetensors.torch import save_file
 
 from pvvae.errors import ConfigError
+from pvvae.files import write_atomic
 from pvvae.run import checkpoints
 from tests.network_disk import hide
 from tests.processes import run_python
@@ -351,6 +352,20 @@ def test_without_minutes_none_is_ever_due() -> None:
     clock = checkpoints.CheckpointClock(None, clock=lambda: now[0])
     now[0] = 1e9
     assert not clock.due()
+
+
+def test_a_folder_removed_under_an_atomic_write_is_the_other_process_s_full_disk(tmp_path):
+    def write(folder):
+        def removed_meanwhile(_):
+            shutil.rmtree(folder)
+            raise FileExistsError(errno.EEXIST, "made up")
+
+        write_atomic(folder / "spikes.json", removed_meanwhile)
+
+    writer = checkpoints.Writer(tmp_path, keep_last=1)
+    writer.save(1, write=write, facts={})
+    with pytest.raises(ConfigError, match="the disk is full; another process gave up"):
+        writer.wait()
 
 
 def test_a_file_that_another_process_is_clearing_away_is_one_line(tmp_path):
