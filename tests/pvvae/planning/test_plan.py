@@ -232,7 +232,8 @@ def test_hours_follow_from_the_work_of_the_slowest_process_and_from_sending() ->
     assert not plan.overlap  # so gradients, as the new weights, are sent while nothing computes
     sending = (plan.sent.backward + plan.sent.after) / plan.machines.link
     computing = plan.step.slowest_process / (0.3 * 989.4e12)
-    seconds = max(computing, plan.step.kernel_floor, plan.step.launch_floor) + sending
+    updating = plan.updated / plan.machines.limits.bandwidth
+    seconds = max(computing, plan.step.kernel_floor, plan.step.launch_floor) + updating + sending
     assert plan.hours == pytest.approx(250_000 * seconds / 3600)
     assert plan.gpu_hours == pytest.approx(16 * plan.hours)
 
