@@ -26,7 +26,7 @@ unexport VIDEOS
 quickstart: export QUICKSTART_VIDEOS := $(value VIDEOS)
 quickstart: $(READY)
 ifeq ($(value VIDEOS),)
-	@$(BIN)/pvvae pipeline configs/lapped/quickstart/pipeline.yaml --with-parent
+	@$(BIN)/pvvae pipeline configs/lapped/quickstart/pipeline.yaml controls=true --with-parent
 else
 	@$(BIN)/pvvae pipeline configs/lapped/cpu/pipeline.yaml "videos=$$QUICKSTART_VIDEOS" --with-parent
 endif

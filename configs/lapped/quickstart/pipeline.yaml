@@ -10,7 +10,7 @@ commands:
   - pvvae train configs/lapped/quickstart/denoiser_latents.yaml
   - pvvae train configs/lapped/quickstart/denoiser.yaml
   - pvvae train configs/lapped/quickstart/generated.yaml
-  - pvvae train configs/lapped/quickstart/evaluate_reconstruction.yaml controls=true
+  - pvvae train configs/lapped/quickstart/evaluate_reconstruction.yaml
   - pvvae train configs/lapped/quickstart/evaluate_generation.yaml run=runs/lapped_quickstart/cnn/evaluate_generated samples=runs/lapped_quickstart/cnn/generated height=128 width=128
   - pvvae train configs/lapped/quickstart/vit_image_pretrain.yaml
   - pvvae train configs/lapped/quickstart/vit_predictive.yaml
@@ -18,6 +18,6 @@ commands:
   - pvvae train configs/lapped/quickstart/extract_latents.yaml run=runs/lapped_quickstart/vit/latents vae=runs/lapped_quickstart/vit/decoder_finetune
   - pvvae train configs/lapped/quickstart/latte.yaml run=runs/lapped_quickstart/vit/latte latents=runs/lapped_quickstart/vit/latents
   - pvvae train configs/lapped/quickstart/generate.yaml run=runs/lapped_quickstart/vit/samples latte=runs/lapped_quickstart/vit/latte vae=runs/lapped_quickstart/vit/decoder_finetune nearest=data/lapped_quickstart/train
-  - pvvae train configs/lapped/quickstart/evaluate_reconstruction.yaml run=runs/lapped_quickstart/vit/evaluate_reconstruction vae=runs/lapped_quickstart/vit/decoder_finetune predictor=runs/lapped_quickstart/vit/predictive controls=true
+  - pvvae train configs/lapped/quickstart/evaluate_reconstruction.yaml run=runs/lapped_quickstart/vit/evaluate_reconstruction vae=runs/lapped_quickstart/vit/decoder_finetune predictor=runs/lapped_quickstart/vit/predictive
   - pvvae train configs/lapped/quickstart/evaluate_generation.yaml run=runs/lapped_quickstart/vit/evaluate_generation samples=runs/lapped_quickstart/vit/samples
   - pvvae report runs/lapped_quickstart --out report/quickstart --overwrite   # configs/quickstart.yaml writes to the same folder
