@@ -31,4 +31,8 @@ def test_every_file_of_the_slow_tier_exists():
 
 
 def test_without_videos_the_bundled_ones_are_used(tmp_path):
-    assert quickstart(tmp_path)[1:] == ["configs/lapped/quickstart/pipeline.yaml", "--with-parent"]
+    assert quickstart(tmp_path)[1:] == [
+        "configs/lapped/quickstart/pipeline.yaml",
+        "controls=true",
+        "--with-parent",
+    ]
