@@ -10,13 +10,16 @@ import subprocess
 import sys
 import time
 from collections.abc import Mapping, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO
 
 from pvvae.launch import python_module
 from pvvae.run.process_lifetime import VARIABLE, hold_lifeline
+
+GRACE_SECONDS = 2.0
+"""How long the other processes get to end after one has failed."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -36,7 +39,9 @@ class Group:
         return self.nodes * self.processes
 
     def run(self, module: str, words: Sequence[str], *, log: Path) -> int:
-        """Run all to their end, or until one fails; the first status that is not 0, or 0.
+        """Run all to their end, or until one fails; the status of that one, or 0.
+
+        A signal takes precedence, since the peers of a killed process fail with status 1.
 
         Raises:
             KeyboardInterrupt: if the holder of the environment's lifeline has ended them.
@@ -82,14 +87,25 @@ def _run_node(
             stack.enter_context(process)
             stack.callback(process.kill)
             started.append(process)
-        while True:
-            statuses = [process.poll() for process in started]
-            if any(statuses) or None not in statuses:
-                break
-            time.sleep(0.1)
+        statuses = _wait(started)
         if not Path(environment[VARIABLE]).exists():
             raise KeyboardInterrupt
-    return next(filter(None, statuses), 0)
+    return min(filter(None, statuses), default=0)
+
+
+def _wait(processes: Sequence[subprocess.Popen[bytes]]) -> list[int | None]:
+    """The statuses after all have ended or one has failed; None for one that still runs."""
+    while True:
+        statuses = [process.poll() for process in processes]
+        if any(statuses) or None not in statuses:
+            break
+        time.sleep(0.1)
+    # A killed process closes its sockets before it has a status, so its peers may end first.
+    deadline = time.monotonic() + GRACE_SECONDS
+    for process in processes:
+        with suppress(subprocess.TimeoutExpired):
+            process.wait(max(deadline - time.monotonic(), 0))
+    return [process.poll() for process in processes]
 
 
 if __name__ == "__main__":
