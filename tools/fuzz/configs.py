@@ -18,7 +18,6 @@ NAME = "me.yaml"
 BOMB = "a: &a [x,x,x,x,x,x,x,x,x]\n" + "".join(
     f"{name}: &{name} [{','.join([f'*{before}'] * 9)}]\n"
     for before, name in zip("abcdefghi", "bcdefghij", strict=True)
-    for o, n in zip("abcdefghi", "bcdefghij", strict=True)
 )
 """A few hundred bytes that stand for some 10^9 values."""
 HANDMADE = (
