@@ -178,6 +178,7 @@ def stage_cost(
     earlier: Mapping[Path, Any],
     *,
     timed: bool = True,
+    with_memory: bool = True,
     is_known: bool = True,
 ) -> Cost:
     """The cost of a stage; an empty one where ``pvvae plan`` has no model of it.
@@ -188,6 +189,7 @@ def stage_cost(
         machines: that run it.
         earlier: what is known of the folders that earlier commands make.
         timed: whether it runs on GPUs; on CPUs only measured steps give hours.
+        with_memory: as in ``training_cost``.
         is_known: as in ``measured_step``.
 
     Raises:
@@ -208,6 +210,7 @@ def stage_cost(
             machines,
             freeze_encoder=isinstance(config, decoder_finetune.Config),
             timed=timed,
+            with_memory=with_memory,
             measured=measured,
             encoder=clip_encoder(config, path, earlier),
             grid=grid,

@@ -46,7 +46,9 @@ def cluster_estimate(asked: StudyRequest) -> str:
             nodes, gpus = resources.fewest_nodes(own), resources.processes_per_node(own)
             machines = Machines(nodes=nodes, gpus=gpus, device=device, fraction=FRACTION)
             if (key := _step_of(config)) not in costs:
-                cost = stage_cost(config, task.folder, machines, configs, is_known=bool(named))
+                cost = stage_cost(
+                    config, task.folder, machines, configs, with_memory=False, is_known=bool(named)
+                )
                 costs[key] = (
                     (cost.hours or 0.0) * machines.processes / config.steps,
                     cost.is_measured,

@@ -27,7 +27,8 @@ WEIGHT_AT = {aten.convolution: 1, aten.convolution_backward: 2}
 class KnownShapes(LiveStorages):  # type: ignore[no-untyped-call]
     """While active, counts FLOPs and storages of what is computed on the meta device.
 
-    An operator that returns new tensors is computed once for each signature.
+    An operator that returns new tensors, or fills one that it is given, is computed once for each
+    signature.
     """
 
     _inferred: ClassVar[dict[Any, tuple[Any, Operator]]] = {}
@@ -46,10 +47,15 @@ class KnownShapes(LiveStorages):  # type: ignore[no-untyped-call]
         if traits.composite:
             with self:
                 return func.decompose(*args, **kwargs)
-        signature = _signature(func, args, kwargs) if traits.makes_new else None
+        filled = None
+        if traits.fills is not None:
+            place, name = traits.fills
+            filled = args[place] if place < len(args) else kwargs[name]
+        repeats = traits.makes_new or filled is not None
+        signature = _signature(func, args, kwargs) if repeats else None
         if signature in self._inferred:
             description, work = self._inferred[signature]
-            out = _made(description)
+            out = _made(description) if filled is None else filled
         else:
             out = func(*args, **kwargs)
             if not traits.is_kernel:
@@ -57,7 +63,8 @@ class KnownShapes(LiveStorages):  # type: ignore[no-untyped-call]
             work = _work(traits.flops(*args, **kwargs, out_val=out), (args, kwargs, out))
             if func._overloadpacket in WEIGHT_AT:
                 work = work._replace(channels=min(args[WEIGHT_AT[func._overloadpacket]].shape[:2]))
-            if signature is not None:
+            # An operator may resize what it fills, and must then run every time.
+            if signature is not None and signature == _signature(func, args, kwargs):
                 self._inferred[signature] = _described(out), work
         if work.moved:
             self.operators[work] += 1
@@ -94,6 +101,8 @@ class _Traits(NamedTuple):
     """Made of others, which count in its place."""
     makes_new: bool
     """It takes tensors, changes none of them and returns no view of one."""
+    fills: tuple[int, str] | None
+    """Position and name of the one tensor whose values it overwrites, and which it returns."""
     is_kernel: bool
     """It is no view, and does more than allocate."""
     flops: Callable[..., int]
@@ -107,9 +116,15 @@ def _traits(func: Any) -> _Traits:
     made_of_others = func.has_kernel_for_dispatch_key(DispatchKey.CompositeImplicitAutograd)
     # Some have both, such as SiLU's backward pass, which is one kernel and would count as six.
     has_kernel = func.has_kernel_for_dispatch_key(DispatchKey.CPU)
+    written = [(i, one) for i, one in enumerate(arguments) if one.is_write]
+    fills = None
+    if len(written) == len(returns) == 1 and torch.Tag.inplace_view not in func.tags:
+        place, argument = written[0]
+        fills = (place, argument.name) if returns[0].is_write else None
     return _Traits(
         composite=made_of_others and not has_kernel and packet not in flop_registry,
         makes_new=takes_tensors and all(one.alias_info is None for one in (*arguments, *returns)),
+        fills=fills,
         is_kernel=not (func.is_view or "empty" in str(packet) or packet is aten._unsafe_view),
         flops=_convolution_backward
         if packet is aten.convolution_backward

@@ -67,3 +67,15 @@ def test_views_are_no_kernels_and_an_expanded_tensor_is_read_once() -> None:
         with KnownShapes() as known:
             (x.T.T + row.expand(4, 8)).view(-1)
         assert known.operators == {Operator(0, 4 * (32 + 8 + 32), is_half=False): 1}
+
+
+def test_an_operator_that_fills_a_tensor_returns_it_and_counts_every_time():
+    for _ in range(2):  # inferred, then known
+        x, out = torch.empty(2, 7, device="meta"), torch.empty(2, 7, device="meta")
+        empty = torch.empty(0, device="meta")
+        with KnownShapes([x, out]) as known:
+            assert x.mul_(2) is x and torch.neg(x, out=out) is out
+            assert known.operators == {Operator(0, 4 * 14 * n, is_half=False): 1 for n in (2, 3)}
+            assert known.peak == 0
+            assert torch.neg(x, out=empty).shape == (2, 7)
+            assert x.t_().shape == (7, 2)
