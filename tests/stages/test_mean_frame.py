@@ -5,9 +5,11 @@ import pytest
 from stages import evaluate_reconstruction as stage
 
 
-def test_the_mean_frame_is_taken_from_a_sample_of_a_large_training_set(shards, monkeypatch):
+def test_the_mean_frame_is_taken_from_a_sample_of_a_large_training_set(
+    shards, tmp_path, monkeypatch
+):
     folders = {"clips": str(shards / "held_out"), "train": str(shards / "train")}
-    config = stage.Config(run="unused", vae="box:pca", height=32, width=32, num=2, **folders)
+    config = stage.Config(run=str(tmp_path), vae="box:pca", height=32, width=32, num=2, **folders)
     clips = config.draw(config.clips, frames=config.frames)
     whole = stage._mean_frame_psnr(clips, config)
     counts, read_all = [], stage.read_all
