@@ -39,7 +39,7 @@ def test_a_page_is_made_from_the_committed_outcomes(
 ) -> None:
     monkeypatch.chdir(ROOT)
     ((study, variables),) = {row[1:] for row in ROWS if folder_of(row[1]) == folder_of(folder.name)}
-    for stored in (folder / "outcomes", *folder.glob("forecast-*.json")):
+    for stored in (folder / "outcomes", *folder.glob("*.json")):
         (tmp_path / stored.name).symlink_to(stored)
     file = f"configs/studies/{study}.yaml"
     assert cli.main(["study", file, *variables.split(), f"folder={tmp_path}", "--report"]) == 0
@@ -49,7 +49,7 @@ def test_a_page_is_made_from_the_committed_outcomes(
     assert int(finished) == len(outcomes)
     said = capsys.readouterr().out
     assert f"{finished} of {planned} runs" in said and "left" not in said.partition("\n")[0]
-    assert ("This study cannot tell" in page) == (study in ("latents", "scaling"))
-    if finished != planned:
-        assert study == "real_video"  # its last rows are optional; all others are stored whole
+    assert ("This study cannot tell" in page) == (study in ("latents", "scaling", "backbones"))
+    if finished != planned and study != "real_video":  # whose last rows are optional
+        assert f"{finished} of {planned} cells" in "".join(r[0] for r in ROWS if r[1] == study)
     assert changes("".join(row for row, name, _ in ROWS if name == study)) <= changes(page)
