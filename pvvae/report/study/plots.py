@@ -174,7 +174,7 @@ def curve_plots(analysis: Analysis) -> list[Plot]:
         for cost in ("flops", time_of_curves(analysis.cells, measure)):
             by_cost = curves_of(analysis.cells, measure, cost, by="")
             if by_cost.keys() >= by_steps.keys():
-                plots.append(_curves(analysis, measure, cost, by_cost))
+                plots.append(_curves(analysis, measure, cost, _from_step_zero(by_cost, by_steps)))
     return plots
 
 
@@ -188,6 +188,17 @@ def _over_steps(cells: Sequence[Condition], measure: Measure) -> Curves:
         }
         for cell in cells
         if any(outcome.curves.get(measure.name) for outcome in cell.sound)
+    }
+
+
+def _from_step_zero(by_cost: Curves, by_steps: Curves) -> Curves:
+    """Add the score at step 0, which comparisons on a logarithmic scale of cost leave out."""
+    return {
+        arm: {
+            seed: [*(point for point in by_steps[arm].get(seed, ()) if point[0] == 0), *curve]
+            for seed, curve in by_cost[arm].items()
+        }
+        for arm in by_steps
     }
 
 

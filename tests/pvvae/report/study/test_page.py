@@ -9,7 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from pvvae.report.study import plots
 from pvvae.report.study.page import write_study_page
+from pvvae.report.svg import svg_of
 from pvvae.study.answers.analysis import analyse
 from pvvae.study.outcomes import Outcome
 from pvvae.study.spec.entries import Answer, MeasureEntry
@@ -186,6 +188,23 @@ def test_plots_stand_alone_as_files(scaling: Path) -> None:
     svg = (scaling / "plots/scaling-law.svg").read_text()
     assert svg.startswith("<svg xmlns=")
     assert "var(--" not in svg
+
+
+def test_curves_start_at_step_zero_over_every_cost(tmp_path, monkeypatch):
+    drawn = {}
+
+    def record(figure, name):
+        drawn[name] = [tuple(line.get_xydata()[0]) for line in figure.axes[0].lines]
+        return svg_of(figure, name)
+
+    monkeypatch.setattr(plots, "svg_of", record)
+    found = [
+        replace(o, curves={"gfvd": ((0.0, 900.0 + o.seed), *o.curves["gfvd"])})
+        for o in timed_curves("8 x NVIDIA H800")
+    ]
+    write_study_page(STUDIES["curves"][0], found, tmp_path)
+    for over in ("steps", "flops", "GPU-hours"):
+        assert sorted(drawn[f"curves-gfvd-{over}"]) == sorted((0, 900 + o.seed) for o in found)
 
 
 def test_curves_are_drawn_over_gpu_hours_where_these_are_known(tmp_path: Path) -> None:
