@@ -19,7 +19,7 @@ from pvvae.launch import python_module
 from pvvae.run.process_lifetime import VARIABLE, hold_lifeline
 
 GRACE_SECONDS = 2.0
-"""How long the other processes get to end after one has failed."""
+"""How long the other processes get to end after one has failed. Ours: an exit takes far less."""
 
 
 @dataclass(frozen=True, kw_only=True)
