@@ -3,7 +3,7 @@
 import argparse
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TextIO
 
 from arch.ranges import Count, Seed
 from launchers.arguments import GOES_ON, add_command, add_overrides, number
@@ -110,15 +110,17 @@ def _study(arguments: argparse.Namespace) -> int:
     arguments.folder = out = arguments.out or asked.folder
     if arguments.out is not None:
         arguments.then = ()
+    warnings: list[str] = []
     if not arguments.report:
         flaw = asked.study.inconclusive.strip()
         flaws = [f"this study cannot tell: {flaw}"] if flaw else []
         if asked.problems and not arguments.dry_run:
             raise ConfigError("; ".join(asked.problems))
         about_data = (*asked.problems, *asked.notes)
-        for line in (*flaws, *about_data, *_shortcomings(asked, pilot=arguments.pilot)):
+        warnings = [*flaws, *about_data, *_shortcomings(asked, pilot=arguments.pilot)]
+        if arguments.slurm or not arguments.dry_run:
             # With --slurm, the output may be a script.
-            print(f"warning: {line}", file=sys.stderr if arguments.slurm else sys.stdout)
+            _warn(warnings, sys.stderr if arguments.slurm else sys.stdout)
         if asked.study.variables and not arguments.dry_run:
             from launchers.studies.variables import reopen_preparations
 
@@ -134,6 +136,7 @@ def _study(arguments: argparse.Namespace) -> int:
         print("\n".join(plan_lines(asked, commands=arguments.dry_run)), flush=True)
     if arguments.dry_run:
         _say_cluster_estimate(asked)
+        _warn(warnings, sys.stdout)  # last, since the plan may have hundreds of lines
         again = asked.again.replace("{", "{{").replace("}", "}}")  # it is used as a template
         arguments.made, arguments.then = "nothing was run", (again,)
         return 0
@@ -152,6 +155,11 @@ def _study(arguments: argparse.Namespace) -> int:
     fresh = _fresh(asked, arguments)
     asked.keep_counts()
     return _run(fresh, asked, arguments)
+
+
+def _warn(lines: list[str], file: TextIO) -> None:
+    for line in lines:
+        print(f"warning: {line}", file=file)
 
 
 def _say_cluster_estimate(asked: "StudyRequest") -> None:

@@ -43,6 +43,13 @@ def test_pilots_and_begun_studies_get_a_warning_and_single_seeds_of_many_none(st
     assert study("seeds=[0]", "--dry-run") == (0, said)
 
 
+def test_a_dry_run_warns_after_its_commands(plain, path, capsys):
+    path.write_text(yaml.safe_dump(plain, sort_keys=False))
+    assert cli.main(["study", str(path), "seeds=[0]", "--dry-run", "--pilot"]) == 0
+    before, _, after = capsys.readouterr().out.partition("warning: ")
+    assert "pvvae train" in before and after and "pvvae train" not in after
+
+
 def test_a_law_needs_five_sizes_of_a_loss(study, plain):
     as_law(plain, 4)
     assert "needs 5 sizes, and curve 'all' has 4; add 1 more, or run" in study("--dry-run")[1]
