@@ -109,7 +109,7 @@ def job_costs(pipeline: Pipeline, place: Place) -> list[JobCost]:
         for found in filter(None, (job.preparation for job in jobs)):
             earlier[found.out.absolute() / "train"] = found.clips
         try:
-            jobs.append(_stage_job(command, place, earlier))
+            jobs.append(stage_job(command, place, earlier))
         except ConfigError as error:
             name = str(command.config)
             with suppress(ConfigError):
@@ -132,7 +132,12 @@ def _command_job(command: ConsoleCommand, place: Place) -> JobCost:
     return JobCost(name=f"{name} {found.out}", preparation=found, done=found.done, cost=cost)
 
 
-def _stage_job(command: StageCommand, place: Place, earlier: Mapping[Path, Any]) -> JobCost:
+def stage_job(command: StageCommand, place: Place, earlier: Mapping[Path, Any]) -> JobCost:
+    """The job of one stage; ``earlier`` is as in ``stage_cost``.
+
+    Raises:
+        ConfigError: if its config cannot be loaded.
+    """
     config = command.load()
     plain = program.resolved(config)
     if is_done(Path(config.run), plain):

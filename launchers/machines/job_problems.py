@@ -62,7 +62,7 @@ def problems_of(
         *_weights(left, fetch=fetch),
         *_text_encoders(left, fetch=fetch),
         *_disk(left),
-        *(problem for job in left for problem in _memory(job, place)),
+        *(problem for job in left for problem in memory_problems(job, place)),
     ]
     if place.device is None and pipeline.gpu in DEVICES and any(job.config for job in left):
         lacking = "this size is made for GPUs, and there is none here; size=tiny suits CPUs"
@@ -215,7 +215,8 @@ def _written(job: JobCost) -> int:
     return job.cost.disk or 0
 
 
-def _memory(job: JobCost, place: Place) -> Iterator[Problem]:
+def memory_problems(job: JobCost, place: Place) -> Iterator[Problem]:
+    """Where a job needs more memory than its GPUs or this machine have."""
     needed, device = job.cost.memory, place.device
     if needed is None:
         return

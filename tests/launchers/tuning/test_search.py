@@ -5,6 +5,7 @@ import pytest
 import torch
 
 from launchers import cli
+from launchers.machines import job_problems
 from launchers.tuning import search as searching
 from launchers.tuning import trials
 from launchers.tuning.group import Group
@@ -89,6 +90,20 @@ def test_the_command_writes_a_config_of_the_winners_whose_plan_has_their_time(sc
     assert planned_step(program.load(Path("mine.yaml"), [*words, "data.slots=4"])[1]) is None
     assert cli.main(["plan", "mine.yaml", "--measure", "--out", "mine.yaml"]) == 2
     assert "would be lost" in capsys.readouterr().err
+
+
+def test_without_a_gpu_it_says_so_and_tries_nothing_that_cannot_fit(scripted, monkeypatch, capsys):
+    taken = scripted(without_recomputing_is_fastest)
+    words = ["plan", str(CONFIG), *SMALL, "run=runs/a", "--measure"]
+    with monkeypatch.context() as full:
+        full.setattr(job_problems, "available", lambda: 2**10)
+        full.setattr(job_problems, "_free_swap", lambda: 0)
+        assert cli.main(words) == 2
+    (line,) = capsys.readouterr().err.splitlines()
+    assert "no GPU here, and on CPUs it needs" in line and "on a GPU node" in line
+    assert not taken and not Path("runs").exists()
+    assert cli.main(words) == 0
+    assert taken and capsys.readouterr().err.startswith("pvvae: no GPU here, so CPUs are timed")
 
 
 def test_a_plan_takes_the_gpus_and_the_time_of_the_last_measurement(scripted, monkeypatch, capsys):
