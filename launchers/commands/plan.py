@@ -2,6 +2,7 @@
 
 import argparse
 import re
+import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -13,6 +14,7 @@ from pvvae.planning import FRACTION
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
+    from launchers.machines.command import StageCommand
     from pvvae.planning.plan import Machines
 
 ENCODED = """
@@ -22,6 +24,7 @@ ENCODED = """
 UNKNOWN = """
   Latents   Encoded on the way by a VAE that is not there yet: its work and memory do not count."""
 """What it rests on where neither a run nor a config says what that VAE is."""
+ON_GPUS = "run this on a GPU node, or submit launchers/slurm.sbatch CONFIG --measure"
 FABRIC = "8x400G"
 """What a node of eight H100s has, as NVIDIA sells them."""
 INDENT = 12
@@ -117,17 +120,23 @@ def add(commands: "Commands") -> None:
 def _measure(arguments: argparse.Namespace, config: object) -> int:
     import json
 
+    import torch
+
     from launchers.machines.command import StageCommand
     from launchers.tuning.group import Group
     from launchers.tuning.overrides_file import measure_into_file
-    from pvvae.config import encode
+    from pvvae.config import encode, read_overrides
+    from pvvae.planning.synthetic_data import Training
 
     if (arguments.nodes or 1) > 1 or arguments.device or arguments.fraction:
         raise ConfigError(
             "--measure: times this machine, so it takes no --nodes, --device or --fraction; for "
             "several nodes: sbatch --nodes=N launchers/slurm.sbatch CONFIG --measure"
         )
-    command = StageCommand(config=arguments.config, processes=arguments.gpus)
+    sets = read_overrides(arguments.overrides)
+    command = StageCommand(config=arguments.config, sets=sets, processes=arguments.gpus)
+    if isinstance(config, Training) and not torch.cuda.is_available():
+        _check_on_cpus(command)
     found, arguments.out = measure_into_file(
         arguments.config,
         arguments.overrides,
@@ -140,6 +149,24 @@ def _measure(arguments: argparse.Namespace, config: object) -> int:
         print(json.dumps(encode(found), indent=1))
     arguments.made, arguments.then = "{out}", ("pvvae plan {out}", "pvvae train {out}")
     return 0
+
+
+def _check_on_cpus(command: "StageCommand") -> None:
+    """Say that CPUs are timed, as on a login node by mistake, and refuse what cannot fit.
+
+    A GPU that runs out of memory raises an error. Here the kernel would kill the trial after
+    minutes of work, or another user's process.
+    """
+    from launchers.machines.job_costs import Place, stage_job
+    from launchers.machines.job_problems import memory_problems
+
+    place = Place(device=None)
+    job = stage_job(command, place, {})
+    for problem in memory_problems(job, place):
+        if problem.is_certain:
+            need = problem.text.removeprefix(f"{job.name}: ").partition(";")[0]
+            raise ConfigError(f"--measure: no GPU here, and on CPUs it {need}; {ON_GPUS}")
+    print(f"pvvae: no GPU here, so CPUs are timed; for GPUs, {ON_GPUS}", file=sys.stderr)
 
 
 def _plan(arguments: argparse.Namespace) -> int:

@@ -1,16 +1,11 @@
 """``pvvae plan --measure``: a table of trials, and a config with the winners."""
 
 import os
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-import torch
 import yaml
 
-from launchers.machines.command import StageCommand
-from launchers.machines.job_costs import Place, stage_job
-from launchers.machines.job_problems import memory_problems
 from launchers.tuning.group import Group
 from launchers.tuning.search import MINUTES, measure, table
 from pvvae import config as codec
@@ -21,7 +16,6 @@ from pvvae.planning.synthetic_data import Training
 from stages import program
 
 HEAD = "# The fastest options"
-ON_GPUS = "run this on a GPU node, or submit launchers/slurm.sbatch CONFIG --measure"
 
 
 def measure_into_file(
@@ -44,8 +38,7 @@ def measure_into_file(
         quiet: whether to leave the table out.
 
     Raises:
-        ConfigError: if the stage trains nothing, takes no steps or does not fit a machine
-            without GPUs, or ``out`` is another file.
+        ConfigError: if the stage trains nothing or takes no steps, or ``out`` is another file.
     """
     config, sets = program.load(path, overrides)[1], codec.read_overrides(overrides)
     if not isinstance(config, Training):
@@ -53,8 +46,6 @@ def measure_into_file(
     out = out or Path(f"{Path(config.run)}.tuned.yaml")
     if out.resolve() == path.resolve() or out.is_dir() or not _is_ours(out):
         raise ConfigError(f"--out: {out} is there already, and would be lost; name another file")
-    if not group.srun and not torch.cuda.is_available():
-        _check_on_cpus(StageCommand(config=path, sets=sets, processes=group.processes))
     try:
         out.parent.mkdir(parents=True, exist_ok=True)
         if not os.access(out.parent, os.W_OK):
@@ -70,21 +61,6 @@ def measure_into_file(
     if not quiet:
         print(f"{table(found)}\nWrote {out}", flush=True)
     return found, out
-
-
-def _check_on_cpus(command: StageCommand) -> None:
-    """Say that CPUs are timed, as on a login node by mistake, and refuse what cannot fit.
-
-    A GPU that runs out of memory raises an error. Here the kernel would kill the trial, after
-    minutes of work, or another user's process.
-    """
-    place = Place(device=None)
-    job = stage_job(command, place, {})
-    for problem in memory_problems(job, place):
-        if problem.is_certain:
-            need = problem.text.removeprefix(f"{job.name}: ").partition(";")[0]
-            raise ConfigError(f"--measure: no GPU here, and on CPUs it {need}; {ON_GPUS}")
-    print(f"pvvae: no GPU here, so CPUs are timed; for GPUs, {ON_GPUS}", file=sys.stderr)
 
 
 def _is_ours(path: Path) -> bool:
