@@ -13,7 +13,7 @@ BIN := .venv/bin
 READY := .venv/.ready
 WORKERS ?= 2
 
-.PHONY: demo quickstart test test-slow test-all matrix matrix-core remote slurm slurm-core browser
+.PHONY: demo quickstart test test-slow test-all matrix matrix-core remote slurm slurm-core browser browser-core
 .PHONY: fake-gpu fake-gpu-setup fake-gpu-compiled fake-gpu-kernels
 .PHONY: soak fuzz check docs format setup clean
 .DELETE_ON_ERROR:
@@ -51,7 +51,7 @@ matrix: $(READY)
 # the search for options, a joint law, and a study with a planted effect.
 matrix-core: $(READY)
 	@OMP_NUM_THREADS=1 $(BIN)/pytest -m matrix -n $(WORKERS) --dist loadfile --timeout 1500 \
-		tests/stages/test_curves.py tests/stages/test_distillation.py tests/stages/test_lapped_recipe.py \
+		tests/stages/test_curves.py tests/stages/test_lapped_recipe.py::test_a_short_quickstart_learns_on_held_out_real_video \
 		tests/stages/test_paper.py tests/stages/test_resume.py tests/pvvae/engine/test_engine.py tests/test_packages.py \
 		tests/stages/test_shipped_training.py tests/stages/test_rollback.py \
 		tests/stages/test_elastic.py::test_two_processes_finish_what_one_began_also_with_offloading_or_recomputation \
@@ -99,10 +99,12 @@ fake-gpu-setup: $(READY)
 	@bash tests/fake_gpu/install.sh
 
 # Installs Playwright and, as root, Chromium if they are missing. Training needs neither.
-browser: $(READY)
+# CI leaves out the pages of the lab's analyses.
+browser-core: PAGES := -k 'not page_of_an_analysis'
+browser browser-core: $(READY)
 	@command -v chromium google-chrome >/dev/null || apt-get install -y -qq chromium >/dev/null
 	@$(BIN)/python -c "import playwright" 2>/dev/null || $(BIN)/pip install -q playwright==1.66.1
-	@$(BIN)/pytest -m browser tests/pvvae/report/test_in_browser.py
+	@$(BIN)/pytest -m browser $(PAGES) tests/pvvae/report/test_in_browser.py
 
 # Kills a run fifty times. It takes long, and continues where it was stopped.
 soak: $(READY)
