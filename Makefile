@@ -90,10 +90,10 @@ fake-gpu: fake-gpu-setup
 
 fake-gpu-compiled:
 	@$(ON_FAKE_GPU) flash4 tests/fake_gpu/check_compiled.py
+	@$(ON_FAKE_GPU) flash2 tests/fake_gpu/check_attention.py tests/fake_gpu/check_compiled.py
 
 fake-gpu-kernels:
 	@$(ON_FAKE_GPU) flash4 tests/fake_gpu/check_networks.py tests/fake_gpu/check_traffic.py tests/fake_gpu/check_attention.py
-	@$(ON_FAKE_GPU) flash2 tests/fake_gpu/check_attention.py tests/fake_gpu/check_compiled.py
 
 fake-gpu-setup: $(READY)
 	@bash tests/fake_gpu/install.sh
