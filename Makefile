@@ -100,8 +100,10 @@ fake-gpu-setup: $(READY)
 
 # Installs Playwright and, as root, Chromium if they are missing. Training needs neither.
 # CI leaves out the pages of the lab's analyses.
-browser-core: PAGES := -k 'not page_of_an_analysis'
-browser browser-core: $(READY)
+browser-core:
+	@$(MAKE) --no-print-directory browser PAGES="-k 'not page_of_an_analysis'"
+
+browser: $(READY)
 	@command -v chromium google-chrome >/dev/null || apt-get install -y -qq chromium >/dev/null
 	@$(BIN)/python -c "import playwright" 2>/dev/null || $(BIN)/pip install -q playwright==1.66.1
 	@$(BIN)/pytest -m browser $(PAGES) tests/pvvae/report/test_in_browser.py
