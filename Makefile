@@ -98,11 +98,11 @@ fake-gpu-kernels:
 fake-gpu-setup: $(READY)
 	@bash tests/fake_gpu/install.sh
 
-# Installs Playwright and, as root, Chromium if they are missing. Training needs neither.
 # CI leaves out the pages of the lab's analyses.
 browser-core:
 	@$(MAKE) --no-print-directory browser PAGES="-k 'not page_of_an_analysis'"
 
+# Installs Playwright and, as root, Chromium if they are missing. Training needs neither.
 browser: $(READY)
 	@command -v chromium google-chrome >/dev/null || apt-get install -y -qq chromium >/dev/null
 	@$(BIN)/python -c "import playwright" 2>/dev/null || $(BIN)/pip install -q playwright==1.66.1
