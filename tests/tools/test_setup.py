@@ -45,6 +45,11 @@ def test_deepspeed_is_built_where_a_gpu_is_and_no_cuda_compiler(tmp_path: Path) 
     assert built.startswith(".venv/bin/uv DS=cpu ")
 
 
+def test_copies_of_weights_are_only_installed_with_their_hashes(tmp_path: Path) -> None:
+    (installed,) = [line for line in set_up(tmp_path)[2] if "requirements-weights.lock" in line]
+    assert "--require-hashes" in installed.split()
+
+
 def test_the_backend_of_a_notebook_is_not_asked_of_an_environment_without_it(
     tmp_path: Path,
 ) -> None:

@@ -75,7 +75,7 @@ MUSIC_VIDEO = SampleVideo(
 
 
 def sample_videos(*, music_video: bool = False) -> list[SampleVideo]:
-    """The videos whose licence is known, and on request the one whose licence is not."""
+    """The videos that the set-up installs; ``music_video`` needs a package that it does not."""
     return [BIKES, BUNNY, CARPHONE, CITY, *([MUSIC_VIDEO] if music_video else [])]
 
 
@@ -98,6 +98,7 @@ def pack_sample_videos(
         shards: fewest tars in train and in held_out, and the most processes that can share them.
         together: all in ``out``, none held out: to evaluate what was trained on something else.
         music_video: add a commercial music video: ten times the clips, at 90 rows, for private use.
+            Its package must be installed by hand.
 
     Raises:
         ConfigError: if a package is missing; the message is the pip command.
