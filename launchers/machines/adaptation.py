@@ -1,13 +1,13 @@
 """A pipeline's commands, changed by the variables and keys on its command line."""
 
-import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from launchers.machines.command import Command, ConsoleCommand, StageCommand, read_command
-from launchers.recipe import Recipe, Stage, apply_recipe, is_variable, recipe_name, with_keys
+from launchers.recipe import Recipe, Stage, apply_recipe, recipe_name, with_keys
 from launchers.recipe.keys import dotted
+from launchers.recipe.request import RecipeRequest
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 
@@ -46,14 +46,8 @@ def adapt(commands: Sequence[Command], words: Sequence[str], *, folder: Path) ->
     Raises:
         ConfigError: for a wrong variable, key or value.
     """
-    # A variable's value is text as typed, not YAML: a folder may be called "2024" or "a: b".
-    pairs = [word.partition("=") for word in words]
-    variables = {
-        name: os.path.expanduser(value)
-        for name, equals, value in pairs
-        if equals and (is_variable(name) or name == FOLDER)
-    }
-    keys = codec.read_overrides(["".join(pair) for pair in pairs if pair[0] not in variables])
+    request = RecipeRequest.read(words, also=[FOLDER])
+    variables, keys = request.variables, request.keys
     chosen = {name: value for name, value in variables.items() if name != FOLDER}
     stages, target = _stages(commands), folder
     if chosen:

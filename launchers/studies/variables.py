@@ -10,6 +10,7 @@ from typing import Any
 from launchers.machines.shipped_configs import config_named
 from launchers.recipe import Recipe, Stage, apply_recipe, is_variable
 from launchers.recipe.keys import keys_for
+from launchers.recipe.request import RecipeRequest
 from launchers.recipe.resolutions import buckets
 from launchers.recipe.sizes import size_label
 from launchers.studies.cell_sets import is_relative
@@ -17,7 +18,6 @@ from launchers.studies.subsets import without_empty_subsets
 from launchers.studies.words import is_own
 from pvvae import config as codec
 from pvvae.addresses import is_remote
-from pvvae.config.overrides import read_overrides
 from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError, quoted
 from pvvae.study.outcomes import MARK, Arm
@@ -56,14 +56,8 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
     declared = codec.read_yaml(path).get("variables") or ()
     own = [word for word in words if is_own(word) and word.partition("=")[0] not in declared]
     study = read_study(path, own, adapted=len(own) < len(words))
-    typed: dict[str, str] = {}
-    keys: dict[str, Any] = {}
-    for word in (word for word in words if word not in own):
-        name, _, value = word.partition("=")
-        if is_variable(name):
-            typed[name] = value
-        else:
-            keys |= read_overrides([word])
+    request = RecipeRequest.read([word for word in words if word not in own])
+    typed, keys = request.variables, request.keys
     chosen = {name: str(value) for name, value in study.variables.items() if is_variable(name)}
     slots = {
         name: keys.pop(name, value) for name, value in study.variables.items() if name not in chosen
