@@ -160,12 +160,8 @@ def _submit(arguments: argparse.Namespace) -> int:
     if not arguments.dry_run and not pipeline.problems:
         need_sbatch()
     slurm.check(pipeline)
-    costs = list(enumerate(_begin(arguments, pipeline)))
-    jobs = slurm.plan(
-        pipeline,
-        hours={k: job.cost.hours for k, job in costs if job.gpus and job.cost.hours is not None},
-        preparations={k: job.preparation for k, job in costs if job.preparation is not None},
-    )
+    hours = {one.job.name: one.cost.hours for one in _begin(arguments, pipeline) if one.gpus}
+    jobs = slurm.plan(pipeline, hours=hours)
     if arguments.dry_run:
         print("\n".join(slurm.script(jobs, pipeline)))
         arguments.made = ""  # a script, and nothing else

@@ -157,12 +157,13 @@ def _check_on_cpus(command: "StageCommand") -> None:
     A GPU that runs out of memory raises an error. Here the kernel would kill the trial after
     minutes of work, or another user's process.
     """
-    from launchers.machines.job_costs import Place, stage_job
+    from launchers.machines.job_costs import Place, job_cost
+    from launchers.machines.job_graph import stage_job
     from launchers.machines.job_problems import memory_problems
 
     place = Place(device=None)
-    job = stage_job(command, place, {})
-    for problem in memory_problems(job, place):
+    job = stage_job(command)
+    for problem in memory_problems(job_cost(job, place, {}), place):
         if problem.is_certain:
             need = problem.text.removeprefix(f"{job.name}: ").partition(";")[0]
             raise ConfigError(f"--measure: no GPU here, and on CPUs it {need}; {ON_GPUS}")

@@ -165,9 +165,12 @@ def _warn(lines: list[str], file: TextIO) -> None:
 def _say_cluster_estimate(asked: "StudyRequest") -> None:
     """Print jobs and GPU-hours as a shell comment, if the study asks Slurm for GPUs."""
     if any(key.startswith(("gpus", "gres")) for key in asked.study.slurm):
-        from launchers.studies.gpu_hours import cluster_estimate
+        from launchers.machines.job_costs import job_costs, place_of
+        from launchers.machines.job_table import cluster_estimate
+        from launchers.studies.jobs import StudyGraph
 
-        print(f"# {cluster_estimate(asked)}")
+        place = place_of(graph := StudyGraph.of(asked), slurm=True, dry_run=True)
+        print(f"# {cluster_estimate(job_costs(graph, place), place)}")
 
 
 def _shortcomings(asked: "StudyRequest", *, pilot: bool) -> list[str]:
@@ -266,14 +269,16 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
 
 
 def _slurm(asked: "StudyRequest", arguments: argparse.Namespace) -> int:
-    from launchers.studies import arrays
+    from launchers.machines import slurm
+    from launchers.studies.jobs import StudyGraph
 
+    graph = StudyGraph.of(asked if arguments.dry_run else _fresh(asked, arguments))
     if arguments.dry_run:
-        print("\n".join(arrays.script(asked)), flush=True)
+        print("\n".join(slurm.script(slurm.plan(graph), graph)), flush=True)
         _say_cluster_estimate(asked)
         arguments.made = ""  # a script, and nothing else
     else:
-        arrays.submit(_fresh(asked, arguments))
+        slurm.submit(slurm.plan(graph), graph)
         asked.keep_counts()
         arguments.made, arguments.then = "all jobs are submitted", ("pvvae status {folder}",)
     return 0

@@ -4,12 +4,14 @@ A command becomes words here and nowhere else, and words that a person wrote (a 
 study's ``command:``) become a command here. Nothing in between joins words or takes them apart.
 """
 
+import argparse
 import contextlib
 import os
 import shlex
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -148,10 +150,15 @@ class ConsoleCommand:
     words: tuple[str, ...]
     """Without ``pvvae``."""
 
+    @cached_property
+    def arguments(self) -> argparse.Namespace:
+        """Its options as typed values."""
+        return cli.parse(self.words)
+
     @property
-    def done(self) -> bool:
-        """Never: such a command finds out for itself whether anything is left to do."""
-        return False
+    def kind(self) -> str:
+        """Such as ``report`` or ``data prepare``."""
+        return " ".join(self.words[: 2 if self.words[0] == "data" else 1])
 
     def run(self) -> int:
         """Give the command; the exit status."""

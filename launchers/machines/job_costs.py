@@ -1,4 +1,4 @@
-"""Where each command of a pipeline would run, and the memory, hours and disk that it would take."""
+"""Where each job of a graph would run, and the memory, hours and disk that it would take."""
 
 import math
 import re
@@ -11,13 +11,13 @@ from typing import Any
 import torch
 
 from launchers.machines import resources
-from launchers.machines.command import ConsoleCommand, StageCommand
+from launchers.machines.command import ConsoleCommand
+from launchers.machines.job_graph import Graph, Job
 from launchers.machines.nodes import gpus_per_node
-from launchers.machines.pipeline import Pipeline
-from launchers.machines.preparation import Preparation, preparation_of
 from launchers.machines.queue import told
 from launchers.machines.slurm import parts_of
 from launchers.planned_items import clip_encoder, coming_latents, planned_items
+from pvvae.config.overrides import dotted
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError, one_line
@@ -27,12 +27,16 @@ from pvvae.planning.loader import StoredClips
 from pvvae.planning.measured import device_in, measured_step
 from pvvae.planning.plan import Machines
 from pvvae.planning.stage import check_shares
-from pvvae.run.resume import is_done
 from pvvae.training.monitoring.flops import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
 from stages import decoder_finetune, program
 
 PAPER_GPU = "h800"
+OF_A_RUN = (
+    *("run", "seed", "init", "branch", "steps", "subset", "validation", "data.train", "loop."),
+    *("optimizer.", "discriminator_optimizer.", "objective.gan_start"),
+)
+"""Beginnings of the keys in which runs with equally long steps differ."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -51,40 +55,34 @@ class Place:
 
 @dataclass(frozen=True, kw_only=True)
 class JobCost:
-    """One command of a pipeline."""
+    """The machines of a job, and what it takes there."""
 
-    name: str
-    config: Any = None
-    """Of a stage, if it can be loaded."""
-    preparation: Preparation | None = None
-    done: bool = False
+    job: Job
     nodes: int = 1
     processes: int = 1
     """On each node."""
     gpus: int = 0
     cost: Cost = Cost()
-    problem: str = ""
-    """Why its config cannot be loaded."""
     note: str = ""
     """Why its cost is not known."""
 
 
-def place_of(pipeline: Pipeline, *, slurm: bool, dry_run: bool) -> Place:
+def place_of(graph: Graph, *, slurm: bool, dry_run: bool) -> Place:
     """Slurm's nodes or this machine; without GPUs, a dry run shows those of the pipeline."""
-    meant = DEVICES.get(pipeline.gpu or "")
+    meant = DEVICES.get(graph.gpu or "")
     if not slurm and torch.cuda.is_available():
         own = torch.cuda.get_device_properties(0)
         kind = device_in(own.name) or meant or DEVICES[PAPER_GPU]
         return Place(device=replace(kind, memory=own.total_memory), gpus=torch.cuda.device_count())
-    asks = resources.asks_for_gpus(pipeline.slurm)
+    asks = resources.asks_for_gpus(graph.slurm)
     if not slurm and not (dry_run and asks):
         return Place(device=None)
     if not asks and meant is None:
-        return Place(device=None, slurm=pipeline.slurm)
-    named = resources.gpu_words(pipeline.slurm)
-    known = device_in(named) or (None if dry_run else _device_of_partition(pipeline.slurm))
+        return Place(device=None, slurm=graph.slurm)
+    named = resources.gpu_words(graph.slurm)
+    known = device_in(named) or (None if dry_run else _device_of_partition(graph.slurm))
     device = known or meant or DEVICES[PAPER_GPU]
-    return Place(device=device, slurm=pipeline.slurm, is_known=known is not None)
+    return Place(device=device, slurm=graph.slurm, is_known=known is not None)
 
 
 def _device_of_partition(slurm: Mapping[str, Any]) -> Device | None:
@@ -98,74 +96,80 @@ def _device_of_partition(slurm: Mapping[str, Any]) -> Device | None:
     return None
 
 
-def job_costs(pipeline: Pipeline, place: Place) -> list[JobCost]:
-    """One for each command, in order. Nothing is planned for what is finished."""
-    jobs: list[JobCost] = []
-    for command in pipeline.commands:
-        if isinstance(command, ConsoleCommand):
-            jobs.append(_command_job(command, place))
-            continue
-        earlier = {Path(job.name).absolute(): job.config for job in jobs if job.config is not None}
-        for found in filter(None, (job.preparation for job in jobs)):
-            earlier[found.out.absolute() / "train"] = found.clips
-        try:
-            jobs.append(stage_job(command, place, earlier))
-        except ConfigError as error:
-            name = str(command.config)
-            with suppress(ConfigError):
-                name = str(program.run_folder(command.config, command.sets))
-            jobs.append(JobCost(name=name, problem=str(error)))
-    return jobs
+def job_costs(graph: Graph, place: Place) -> list[JobCost]:
+    """One for each job, in order. Nothing is planned for what is finished."""
+    earlier = {Path(job.name).absolute(): job.config for job in graph.jobs if job.plain}
+    for found in filter(None, (job.preparation for job in graph.jobs)):
+        earlier[found.out.absolute() / "train"] = found.clips
+    costs: list[JobCost] = []
+    alike: dict[str, JobCost] = {}  # planning takes seconds, and a study has hundreds of runs
+    for job in graph.jobs:
+        if not job.array:
+            costs.append(job_cost(job, place, earlier))
+        elif job.plain.get("stage") not in resources.TRAINING:
+            costs.append(JobCost(job=job))
+        else:
+            if (key := _step_of(job.config)) not in alike:
+                alike[key] = job_cost(job, place, earlier)
+            first = alike[key]
+            share = _own_steps(job.config, earlier) / first.job.config.steps
+            cost = replace(first.cost, hours=first.cost.hours and first.cost.hours * share)
+            costs.append(replace(first, job=job, cost=cost))
+    return costs
 
 
-def _command_job(command: ConsoleCommand, place: Place) -> JobCost:
-    name = " ".join(command.words[: 2 if command.words[0] == "data" else 1])
-    own = resources.for_command(place.slurm or {}, command.words)
-    found = preparation_of(command)
-    if found is None:
-        return JobCost(name=name, gpus=resources.asks_for_gpus(own) * gpus_per_node(own))
+def _command_cost(job: Job, place: Place) -> JobCost:
+    own, _ = resources.for_job(place.slurm or {}, job)
+    if (found := job.preparation) is None:
+        return JobCost(job=job, gpus=resources.asks_for_gpus(own) * gpus_per_node(own))
     cores = visible_cores()
     if place.slurm is not None:
         cores = resources.cores_of(own) * max(parts_of(found, own), 1)
     hours = None if found.core_hours is None else found.core_hours / cores
-    cost = Cost(hours=hours, disk=found.disk, least_disk=found.least_disk)
-    return JobCost(name=f"{name} {found.out}", preparation=found, done=found.done, cost=cost)
+    return JobCost(job=job, cost=Cost(hours=hours, disk=found.disk, least_disk=found.least_disk))
 
 
-def stage_job(command: StageCommand, place: Place, earlier: Mapping[Path, Any]) -> JobCost:
-    """The job of one stage; ``earlier`` is as in ``stage_cost``.
-
-    Raises:
-        ConfigError: if its config cannot be loaded.
-    """
-    config = command.load()
-    plain = program.resolved(config)
-    if is_done(Path(config.run), plain):
-        return JobCost(name=config.run, config=config, done=True)
-    nodes, uses_gpus = 1, place.device is not None and plain["stage"] not in resources.CPU_STAGES
+def job_cost(job: Job, place: Place, earlier: Mapping[Path, Any]) -> JobCost:
+    """The cost of one job; ``earlier`` is as in ``stage_cost``."""
+    if job.done or job.problem:
+        return JobCost(job=job)
+    if isinstance(command := job.command, ConsoleCommand):
+        return _command_cost(job, place)
+    uses_gpus = place.device is not None and job.plain["stage"] not in resources.CPU_STAGES
     if place.slurm is None:
-        processes = command.processes or _most_sharing(config, place.gpus)
+        nodes, processes = 1, command.processes or _most_sharing(job.config, place.gpus)
     else:
-        own, asked = resources.for_stage(place.slurm, plain, processes=command.processes)
+        own, asked = resources.for_job(place.slurm, job)
         nodes, processes = resources.fewest_nodes(own), asked or resources.processes_per_node(own)
-    job = JobCost(
-        name=config.run,
-        config=config,
-        nodes=nodes,
-        processes=processes,
-        gpus=nodes * processes * uses_gpus,
-    )
+    placed = JobCost(job=job, nodes=nodes, processes=processes, gpus=nodes * processes * uses_gpus)
     if command.hostfile is not None:
-        return replace(job, note=f"it runs on the machines of {command.hostfile}")
+        return replace(placed, note=f"it runs on the machines of {command.hostfile}")
     device = place.device or DEVICES[PAPER_GPU]
     machines = Machines(nodes=nodes, gpus=processes, device=device, fraction=FRACTION)
+    how = {"timed": uses_gpus, "is_known": place.is_known, "with_memory": not job.array}
     try:
-        cost = stage_cost(
-            config, command.config, machines, earlier, timed=uses_gpus, is_known=place.is_known
-        )
+        cost = stage_cost(job.config, command.config, machines, earlier, **how)
     except Exception as error:  # a network that only runs on real tensors may still train
-        return replace(job, note=one_line(error))
-    return replace(job, cost=cost)
+        return replace(placed, note=one_line(error))
+    return replace(placed, cost=cost)
+
+
+def _own_steps(config: Any, configs: dict[Path, Any]) -> int:
+    """Those that a run takes itself: a branch starts from a checkpoint of its trunk."""
+    steps: int = config.steps
+    if config.branch is None:
+        return steps
+    trunk = configs.get(Path(config.branch).absolute())
+    if trunk and trunk.steps == steps and steps - 1 in (trunk.loop.keep_steps or ()):
+        return 1
+    return steps - int(config.optimizer.cooldown_start(steps) or 0)
+
+
+def _step_of(config: Any) -> str:
+    keys = dotted(program.resolved(config))
+    start = config.objective.gan_start if getattr(config, "discriminator", None) else 0
+    before_gan = round(min(start / config.steps, 1), 2)
+    return repr([before_gan, *(item for item in keys.items() if not item[0].startswith(OF_A_RUN))])
 
 
 def _most_sharing(config: Any, gpus: int) -> int:

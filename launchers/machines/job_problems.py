@@ -1,4 +1,4 @@
-"""Everything that would stop a pipeline, found before it starts: data, weights, disk and memory."""
+"""All that would stop a job graph, found before it starts: data, weights, disk and memory."""
 
 import os
 import re
@@ -10,7 +10,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from launchers import cli
 from launchers.doctor.machine.config_requirements import wanted_by
 from launchers.doctor.machine.file_system import nearest
 from launchers.doctor.machine.memory import MEMINFO, available
@@ -18,8 +17,8 @@ from launchers.doctor.machine.wanted import Wanted
 from launchers.doctor.machine.weights import weights
 from launchers.machines.command import ConsoleCommand
 from launchers.machines.job_costs import JobCost, Place
+from launchers.machines.job_graph import Graph, Job
 from launchers.machines.job_table import gib
-from launchers.machines.pipeline import Pipeline
 from pvvae.addresses import is_remote
 from pvvae.data.packing.forecast import in_units
 from pvvae.data.shards.index import ShardIndex
@@ -35,7 +34,6 @@ from pvvae.run.inputs import inputs_named
 from pvvae.run.resume import PASSING, check_same_config
 from pvvae.training.monitoring.flops import DEVICES, usable
 from pvvae.vae.config import VAETrainingConfig
-from stages import program
 
 CLIPS = ("clips", "real", "first", "nearest", "early.real")
 MADE = ("vae", "predictor", "latte", "teacher", "init", "samples", "latents.vae", "early.vae")
@@ -52,45 +50,45 @@ class Problem:
 
 
 def problems_of(
-    pipeline: Pipeline, jobs: Sequence[JobCost], place: Place, *, fetch: bool
+    graph: Graph, jobs: Sequence[JobCost], place: Place, *, fetch: bool
 ) -> list[Problem]:
     """All problems, each once; with ``fetch``, missing pretrained weights are downloaded."""
-    left = [job for job in jobs if not job.done]
+    left = [one for one in jobs if not one.job.done]
+    configs = [one.job.config for one in left if one.job.plain]
     found = [
-        *map(Problem, pipeline.problems),
-        *_inputs(pipeline, jobs),
-        *_weights(left, fetch=fetch),
-        *_text_encoders(left, fetch=fetch),
+        *map(Problem, graph.problems),
+        *_inputs(graph, jobs),
+        *_weights(configs, fetch=fetch),
+        *_text_encoders(configs, fetch=fetch),
         *_disk(left),
         *(problem for job in left for problem in memory_problems(job, place)),
     ]
-    if place.device is None and pipeline.gpu in DEVICES and any(job.config for job in left):
+    if place.device is None and graph.gpu in DEVICES and configs:
         lacking = "this size is made for GPUs, and there is none here; size=tiny suits CPUs"
         found.append(Problem(lacking, is_certain=False))
     return list(dict.fromkeys(replace(one, text=one_line(one.text)) for one in found))
 
 
-def _inputs(pipeline: Pipeline, jobs: Sequence[JobCost]) -> Iterator[Problem]:
+def _inputs(graph: Graph, jobs: Sequence[JobCost]) -> Iterator[Problem]:
     """What an earlier command makes counts as present."""
     coming: list[Path] = []
     missing: dict[str, list[str]] = defaultdict(list)  # STAGE.KEY, by folder
-    for command, job in zip(pipeline.commands, jobs, strict=True):
+    for placed in jobs:
+        job = placed.job
         if job.problem:
             yield Problem(job.problem)
         if (found := job.preparation) and found.problem:
-            is_said = any(str(found.source) in said for said in pipeline.problems)
+            is_said = any(str(found.source) in said for said in graph.problems)
             if not is_said and not _is_coming(found.source, coming):
                 yield Problem(found.problem)
         if job.config is not None:
             try:
-                _check_stage(job, coming, missing)
+                _check_stage(job, placed.nodes * placed.processes, coming, missing)
             except ConfigError as error:
                 named = str(error).startswith(f"{job.name}: ")
                 yield Problem(str(error) if named else f"{job.name}: {error}")
-        if isinstance(command, ConsoleCommand) and not job.done:
-            coming += _outputs(command)
-        elif not job.done:
-            coming.append(Path(job.name).resolve())
+        if not job.done:
+            coming += _outputs(job)
     for name, users in missing.items():
         is_run = users[0].endswith((*MADE, LATENTS))
         remedy = "train it first" if is_run else "make it with `pvvae data prepare`"
@@ -103,20 +101,23 @@ def _is_coming(path: Path, coming: Sequence[Path]) -> bool:
     return any(path.is_relative_to(out) or out.is_relative_to(path) for out in coming)
 
 
-def _outputs(command: ConsoleCommand) -> list[Path]:
-    """Where a command writes; any of its paths, if it does not say."""
-    given = vars(cli.parse(command.words))
-    named = [given["out"]] if given.get("out") else given.values()
+def _outputs(job: Job) -> list[Path]:
+    """Where a job writes; any path among its options, if it does not say."""
+    named = [job.folder]
+    if job.folder is None and isinstance(job.command, ConsoleCommand):
+        named = list(vars(job.command.arguments).values())
     return [Path(value).resolve() for value in named if isinstance(value, Path | str) and value]
 
 
-def _check_stage(job: JobCost, coming: Sequence[Path], missing: dict[str, list[str]]) -> None:
+def _check_stage(
+    job: Job, processes: int, coming: Sequence[Path], missing: dict[str, list[str]]
+) -> None:
     """Add the folders that a stage lacks to ``missing``, and check what it has.
 
     Raises:
         ConfigError: as the stage would.
     """
-    config, plain = job.config, program.resolved(job.config)
+    config, plain = job.config, job.plain
     check_same_config(Path(config.run), plain, config)
     if job.done:
         return
@@ -130,7 +131,6 @@ def _check_stage(job: JobCost, coming: Sequence[Path], missing: dict[str, list[s
         elif not path.exists():
             absent.add(key)
             missing[name].append(f"{plain['stage']}.{key}")
-    processes = job.nodes * job.processes
     if not absent:
         config.check(processes)
     elif isinstance(config, VAETrainingConfig) and absent == {"init"}:
@@ -155,9 +155,9 @@ def _needed(config: Any, plain: dict[str, Any]) -> dict[str, str]:
     return {key: name for key, name in inputs_named(plain).items() if key in keys}
 
 
-def _weights(jobs: Sequence[JobCost], *, fetch: bool) -> Iterator[Problem]:
+def _weights(configs: Sequence[Any], *, fetch: bool) -> Iterator[Problem]:
     """Compute nodes are often offline, so the weights are put into the cache from here."""
-    wanted = (wanted_by(job.config, processes=1) for job in jobs if job.config is not None)
+    wanted = (wanted_by(config, processes=1) for config in configs)
     names = {name for each in wanted for name in each.weights or ()}
     if not fetch:
         for finding in weights(Wanted(weights=tuple(names))):
@@ -172,8 +172,8 @@ def _weights(jobs: Sequence[JobCost], *, fetch: bool) -> Iterator[Problem]:
                 yield Problem(str(error))
 
 
-def _text_encoders(jobs: Sequence[JobCost], *, fetch: bool) -> Iterator[Problem]:
-    texts = (job.config.text for job in jobs if isinstance(job.config, DenoiserTrainingConfig))
+def _text_encoders(configs: Sequence[Any], *, fetch: bool) -> Iterator[Problem]:
+    texts = (config.text for config in configs if isinstance(config, DenoiserTrainingConfig))
     for model in dict.fromkeys(text.model for text in texts if text is not None):
         try:
             fetch_encoder(model, download=fetch)
@@ -184,14 +184,14 @@ def _text_encoders(jobs: Sequence[JobCost], *, fetch: bool) -> Iterator[Problem]
 def _disk(jobs: Sequence[JobCost]) -> Iterator[Problem]:
     """Room for all that the jobs write, on each file system."""
     sharing: dict[int, list[tuple[Path, JobCost]]] = defaultdict(list)
-    for job in jobs:
-        if job.config is None and job.preparation is None:
+    for placed in jobs:
+        job, out = placed.job, placed.job.folder
+        if out is None or not (job.plain or job.preparation):
             continue
-        out = Path(job.name) if job.preparation is None else job.preparation.out
         folder = nearest(out).absolute()
         if not os.access(folder, os.W_OK) and not (job.preparation and folder == out.absolute()):
             yield Problem(f"{folder}: cannot be written; start elsewhere, or name another folder")
-        sharing[folder.stat().st_dev].append((folder, job))
+        sharing[folder.stat().st_dev].append((folder, placed))
     for writers in sharing.values():
         folder, own = writers[0][0], [job for _, job in writers]
         usage = shutil.disk_usage(folder)
@@ -205,19 +205,17 @@ def _disk(jobs: Sequence[JobCost]) -> Iterator[Problem]:
             )
 
 
-def _written(job: JobCost) -> int:
+def _written(placed: JobCost) -> int:
     """Bytes of the checkpoints that a run has already, which later ones replace."""
-    if job.config is None:
-        return 0
-    files = (Path(job.name) / "checkpoints").rglob("*")
+    files = Path(placed.job.name, "checkpoints").rglob("*") if placed.job.plain else ()
     with suppress(OSError):  # a running job removes old ones
         return sum(path.stat().st_size for path in files if path.is_file())
-    return job.cost.disk or 0
+    return placed.cost.disk or 0
 
 
 def memory_problems(job: JobCost, place: Place) -> Iterator[Problem]:
     """Where a job needs more memory than its GPUs or this machine have."""
-    needed, device = job.cost.memory, place.device
+    name, needed, device = job.job.name, job.cost.memory, place.device
     if needed is None:
         return
     remedy = "choose a smaller size or batch"
@@ -228,14 +226,14 @@ def memory_problems(job: JobCost, place: Place) -> Iterator[Problem]:
         whole = device.memory if place.slurm is None else device.memory * 2**30 / 1e9
         which = "the GPU" if place.slurm is None else f"an {device.name}"
         yield Problem(
-            f"{job.name}: needs {gib(needed)} on each GPU, and {which} has "
+            f"{name}: needs {gib(needed)} on each GPU, and {which} has "
             f"{gib(usable(device))} for tensors; {remedy}",
             is_certain=place.is_known and needed > whole,
         )
     host = job.processes * (job.cost.host_memory + (needed if device is None else 0))
     if place.slurm is None and (free := available()) is not None and host > free:
         yield Problem(
-            f"{job.name}: needs {gib(host)} of memory, and {gib(free)} are free; {remedy}",
+            f"{name}: needs {gib(host)} of memory, and {gib(free)} are free; {remedy}",
             is_certain=host > free + _free_swap(),
         )
 

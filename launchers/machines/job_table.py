@@ -2,7 +2,11 @@
 
 from collections.abc import Sequence
 
+from launchers.machines.command import StageCommand
 from launchers.machines.job_costs import JobCost, Place
+from launchers.machines.job_graph import Job
+from launchers.machines.resources import TRAINING
+from launchers.run_status import counted
 from pvvae.data.packing.forecast import in_units
 from pvvae.errors import one_line
 from pvvae.planning.table import GIB, columns
@@ -13,7 +17,7 @@ UNKNOWN = "-"
 
 def job_table(jobs: Sequence[JobCost], place: Place) -> list[str]:
     """Lines of the table, and of what it rests on."""
-    left = [job for job in jobs if not job.done]
+    left = [one for one in jobs if not one.job.done]
     timed = [job for job in left if job.cost.hours is not None]
     hours = sum(job.cost.hours or 0.0 for job in timed)
     is_timed = place.device is not None and any(job.gpus for job in timed)
@@ -35,7 +39,31 @@ def job_table(jobs: Sequence[JobCost], place: Place) -> list[str]:
     lines[-1] += f" Memory is for each process; {UNKNOWN} is not estimated."
     if any(job.cost.is_measured for job in left):
         lines.append("* From steps that were measured.")
-    return lines + [one_line(f"{job.name}: not estimated: {job.note}") for job in left if job.note]
+    return lines + [f"{_name(one.job)}: not estimated: {one.note}" for one in left if one.note]
+
+
+def cluster_estimate(jobs: Sequence[JobCost], place: Place) -> str:
+    """One line on the jobs of a study's arrays, and the GPU-hours of those that train."""
+    left = [one for one in jobs if one.job.array and not one.job.done]
+    training = [one for one in left if one.job.plain.get("stage") in TRAINING]
+    arrays = counted(len({one.job.array for one in left}), "array")
+    size = f"on Slurm: {counted(len(left), 'job')} in {arrays}"
+    for why in filter(None, [*(one.job.problem for one in left), *(one.note for one in training)]):
+        return f"{size}; the GPU-hours are unknown: {one_line(why)}"
+    hours = sum(one.gpus * (one.cost.hours or 0.0) for one in training)
+    stops = any(one.job.config.loop.patience for one in training)
+    measured = sum(one.cost.is_measured for one in training)
+    return (
+        f"{size}; the {len(training)} that train take {'at most' if stops else 'about'} "
+        f"{hours:,.0f} GPU-hours on {place.device.name if place.device else 'CPU'}s, by "
+        f"`pvvae plan`{f', with measured steps for {measured}' if measured else ''}"
+    )
+
+
+def _name(job: Job) -> str:
+    if isinstance(job.command, StageCommand):
+        return one_line(job.name)
+    return one_line(f"{job.label} {job.folder}" if job.preparation else job.label)
 
 
 def gib(size: int | None) -> str:
@@ -44,11 +72,11 @@ def gib(size: int | None) -> str:
 
 
 def _row(job: JobCost) -> list[str]:
-    if job.done:
-        return [one_line(job.name), "finished", *[""] * (len(HEADS) - 2)]
+    if job.job.done:
+        return [_name(job.job), "finished", *[""] * (len(HEADS) - 2)]
     cost = job.cost
     return [
-        one_line(job.name),
+        _name(job.job),
         f"{job.nodes} x {job.processes}" if job.gpus and job.nodes > 1 else str(job.gpus),
         "" if cost.zero_stage is None else str(cost.zero_stage),
         gib(cost.memory),

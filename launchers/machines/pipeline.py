@@ -18,10 +18,13 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, fields, replace
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from launchers.machines.command import Command, Give, StageCommand, give_status, read_command, typed
+from launchers.machines.job_graph import Graph, Job, jobs_of
+from launchers.machines.job_runner import Runner
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
@@ -56,26 +59,22 @@ class PipelineFile:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Pipeline:
+class Pipeline(Graph):
     """Commands that were read from a pipeline's file, or made for a table."""
 
-    path: Path
     commands: list[Command]
-    folder: Path
-    """Where the pipeline's own files are, and its runs mostly."""
     result: str
     """What to look at in the end."""
-    slurm: Mapping[str, Any]
-    """Options of sbatch for every job."""
     without_box: str | None = None
     """A pipeline for those who lack the box; None starts from none itself."""
     variables: Mapping[str, str] = field(default_factory=dict)
-    gpu: str | None = None
-    """The GPU that its size is made for, as ``pvvae plan`` names it, or ``cpu``, if known."""
     notes: tuple[str, ...] = ()
     """What was changed to suit the data, for the user."""
-    problems: tuple[str, ...] = ()
-    """Faults of the data that were found while it was read."""
+
+    @cached_property
+    def jobs(self) -> list[Job]:
+        """One for each command."""
+        return jobs_of(self.commands)
 
 
 def run_pipeline(
@@ -107,7 +106,7 @@ def run_pipeline(
         return 0
     before(pipeline)
     began = time.monotonic()
-    status = give_in_order(commands, give=give)
+    status = InOrder([replace(job, done=False) for job in pipeline.jobs], give).run()
     if status:
         return status
     write_json(done_file, {"digest": digest})
@@ -123,18 +122,31 @@ def _has_changed_inputs(command: Command) -> bool:
     return is_run(folder) and bool(changed_inputs(folder))
 
 
-def give_in_order(commands: Sequence[Command], *, give: Give = give_status) -> int:
-    """Give commands one after another; the first failing status, or 0."""
-    began = time.monotonic()
-    for number, command in enumerate(commands, start=1):
-        elapsed, shown = time.monotonic() - began, typed(command)
-        print(f"[{number}/{len(commands)}, {elapsed / 60:.1f} min] {shown}", flush=True)
-        with _placed(f"{number}/{len(commands)}"):
-            status = give(command)
-        if status:
-            print(f"Stopped at command {number}. Run the pipeline again to continue.", flush=True)
-            return status
-    return 0
+class InOrder(Runner[int]):
+    """Runs jobs one after another in this terminal, until one fails."""
+
+    def __init__(self, jobs: Sequence[Job], give: Give) -> None:
+        super().__init__(jobs)
+        self._give, self._began, self._all = give, time.monotonic(), list(self.order.left)
+
+    def begin(self, number: int) -> None:
+        """Print a heading."""
+        self._place = f"{self._all.index(number) + 1}/{len(self._all)}"
+        minutes = (time.monotonic() - self._began) / 60
+        print(f"[{self._place}, {minutes:.1f} min] {typed(self.jobs[number].command)}", flush=True)
+
+    def attempt(self, number: int, environment: dict[str, str]) -> int:
+        """Run the command."""
+        with _placed(self._place):
+            return self._give(self.jobs[number].command)
+
+    def end(self, number: int, result: int) -> int:
+        """Stop at a failure."""
+        self.order.end(number, failed=bool(result))
+        if result:
+            place = self._all.index(number) + 1
+            print(f"Stopped at command {place}. Run the pipeline again to continue.", flush=True)
+        return result
 
 
 @contextmanager

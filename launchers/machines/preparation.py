@@ -6,8 +6,7 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
-from launchers import cli
-from launchers.machines.command import Command, ConsoleCommand
+from launchers.machines.command import ConsoleCommand
 from launchers.outputs import check_data_folder
 from launchers.packing_settings import AN_HOUR, chosen_clips
 from launchers.recipe.own_data import sources_of
@@ -50,14 +49,12 @@ class Preparation:
     """Bytes that it will write for sure."""
 
 
-def preparation_of(command: Command) -> Preparation | None:
+def preparation_of(command: ConsoleCommand) -> Preparation | None:
     """Look at the sources and the output of a command that packs; None for any other."""
-    if not isinstance(command, ConsoleCommand):
+    if command.kind not in ("data prepare", "data pack"):
         return None
-    if command.words[:2] not in (("data", "prepare"), ("data", "pack")):
-        return None
-    arguments = cli.parse(command.words)
-    divisible = command.words[1] == "prepare" and arguments.part is None
+    arguments = command.arguments
+    divisible = command.kind == "data prepare" and arguments.part is None
     found = Preparation(source=arguments.source, out=arguments.out, divisible=divisible)
     try:
         return _surveyed(arguments, found)

@@ -121,6 +121,11 @@ def patiently(ask: Callable[[], T]) -> T:
     return ask()
 
 
+def log_path(study: Path, stage: str, *, array: str, task: str) -> Path:
+    """Where a task's output goes; Slurm fills in %A and %a."""
+    return (study / JOBS).parent / f"{stage}-{array}_{task}.log"
+
+
 def job_of(run: Path) -> str | None:
     """The job that wrote a run last."""
     path = run / DESK / "job"

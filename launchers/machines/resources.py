@@ -7,9 +7,11 @@ limit. No job asks for more than the options do, so what fits a partition still 
 import math
 import os
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
 
+from launchers.machines.command import ConsoleCommand
+from launchers.machines.job_graph import Job
 from launchers.machines.nodes import COUNT, gpus_per_node
 from launchers.recipe.sizes import MOST_GPUS
 from pvvae.errors import ConfigError
@@ -27,7 +29,7 @@ CPU_STAGES = ("add_camera_motion",)
 TRAINING = ("image_pretrain", "predictive", "decoder_finetune", "latte")
 CPU_COMMANDS = ("data", "report", "export", "push", "status", "weights")
 ONE_GPU_COMMANDS = ("probe", "analyze", "sample", "reconstruct", "predict", "metrics", "compare")
-SHORT_COMMANDS = (("report",), ("status",), ("data", "subset"), ("data", "list"))
+SHORT_COMMANDS = ("report", "status", "data subset", "data list")
 CORES = 8
 """Most cores of a job without GPUs. Ours: such a job fits beside a training on most nodes."""
 CPU_MEMORY = "32G"
@@ -58,6 +60,15 @@ def processes_per_node(slurm: Options) -> int:
     """Processes that a job with these options starts on each node, unless its command says."""
     exported = os.environ.get("PVVAE_PROCESSES", "")
     return int(exported) if exported.isdecimal() else gpus_per_node(slurm)
+
+
+def for_job(
+    slurm: Options, job: Job, *, hours: float | None = None
+) -> tuple[dict[str, Any], int | None]:
+    """As :func:`for_stage`, for any job."""
+    if isinstance(job.command, ConsoleCommand):
+        return for_command(slurm, job.command), None
+    return for_stage(slurm, job.plain, processes=job.command.processes, hours=hours)
 
 
 def for_stage(
@@ -119,14 +130,14 @@ def _at_most(slurm: Options, *, gpus: int) -> dict[str, Any]:
     return own | {"nodes": max(nodes, 1)}
 
 
-def for_command(slurm: Options, words: Sequence[str]) -> dict[str, Any]:
-    """The options of a command that is no stage; ``words`` are without ``pvvae``."""
-    is_page = words[0] == "study" and "--report" in words
-    if is_page or any(tuple(words[: len(short)]) == short for short in SHORT_COMMANDS):
+def for_command(slurm: Options, command: ConsoleCommand) -> dict[str, Any]:
+    """The options of a command that is no stage."""
+    kind = command.kind
+    if kind in SHORT_COMMANDS or (kind == "study" and command.arguments.report):
         return for_cpus(slurm, hours=SHORT_HOURS)
-    if words[0] in CPU_COMMANDS:
+    if kind.startswith(CPU_COMMANDS):
         return for_cpus(slurm)
-    return _one_node(_without(slurm, CPU), gpus=1 if words[0] in ONE_GPU_COMMANDS else None)
+    return _one_node(_without(slurm, CPU), gpus=1 if kind in ONE_GPU_COMMANDS else None)
 
 
 def for_cpus(

@@ -14,10 +14,12 @@ import shlex
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from itertools import groupby
 from pathlib import Path
 from typing import Any, Literal
 
-from launchers.machines.queue import patiently, queued_jobs, read_jobs, submitted, told
+from launchers.machines.queue import check_free, patiently, queued_jobs, read_jobs, submitted, told
+from launchers.run_status import counted
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
@@ -25,7 +27,8 @@ from pvvae.launch import python_module
 
 Record = dict[str, Any]
 """A job in ``jobs.json``: ``name``, ``job`` (its id), ``after`` (ids), and what submits it:
-``sbatch``, ``words``, ``with_gpu``, and for a preparation ``shared``."""
+``sbatch``, ``words``, ``with_gpu``, ``needs`` (names) and ``when``. A task of an array has an
+``index``, and a preparation ``parts`` and ``shared``."""
 
 GUARD = "guard.json"
 """Beside ``jobs.json``: the guard's id, and its options."""
@@ -45,19 +48,88 @@ def locked(path: Path) -> Iterator[None]:
         yield
 
 
-def submit_record(record: Record, after: Sequence[str], *, first: Record | None = None) -> Record:
-    """Submit a job, and say so; its record with its id.
+def dependency(when: str, after: Sequence[str], *, parts: str = "") -> list[str]:
+    """The option with which a job waits for others, and for the array of its ``parts``."""
+    waits = [f"{when}:{':'.join(after)}"] * bool(after) + [f"afterany:{parts}"] * bool(parts)
+    return [f"--dependency={','.join(waits)}"] if waits else []
 
-    Args:
-        record: of the job. A ``shared`` one that another pipeline has queued is not repeated.
-        after: ids of the jobs that must succeed before it starts.
-        first: an array that goes before it, and may end in any way.
 
-    Raises:
-        ConfigError: if sbatch refuses it.
-    """
+def parts_command(record: Record) -> Record:
+    """The array that goes before a preparation."""
+    parts, name = record["parts"], f"{record['name']} --part K/{record['parts']}"
+    named = (f"--job-name={name}" if w.startswith("--job-name=") else w for w in record["sbatch"])
+    command = [*(re.sub(r"%j\.log$", "%A_%a.log", word) for word in named), f"--array=1-{parts}"]
+    words = [f'{record["words"][0]} --part "$SLURM_ARRAY_TASK_ID/{parts}"']
+    return record | {"name": name, "sbatch": command, "words": words, "parts": 0}
+
+
+def narrowing(
+    tasks: Sequence[Record], ids: Mapping[str, str], earlier: Mapping[str, str]
+) -> Iterator[list[str]]:
+    """Commands that let tasks wait for their own inputs, and not for all ``earlier`` jobs."""
+    for task in tasks:
+        if len(own := [earlier[name] for name in task["needs"] if name in earlier]) < len(earlier):
+            waits = f"afterany:{':'.join(own)}" if own else ""
+            yield ["scontrol", "update", f"JobId={ids[task['name']]}", f"Dependency={waits}"]
+
+
+def dispatch(path: Path, wanted: Sequence[Record], guard: Record | None) -> None:
+    """Submit the jobs that are not queued yet, note them in ``path``, and post their guard."""
+    with locked(path):
+        queue = queued_jobs()
+        records = {record["name"]: record for record in read_jobs(path) if record["job"] in queue}
+        for _, alike in groupby(wanted, key=lambda record: record["sbatch"]):
+            new = []
+            for record in alike:
+                name = record["name"]
+                if name in records and (guard or "index" in record):
+                    records[name] = records.pop(name)  # the guard needs them in this order
+                    print(f"{name}: queued already, job {records[name]['job']}")
+                else:
+                    new.append(record)
+            earlier = {n: records[n]["job"] for r in new for n in r["needs"] if n in records}
+            ids = (job if job in queue else job.partition("_")[0] for job in earlier.values())
+            after = list(dict.fromkeys(ids))
+            if new and "index" in new[0]:
+                records |= {task["name"]: task for task in _array(new, after, earlier)}
+            elif new:
+                if "stage" in record:
+                    check_free(Path(name))
+                records[name] = submit_record(record, after)
+            write_json(path, list(records.values()))
+        jobs = [records[record["name"]]["job"] for record in wanted]
+        if guard and set(jobs) - queue.keys():
+            post_guard(path, guard, jobs)
+
+
+def _array(tasks: Sequence[Record], after: list[str], earlier: dict[str, str]) -> list[Record]:
+    first, numbers = tasks[0], _ranges([task["index"] for task in tasks])
+    command = [re.sub(r"^--array=[^%]*", f"--array={numbers}", word) for word in first["sbatch"]]
+    command += [*dependency(first["when"], after), *first["words"]]
+    job, refused = submitted(command, with_gpu=first["with_gpu"]), []
+    ids = {task["name"]: f"{job}_{task['index']}" for task in tasks}
+    for words in narrowing(tasks, ids, earlier):
+        try:
+            told(words)
+        except ConfigError as error:
+            refused.append(str(error))
+    if refused:
+        late = f"{counted(len(refused), 'task')} will wait for all runs of the stages before"
+        print(f"pvvae: {first['stage']}: {late} ({refused[0]})", file=sys.stderr)
+    print(f"{first['stage']}: job {job}, {counted(len(tasks), 'task')}", flush=True)
+    return [task | {"job": ids[task["name"]], "after": after} for task in tasks]
+
+
+def _ranges(numbers: Sequence[int]) -> str:
+    """Rising numbers as ``0-3,7-9``."""
+    runs = ([n for _, n in run] for _, run in groupby(enumerate(numbers), lambda p: p[1] - p[0]))
+    return ",".join(f"{run[0]}-{run[-1]}" for run in runs)
+
+
+def submit_record(record: Record, after: Sequence[str]) -> Record:
+    """Submit a job, unless another pipeline has queued this ``shared`` one; its new record."""
     if "shared" not in record:
-        return _submitted(record, after, first)
+        return _submitted(record, after)
     path = Path(record["shared"])
     key = hashlib.sha256(os.fsencode(f"{Path.cwd()} {record['name']}")).hexdigest()[:16]
     with locked(path):
@@ -65,21 +137,18 @@ def submit_record(record: Record, after: Sequence[str], *, first: Record | None 
         if known.get(key) in queued_jobs():
             print(f"{record['name']}: queued already, job {known[key]}", flush=True)
             return record | {"job": known[key], "after": []}
-        record = _submitted(record, after, first)
+        record = _submitted(record, after)
         write_json(path, known | {key: record["job"]})
     return record
 
 
-def _submitted(record: Record, after: Sequence[str], first: Record | None) -> Record:
-    waits = [f"afterok:{':'.join(after)}"] if after else []
-    if first is not None:
-        waits.append(f"afterany:{(array := _submitted(first, after, None)['job'])}")
-    dependency = [f"--dependency={','.join(waits)}"] if waits else []
-    command = [*record["sbatch"], *dependency, *record["words"]]
-    job = submitted(command, with_gpu=record["with_gpu"])
-    shown = [*after, *([] if first is None else [array])]
+def _submitted(record: Record, after: Sequence[str]) -> Record:
+    parts = _submitted(parts_command(record), after)["job"] if record.get("parts") else ""
+    waits = dependency(record.get("when", "afterok"), after, parts=parts)
+    job = submitted([*record["sbatch"], *waits, *record["words"]], with_gpu=record["with_gpu"])
+    shown = [*after, *filter(None, [parts])]
     print(f"{record['name']}: job {job}{', after ' * bool(shown)}{', '.join(shown)}", flush=True)
-    return record | {"job": job, "after": list(after)}
+    return record | {"job": job, "after": list(after), "parts": 0}
 
 
 def post_guard(path: Path, guard: Record, watched: Sequence[str]) -> None:

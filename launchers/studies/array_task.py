@@ -18,9 +18,8 @@ import yaml
 
 from launchers.machines.command import ConsoleCommand, typed
 from launchers.machines.local import exit_status
-from launchers.machines.queue import JOBS
-from launchers.studies.attempt import ENDED, MISTAKE, last_word, marked
-from launchers.studies.local import machine
+from launchers.machines.queue import JOBS, log_path
+from launchers.studies.attempt import ENDED, MISTAKE, last_word, machine, marked
 from launchers.studies.request import StudyRequest
 from pvvae.config import apply_values, decode
 from pvvae.errors import ConfigError
@@ -173,11 +172,6 @@ def read_array_task(path: Path) -> ArrayTask:
     plain = json.loads(lines[number])
     sweep = plain.get("sweep") and decode(Sweep, plain["sweep"])
     return ArrayTask(**{**plain, "words": tuple(plain["words"]), "sweep": sweep})
-
-
-def log_path(study: Path, stage: str, *, array: str, task: str) -> Path:
-    """Where a task's output goes; Slurm fills in %A and %a."""
-    return (study / JOBS).parent / f"{stage}-{array}_{task}.log"
 
 
 def _config(task: Task, asked: StudyRequest) -> Mapping[str, Any]:

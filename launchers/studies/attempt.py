@@ -1,6 +1,7 @@
 """One attempt at a study's run: its process, its log and its outcome."""
 
 import os
+import platform
 import subprocess
 import time
 from collections.abc import Mapping
@@ -11,6 +12,7 @@ from launchers.machines.command import ConsoleCommand
 from launchers.machines.local import UNFINISHED, exit_status, stage_command
 from launchers.machines.priority import pass_on_niceness
 from launchers.studies.request import StudyRequest
+from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError
 from pvvae.run.folder import is_finished
 from pvvae.run.stop_request import STOPPED
@@ -105,3 +107,12 @@ def last_word(log: Path, status: int) -> str:
     said = own[-1] if own and status == MISTAKE else lines[-1] if lines else "it said nothing"
     said = DIVERGED + said if status == MISTAKE and LOWER_RATE in said else said
     return f"{said[:LONGEST]} (status {status}, see {log})"
+
+
+def machine() -> str:
+    """What this machine is, as the page says it."""
+    import torch
+
+    if torch.cuda.is_available():
+        return f"{torch.cuda.device_count()} x {torch.cuda.get_device_name()}"
+    return f"{visible_cores()} CPU cores, {platform.machine()}"

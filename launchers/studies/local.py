@@ -1,27 +1,20 @@
 """Running a study on this machine: each run by its own command, so a kill loses nothing."""
 
-import os
-import platform
 import sys
 import time
-from collections.abc import Collection
-from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 
-from launchers.studies.attempt import ENDED, MISTAKE, Ended, attempt
-from launchers.studies.devices import Devices
+from launchers.machines.job_runner import Runner
+from launchers.studies.attempt import ENDED, MISTAKE, Ended, attempt, machine
 from launchers.studies.flops import TrainingFlops
+from launchers.studies.jobs import StudyGraph
 from launchers.studies.request import StudyRequest
-from launchers.studies.scheduler import Order
 from launchers.studies.show import estimate
-from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError
-from pvvae.run.process_lifetime import hold_lifeline, lock_folder
-from pvvae.study.runs.gathering import is_done, settle
+from pvvae.run.process_lifetime import lock_folder
+from pvvae.study.runs.gathering import settle
 from pvvae.study.runs.journal import Attempt
 from pvvae.study.runs.rate_choice import DIVERGED, choose, stored_choice
 from pvvae.study.spec.expansion import Task, Trial
-
-THREADS = "OMP_NUM_THREADS"
 
 
 def run_study(asked: StudyRequest, *, at_once: int, processes: int) -> int:
@@ -38,81 +31,39 @@ def run_study(asked: StudyRequest, *, at_once: int, processes: int) -> int:
     Raises:
         ConfigError: if the study is run elsewhere too, or a stage does not give a measure.
     """
-    lock = lock_folder(asked.folder)
-    try:
-        # The lifeline ends first: processes die of that, and the pool waits for them.
-        with ThreadPoolExecutor(at_once) as pool, hold_lifeline() as lifeline:
-            runner = _Runner(asked, at_once=at_once, processes=processes, lifeline=lifeline)
-            return runner.run(pool)
-    finally:
-        lock.close()
+    with lock_folder(asked.folder):
+        return _Runner(asked, at_once=at_once, processes=processes).run()
 
 
-def machine() -> str:
-    """What this machine is, as the page says it."""
-    import torch
+class _Runner(Runner[Ended]):
+    """Runs that fail are tried again, then given up; the others go on."""
 
-    if torch.cuda.is_available():
-        return f"{torch.cuda.device_count()} x {torch.cuda.get_device_name()}"
-    return f"{visible_cores()} CPU cores, {platform.machine()}"
-
-
-class _Runner:
-    """Runs in their order, several at once; those that fail are tried again, then given up."""
-
-    def __init__(
-        self, asked: StudyRequest, *, at_once: int, processes: int, lifeline: dict[str, str]
-    ) -> None:
-        self._asked, self._at_once, self._processes = asked, at_once, processes
-        self._lifeline, self._machine = lifeline, machine()
+    def __init__(self, asked: StudyRequest, *, at_once: int, processes: int) -> None:
+        super().__init__(StudyGraph.of(asked).jobs[:-1], at_once=at_once, processes=processes)
+        self._asked, self._machine = asked, machine()
         self._arithmetic = TrainingFlops(asked.folder)
-        self._devices = Devices(at_once=at_once, processes=processes)
-        tasks = asked.expansion.tasks
-        done = {a for a, task in tasks.items() if is_done(task)}
-        self._alone = {name for name, entry in asked.study.stages.items() if entry.alone}
-        self._order = Order(tasks, done=done, alone=self._alone)
-        self._total, self._over = len(tasks), len(done)
-        self._swept = {a for task in tasks.values() if task.sweep for a in task.sweep.addresses}
+        self._tasks = list(asked.expansion.tasks.values())
+        self._swept = {a for task in self._tasks if task.sweep for a in task.sweep.addresses}
         self._tries: dict[str, int] = {}
         self._open = list(asked.expansion.cells)
         self._failed = 0  # cells
         self._began = time.monotonic()
 
-    def run(self, pool: ThreadPoolExecutor) -> int:
-        """To the end, or until a run is ended from outside."""
+    def run(self) -> int:
         self._settle_cells()
-        running: dict[Future[Ended], Task] = {}
-        while True:
-            self._start(pool, running)
-            if not running:
-                return 1 if self._failed else 0
-            finished, _ = wait(running, return_when=FIRST_COMPLETED)
-            for future in finished:
-                task, ended = running.pop(future), future.result()
-                if ended.status in ENDED:
-                    _say(f"{task.name}: stopped; run the same command again to continue")
-                    return ended.status
-                self._end(ended, running.values())
+        return super().run() or min(self._failed, 1)
 
-    def _start(self, pool: ThreadPoolExecutor, running: dict[Future[Ended], Task]) -> None:
-        while len(running) < self._at_once:
-            task = self._order.take(running.values())
-            if task is None:
-                return
-            self._asked.check_unchanged(task)
-            if why := self._choose_rate(task):
-                self._end(Ended(task=task, seconds=0.0, status=MISTAKE, failed=why), ())
-                continue
-            self._asked.journal.begin(task.address)
-            future = pool.submit(
-                self._devices.attempt,
-                task,
-                self._asked,
-                processes=self._processes,
-                environment=self._lifeline | self._threads(task),
-                by=attempt,
-            )
-            running[future] = task
+    def begin(self, number: int) -> Ended | None:
+        task = self._tasks[number]
+        self._asked.check_unchanged(task)
+        if why := self._choose_rate(task):
+            return Ended(task=task, seconds=0.0, status=MISTAKE, failed=why)
+        self._asked.journal.begin(task.address)
+        return None
+
+    def attempt(self, number: int, environment: dict[str, str]) -> Ended:
+        task = self._tasks[number]
+        return attempt(task, self._asked, processes=self.processes, environment=environment)
 
     def _choose_rate(self, task: Task) -> str:
         """Conclude the run's sweep, if it has one that is open; why not, if that fails."""
@@ -126,14 +77,11 @@ class _Runner:
         _say(f"{task.name}: takes the learning rate {choice.rate:g}{edge if choice.edge else ''}")
         return ""
 
-    def _threads(self, task: Task) -> dict[str, str]:
-        """Runs beside one another share the cores; threads in excess would make both wait."""
-        if self._at_once == 1 or task.stage in self._alone or THREADS in os.environ:
-            return {}
-        return {THREADS: str(max(1, visible_cores() // self._at_once))}
-
-    def _end(self, ended: Ended, running: Collection[Task]) -> None:
+    def end(self, number: int, ended: Ended) -> int:
         task = ended.task
+        if ended.status in ENDED:
+            _say(f"{task.name}: stopped; run the same command again to continue")
+            return ended.status
         self._asked.journal.add(
             Attempt(
                 address=task.address,
@@ -147,22 +95,25 @@ class _Runner:
         tries = self._tries[task.address] = self._tries.get(task.address, 0) + 1
         again = tries <= self._asked.study.retries and ended.status != MISTAKE
         is_result = task.address in self._swept and ended.failed.startswith(DIVERGED)
-        self._order.end(task, failed="" if is_result else ended.failed, again=again)
+        self.order.end(number, failed=bool(ended.failed) and not is_result, again=again)
         if ended.failed and not is_result:
             _say(f"{task.name}: failed{', tried again' if again else ''}: {ended.failed}")
-        else:
-            self._over += 1
         if is_result:
             _say(f"{task.name}: diverged, so the sweep chooses among its other rates")
         self._settle_cells()
         if not ended.failed:
-            self._report(ended, running)
+            self._report(ended)
+        return 0
 
     def _settle_cells(self) -> None:
         """Write the outcomes of cells of which no run is left."""
-        for cell in [cell for cell in self._open if self._order.over(cell)]:
-            self._open.remove(cell)
-            self._settle(cell)
+        done = {self._tasks[number].address for number in self.order.done}
+        failed = {self._tasks[number].address for number in self.order.failed}
+        for cell in list(self._open):
+            addresses = {task.address for task in cell.runs.values()}
+            if addresses & failed or addresses <= done:
+                self._open.remove(cell)
+                self._settle(cell)
 
     def _settle(self, cell: Trial) -> None:
         outcome = settle(self._asked.study, cell, self._asked.journal, flops=self._arithmetic.of)
@@ -170,14 +121,15 @@ class _Runner:
             self._failed += 1
             _say(f"cell {cell.name}: {outcome.failed}")
 
-    def _report(self, ended: Ended, running: Collection[Task]) -> None:
+    def _report(self, ended: Ended) -> None:
         cells = len(self._asked.expansion.cells)
         minutes = (time.monotonic() - self._began) / 60
-        left = [*self._order.left, *running]
+        left = [self._tasks[number] for number in (*self.order.left, *self.running)]
+        runs = f"{len(self.order.done)}/{len(self._tasks)} runs"
         print(
-            f"[{self._over}/{self._total} runs, {cells - len(self._open)}/{cells} cells, "
+            f"[{runs}, {cells - len(self._open)}/{cells} cells, "
             f"{minutes:.1f} min] {ended.task.name}: {ended.seconds:.0f} s; "
-            f"{estimate(self._asked, left, at_once=self._at_once)}",
+            f"{estimate(self._asked, left, at_once=self.at_once)}",
             flush=True,
         )
 

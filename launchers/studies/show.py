@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from launchers.machines.command import typed
-from launchers.run_status import hours
+from launchers.run_status import counted, hours
 from launchers.studies.request import StudyRequest, taken
 from pvvae.study.runs.gathering import is_done
 from pvvae.study.spec.expansion import Task
@@ -50,11 +50,6 @@ def estimate(asked: StudyRequest, left: Sequence[Task], *, at_once: int) -> str:
         return f"{number} left; how long is known once the first cell is finished"
     told = f"{number} left, about {hours(seconds / at_once)} at the pace of finished ones"
     return told + (f", without {', '.join(unknown)}, never run yet" if unknown else "")
-
-
-def counted(number: int, what: str) -> str:
-    """``1 run``, ``2 runs``."""
-    return f"{number} {what}" if number == 1 else f"{number} {what}s"
 
 
 def _cells(asked: StudyRequest, done: set[str]) -> Iterator[str]:

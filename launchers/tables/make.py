@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 
 from launchers.machines.command import ConsoleCommand, Give, StageCommand, give_status
-from launchers.machines.pipeline import Pipeline, give_in_order
+from launchers.machines.pipeline import InOrder, Pipeline
 from launchers.tables import generation, reconstruction
 from launchers.tables.generation import GenerationTable
 from launchers.tables.pictures import draw_reconstructions, draw_samples
@@ -84,11 +84,10 @@ def check_runs(asked: TableRequest) -> None:
 
 def make_table(asked: TableRequest, *, give: Give = give_status) -> int:
     """Give the commands that are not done, then write the table; the first failing status, or 0."""
-    left = [command for command in asked.plan.commands if not command.done]
-    done = len(asked.plan.commands) - len(left)
-    if done:
-        print(f"{done} of {len(asked.plan.commands)} runs are finished already", flush=True)
-    status = give_in_order(left, give=give)
+    *jobs, _ = as_pipeline(asked).jobs
+    if done := sum(job.done for job in jobs):
+        print(f"{done} of {len(jobs)} runs are finished already", flush=True)
+    status = InOrder(jobs, give).run()
     if status == 0:
         print(write_table(asked))
     return status

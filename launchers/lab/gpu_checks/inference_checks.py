@@ -100,8 +100,8 @@ USING: tuple[GpuCheck, ...] = (
         asks="runs of a study are each given a GPU of their own: the logic alone, nothing computes",
         bound=EQUAL,
         source=TESTED,
-        on_gpu=(tests("launchers/studies/test_devices.py"),),
-        on_cpu=(tests("launchers/studies/test_devices.py"),),
+        on_gpu=(tests("launchers/machines/test_job_runner.py"),),
+        on_cpu=(tests("launchers/machines/test_job_runner.py"),),
         gpus=2,
     ),
     GpuCheck(

@@ -179,9 +179,9 @@ def test_a_plan_is_made_once_for_each_kind_of_work(config, tmp_path, monkeypatch
 def test_stages_are_planned_from_the_networks_that_earlier_ones_will_train(videos):
     words = [f"videos={videos}", "size=tiny", "generate.num=10"]
     pipeline = read_pipeline(ROOT / "configs/vit/pipeline.yaml", words)
-    jobs = {Path(job.name).name: job for job in job_costs(pipeline, Place(device=None))}
-    assert not any(job.note or job.problem for job in jobs.values())
-    latents = jobs["latents"].config
+    jobs = {one.job.label: one for one in job_costs(pipeline, Place(device=None))}
+    assert not any(one.note or one.job.problem for one in jobs.values())
+    latents = jobs["latents"].job.config
     assert jobs["samples"].cost.disk == 10 * 17 * latents.height * latents.width * 3
     # Four clips and their mirror images; two moments of 16 channels in float16.
     cells = 5 * (latents.height // 16) * (latents.width // 16)

@@ -3,8 +3,13 @@
 import pytest
 
 from launchers.machines import resources
+from launchers.machines.command import ConsoleCommand
 
 PAPER = {"nodes": 2, "gpus-per-node": 8, "cpus-per-task": 40, "time": "1-00:00:00", "account": "a"}
+
+
+def for_command(slurm, words):
+    return resources.for_command(slurm, ConsoleCommand(words=tuple(words)))
 
 
 @pytest.fixture(autouse=True)
@@ -47,15 +52,15 @@ def test_speed_is_measured_by_one_process_even_on_a_whole_node():
 )
 def test_gpus_may_be_asked_for_in_any_of_sbatchs_ways(name, asked, one):
     slurm = {"nodes": 2, name: asked, "mem-per-gpu": "64G", "gpu-bind": "closest"}
-    assert resources.for_command(slurm, ["probe", "flow"])[name] == one
-    own = resources.for_command(slurm, ["report"])
+    assert for_command(slurm, ["probe", "flow"])[name] == one
+    own = for_command(slurm, ["report"])
     assert own.keys() == {"nodes", "cpus-per-task"}
     assert resources.one_gpu_instead(slurm, own) == [f"--{name}={one}"]
 
 
 @pytest.mark.parametrize("words", [["report"], ["data", "subset"], ["study", "a.yaml", "--report"]])
 def test_reports_and_subsets_take_no_gpu_and_little_time(words):
-    own = resources.for_command(PAPER | {"mem": 0, "exclusive": True}, words)
+    own = for_command(PAPER | {"mem": 0, "exclusive": True}, words)
     wanted = {"nodes": 1, "cpus-per-task": 8, "time": "0-02:00:00", "account": "a", "mem": "32G"}
     assert own == wanted
 
@@ -67,7 +72,7 @@ def test_crops_are_made_on_cpus_by_as_many_processes_as_before():
 
 def test_jobs_without_gpus_may_have_options_of_their_own():
     slurm = PAPER | {"partition": "gpu", "constraint": "h100", "cpu": {"partition": "short"}}
-    own = resources.for_command(slurm, ["data", "prepare"])
+    own = for_command(slurm, ["data", "prepare"])
     assert (own["partition"], own["time"], "constraint" in own) == ("short", "1-00:00:00", False)
     assert resources.one_gpu_instead(slurm, own) == []
     assert resources.for_stage(slurm, {"stage": "latte"}, processes=None)[0]["partition"] == "gpu"
@@ -82,4 +87,4 @@ def test_time_limits_are_read_as_sbatch_reads_them(time, minutes):
 
 
 def test_no_time_limit_is_added_that_a_partition_might_refuse():
-    assert "time" not in resources.for_command({"gpus-per-node": 8}, ["report"])
+    assert "time" not in for_command({"gpus-per-node": 8}, ["report"])

@@ -43,7 +43,7 @@ def read(path: Path, *overrides: str) -> Pipeline:
 
 
 def waits(pipeline: Pipeline) -> dict[str, list[str]]:
-    jobs = plan(pipeline)
+    jobs = pipeline.jobs
     short = [Path(job.name).name for job in jobs]
     return {name: [short[k] for k in job.after] for name, job in zip(short, jobs, strict=True)}
 

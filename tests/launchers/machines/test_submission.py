@@ -102,7 +102,7 @@ def test_a_finished_preparation_is_submitted_again_only_if_something_changed(fak
 
     def job(more=""):
         (found,) = slurm.plan(pipeline_of(prepare(own) + more))
-        return found.done, found.parts
+        return not found.records, sum(record["parts"] for record in found.records)
 
     assert job() == (True, 0)
     assert job(" --frames 9") == (False, 0)  # the command itself says that this is another pack

@@ -37,7 +37,7 @@ def test_fast_keeps_steps_and_clips_and_the_study_compares_what_it_changes():
 
 def test_stages_with_short_steps_ask_for_fewer_gpus():
     def gpus(*words):
-        jobs = [job for job in slurm.plan(paper("recipe=fast", *words)) if job.facts.get("steps")]
+        jobs = [b for b in slurm.plan(paper("recipe=fast", *words)) if b.records[0].get("steps")]
         assert "most_gpus" not in str(slurm.options(jobs[0].slurm))
         return [job.slurm["nodes"] * job.slurm["gpus-per-node"] for job in jobs]
 

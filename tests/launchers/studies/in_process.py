@@ -1,6 +1,7 @@
 """Running a study's real stages in the process of the test."""
 
 from launchers import cli
+from launchers.machines import job_runner
 from launchers.machines.command import ConsoleCommand
 from launchers.studies import local
 from launchers.studies.attempt import MISTAKE, Ended, last_word
@@ -11,7 +12,7 @@ from stages import program
 
 def run_in_this_process(monkeypatch):
     monkeypatch.setattr(local, "attempt", in_this_process)
-    monkeypatch.setattr(local, "ThreadPoolExecutor", AtOnce)
+    monkeypatch.setattr(job_runner, "ThreadPoolExecutor", AtOnce)
 
 
 def in_this_process(task, asked, *, processes, environment):
@@ -45,6 +46,6 @@ class AtOnce:
         return False
 
     def submit(self, function, *arguments, **options):
-        future = local.Future()
+        future = job_runner.Future()
         future.set_result(function(*arguments, **options))
         return future

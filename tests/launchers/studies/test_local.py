@@ -11,6 +11,7 @@ import pytest
 import yaml
 
 from launchers import cli
+from launchers.machines.job_runner import THREADS
 from launchers.studies import flops as flops_module
 from launchers.studies import local
 from launchers.studies.attempt import Ended
@@ -44,7 +45,7 @@ class Runs:
         self, task: Task, asked: StudyRequest, *, processes: int, environment: dict[str, str]
     ) -> Ended:
         with self._lock:
-            self.threads[task.stage] = environment.get(local.THREADS)
+            self.threads[task.stage] = environment.get(THREADS)
             self.given.append(task.folder.name.rpartition("-")[0] or task.stage)
             self._now += 1
             self.beside = max(self.beside, self._now)
@@ -312,12 +313,12 @@ def test_time_is_not_known_where_an_attempt_was_killed(ask: Ask, runs: Runs, pla
 def test_runs_beside_one_another_share_the_cores_and_one_alone_has_them_all(
     ask: Ask, runs: Runs, plain: Plain, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.delenv(local.THREADS, raising=False)
+    monkeypatch.delenv(THREADS, raising=False)
     monkeypatch.setattr(os, "sched_getaffinity", lambda _: set(range(6)))
     plain["stages"]["images"]["alone"] = True
     run(ask(seeds=[0]), at_once=2)
     assert runs.threads == {"images": None, "vae": "3"}
-    monkeypatch.setenv(local.THREADS, "5")
+    monkeypatch.setenv(THREADS, "5")
     run(ask(seeds=[1]), at_once=2)
     assert runs.threads == {"images": None, "vae": None}  # the user's
 

@@ -31,7 +31,7 @@ def test_a_study_that_builds_on_anothers_runs_ends_there_as_it_does_alone(
     asked = ask(f"folder={second}", f"shares=[{first}]")
     to_its_end(cluster, asked)
 
-    (record,) = read_jobs(second / JOBS)
+    record, _ = read_jobs(second / JOBS)
     assert record["stage"] == "vae" and record["after"] == []
     (run,) = second.glob("runs/*/*")
     init = Path(yaml.safe_load((run / "config.yaml").read_text())["init"])
@@ -75,7 +75,7 @@ def test_slurm_lets_each_task_wait_for_its_own_inputs(cluster, ask, plain, capsy
     plain["seeds"] = [0, 1, 2]
     assert cli.main(["study", str(ask().path), "--slurm"]) == 0
     assert "will wait" not in capsys.readouterr().err
-    jobs = [record["job"] for record in read_jobs(asked.folder / JOBS)]
+    jobs = [record["job"] for record in read_jobs(asked.folder / JOBS)[:-1]]
     listed = told(["squeue", "--array", "--noheader", "--format=%i %E"])
     waits = dict(line.split() for line in listed.splitlines())
     told(["scancel", *waits])

@@ -9,7 +9,6 @@ import yaml
 
 from launchers import cli
 from launchers.studies.array_task import array_task, read_array_task
-from launchers.studies.arrays import arrays
 from launchers.studies.attempt import MISTAKE, last_word
 from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError
@@ -22,6 +21,7 @@ from pvvae.training import recovery
 from pvvae.training.monitoring import dead_networks
 from tests.launchers.conftest import PLUGIN
 from tests.launchers.studies.in_process import run_in_this_process
+from tests.launchers.studies.on_slurm import arrays
 
 RATES = [1e-4, 1e-3, 1e-2]
 
@@ -138,7 +138,7 @@ def test_with_prediction_the_rate_that_learns_nothing_does_not_win(ask):
 
 def test_a_job_waits_for_the_sweep_and_takes_its_rate_when_it_begins(ask, tmp_path, monkeypatch):
     asked = ask(only="baseline")
-    after = {array.stage: array.after for array in arrays(asked)}
+    after = {array.name: tuple(array.after) for array in arrays(asked)}
     assert (after["vae_sweep"], after["vae"]) == (("images", "vae_split"), ("images", "vae_sweep"))
     (tmp_path / "tasks").write_text(array_task(asked, of_stage(asked, "vae")[0]).line)
     monkeypatch.setenv("SLURM_ARRAY_TASK_ID", "0")

@@ -10,12 +10,12 @@ from launchers.machines.job_costs import Place, job_costs
 from launchers.machines.job_table import job_table
 from launchers.machines.pipeline import read_pipeline
 from launchers.studies.array_task import array_task
-from launchers.studies.gpu_hours import cluster_estimate
 from launchers.studies.request import read
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.run.resume import check_same_config
 from stages import program
+from tests.launchers.studies.on_slurm import cluster_estimate
 from tests.launchers.tuning.conftest import CONFIG, SMALL, without_recomputing_is_fastest
 
 RECOMPUTED = "engine.activation_checkpointing"

@@ -1,0 +1,136 @@
+"""The job graph: what pipelines, tables and studies produce.
+
+``job_problems`` checks a graph, ``job_costs`` estimates it, ``job_runner`` runs it on this machine
+and ``slurm`` submits it. Folder names and the policy on failures belong to the producers.
+"""
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from launchers.machines.command import Command, ConsoleCommand, StageCommand, typed
+from pvvae.errors import ConfigError
+from pvvae.run.resume import is_done
+from stages import program
+
+if TYPE_CHECKING:
+    from launchers.machines.preparation import Preparation
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Job:
+    """One command, and what is known of it before it runs."""
+
+    name: str
+    """Its run folder, or the command if it has none."""
+    command: Command
+    after: tuple[int, ...] = ()
+    """Positions of the earlier jobs that it waits for."""
+    folder: Path | None = None
+    """Where it writes, if that is known."""
+    config: Any = None
+    """Of a stage, unless ``problem`` says why it cannot be loaded."""
+    problem: str = ""
+    preparation: "Preparation | None" = None
+    done: bool = False
+    array: str = ""
+    """Jobs with the same name here form one Slurm array."""
+    task: str = ""
+    """Its line in the array's file of tasks."""
+    alone: bool = False
+    """Whether nothing may run beside it on this machine."""
+
+    @cached_property
+    def plain(self) -> dict[str, Any]:
+        """The resolved config; empty if it has none."""
+        return {} if self.config is None else program.resolved(self.config)
+
+    @property
+    def batch(self) -> str:
+        """The name of its array, or else its own."""
+        return self.array or self.name
+
+    @property
+    def label(self) -> str:
+        """A short name, such as ``latte`` or ``data prepare``."""
+        command = self.command
+        return command.kind if isinstance(command, ConsoleCommand) else Path(self.name).name
+
+
+@dataclass(frozen=True, kw_only=True)
+class Graph(ABC):
+    """Jobs, and what they have in common."""
+
+    path: Path
+    """The file that describes them."""
+    folder: Path
+    """Where its own files are, and its runs mostly."""
+    slurm: Mapping[str, Any]
+    """Options of sbatch for a training job; ``resources`` derives those of the others."""
+    gpu: str | None = None
+    """The GPU that its size is made for, as ``pvvae plan`` names it, or ``cpu``, if known."""
+    problems: tuple[str, ...] = ()
+    """Faults of the data that were found while it was read."""
+    survives_failures: bool = False
+    """Whether a Slurm job starts however those before it end, and checks its inputs itself."""
+
+    @cached_property
+    @abstractmethod
+    def jobs(self) -> list[Job]:
+        """Each comes after those that it waits for."""
+
+
+def jobs_of(commands: Sequence[Command]) -> list[Job]:
+    """The jobs of commands that were written to run in this order.
+
+    A stage waits for the runs that its config names. Any other command waits for everything above
+    it, and everything below waits for it.
+    """
+    jobs: list[Job] = []
+    for command in commands:
+        job = stage_job(command) if isinstance(command, StageCommand) else command_job(command)
+        if not job.plain and any(other.name == job.name for other in jobs):
+            job = replace(job, name=f"{job.name} (command {len(jobs) + 1})")
+        named = {Path(text).absolute() for text in _texts(job.plain)}
+        after = [
+            number
+            for number, other in enumerate(jobs)
+            if not (job.plain and other.plain) or Path(other.name).absolute() in named
+        ]
+        jobs.append(replace(job, after=tuple(after)))
+    return jobs
+
+
+def stage_job(command: StageCommand) -> Job:
+    """The job of a stage."""
+    try:
+        config = command.load()
+        done = is_done(Path(config.run), program.resolved(config))
+    except ConfigError as error:
+        folder = command.config
+        with suppress(ConfigError):
+            folder = program.run_folder(command.config, command.sets)
+        return Job(name=str(folder), command=command, folder=folder, problem=str(error))
+    return Job(name=config.run, command=command, folder=Path(config.run), config=config, done=done)
+
+
+def command_job(command: ConsoleCommand) -> Job:
+    """The job of any other command."""
+    from launchers.machines.preparation import preparation_of  # imports torch
+
+    found, out = preparation_of(command), vars(command.arguments).get("out")
+    job = Job(name=typed(command), command=command, folder=Path(out) if out else None)
+    return job if found is None else replace(job, preparation=found, done=found.done)
+
+
+def _texts(value: Any) -> Iterator[str]:
+    """All texts in plain data."""
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, Mapping | Sequence):
+        for part in value.values() if isinstance(value, Mapping) else value:
+            yield from _texts(part)
