@@ -21,6 +21,7 @@ from arch.interface import Backbone, BackboneConfig, Posterior, Stride
 from arch.latents import INITIAL_LOGVAR
 from arch.layers.attention import attention
 from arch.layers.causal_conv import CausalConv3d, CausalUpsampleConv3d
+from arch.layers.fused import fused
 from arch.layers.norm import ChannelRMSNorm
 from arch.layers.onednn_linear import Linear
 from arch.layers.resample import Downsample, Factor, Upsample, cells_of
@@ -303,7 +304,7 @@ class FrameAttention(nn.Module):
         super().__init__()
         self.head_dim = head_dim
         self.norm = ChannelRMSNorm(channels)
-        self.qkv = Linear(channels, 3 * channels)
+        self.qkv = fused(Linear(channels, 3 * channels), parts=3)
         self.out = Linear(channels, channels)
         nn.init.zeros_(self.out.weight)
         nn.init.zeros_(self.out.bias)

@@ -1,4 +1,4 @@
-"""The registry of networks and objectives: one table per family, filled by a class decorator."""
+"""The registry of networks, objectives and optimizers: one table per family."""
 
 import functools
 import importlib
@@ -51,6 +51,11 @@ def lookup(family: type[Any], name: str) -> type[Any]:
             f"To add one, {shipped}name its file under plugins: (see {manual})"
         )
     return known[name]
+
+
+def default_name(family: type[Any]) -> str | None:
+    """The name that a config may leave out: the family's own, if it is one of its members."""
+    return next((name for name, one in _members.get(family, {}).items() if one is family), None)
 
 
 def _kind(family: type[Any]) -> str:

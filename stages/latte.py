@@ -27,7 +27,7 @@ class Config(DenoiserTrainingConfig):
     validation_clips: Count = 64
     """Number of held-out latents for the validation loss."""
     optimizer: OptimizerConfig = OptimizerConfig(lr=1e-4, schedule="constant", warmup=0)
-    """AdamW and its schedule; lr is from section 4.1. We take that section's warm-up and cosine
+    """Optimizer and schedule; lr is from section 4.1. We take that section's warm-up and cosine
     decay to apply only to the VAE, since Latte's code has neither."""
     engine: EngineConfig = EngineConfig(zero_stage=1, ema_decay=0.9999)
     """DeepSpeed settings; ema_decay is from Latte's public code."""

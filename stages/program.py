@@ -126,7 +126,7 @@ def decode(plain: Mapping[str, Any], path: Path) -> tuple[Callable[[Any], None],
 
 
 def spelled_out(plain: Mapping[str, Any]) -> dict[str, Any]:
-    """Expand ``like:`` in a stage's config, so that each network lists all its keys.
+    """Expand ``like:`` and ``lr: auto`` in a stage's config, so that it lists all its values.
 
     ``like`` copies the network of a run, a published folder or ``box:NAME``. Keys beside it
     override the copy: ``denoiser: {like: runs/latte, num_classes: 3}``.
@@ -150,6 +150,10 @@ def spelled_out(plain: Mapping[str, Any]) -> dict[str, Any]:
         data["denoiser"] = with_latent_shape(
             data["denoiser"], data["latents"], run=data.get("run"), text=data.get("text")
         )
+    if isinstance(data.get("optimizer"), Mapping) and data["optimizer"].get("lr") == "auto":
+        from pvvae.engine.auto_rate import auto_rate  # imports torch
+
+        data["optimizer"] = {**data["optimizer"], "lr": auto_rate(data)}
     return data
 
 

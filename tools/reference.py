@@ -190,7 +190,7 @@ def _first_sentence(text: str) -> str:
 def _nested(hint: Any) -> Iterator[type[Any]]:
     """Config classes in a type, except those that are chosen by name."""
     if isinstance(hint, type) and dataclasses.is_dataclass(hint):
-        if hint not in registry.families():
+        if hint not in registry.families() or registry.default_name(hint):
             yield hint
         return
     for part in get_args(hint):
@@ -236,7 +236,7 @@ def _shown(hint: Any) -> str:
         return _listed([_shown(part) for part in inner if part is not ...], any_length=... in inner)
     if origin is not None and issubclass(origin, Mapping):
         return "mapping" if inner[1] is Any else f"mapping to {_several(_shown(inner[1]))}"
-    if hint in registry.families():
+    if hint in registry.families() and not registry.default_name(hint):
         return f"`name` and keys of a {hint.__name__.removesuffix('Config').lower()}"
     if dataclasses.is_dataclass(hint):
         return "block"

@@ -8,6 +8,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
+from arch.layers.fused import fused
 from arch.layers.normal_init import normal_
 from arch.layers.onednn_linear import linear
 from arch.layers.sinusoids import sinusoids
@@ -82,7 +83,7 @@ class Modulation(nn.Module):
     def __init__(self, width: int, count: int) -> None:
         super().__init__()
         self.count = count
-        self.linear = ZeroLinear(width, count * width)
+        self.linear = fused(ZeroLinear(width, count * width), parts=count)
 
     def forward(self, condition: Tensor) -> tuple[Tensor, ...]:
         """Tensors of a condition (B, 1 or t, width)."""

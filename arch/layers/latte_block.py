@@ -15,6 +15,7 @@ from torch import Tensor, nn
 from arch.layers import rope
 from arch.layers.attention import Backend, PrefixMask, attention
 from arch.layers.conditioning import Linear, Modulation, ZeroLinear
+from arch.layers.fused import fused
 from arch.layers.recomputing_ops import gated_sum, gelu_linear, modulated_norm
 from arch.layers.text_attention import TextAttention
 
@@ -55,7 +56,7 @@ class Attention(nn.Module):
         self.heads = widths.heads
         self.backend = widths.backend
         self.axis = axis
-        self.qkv = Linear(widths.width, 3 * widths.width)
+        self.qkv = fused(Linear(widths.width, 3 * widths.width), parts=3)
         self.out = Linear(widths.width, widths.width)
         self.norm_q, self.norm_k = (
             nn.RMSNorm(widths.width // widths.heads) if widths.qk_norm else nn.Identity()
@@ -80,7 +81,7 @@ class SwiGLU(nn.Module):
 
     def __init__(self, width: int, hidden: int) -> None:
         super().__init__()
-        self.enter = Linear(width, 2 * hidden)
+        self.enter = fused(Linear(width, 2 * hidden), parts=2)
         self.leave = Linear(hidden, width)
 
     def forward(self, x: Tensor) -> Tensor:

@@ -14,6 +14,7 @@ from torch import Tensor, nn
 
 from arch.layers.attention import Backend, PrefixMask, attention
 from arch.layers.conditioning import INIT_STD, Linear, ZeroLinear
+from arch.layers.fused import fused
 from arch.layers.normal_init import normal_
 
 
@@ -59,7 +60,7 @@ class TextAttention(nn.Module):
         super().__init__()
         self.heads, self.backend = heads, backend
         self.query = Linear(width, width)
-        self.key_value = Linear(width, 2 * width)
+        self.key_value = fused(Linear(width, 2 * width), parts=2)
         self.out = ZeroLinear(width, width)
 
     def forward(self, x: Tensor, text: Tensor, mask: PrefixMask) -> Tensor:

@@ -14,6 +14,7 @@ from arch import ranges
 from arch.layers import rope
 from arch.layers import token_group as sharing
 from arch.layers.attention import Backend, Interval, IntervalMask, Mask, PrefixMask, attention
+from arch.layers.fused import fused
 from arch.layers.norm import EPS, RMSNorm
 from arch.layers.normal_init import normal_
 from arch.layers.onednn_linear import Linear
@@ -207,7 +208,7 @@ class SelfAttention(nn.Module):
         self.window = config.window
         self.backend = config.attention_backend
         self.sequence = sharing.TokenGroup()
-        self.qkv = linear(config.width, 3 * config.width)
+        self.qkv = fused(linear(config.width, 3 * config.width), parts=3)
         self.norm_q = RMSNorm(config.width // config.heads, eps=EPS)
         self.norm_k = RMSNorm(config.width // config.heads, eps=EPS)
         self.out = linear(config.width, config.width)

@@ -8,6 +8,7 @@ from einops import rearrange
 from torch import Tensor, nn
 
 from arch.layers.conditioning import Linear, ZeroLinear
+from arch.layers.fused import fused
 from arch.layers.latte_block import SPACE, Attention, Widths
 
 MEMORY_IN, MEMORY_OUT = 48, 96
@@ -58,10 +59,11 @@ class Block(nn.Module):
         super().__init__()
         width = widths.width
         self.attention = Attention(widths, SPACE) if widths.heads else None
-        self.modulation = ZeroLinear(condition, (3 if widths.heads else 2) * width)
+        parts = 3 if widths.heads else 2
+        self.modulation = fused(ZeroLinear(condition, parts * width), parts=parts)
         self.pooled = Linear(width, width)
         self.neighbours = Neighbours(width)
-        self.enter = Linear(width, 2 * widths.hidden)
+        self.enter = fused(Linear(width, 2 * widths.hidden), parts=2)
         self.leave = ZeroLinear(widths.hidden, width)
 
     def forward(self, x: Tensor, condition: Tensor, angle: Tensor | None) -> Tensor:
@@ -93,7 +95,7 @@ class Memory(nn.Module):
         self.positions = Linear(terms**2, width)
         self.narrow = Linear(width, MEMORY_IN)
         self.read = Linear(terms**2 * MEMORY_IN, hidden)
-        self.modulation = ZeroLinear(condition, 2 * hidden)
+        self.modulation = fused(ZeroLinear(condition, 2 * hidden), parts=2)
         self.middle = Linear(hidden, hidden)
         self.write = Linear(hidden, terms**2 * MEMORY_OUT)
         self.widen = Linear(MEMORY_OUT, width)

@@ -135,8 +135,9 @@ def _paths(target: Any, plain: Any, prefix: str) -> Iterator[str]:
         yield prefix + ANY
     elif target in registry.families():
         yield from (prefix + "name", prefix + program.LIKE)
+        name = given.get("name", registry.default_name(target))
         with suppress(ValueError):  # decoding reports an unknown name
-            yield from _field_paths(registry.lookup(target, str(given.get("name"))), given, prefix)
+            yield from _field_paths(registry.lookup(target, str(name)), given, prefix)
     elif dataclasses.is_dataclass(target):
         yield from _field_paths(target, given, prefix)
 

@@ -9,6 +9,7 @@ from numpy.typing import NDArray
 
 from launchers.recipe.fast import with_cheaper_pixels, with_larger_slots
 from launchers.recipe.keys import Stage, keys_for, with_keys
+from launchers.recipe.optimizer import chosen_optimizer, with_optimizer
 from launchers.recipe.own_data import OwnData
 from launchers.recipe.resolutions import (
     buckets,
@@ -25,7 +26,7 @@ from pvvae.config.shipped import ROOT, find_config
 from pvvae.errors import ConfigError, quoted
 from stages import program
 
-VARIABLES = ("videos", "images", "size", "backbone", "text", "recipe")
+VARIABLES = ("videos", "images", "size", "backbone", "text", "recipe", "optimizer")
 PREPARE = "prepare."
 """Prefix of the options of ``pvvae data prepare``, as in ``prepare.fps=10``."""
 NETWORKS = ("cnn", "vit")
@@ -48,7 +49,7 @@ class Recipe:
     """Stages after the variables and keys have been applied, and what else those imply."""
 
     name: str
-    """``NETWORK_SIZE``, or ``NETWORK_SIZE_fast``."""
+    """``NETWORK_SIZE``, followed by ``_fast`` and ``_muon`` where they apply."""
     stages: list[Stage]
     slurm: dict[str, Any]
     gpu: str
@@ -68,13 +69,15 @@ class Recipe:
         return [dict(stage.sets) for stage in self.stages]
 
 
-def is_variable(name: str) -> bool:
+def is_variable(name: str, value: str = "") -> bool:
     """Whether ``name=value`` chooses a recipe, and is not a key of a stage."""
+    if name == "optimizer" and (":" in value or "{" in value):  # a mapping of the section's keys
+        return False
     return name in VARIABLES or name.startswith(PREPARE)
 
 
 def recipe_name(stages: Sequence[Stage], variables: Mapping[str, str]) -> str:
-    """``NETWORK_SIZE``, with the backbone's registered name, and ``_fast`` for that recipe.
+    """``NETWORK_SIZE``, with the backbone's registered name, then recipe and optimizer.
 
     Raises:
         ConfigError: for a ``backbone`` that cannot be read.
@@ -82,7 +85,8 @@ def recipe_name(stages: Sequence[Stage], variables: Mapping[str, str]) -> str:
     backbone = variables.get("backbone")
     holder = _backbone_sets(backbone) if backbone else _backbone_of(stages).plain
     name = f"{holder['backbone'].get('name')}_{size_label(variables.get('size', 'full'))}"
-    return f"{name}_fast" if _is_fast(variables) else name
+    endings = ["fast" if _is_fast(variables) else None, chosen_optimizer(variables)]
+    return "_".join(filter(None, [name, *endings]))
 
 
 def apply_recipe(
@@ -95,8 +99,8 @@ def apply_recipe(
 
     Args:
         stages: at least one must train a VAE.
-        variables: ``videos``, ``images``, ``size``, ``backbone``, ``text``, ``recipe`` and
-            ``prepare.OPTION``.
+        variables: ``videos``, ``images``, ``size``, ``backbone``, ``text``, ``recipe``,
+            ``optimizer`` and ``prepare.OPTION``.
         keys: values by ``key.path``, as :func:`with_keys` takes them.
 
     Raises:
@@ -112,6 +116,8 @@ def apply_recipe(
         sized = [_with_text(stage, size) for stage in sized]
     if _is_fast(variables):
         sized = [with_cheaper_pixels(stage) for stage in sized]
+    if "optimizer" in variables:
+        sized = [with_optimizer(stage, variables["optimizer"], size) for stage in sized]
 
     def completed(folders: Mapping[str, str]) -> list[Stage]:
         pairs = zip(sized, stages, strict=True)

@@ -24,6 +24,6 @@ class RecipeRequest:
         variables = {
             name: os.path.expanduser(value)
             for name, equals, value in pairs
-            if equals and (is_variable(name) or name in also)
+            if equals and (is_variable(name, value) or name in also)
         }
         return cls(variables, read_overrides(["".join(p) for p in pairs if p[0] not in variables]))

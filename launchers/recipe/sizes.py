@@ -21,7 +21,7 @@ class Size:
     """Keys of a size's file."""
 
     gpu: str
-    """The GPU that it is made for, as ``pvvae plan --gpu`` names it; or ``cpu``."""
+    """The GPU that it is made for, as ``pvvae plan --device`` names it; or ``cpu``."""
     slurm: dict[str, Any]
     """Options of sbatch for its jobs."""
     store: Literal["frames", "video"]
@@ -30,6 +30,8 @@ class Size:
     """Latte's key ``text`` under ``text=true``; empty is its default, a T5-XXL."""
     fast_gpus: dict[str, Count] = field(default_factory=dict)
     """By stage, its GPUs under ``recipe=fast``. Its slots are merged until each GPU has one."""
+    keep_adamw: tuple[str, ...] = ()
+    """Stages that ``optimizer=`` leaves with AdamW, because their steps are too short for Muon."""
     networks: dict[str, dict[str, Any]] = field(default_factory=dict)
     """By the name of a backbone, keys that apply only with it."""
     set: dict[str, Any] = field(default_factory=dict)

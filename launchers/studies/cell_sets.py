@@ -162,4 +162,6 @@ class CellSets:
 def _counted(plain: Mapping[str, Any]) -> dict[str, Any]:
     """A config without the keys that leave its FLOPs as they are."""
     rest = {key: value for key, value in plain.items() if key not in UNCOUNTED}
+    if other := rest.get("discriminator_optimizer"):  # budgets of 0.4.0 were stored without a name
+        rest["discriminator_optimizer"] = {k: v for k, v in other.items() if k != "name"}
     return rest | {"data": {**plain.get("data", {}), "train": None, "held_out": None}}

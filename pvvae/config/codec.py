@@ -2,7 +2,8 @@
 
 A file may say ``extends:`` (one or several files, merged left to right, relative to itself) and
 ``plugins:`` (Python files that register networks). Mappings merge key by key; one that changes
-its ``name`` replaces the other whole, since the keys belong to the name. ``null`` means None.
+its ``name`` replaces the other whole, since the keys belong to the name; an optimizer keeps its
+rate and schedule. ``null`` means None.
 Where ``extends: configs/...`` names no file relative to the YAML, it is the shipped config.
 """
 
@@ -192,6 +193,8 @@ def _tuple(target: Any, data: Any, where: str) -> tuple[Any, ...]:
 
 def _named(family: Any, data: Any, where: str) -> Any:
     if not isinstance(data, Mapping) or "name" not in data:
+        if registry.default_name(family):
+            return _dataclass(family, data, where)
         known = ", ".join(registry.names(family))
         raise ConfigError(f"{where}: needs a name; known names: {known}")
     try:

@@ -10,6 +10,8 @@ from pvvae.errors import ConfigError, quoted
 
 DEEPEST_KEY = 20
 """Parts of a ``key.path``. Ours: the deepest has five."""
+OPTIMIZERS = ("optimizer", "discriminator_optimizer")
+"""Sections that keep their keys under another ``name``, since all optimizers share them."""
 
 
 def merge(base: Mapping[str, Any], top: Mapping[str, Any]) -> dict[str, Any]:
@@ -19,6 +21,7 @@ def merge(base: Mapping[str, Any], top: Mapping[str, Any]) -> dict[str, Any]:
         below = merged.get(key)
         if isinstance(value, Mapping) and isinstance(below, Mapping):
             renamed = "name" in value and "name" in below and value["name"] != below["name"]
+            renamed = renamed and key not in OPTIMIZERS
             merged[key] = dict(value) if renamed else merge(below, value)
         else:
             merged[key] = value

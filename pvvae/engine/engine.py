@@ -16,10 +16,12 @@ from pvvae.engine.compile import compile_segments, leave_hooks_out
 from pvvae.engine.gradient_order import OrderedReduction
 from pvvae.engine.gradients import Gradients
 from pvvae.engine.memory_format import channels_first
+from pvvae.engine.overriding import overridden
 from pvvae.engine.precision import check_precision
 from pvvae.engine.reduction import deepspeed_engine
 from pvvae.engine.settings import EngineConfig, OptimizerConfig, deepspeed_settings
-from pvvae.engine.sharding import MOMENTS, Sharding
+from pvvae.engine.sharding import Sharding
+from pvvae.engine.update import pending_update
 from pvvae.run.fragments import AVERAGE, WEIGHT, Fragment, FragmentReader, write_fragments
 
 
@@ -43,7 +45,7 @@ class Engine:
         Args:
             network: with its initial weights, equal on all processes.
             config: sharding and precision.
-            optimizer: AdamW's hyperparameters.
+            optimizer: its name and hyperparameters.
             accumulation: backward passes per step on this process.
 
         Raises:
@@ -75,7 +77,12 @@ class Engine:
         in_order.attach(self._engine, self._optimizer)
         if config.compile and config.zero_stage == 3:
             leave_hooks_out(network)
-        self._sharding = Sharding(network, self._optimizer, zero_stage=config.zero_stage)
+        self._sharding = Sharding(
+            network, self._optimizer, zero_stage=config.zero_stage, states=optimizer.states
+        )
+        if (update := optimizer.build(network, self._sharding, config)) is not None:
+            # DeepSpeed calls this once the gradient is accumulated, reduced and clipped.
+            self._sharding.inner.step = lambda: update(pending_update(self._sharding))
         self._gradients = Gradients(network, self._optimizer)
         self.gradient_norm = 0.0
         """Norm of the last step's gradient, before clipping."""
@@ -166,9 +173,8 @@ class Engine:
     def skip(self) -> None:
         """End the step and discard its gradient, without updating anything."""
         if self.config.zero_stage == 0 and self.config.precision == "fp32":
-            self._optimizer.step = lambda: None  # plain AdamW would apply a non-finite gradient
-            self._engine.step()
-            del self._optimizer.step
+            with overridden(self._optimizer, step=lambda: None):  # it would apply any gradient
+                self._engine.step()
             return
         # All other optimizers skip a non-finite gradient and reset their own state.
         with self._gradients.forced_overflow():
@@ -238,9 +244,9 @@ class Engine:
         self._sharding.copy_to_compute_weights()
 
     def _kept(self) -> Iterator[tuple[str, list[Tensor]]]:
-        """Yield each kind of state (weights, AdamW's moments, EMA) with its flat tensors."""
+        """Yield each kind of state (weights, the optimizer's, EMA) with its flat tensors."""
         yield WEIGHT, self._sharding.weights()
-        for kind in MOMENTS:
+        for kind in self._sharding.states:
             yield kind, self._sharding.moments(kind)
         if self._average is not None:
             yield AVERAGE, self._average

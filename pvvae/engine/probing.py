@@ -6,7 +6,7 @@ import torch
 from torch import Tensor
 
 from pvvae import distributed, seeding
-from pvvae.engine.sharding import MOMENTS, Sharding
+from pvvae.engine.sharding import Sharding
 
 SAMPLES = 256
 """Elements of each parameter. Ours: the size of an error is then known to a tenth."""
@@ -28,11 +28,11 @@ def disturb(sharding: Sharding, change: Callable[[Tensor, Tensor], Tensor]) -> N
 
 
 def first_moments(sharding: Sharding) -> dict[str, Tensor]:
-    """Evenly spaced elements of AdamW's first moments, by parameter; a collective call.
+    """Evenly spaced elements of the optimizer's first state, by parameter; a collective call.
 
-    With a first beta of 0, these are the last step's gradient.
+    After ``OptimizerConfig.for_probing``, these are the last step's gradient.
     """
-    flats = sharding.moments(MOMENTS[0])
+    flats = sharding.moments(sharding.states[0])
     chosen = {name: _spread(shape.numel()) for name, shape in sharding.shapes.items()}
     found = {name: torch.zeros(len(indices)) for name, indices in chosen.items()}
     for place in sharding.places:

@@ -1,20 +1,36 @@
 """Optimizer and ZeRO settings, all explicit because DeepSpeed's defaults change."""
 
 import math
-from dataclasses import dataclass
-from typing import Annotated, Any, Literal
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from typing import Annotated, Any, ClassVar, Literal, Self
+
+from torch import nn
 
 from arch.ranges import Decay, Range, Share, Step, Weight
+from arch.registry import register
 from pvvae.config import check_ranges
 from pvvae.engine.activation_checkpointing import Recomputed
+from pvvae.engine.sharding import MOMENTS, Sharding
+from pvvae.engine.update import Update, UpdateCost
 
 
 @dataclass(frozen=True, kw_only=True)
 class OptimizerConfig:
-    """AdamW: linear warm-up, then a cosine decay or a constant rate, with or without a cooldown."""
+    """AdamW: linear warm-up, then a cosine decay or a constant rate, with or without a cooldown.
 
+    Another optimizer is a registered subclass that overrides :meth:`build`.
+    """
+
+    states: ClassVar[tuple[str, ...]] = MOMENTS
+    """Names of the fp32 tensors that it keeps in the shape of each parameter. They are sharded,
+    saved and planned for. The first is the gradient's moving average, with decay ``betas[0]``."""
+
+    # A field, unlike a network's name, so that a stored config without it has the default.
+    name: str = field(default="adamw", init=False)
+    """The registered optimizer."""
     lr: Share = 5e-5
-    """Base learning rate (section 4.1)."""
+    """Base learning rate (section 4.1); with Muon, ``auto`` derives it from the network's width."""
     betas: tuple[Decay, Decay] = (0.9, 0.999)
     """Decay rates of AdamW's moments; the paper gives none, so these are AdamW's defaults."""
     eps: Annotated[float, Range(0.0, 1.0, above=True)] = 1e-8
@@ -36,6 +52,25 @@ class OptimizerConfig:
     def __post_init__(self) -> None:
         check_ranges(self)
 
+    def build(
+        self, network: nn.Module, sharding: Sharding, engine: "EngineConfig"
+    ) -> Callable[[Update], None] | None:
+        """The function that updates a process's slices; None leaves it to torch's fused AdamW."""
+        return None
+
+    def cost(self, network: nn.Module, engine: "EngineConfig", *, processes: int) -> UpdateCost:
+        """What a step takes beyond AdamW's, for a network on the meta device."""
+        return UpdateCost()
+
+    def for_probing(self) -> Self:
+        """The same work, but no weight changes and the first of ``states`` is the last gradient."""
+        return replace(self, lr=0.0, betas=(0.0, 0.999), schedule="constant")
+
+    @classmethod
+    def rate_at_width(cls, width: int) -> float | None:
+        """What ``lr: auto`` means for a network of this width; None if there is no rule."""
+        return None
+
     def cooldown_start(self, steps: int) -> int | None:
         """The first step of the cooldown in a run of ``steps``; None under other schedules."""
         if self.schedule != "cooldown":
@@ -53,6 +88,9 @@ class OptimizerConfig:
         return self.lr * (
             self.final_ratio + (1 - self.final_ratio) * 0.5 * (1 + math.cos(math.pi * part))
         )
+
+
+register(OptimizerConfig, "adamw")(OptimizerConfig)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -147,7 +185,8 @@ def deepspeed_settings(
 
     Args:
         config: sharding and precision.
-        optimizer: AdamW's hyperparameters. ``Engine`` sets the learning rate at every step.
+        optimizer: its hyperparameters. ``Engine`` sets the learning rate at every step, and
+            replaces AdamW's update by that of any other optimizer.
         elements: number of trainable parameters, an upper bound for buckets.
         accumulation: backward passes in a step.
         on_cpu: turns off pinned memory, which only helps copies to a GPU.

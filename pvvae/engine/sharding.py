@@ -34,10 +34,21 @@ class Place:
 class Sharding:
     """The fp32 weights and optimizer state that one process holds."""
 
-    def __init__(self, network: nn.Module, optimizer: Any, *, zero_stage: int) -> None:
+    def __init__(
+        self,
+        network: nn.Module,
+        optimizer: Any,
+        *,
+        zero_stage: int,
+        states: tuple[str, ...] = MOMENTS,
+    ) -> None:
         """Describe ``network`` as DeepSpeed's ``optimizer`` has sharded it."""
         self._trained = {n: p for n, p in network.named_parameters() if p.requires_grad}
         self._optimizer, self._stage = optimizer, zero_stage
+        self.inner = optimizer if zero_stage == 0 else optimizer.optimizer
+        """The torch optimizer within DeepSpeed's, whose parameters are :meth:`weights`."""
+        self.states = states
+        """Names of the tensors that the optimizer keeps beside each of :meth:`weights`."""
         self.places = list(self._places())
         """The slices that this process holds. Under ZeRO 0, every process holds everything."""
 
@@ -68,7 +79,7 @@ class Sharding:
         return list(self._optimizer.single_partition_of_fp32_groups)
 
     def moments(self, kind: str) -> list[Tensor]:
-        """One of :data:`MOMENTS`, parallel to :meth:`weights`; zeros before the first step."""
+        """One of :attr:`states`, parallel to :meth:`weights`; zeros before the first step."""
         return [self._state(flat)[kind] for flat in self.weights()]
 
     @property
@@ -111,12 +122,10 @@ class Sharding:
             torch.cuda.current_stream().synchronize()
 
     def _state(self, flat: Tensor) -> dict[str, Any]:
-        # The inner optimizer's parameters are the flat tensors.
-        inner = self._optimizer if self._stage == 0 else self._optimizer.optimizer
-        state: dict[str, Any] = inner.state[flat]
+        state: dict[str, Any] = self.inner.state[flat]
         if not state:  # AdamW creates it at its first step
             state["step"] = torch.zeros((), device=flat.device)  # the fused kernel reads it there
-            state |= {kind: torch.zeros_like(flat.detach()) for kind in MOMENTS}
+            state |= {kind: torch.zeros_like(flat.detach()) for kind in self.states}
         return state
 
     def _places(self) -> Iterator[Place]:

@@ -103,7 +103,10 @@ def work_of(config: Training, grid: tuple[int, int, int] | None = None) -> str:
         more = config.objective.weight_lpips > 0, config.objective.gan_start < config.steps
     else:
         more = latent_bucket(config, grid=grid)
-    return _digest([type(config).__module__, _keys(config, WORK), more])[:32]
+    names = _keys(config, ("optimizer.name", "discriminator_optimizer.name"))
+    # AdamW is left out, so that measurements from before optimizers had names are still found.
+    keys = _keys(config, WORK) | {key: name for key, name in names.items() if name != "adamw"}
+    return _digest([type(config).__module__, keys, more])[:32]
 
 
 def device_in(text: str) -> Device | None:

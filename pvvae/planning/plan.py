@@ -21,11 +21,11 @@ from pvvae.training.monitoring.flops import Device, usable
 def checkpoint_bytes(stage: Stage) -> int:
     """One checkpoint with the parts of all processes.
 
-    The whole network in fp32, and of what is trained both moments and the average.
+    The whole network in fp32, and of what is trained the optimizer's states and the average.
     """
     total = 0
     for sizes, config in stage.engines.values():
-        kinds = 2 if config.ema_decay is None else 3
+        kinds = sizes.moments + (config.ema_decay is not None)
         total += FP32 * (kinds * sizes.trainable + sizes.total)
     return total
 
@@ -71,6 +71,11 @@ class Machines:
     def link(self) -> float:
         """Bytes a second of a ring through all GPUs, which is as fast as its slowest part."""
         return self.device.link if self.nodes == 1 else min(self.device.link, self.fabric)
+
+    @property
+    def pair_link(self) -> float:
+        """Bytes a second between two GPUs, while the others send too."""
+        return self.link if self.nodes == 1 else min(self.link, self.fabric / self.gpus)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -137,6 +142,8 @@ class Plan:
     """Whether DeepSpeed runs this precision at each ZeRO stage."""
     measured: float | None = None
     """Seconds of a step by ``pvvae plan --measure``, which replace the estimate."""
+    optimizer_seconds: float = 0.0
+    """What the optimizers add to AdamW's step, with their communication."""
 
     @property
     def parts(self) -> dict[str, float]:
@@ -152,7 +159,7 @@ class Plan:
         moving = max(self.step.kernel_floor - slowest, 0.0)
         launching = max(self.step.launch_floor - slowest - moving, 0.0)
         updating = self.updated / self.machines.limits.bandwidth
-        busy = slowest + moving + launching + updating
+        busy = slowest + moving + launching + updating + self.optimizer_seconds
         return {
             "computing": computing,
             **({"encoding clips": encoding} if encoding else {}),
@@ -160,6 +167,11 @@ class Plan:
             "moving bytes": moving,
             "launching operators": launching,
             "updating weights": updating,
+            **(
+                {"optimizer, beyond AdamW": self.optimizer_seconds}
+                if self.optimizer_seconds
+                else {}
+            ),
             "sending gradients and weights": sending,
             "waiting for clips": max(self.reading - busy - sending, 0.0),
         }
@@ -263,10 +275,25 @@ def make_plan(stage: Stage, machines: Machines, *, measured: float | None = None
         least_minutes=stage.loop.least_minutes or 0.0,
         sent=sent_bytes(stage, zero=main.zero_stage, processes=machines.processes),
         updated=updated_bytes(stage, processes=machines.processes),
+        optimizer_seconds=optimizer_seconds(stage, machines),
         overlap=main.overlap,
         readers=stage.readers,
         runs_at={zero: zero > 0 or main.precision == "fp32" for zero in ZERO_STAGES},
     )
+
+
+def optimizer_seconds(stage: Stage, machines: Machines) -> float:
+    """What the optimizers add to AdamW's step, at the limits of single operators."""
+    limits, seconds = machines.limits, 0.0
+    for name, (optimizer, network) in stage.optimizers.items():
+        _, config = stage.engines[name]
+        cost = optimizer.cost(network, config, processes=machines.processes)
+        rate = limits.half_flops if config.precision == "bf16" else limits.full_flops
+        kernels = cost.flops / rate + cost.moved / limits.bandwidth
+        launching = cost.launches * limits.launch
+        seconds += kernels + launching if limits.is_host else max(kernels, launching)
+        seconds += cost.sent / machines.pair_link
+    return seconds
 
 
 def configured_memory(stage: Stage, *, processes: int) -> tuple[int, int]:
@@ -286,7 +313,11 @@ def _states(stage: Stage, zero: int, processes: int) -> dict[str, States]:
     found: dict[str, States] = {}
     for name, (sizes, config) in stage.engines.items():
         level = config.zero_stage if found else zero
-        found[name] = states(sizes, config, stage=level, processes=processes)
+        found[name] = held = states(sizes, config, stage=level, processes=processes)
+        if name in stage.optimizers:
+            optimizer, network = stage.optimizers[name]
+            scratch = optimizer.cost(network, config, processes=processes).memory
+            found[name] = dataclasses.replace(held, optimizer=held.optimizer + scratch)
     return found
 
 

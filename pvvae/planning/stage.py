@@ -13,6 +13,7 @@ from pvvae.data.schedule import Bucket, BucketPer, SlotDraw
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.online_latents import OnlineConfig
 from pvvae.engine import LEVELS, EngineConfig, Recomputed
+from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import ConfigError
 from pvvae.planning.denoiser_rehearsal import DenoiserRehearsal, latent_bucket
 from pvvae.planning.loader import StoredClips, clip_seconds, stored_clips
@@ -80,6 +81,10 @@ class Stage:
     """Pixels of a clip, where buckets have the shapes of latents made of clips on the way."""
     clip_seconds: Mapping[Bucket, float] = dataclasses.field(default_factory=dict)
     """Seconds of a core for one clip of a bucket, where they follow from the stored clips."""
+    optimizers: Mapping[str, tuple[OptimizerConfig, nn.Module]] = dataclasses.field(
+        default_factory=dict
+    )
+    """By the names of ``engines``, the optimizer and the network that it updates."""
 
 
 def stage_of(
@@ -159,10 +164,15 @@ def rehearsal_of(
 
 def _vae_stage(config: VAETrainingConfig, stored: StoredClips, *, freeze_encoder: bool) -> Stage:
     rehearsal = VAERehearsal.of(config, freeze_encoder=freeze_encoder)
-    engines = {"vae": (Sizes.of(rehearsal.vae, config.engine), config.engine)}
+    engines = {"vae": (Sizes.of(rehearsal.vae, config.engine, config.optimizer), config.engine)}
+    optimizers: dict[str, tuple[OptimizerConfig, nn.Module]] = {}
+    optimizers["vae"] = (config.optimizer, rehearsal.vae)
     gan_steps = 0
     if rehearsal.discriminator is not None:
-        sizes = Sizes.of(rehearsal.discriminator, config.discriminator_engine)
+        sizes = Sizes.of(
+            rehearsal.discriminator, config.discriminator_engine, config.discriminator_optimizer
+        )
+        optimizers["discriminator"] = (config.discriminator_optimizer, rehearsal.discriminator)
         engines["discriminator"] = (sizes, config.discriminator_engine)
         gan_steps = max(config.steps - max(config.objective.gan_start, 0), 0)
     plugins = config.objective.active_regularizers or config.objective.active_pixel_losses
@@ -177,6 +187,7 @@ def _vae_stage(config: VAETrainingConfig, stored: StoredClips, *, freeze_encoder
         steps=config.steps,
         seed=config.seed,
         engines=engines,
+        optimizers=optimizers,
         helper=None if lpips is None else Sizes.of(lpips, config.engine),
         gan_steps=gan_steps,
         adaptive=config.objective.gan_weighting == "adaptive",
@@ -205,7 +216,13 @@ def _denoiser_stage(
         team=config.sequence_parallel,
         steps=config.steps,
         seed=config.seed,
-        engines={"denoiser": (Sizes.of(rehearsal.denoiser, config.engine), config.engine)},
+        engines={
+            "denoiser": (
+                Sizes.of(rehearsal.denoiser, config.engine, config.optimizer),
+                config.engine,
+            )
+        },
+        optimizers={"denoiser": (config.optimizer, rehearsal.denoiser)},
         helper=None if encoder is None else Sizes.of(encoder, config.engine),
         gan_steps=0,
         adaptive=False,

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from torch import nn
 
 from pvvae.engine import EngineConfig
+from pvvae.engine.settings import OptimizerConfig
 
 FP32 = 4
 GATHERED = 1_000_000_000
@@ -24,19 +25,24 @@ class Sizes:
     frozen: int
     small: int
     """Elements in parameters that ZeRO 3 does not shard."""
+    moments: int = len(OptimizerConfig.states)
+    """Numbers that the optimizer keeps for each trainable element."""
 
     @property
     def total(self) -> int:
         return self.trainable + self.frozen
 
     @classmethod
-    def of(cls, network: nn.Module, config: EngineConfig) -> "Sizes":
+    def of(
+        cls, network: nn.Module, config: EngineConfig, optimizer: OptimizerConfig | None = None
+    ) -> "Sizes":
         """Sizes of a network as it enters its engine, frozen or not."""
         parameters = list(network.parameters())
         return cls(
             trainable=sum(p.numel() for p in parameters if p.requires_grad),
             frozen=sum(p.numel() for p in parameters if not p.requires_grad),
             small=sum(p.numel() for p in parameters if p.numel() <= config.persistent_elements),
+            moments=len((optimizer or OptimizerConfig).states),
         )
 
 
@@ -47,7 +53,7 @@ class States:
     weights: int
     gradients: int
     optimizer: int
-    """Both moments, and the fp32 weights wherever DeepSpeed keeps those apart."""
+    """Its states and temporary tensors, and the fp32 weights wherever those are kept apart."""
     average: int
     host: int
     """Not of the GPU but of the CPU, where the optimizer's share is with ``offload``."""
@@ -76,9 +82,9 @@ def states(sizes: Sizes, config: EngineConfig, *, stage: int, processes: int) ->
     return States(
         weights=_weights(sizes, width, stage, processes),
         gradients=_gradients(trained, shard, width, stage, offloaded=offloaded),
-        optimizer=0 if offloaded else _optimizer(trained, shard, width, stage),
+        optimizer=0 if offloaded else _optimizer(sizes, shard, width, stage),
         average=0 if offloaded else average,
-        host=average + _host(shard, width, stage) if offloaded else 0,
+        host=average + _host(sizes, shard, width, stage) if offloaded else 0,
         buckets=_buckets(sizes, config, width, stage, processes),
     )
 
@@ -102,17 +108,17 @@ def _gradients(trained: int, shard: int, width: int, stage: int, *, offloaded: b
     return FP32 * trained  # ZeRO 1 shards them only after the backward pass
 
 
-def _optimizer(trained: int, shard: int, width: int, stage: int) -> int:
+def _optimizer(sizes: Sizes, shard: int, width: int, stage: int) -> int:
     if stage == 0:
-        return (2 * FP32 + (0 if width == FP32 else FP32)) * trained
-    return 3 * FP32 * shard
+        return (sizes.moments * FP32 + (0 if width == FP32 else FP32)) * sizes.trainable
+    return (sizes.moments + 1) * FP32 * shard
 
 
-def _host(shard: int, width: int, stage: int) -> int:
-    """Both moments, fp32 weights and gradients, and what DeepSpeed keeps there on their way."""
+def _host(sizes: Sizes, shard: int, width: int, stage: int) -> int:
+    """The moments, fp32 weights and gradients, and what DeepSpeed keeps there on their way."""
     if stage == 3:
-        return (5 * FP32) * shard  # gradients as they are summed up, and as they are used
-    return (4 * FP32 + width) * shard  # weights as they go back
+        return (sizes.moments + 3) * FP32 * shard  # gradients as they are summed, and as used
+    return ((sizes.moments + 2) * FP32 + width) * shard  # weights as they go back
 
 
 def _buckets(sizes: Sizes, config: EngineConfig, width: int, stage: int, processes: int) -> int:

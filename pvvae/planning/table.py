@@ -236,11 +236,8 @@ KINDS = {
     "trained": "all",
     "network": "network",
     "weight": "fp32 weights",
-    "exp_avg": "exp_avg",
-    "exp_avg_sq": "exp_avg_sq",
-    "average": "average",
 }
-"""What an engine says it holds, and its column."""
+"""What an engine says it holds, and its column; an optimizer's states keep their names."""
 
 
 def dry_run_text(found: DryRun, *, title: str, processes: int) -> str:
@@ -252,12 +249,12 @@ def dry_run_text(found: DryRun, *, title: str, processes: int) -> str:
 
 
 def _elements(found: DryRun) -> str:
-    used = [kind for kind in KINDS if any(kind in held for held in found.elements.values())]
+    used = dict.fromkeys([*KINDS, *(kind for held in found.elements.values() for kind in held)])
     rows = [
         [f"{name}, ZeRO {found.zero[name]}", *(f"{held.get(kind, 0):,}" for kind in used)]
         for name, held in found.elements.items()
     ]
-    return columns(["Trained elements", *(KINDS[kind] for kind in used)], rows)
+    return columns(["Trained elements", *(KINDS.get(kind, kind) for kind in used)], rows)
 
 
 def _steps(found: DryRun) -> str:

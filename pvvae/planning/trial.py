@@ -64,7 +64,7 @@ def for_trials(config: Training, folder: Path) -> Training:
     """A stage at its most costly steps, from fresh weights that never change."""
     judged = isinstance(config, VAETrainingConfig) and config.objective.gan_start < config.steps
     config = from_scratch(config, folder)
-    still = replace(config.optimizer, lr=0.0, betas=(0.0, 0.999), schedule="constant")
+    still = config.optimizer.for_probing()
     config = replace(config, optimizer=still, steps=WARMUP.stop + 2 * TIMED.stop, loop=LoopConfig())
     if not isinstance(config, VAETrainingConfig):
         return config
@@ -72,7 +72,7 @@ def for_trials(config: Training, folder: Path) -> Training:
     return replace(
         config,
         discriminator=config.discriminator if judged else None,
-        discriminator_optimizer=still,
+        discriminator_optimizer=config.discriminator_optimizer.for_probing(),
         objective=replace(objective, max_drop_ratio=0.0) if drops_nothing(config) else objective,
     )
 

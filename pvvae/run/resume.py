@@ -87,6 +87,7 @@ def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None
         check_latents_current(plain)
         return
     if other := _forbidden_changes(folder, plain, config):
+        other.sort(key=lambda line: "optimizer.name: " not in line)  # it explains the others
         if other[0].startswith("batch: ") and "slots" in plain:
             other[0] += " (batch counts a whole step; to need less memory, raise only slots)"
         has_weights = "init" in plain and checkpoint_folders(folder / "checkpoints")

@@ -1,0 +1,37 @@
+"""``optimizer=NAME``: another optimizer for the VAE and Latte. The discriminator keeps AdamW."""
+
+from collections.abc import Mapping
+
+from arch import registry
+from launchers.recipe.keys import Stage
+from launchers.recipe.sizes import Size
+from pvvae.errors import ConfigError
+
+PAPERS = "adamw"
+
+
+def chosen_optimizer(variables: Mapping[str, str]) -> str | None:
+    """The value of ``optimizer=``, unless it is the paper's."""
+    name = variables.get("optimizer", PAPERS)
+    return None if name == PAPERS else name
+
+
+def with_optimizer(stage: Stage, name: str, size: Size) -> Stage:
+    """A training stage with that optimizer, at the rate of its rule if one applies.
+
+    Raises:
+        ConfigError: for an unknown name.
+    """
+    from pvvae.engine.auto_rate import network_width  # these import torch
+    from pvvae.engine.settings import OptimizerConfig
+
+    try:
+        optimizer = registry.lookup(OptimizerConfig, name)
+    except ValueError as error:
+        raise ConfigError(f"optimizer: {error}") from None
+    section = stage.plain.get("optimizer")
+    if not section or section.get("name", PAPERS) == name or stage.kind in size.keep_adamw:
+        return stage
+    width = network_width(stage.plain)
+    rate = {"optimizer.lr": "auto"} if width and optimizer.rate_at_width(width) else {}
+    return stage.with_sets({"optimizer.name": name} | rate)

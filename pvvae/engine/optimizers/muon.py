@@ -1,0 +1,170 @@
+"""Muon: each weight matrix moves along its orthogonalised momentum.
+
+Sources: Jordan et al. (2024) for the iteration, and Liu et al. (arXiv 2502.16982) for the factor
+that gives the update AdamW's usual size. DeepSpeed 0.19.8's own Muon is not used: it orthogonalises
+each 3 x 3 slice of a 3D kernel separately, and under ZeRO 1 to 3 it clips the update instead of the
+gradient.
+"""
+
+import functools
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import astuple, dataclass
+from itertools import chain
+from typing import Annotated
+
+import torch
+from torch import Tensor, nn
+from torch.optim.adamw import adamw
+
+from arch.ranges import Range
+from arch.registry import register
+from pvvae import distributed
+from pvvae.engine.matrices import Batch, matrices_of, planned_holders, schedule
+from pvvae.engine.matrix_exchange import MatrixExchange
+from pvvae.engine.settings import EngineConfig, OptimizerConfig
+from pvvae.engine.sharding import Sharding
+from pvvae.engine.update import Slice, Update, UpdateCost
+
+QUINTIC = (3.4445, -4.775, 2.0315)
+ITERATIONS = 5
+"""Jordan's Newton-Schulz iteration, which takes singular values to between about 0.7 and 1.2."""
+ADAMW_RMS = 0.2
+"""Typical root mean square of AdamW's update at a rate of 1 (Liu et al.)."""
+RATE_AT_WIDTH_ONE = 0.032
+"""Ours: see the sweeps over widths in docs/results.md."""
+
+
+@register(OptimizerConfig, "muon")
+@dataclass(frozen=True, kw_only=True)
+class MuonConfig(OptimizerConfig):
+    """Muon for all linear layers and dense convolutions, and AdamW for the other parameters.
+
+    The first, last and latent layers are included, since they give a VAE most of its gain. The
+    first of ``betas`` is the Nesterov momentum, and ``lr`` is on AdamW's scale.
+    """
+
+    weight_decay: Annotated[float, Range(0.0, 100.0)] = 0.1
+    """Decoupled weight decay of the matrices only. The default is that of ``torch.optim.Muon``:
+    orthogonal updates never shrink, so without decay the weights of a long run keep growing."""
+
+    @classmethod
+    def rate_at_width(cls, width: int) -> float:
+        """The rate that keeps an update's spectral norm equal at all widths."""
+        return RATE_AT_WIDTH_ONE / math.sqrt(width)
+
+    def build(self, network: nn.Module, sharding: Sharding, engine: EngineConfig) -> "Muon":
+        return Muon(self, network, sharding, engine)
+
+    def cost(self, network: nn.Module, engine: EngineConfig, *, processes: int) -> UpdateCost:
+        shapes = {name: p.shape for name, p in network.named_parameters() if p.requires_grad}
+        holders = planned_holders(shapes, zero_stage=engine.zero_stage, processes=processes)
+        rounds = [
+            [astuple(_cost(batches, holders, rank, engine)) for rank, batches in enumerate(owned)]
+            for owned in schedule(matrices_of(network, shapes), holders, processes=processes)
+        ]
+        if not rounds:
+            return UpdateCost()
+        # Every round waits for its slowest process.
+        flops, moved, sent, launches, memory = torch.tensor(rounds, device="cpu").amax(1).T.tolist()
+        return UpdateCost(
+            flops=sum(flops),
+            moved=sum(moved),
+            sent=sum(sent),
+            launches=sum(launches),
+            memory=max(memory),
+        )
+
+
+class Muon:
+    """Updates the slices of one process."""
+
+    def __init__(
+        self, config: MuonConfig, network: nn.Module, sharding: Sharding, engine: EngineConfig
+    ) -> None:
+        matrices = matrices_of(network, sharding.shapes)
+        # Most CPUs emulate bf16, many times more slowly than fp32.
+        is_half = engine.precision == "bf16" and distributed.device().type != "cpu"
+        dtype = torch.bfloat16 if is_half else torch.float32
+        self._config, self._names = config, {matrix.name for matrix in matrices}
+        self._exchange = MatrixExchange(matrices, sharding, dtype)
+
+    def __call__(self, update: Update) -> None:
+        """Take one step; a collective call."""
+        config, momentum = self._config, self._config.betas[0]
+        own = {name: one for name, one in update.slices.items() if name in self._names}
+        self._adamw([one for name, one in update.slices.items() if name not in own], update)
+        weights = [one.weight for one in own.values()]
+        momenta = [one.states[0] for one in own.values()]
+        directions = [one.gradient for one in own.values()]
+        if own:
+            torch._foreach_lerp_(momenta, directions, 1 - momentum)
+            torch._foreach_lerp_(directions, momenta, momentum)
+        self._exchange.apply(
+            functools.partial(orthogonalised, eps=config.eps),
+            dict(zip(own, directions, strict=True)),
+            group=update.group,
+        )
+        if own:
+            torch._foreach_mul_(weights, 1 - update.lr * config.weight_decay)
+            torch._foreach_add_(weights, directions, alpha=-update.lr)
+
+    def _adamw(self, slices: Sequence[Slice], update: Update) -> None:
+        adamw(
+            [one.weight for one in slices],
+            [one.gradient for one in slices],
+            [one.states[0] for one in slices],
+            [one.states[1] for one in slices],
+            [],
+            list(update.steps.repeat(len(slices))),
+            fused=True,
+            amsgrad=False,
+            maximize=False,
+            beta1=self._config.betas[0],
+            beta2=self._config.betas[1],
+            lr=update.lr,
+            weight_decay=0.0,
+            eps=self._config.eps,
+        )
+
+
+def orthogonalised(matrices: Tensor, *, eps: float) -> Tensor:
+    """Matrices (n, rows, columns) with nearly equal singular values and an RMS of about 0.2.
+
+    Rows and columns of zeros stay zero, and so does a whole matrix.
+    """
+    is_tall = matrices.shape[1] > matrices.shape[2]
+    x = matrices / matrices.norm(dim=(1, 2), keepdim=True).clamp(min=eps)
+    a, b, c = QUINTIC
+    for left in reversed(range(ITERATIONS)):
+        scale = 1.0 if left else ADAMW_RMS * math.sqrt(max(x.shape[1:]))
+        gram = x.mT @ x if is_tall else x @ x.mT  # the smaller of the two
+        factor = torch.baddbmm(gram, gram, gram, beta=b, alpha=c)
+        pair = (x, factor) if is_tall else (factor, x)
+        x = torch.baddbmm(x, *pair, beta=scale * a, alpha=scale)
+    result: Tensor = x
+    return result
+
+
+def _cost(
+    batches: Sequence[Batch],
+    holders: Mapping[str, Mapping[int, int]],
+    rank: int,
+    engine: EngineConfig,
+) -> UpdateCost:
+    """The work of one process in one round."""
+    width = 2 if engine.precision == "bf16" else 4
+    flops = elements = travelling = 0
+    for matrix in chain(*batches):
+        short, held = min(matrix.rows, matrix.columns), holders[matrix.name]
+        flops += ITERATIONS * (4 * matrix.elements * short + 2 * matrix.parts * short**3)
+        elements += matrix.elements
+        travelling += (sum(held.values()) - held[rank]) * (2 if engine.zero_stage else 1)
+    return UpdateCost(
+        flops=flops,
+        # Six passes in fp32 beyond AdamW's; eight to pack, normalise and unpack; five an iteration.
+        moved=elements * (6 * 4 + (8 + 5 * ITERATIONS) * width),
+        sent=travelling * width,
+        launches=20 + len(batches) * (4 + 3 * ITERATIONS),
+        memory=5 * elements * width,  # the buffer, two iterates, a Gram matrix and its polynomial
+    )

@@ -1,0 +1,63 @@
+"""``optimizer=`` in pipelines and studies."""
+
+from pathlib import Path
+
+import pytest
+
+from launchers.machines.shipped_configs import ROOT
+from launchers.recipe.sizes import LADDER, read_size
+from pvvae import config as codec
+from pvvae.errors import ConfigError
+from stages import program
+from tests.launchers.recipe.conftest import configs_of, paper
+
+TRAINING = {"image_pretrain", "predictive", "decoder_finetune", "latte"}
+
+
+@pytest.mark.parametrize("size", LADDER)
+@pytest.mark.parametrize("network", ["cnn", "vit"])
+def test_muon_changes_only_the_optimizer_and_the_folder(network, size):
+    pipeline = paper(f"size={size}", "optimizer=muon", network=network)
+    assert pipeline.folder == Path(f"runs/{network}_{size}_muon")
+    usual = configs_of(paper(f"size={size}", f"folder={pipeline.folder}", network=network))
+    for name, config in configs_of(pipeline).items():
+        lines = codec.differences(codec.encode(usual[name]), codec.encode(config))
+        keys = ("name", "lr", "weight_decay")
+        changes = name in TRAINING - set(read_size(size).keep_adamw)
+        assert [line.partition(":")[0] for line in lines] == [
+            f"optimizer.{k}" for k in keys
+        ] * changes
+
+
+def test_four_times_the_width_halves_the_rate_and_a_given_rate_wins():
+    def rate(*words):
+        pipeline = paper("size=tiny", "optimizer=muon", *words, network="vit")
+        return configs_of(pipeline)["predictive"].optimizer.lr
+
+    assert rate("backbone.width=1024") == pytest.approx(rate("backbone.width=256") / 2, rel=0.01)
+    assert rate("optimizer.lr=0.007") == 0.007
+
+
+def test_adamw_is_the_default_and_a_mapping_is_still_a_key():
+    assert configs_of(paper("size=tiny", "optimizer=adamw")) == configs_of(paper("size=tiny"))
+    assert configs_of(paper("optimizer={lr: 0.007}"))["latte"].optimizer.lr == 0.007
+
+
+def test_another_name_keeps_the_rate_and_schedule_of_a_resolved_config():
+    path = ROOT / "vit/predictive.yaml"
+    plain = program.resolved(program.load(path, ["optimizer={lr: 0.007, warmup: 3}"])[1])
+    found = program.decode(codec.apply_values(plain, {"optimizer.name": "muon"}), path)[1].optimizer
+    assert (found.name, found.lr, found.warmup) == ("muon", 0.007, 3)
+
+
+@pytest.mark.parametrize(
+    ("words", "line"),
+    [
+        ("optimizer=moun", "no optimizer is called 'moun'; known names: adamw, muon"),
+        ("optimizer.lr=auto", "adamw has no rule for auto; give a number"),
+        ("optimizer=muon backbone.width=wide", "backbone.width: must be a whole number"),
+    ],
+)
+def test_mistakes_get_one_line(words, line):
+    with pytest.raises(ConfigError, match=line):
+        paper(*words.split(), network="vit")
