@@ -11,6 +11,7 @@ from pvvae import config as codec
 from pvvae.addresses import is_remote
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
+from pvvae.data.windows import count_clips
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.latte_latents import latte_scale, latte_vae
 from pvvae.denoiser.rollout import check_window, frames_of
@@ -113,7 +114,7 @@ def _encoded(
     network = _backbone(config.vae, path, earlier)
     clip = config.frames, config.height, config.width
     stored = [folder for folder in (config.train, config.held_out) if folder is not None]
-    numbers = [min(_clips_in(folder, earlier), config.num or inf) for folder in stored]
+    numbers = [min(_clips_in(folder, config, earlier), config.num or inf) for folder in stored]
     copies = config.crops or (1 if config.camera_motion else 1 + config.flips)
     cells = prod(config.grid(network))
     return ItemPlan(
@@ -128,12 +129,20 @@ def _encoded(
     )
 
 
-def _clips_in(folder: str, earlier: Earlier) -> int:
+def _clips_in(folder: str, config: extract_latents.Config, earlier: Earlier) -> int:
     """Clips that are there or expected; 0 if that is not known."""
     expected = earlier.get(Path(folder).absolute())
     if isinstance(expected, StoredClips) and not (Path(folder) / PACKED_INDEX).is_file():
         return expected.count
-    return len(ShardIndex.open(folder)) if is_remote(folder) or Path(folder).is_dir() else 0
+    if not (is_remote(folder) or Path(folder).is_dir()):
+        return 0
+    return count_clips(
+        ShardIndex.open(folder),
+        frames=config.frames,
+        stride=config.frame_stride,
+        fps=config.fps,
+        windows=config.windows,
+    )
 
 
 def _sampled(config: generate.Config, path: Path, machines: Machines, earlier: Earlier) -> ItemPlan:

@@ -10,7 +10,8 @@ import torch
 
 from arch.ranges import Count, Positive, Range, Share, Workers
 from pvvae import distributed
-from pvvae.data.clips import HeldOutClip, to_pixels
+from pvvae.data.clips import HeldOutClip, HeldOutClips, held_out_clips, to_pixels
+from pvvae.data.first_windows import first_windows_note
 from pvvae.data.latent_captions import keep_captions
 from pvvae.data.latent_format import open_shard
 from pvvae.data.latent_scale import encoder_digest
@@ -23,12 +24,16 @@ from pvvae.data.latent_shards import (
 )
 from pvvae.data.loading.ahead import read_ahead
 from pvvae.data.random_crops import RandomCrops
+from pvvae.data.shards.foreign_index import FOREIGN_INDEX
+from pvvae.data.windows import Windows
 from pvvae.denoiser.given_latents import encode_given_alone
+from pvvae.engine import KernelFlags
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.clip_rate import keep_rate
 from pvvae.pretrained.encoded_clips import EncodedClips
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
+from pvvae.run.progress_bar import say
 from pvvae.run.quarantine import MOST_UNUSABLE, Quarantine, Unusable
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run
@@ -42,6 +47,10 @@ class Config(EncodedClips):
     """Shards of the denoiser's training clips."""
     held_out: str | None = None
     """Shards of its validation clips."""
+    windows: Windows = "all"
+    """Whether a stored video gives all its consecutive clips, or one, as before pvvae 0.5."""
+    frame_stride: Count = 1
+    """Keep every n-th frame."""
     fps: Positive | None = None
     """Frame rate to resample to, by the videos' timestamps; null takes all frames. Clips that are
     too short, or have a lower frame rate, are left out."""
@@ -70,12 +79,34 @@ class Config(EncodedClips):
     max_unusable: Share | None = None
     """Fraction of the clips that may be damaged or missing before the run fails; one clip is always
     allowed. Such clips get no latents. null is 1%, as in training."""
+    tf32: bool = True
+    """On a GPU, run float32 products and convolutions in TF32, which is as exact as the float16
+    that is stored."""
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        if self.fps is not None and self.frame_stride != 1:
+            raise ConfigError("fps: takes frames by their times; leave out frame_stride")
 
     def check(self, processes: int) -> None:
         super().check(processes)
         for shards in (self.train, self.held_out):
             if shards is not None:
-                self.held_out_clips(shards, fps=self.fps, partly=True)
+                self.clips_in(shards)
+
+    def clips_in(self, shards: str) -> HeldOutClips:
+        """The clips of a folder that are encoded, before any are cropped or mirrored."""
+        return held_out_clips(
+            shards,
+            frames=self.frames,
+            height=self.height,
+            width=self.width,
+            limit=self.num,
+            stride=self.frame_stride,
+            fps=self.fps,
+            partly=True,
+            windows=self.windows,
+        )
 
 
 class _LatentSplit:
@@ -83,8 +114,16 @@ class _LatentSplit:
 
     def __init__(self, name: str, shards: str, config: Config) -> None:
         self.name, self.folder = name, Path(config.run) / name
-        self.clips = config.held_out_clips(shards, limit=config.num, fps=config.fps, partly=True)
+        self.clips = config.clips_in(shards)
         self.unique, training = len(self.clips), name == "train"
+        if not training and self.unique > self.clips.num_samples:
+            self.clips.shuffle()  # validation takes the first, which would be of a few videos
+        unknown = int((self.clips.index.column("frames") == 0).sum())
+        if unknown and config.windows == "all":
+            say(
+                f"{shards}: {unknown} videos of unknown length give only their first clip; remove "
+                f"{FOREIGN_INDEX} there, and run `pvvae data list {shards} --headers`"
+            )
         self.mirrored = config.flips and training
         if config.crops or config.camera_motion:
             self.clips = RandomCrops(
@@ -141,6 +180,8 @@ class _Shard:
 def run(config: Config) -> None:
     """Encode the shards that are still missing, into RUN/train and RUN/held_out."""
     record = Run(config, stage="extract_latents")
+    if distributed.is_main() and (note := first_windows_note([record.folder])):
+        say(note)
     if record.finished:
         return
     vae = config.opened_vae()
@@ -154,7 +195,7 @@ def run(config: Config) -> None:
     ]
     share = MOST_UNUSABLE if config.max_unusable is None else config.max_unusable
     quarantine = Quarantine(
-        sum(split.unique for split in splits),
+        sum(split.clips.num_samples for split in splits),
         gone=sum(split.clips.index.clips_in(split.clips.index.cut) for split in splits),
         bound="max_unusable",
     )
@@ -168,8 +209,9 @@ def run(config: Config) -> None:
         clips=lambda shard: len(shard.indices),
         turned=lambda: _settle(quarantine, record, share),
     )
-    for shard in shards:
-        _encode_shard(vae, shard, config, quarantine, shards.part)
+    with KernelFlags(tf32=config.tf32).applied():
+        for shard in shards:
+            _encode_shard(vae, shard, config, quarantine, shards.part)
     encoder = encoder_digest(vae.backbone.encoder)
     lines = [_summarise(split, encoder) for split in splits]
     say_if_validated_on_training(config)

@@ -1,8 +1,11 @@
 """Train a denoiser, such as Latte, on the latents with rectified flow (section 4.1)."""
 
 from dataclasses import dataclass
+from pathlib import Path
 
 from arch.ranges import Count, Share, Steps
+from pvvae import distributed
+from pvvae.data.first_windows import first_windows_note
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.trainer import train_denoiser
 from pvvae.engine import EngineConfig
@@ -10,6 +13,7 @@ from pvvae.engine.settings import OptimizerConfig
 from pvvae.planning.cost import planned_step
 from pvvae.planning.flops import slot_counter
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
+from pvvae.run.progress_bar import say
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -38,6 +42,9 @@ class Config(DenoiserTrainingConfig):
 
 def run(config: Config) -> None:
     """Train to the last step, resuming from the latest checkpoint if there is one."""
+    cached = [Path(config.latents)] if isinstance(config.latents, str) else []
+    if distributed.is_main() and (note := first_windows_note(cached)):
+        say(note)
     train_denoiser(
         config, stage="latte", count=slot_counter(config), planned=lambda: planned_step(config)
     )

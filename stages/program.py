@@ -92,6 +92,8 @@ def resume(path: Path, sets: Mapping[str, Any]) -> Start:
     settings = stored_settings(folder, current, path, request)
     run, config = decode(migrate(folder, read_config(folder), settings), path)
     kept = codec.differences(resolved(config), with_defaults(current, config))
+    # first_windows.py explains this one, where it makes a difference.
+    kept = [line for line in kept if not line.startswith("windows: ")]
     listed = "; ".join(line.replace(" != ", ", not ", 1) for line in kept)
     note = f"{folder}: keeps the settings it began with ({listed}); a new run=... gets the new ones"
     return Start(run=run, config=config, request=request, note=one_line(note) if kept else "")

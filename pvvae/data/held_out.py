@@ -15,13 +15,10 @@ from pvvae.data.shards.samples import Sample
 from pvvae.data.shards.sizes import fitting, require_size
 from pvvae.data.video.crops import Crop
 from pvvae.data.video.video import Frames
+from pvvae.data.windows import SURELY, Windows, numbered, window_counts, window_lengths
 from pvvae.errors import ConfigError
 from pvvae.run.progress_bar import say
 from pvvae.run.quarantine import SAID
-
-SURELY = 0.25
-"""Part of a step by which the last frame may come early. Ours: half of what reading allows, since
-files round times, and a clip that is measured has no substitute."""
 
 
 @dataclass(frozen=True)
@@ -70,7 +67,7 @@ class FixedClips(ABC):
 
 
 class HeldOutClips(FixedClips):
-    """The first frames of samples, centre-cropped."""
+    """Windows of samples, centre-cropped."""
 
     def __init__(
         self,
@@ -82,14 +79,30 @@ class HeldOutClips(FixedClips):
         width: int,
         stride: int = 1,
         fps: float | None = None,
+        windows: NDArray[np.int64] | None = None,
     ) -> None:
-        """See :func:`held_out_clips`."""
+        """See :func:`held_out_clips`.
+
+        ``windows`` (N, 3) has each clip's first frame in its sample, its number there, and the
+        sample's number of windows. Without it, each sample is one window.
+        """
+        self._windows = np.broadcast_to([0, 0, 1], (len(chosen), 3)) if windows is None else windows
         self.index, self.classes = index, index.classes
         self._stride, self._fps = stride, fps
         self._chosen, self.shape = chosen, (frames, height, width, 3)
 
     def __len__(self) -> int:
         return len(self._chosen)
+
+    @property
+    def num_samples(self) -> int:
+        """Number of stored samples that the clips are from."""
+        return len(np.unique(self._chosen))
+
+    def shuffle(self) -> None:
+        """Put the clips in a fixed random order."""
+        order = seeding.numpy_generator(0, "order of clips").permutation(len(self))
+        self._chosen, self._windows = self._chosen[order], self._windows[order]
 
     def frames(self, i: int) -> Frames:
         """See :class:`FixedClips`."""
@@ -101,6 +114,7 @@ class HeldOutClips(FixedClips):
             frames=frames,
             stride=self._stride,
             fps=self._fps,
+            choose=lambda starts: min(int(self._windows[i, 0]), starts - 1),
             looked=crop.looked,
         )
         return crop(clip)
@@ -138,17 +152,24 @@ class CroppedClips(HeldOutClips):
             width=width,
             stride=clips._stride,
             fps=clips._fps,
+            windows=np.tile(clips._windows, (per_clip, 1)),
         )
 
     def uncropped(self, i: int, choose: Callable[[int], int]) -> Frames:
         """Clip ``i`` at full size. ``choose`` picks its start from the number of possible ones."""
+        _, number, count = self._windows[i].tolist()
+
+        def within_window(starts: int) -> int:
+            first, end = (starts * n // count for n in (number, number + 1))
+            return int(first + choose(max(end - first, 1)))
+
         return read_clip(
             self.index,
             int(self._chosen[i]),
             frames=self.shape[0],
             stride=self._stride,
             fps=self._fps,
-            choose=choose,
+            choose=within_window,
         )
 
 
@@ -163,6 +184,7 @@ def held_out_clips(
     fps: float | None = None,
     partly: bool = False,
     seed: int | None = None,
+    windows: Windows = "first",
 ) -> HeldOutClips:
     """All clips of a folder in their order, or ``limit`` of them, spread evenly over the videos.
 
@@ -178,6 +200,8 @@ def held_out_clips(
         partly: whether those that do not fit are left out, and shards may be gone or cut, since who
             asks can do without some.
         seed: draws which clip of a video is among the ``limit``; None takes its first.
+        windows: whether a long sample gives all its consecutive clips. If one does, the clips
+            among the ``limit`` are always drawn.
 
     Raises:
         ConfigError: if the folder has no shards, or samples that are too short or too small; if
@@ -189,9 +213,22 @@ def held_out_clips(
         require_size(index, frames=span, height=height, width=width)
     some = fitting(index, frames=span, height=height, width=width, fps=fps, late=SURELY)
     usable = np.arange(len(index)) if some is None else some.numbers()
-    chosen = usable[_spread(index.column("source")[usable], limit, seed=seed)]
+    lengths = window_lengths(index, frames=frames, stride=stride, fps=fps)
+    counts = window_counts(index, lengths) if windows == "all" else np.ones_like(lengths)
+    chosen, numbers = np.repeat(usable, counts[usable]), numbered(counts[usable])
+    if limit is not None:
+        videos = np.unique(index.column("source"), return_inverse=True)[1]
+        kept = _spread(videos[chosen], limit, seed=(seed or 0) if numbers.any() else seed)
+        chosen, numbers = chosen[kept], numbers[kept]
     return HeldOutClips(
-        index, chosen, frames=frames, height=height, width=width, stride=stride, fps=fps
+        index,
+        chosen,
+        frames=frames,
+        height=height,
+        width=width,
+        stride=stride,
+        fps=fps,
+        windows=np.stack([numbers * lengths[chosen], numbers, counts[chosen]], axis=1),
     )
 
 
@@ -214,7 +251,7 @@ def say_left_out(problems: Sequence[str], *, of: int) -> None:
 
 
 def _spread(
-    sources: NDArray[np.bytes_], limit: int | None, *, seed: int | None
+    sources: NDArray[np.int64], limit: int | None, *, seed: int | None
 ) -> NDArray[np.int64]:
     """``limit`` indices in order: one clip of evenly spaced videos before any second clip."""
     count = len(sources)
@@ -232,7 +269,7 @@ def _spread(
     return np.array(sorted(chosen), np.int64)
 
 
-def turns(sources: NDArray[np.bytes_]) -> NDArray[np.int64]:
+def turns(sources: NDArray[np.bytes_] | NDArray[np.int64]) -> NDArray[np.int64]:
     """For each clip, how many of the same video come before it: 0 for the first of a video."""
     _, video = np.unique(sources, return_inverse=True)
     turn = np.empty(len(sources), np.int64)

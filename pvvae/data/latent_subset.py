@@ -40,8 +40,10 @@ def latent_subset(latents: LatentDataset, shards: str) -> LatentSubset:
         )
     if not found.all():
         say(f"subset: {(~found).sum()} of the {len(found)} clips of {shards} have no latent")
+    indices = np.flatnonzero(np.isin(encoded, wanted))
     return LatentSubset(
-        indices=np.flatnonzero(np.isin(encoded, wanted)),
-        clips=int(found.sum()),
+        indices=indices,
+        # The windows of a sample share its id, as their crops and mirrored copies do.
+        clips=max(int(found.sum()), round(len(indices) * latents.unique / len(latents))),
         videos=len(np.unique(sources[found])),
     )

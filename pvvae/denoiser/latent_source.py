@@ -224,7 +224,8 @@ class CachedLatents(LatentSource):
 
     @property
     def rate(self) -> tuple[int, float | None]:
-        return 1, read_config(self._run).get("fps") if is_run(self._run) else None
+        stored = read_config(self._run) if is_run(self._run) else {}
+        return stored.get("frame_stride", 1), stored.get("fps")
 
     def iterate(
         self, start_step: int, slots: Sequence[int], *, rollbacks: int = 0, teams: int = 1

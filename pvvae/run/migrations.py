@@ -24,6 +24,8 @@ def migrated_settings(folder: Path, stored: Mapping[str, Any]) -> dict[str, Any]
     """The values, by path, under which this release trains a run as it was begun."""
     if stored.get("stage") == "generate" and "class_shares" not in stored:  # before 0.4.0
         return _equivalents(stored)
+    if stored.get("stage") == "extract_latents" and "windows" not in stored:  # before 0.5.0
+        return _equivalents(stored)
     if not _is_first_release(stored):
         recorded = read_provenance(folder).get(MIGRATED)
         return recorded if isinstance(recorded, dict) else {}
@@ -45,6 +47,8 @@ def _equivalents(plain: Mapping[str, Any]) -> dict[str, Any]:
         found["backbone.single_frame_taps"] = "all"
     if plain.get("stage") == "generate":
         found["class_shares"] = "equal"
+    if plain.get("stage") == "extract_latents":
+        found["windows"] = "first"
     return found
 
 
