@@ -12,7 +12,7 @@ def add_generator_options(parser: argparse.ArgumentParser) -> None:
         "--vae",
         type=Path,
         metavar="RUN",
-        help="the VAE that goes with a generator; default: the one that made its latents",
+        help="a generator's VAE; default: the one that was scored, or that made its latents",
     )
     parser.add_argument(
         "--no-average",

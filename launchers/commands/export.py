@@ -20,7 +20,8 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 examples:
-  pvvae export runs/lapped/cpu/vae vae.safetensors
+  pvvae export runs/vit_base generator
+  pvvae export runs/vit_base vae --format pretrained
   pvvae export runs/cnn/predictive vae.safetensors --step 40000
   pvvae export runs/cnn/predictive d.safetensors --network discriminator
   pvvae export runs/cnn/decoder_finetune vae --format pretrained --latents runs/cnn/latents
@@ -29,6 +30,8 @@ examples:
   pvvae export vae vae_onnx --format onnx --clip 17x256x256 --stream 16
 
 Writes all weights in fp32, or their moving average if the run has one. Needs no GPU.
+A pipeline's folder gives the weights that its report scored: its generator with --format diffusers
+(the default if OUT has no ending) or --network denoiser, and otherwise its VAE.
 
 safetensors   one file of weights, with the names of the network's state_dict
 pretrained    a folder for pvvae.autoencoder.Autoencoder.from_pretrained, for diffusers' pipelines
@@ -68,7 +71,7 @@ def add(commands: "Commands") -> None:
         made="{out}",
     )
     export.add_argument(
-        "run", type=Path, metavar="RUN", help="folder of a trained stage, an export, or box:NAME"
+        "run", type=Path, metavar="RUN", help="a pipeline's folder, a run, an export, or box:NAME"
     )
     export.add_argument(
         "out", type=Path, metavar="OUT", help="a file for safetensors and wan, otherwise a folder"
@@ -113,8 +116,15 @@ def add(commands: "Commands") -> None:
 
 def _export(arguments: argparse.Namespace) -> int:
     from pvvae.pretrained.denoisers import holds_denoiser
+    from pvvae.pretrained.scored_runs import holds_runs, latents_in, scored_vae
+    from pvvae.run.folder import is_run
 
-    generates = holds_denoiser(arguments.run)
+    source = arguments.run
+    if holds_runs(source) and not _asks_for_generator(arguments):
+        arguments.run = scored_vae(source)
+        if arguments.format in OPTIONS["--latents"] and is_run(arguments.run):
+            arguments.latents = arguments.latents or latents_in(source)
+    generates = holds_runs(arguments.run) or holds_denoiser(arguments.run)
     if generates and arguments.format == "safetensors" and not arguments.out.suffix:
         arguments.format = "diffusers"  # OUT names a folder
     given = {
@@ -129,7 +139,7 @@ def _export(arguments: argparse.Namespace) -> int:
             raise ConfigError(f"{option}: needs --format {' or '.join(formats)}")
     check_output(
         arguments.out,
-        sources=[arguments.run, arguments.latents, arguments.vae],
+        sources=[source, arguments.run, arguments.latents, arguments.vae],
         overwrite=arguments.overwrite or _is_unfinished(arguments.out, generates=generates),
         whole=arguments.format not in ("safetensors", "wan"),
     )
@@ -144,6 +154,12 @@ def _export(arguments: argparse.Namespace) -> int:
         if generates:
             return _pipeline(arguments)
         return _pretrained(arguments) if arguments.format == "pretrained" else _backbone(arguments)
+
+
+def _asks_for_generator(a: argparse.Namespace) -> bool:
+    """Whether the options mean a pipeline's generator, and not its VAE."""
+    is_folder = a.format == "safetensors" and not a.out.suffix
+    return bool(is_folder or a.format == "diffusers" or a.network == "denoiser")
 
 
 def _is_unfinished(out: Path, *, generates: bool) -> bool:
@@ -191,10 +207,14 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
     from pvvae.pretrained.checkpoint_weights import NEVER_AVERAGED, networks_in, read_network
     from pvvae.pretrained.inherited import WeightFacts, file_metadata, weight_facts
     from pvvae.pretrained.runs import checkpoint_of, vae_config
+    from pvvae.pretrained.scored_runs import holds_runs, scored_generator
     from pvvae.pretrained.single_file import network_metadata
     from pvvae.run.folder import is_run
 
     run, out = arguments.run, arguments.out
+    if holds_runs(run):
+        scored = scored_generator(run)
+        run, arguments.no_average = scored.latte, arguments.no_average or not scored.average
     if generates and not is_run(run):
         raise ConfigError(
             f"{run}: has no checkpoints; export it to a folder, with --format diffusers"
@@ -211,7 +231,7 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
     if name == "vae":
         metadata |= network_metadata(*vae_config(run))
     elif generates:
-        metadata |= generator_metadata(run, out=out)
+        metadata |= generator_metadata(arguments.run, out=out)
     write_atomic(out, lambda partial: save_file(weights, partial, metadata))
     print(f"{out}: {name} of {run} after {found.step} steps")
     if name == "vae":
@@ -222,10 +242,11 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
 def _pipeline(arguments: argparse.Namespace) -> int:
     """A generator and its VAE, as a pipeline of diffusers."""
     from pvvae.denoiser.export import export_generator
-    from pvvae.denoiser.generator import open_generator
+    from pvvae.denoiser.generator import open_as_scored
 
     a = arguments
-    export_generator(open_generator(a.run), a.out, vae=a.vae, step=a.step, average=not a.no_average)
+    generator = open_as_scored(a.run, vae=a.vae)
+    export_generator(generator, a.out, step=a.step, average=not a.no_average)
     print(f"{a.out}: generator of {a.run} with its VAE, for pvvae.diffusers.PVPipeline")
     a.then = ("pvvae sample --run {out}",)
     return 0

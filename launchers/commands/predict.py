@@ -78,9 +78,10 @@ def _predict(arguments: argparse.Namespace) -> int:
     from pvvae.data.video.timeline import read_timeline
     from pvvae.data.video.video import write_video
     from pvvae.pretrained.runs import load_vae
+    from pvvae.pretrained.scored_runs import scored_vae
 
     clip = _first_clip(arguments.video, arguments.frames)
-    vae = load_vae(arguments.run).to(distributed.device())
+    vae = load_vae(scored_vae(arguments.run, key="predictor")).to(distributed.device())
     dropped = dropped_groups(vae, frames=arguments.frames, observed=arguments.observed)
     predicted = through(vae, clip, dropped=dropped, seed=arguments.seed)
     pictures = side_by_side(clip, predicted, observed=arguments.observed)

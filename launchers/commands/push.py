@@ -66,10 +66,11 @@ def _push(arguments: argparse.Namespace) -> int:
 
     from pvvae.files import write_text
     from pvvae.pretrained.denoisers import holds_denoiser
+    from pvvae.pretrained.scored_runs import holds_runs
 
     repo = arguments.repo
     _check_hub_id(repo)
-    generates = holds_denoiser(arguments.run)
+    generates = holds_runs(arguments.run) or holds_denoiser(arguments.run)
     check_generator_options(arguments, generates=generates)
     if is_offline() and not arguments.dry_run:
         raise ConfigError(f"{repo}: PVVAE_OFFLINE forbids requests to the hub; unset it to upload")
@@ -108,14 +109,15 @@ def _write_vae(arguments: argparse.Namespace, folder: Path) -> tuple[str, str]:
 def _write_generator(arguments: argparse.Namespace, folder: Path) -> tuple[str, str]:
     """Fill ``folder`` with a generator's pipeline; its card, and the commit message."""
     from pvvae.denoiser.export import export_generator
-    from pvvae.denoiser.generator import open_generator
+    from pvvae.denoiser.generator import open_as_scored
     from pvvae.pretrained.runs import checkpoint_of
     from pvvae.report.generator_card import generator_card
     from pvvae.run.folder import is_run
 
-    a, generator = arguments, open_generator(arguments.run)
-    step = checkpoint_of(a.run, a.step).step if is_run(a.run) else a.step
-    vae = export_generator(generator, folder, vae=a.vae, step=step, average=not a.no_average)
+    a, generator = arguments, open_as_scored(arguments.run, vae=arguments.vae)
+    run = Path(generator.name)
+    step = checkpoint_of(run, a.step).step if is_run(run) else a.step
+    vae = export_generator(generator, folder, step=step, average=not a.no_average)
     card = generator_card(generator, vae, repo=a.repo, step=step)
     return card, a.run.name if step is None else f"{a.run.name} after {step} steps"
 

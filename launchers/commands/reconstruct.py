@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 example:
-  pvvae reconstruct holiday.mp4 rebuilt.mp4 --run runs/lapped/cpu/vae
+  pvvae reconstruct holiday.mp4 rebuilt.mp4 --run runs/vit_base
 
 The result has the length, size and frame times of the original, and no sound. Memory does not grow
 with the length: cnn, and vit with block_causal attention, process the video in chunks, with the
@@ -48,7 +48,7 @@ def add(commands: "Commands") -> None:
         "out", type=Path, metavar="OUT.mp4", help="where the result is written"
     )
     reconstruct.add_argument(
-        "--run", type=Path, required=True, metavar="RUN", help="folder of a VAE stage"
+        "--run", type=Path, required=True, metavar="RUN", help="folder of a pipeline or a VAE stage"
     )
     reconstruct.add_argument(
         "--frames",
@@ -89,12 +89,14 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
     from pvvae.data.video.timeline import read_timeline
     from pvvae.data.video.video import iterate_video, write_video
     from pvvae.pretrained.runs import load_vae, trained_frames
+    from pvvae.pretrained.scored_runs import scored_vae
     from pvvae.run.progress_bar import progress
 
     facts = read_timeline(arguments.video)  # to the end, so that damage costs no computation
-    vae = load_vae(arguments.run).to(distributed.device())
+    run = scored_vae(arguments.run)
+    vae = load_vae(run).to(distributed.device())
     if not arguments.whole_past:
-        vae.backbone.look_back(trained_frames(arguments.run))
+        vae.backbone.look_back(trained_frames(run))
     valid_length(vae, arguments.frames, "--frames")
     tiling = _tiling(arguments.tile, arguments.overlap, stride=vae.backbone.stride.space)
     rebuilder = Rebuilder(vae, frames=arguments.frames, tiling=tiling)

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 examples:
-  pvvae sample --run runs/lapped/cpu/denoiser --num 8
+  pvvae sample --run runs/vit_base --num 8
   pvvae sample --run runs/cnn/latte --classes Biking,Surfing --guidance 2 --seed 1
   pvvae sample --run box:generator --first in.mp4 --frames 33
   pvvae sample --run runs/cnn/latte --prompt "a red disc moves left" --guidance 4
@@ -63,7 +63,7 @@ def add(commands: "Commands") -> None:
         type=Path,
         required=True,
         metavar="RUN",
-        help="a latte run, its export, or box:NAME",
+        help="a pipeline's folder, a latte run, its export, or box:NAME",
     )
     sample.add_argument(
         "--num",
@@ -162,7 +162,7 @@ def add(commands: "Commands") -> None:
         "--vae",
         type=Path,
         metavar="RUN",
-        help="run of the VAE that decodes the videos; default: the one that made the latents",
+        help="the VAE that decodes; default: the one that was scored, or that made the latents",
     )
     sample.add_argument(
         "--out",
@@ -190,11 +190,11 @@ def _sample(arguments: argparse.Namespace) -> int:
 
     from pvvae.data.video.writers import CONTACT_SHEET
     from pvvae.denoiser.classes import class_choices
-    from pvvae.denoiser.generator import open_generator
+    from pvvae.denoiser.generator import open_as_scored
     from pvvae.denoiser.samples import show_samples
     from stages import generate
 
-    generator = open_generator(run)
+    generator = open_as_scored(run, vae=arguments.vae)
     config = _config(arguments, generator)
     class_choices(generator, config.classes)  # a misspelt class must not cost the old samples
     if config.prompts or config.negative_prompt:
@@ -310,9 +310,9 @@ def _config(a: argparse.Namespace, generator: "Generator") -> "Config":
     config = Config(
         run="",
         seed=a.seed,
-        latte=str(a.run),
-        vae=None if a.vae is None else str(a.vae),
-        average=not a.no_average,
+        latte=generator.name,
+        vae=None if generator.decoder is None else str(generator.decoder),
+        average=generator.average and not a.no_average,
         num=a.num or max(len(files[0]) if files else 0, len(prompts)) or NUM,
         sampler=sampler,
         classes=split_classes(a.classes, generator.classes),
@@ -353,14 +353,14 @@ def _folder(a: argparse.Namespace, config: "Config") -> Path:
     words = [f"n{config.num}", f"steps{sampler.steps}", f"guidance{sampler.guidance:g}"]
     words += [f"seed{config.seed}", *config.classes]
     words += [f"shift{sampler.time_shift}"] if sampler.time_shift else []
-    words += [a.vae.name] if a.vae else []
+    words += [Path(config.vae).name] if isinstance(config.vae, str) else []
     words += [Path(a.first).resolve().name] if a.first else []
     numbers = {"known": a.known, "frames": a.frames, "height": a.height, "width": a.width}
     words += [f"{name}{value}" for name, value in numbers.items() if value]
     words += ["end"] * a.from_end + ["no-average"] * a.no_average
     if config.prompts or config.negative_prompt:
         words += [f"prompts-{digest_of([config.prompts, config.negative_prompt])[:8]}"]
-    run = a.run
+    run = Path(config.latte)
     if str(run).startswith(NAMED):  # these have no folder of the user's to lie beside
         run = Path(str(run).partition(":")[2].rpartition("/")[2])
     elif run.name in ("", ".."):

@@ -3,11 +3,10 @@
 from dataclasses import replace
 from pathlib import Path
 
-from pvvae.denoiser.generator import Generator
+from pvvae.denoiser.generator import Generator, open_as_scored
 from pvvae.denoiser.latte_latents import latte_vaes
 from pvvae.errors import ConfigError
 from pvvae.pretrained.denoiser_file import FileRecord
-from pvvae.pretrained.denoisers import generator_facts
 from pvvae.pretrained.pipeline_folder import write_pipeline
 from pvvae.pretrained.runs import trained_frames, vae_config
 from pvvae.pretrained.vae_folder import AutoencoderConfig, describe
@@ -77,7 +76,9 @@ def export_generator(
 def generator_metadata(run: Path, *, out: Path) -> dict[str, str]:
     """Metadata with which the denoiser of ``run`` can sample from the file ``out``."""
     try:
-        facts, vae = generator_facts(run), next(iter(latte_vaes(run)), None)
+        generator = open_as_scored(run)
+        own = next(iter(latte_vaes(Path(generator.name))), None)
+        facts, vae = generator.facts, own if generator.decoder is None else str(generator.decoder)
     except ConfigError as error:
         say(f"{out}: has only the weights, and cannot sample: {error}")
         return {}

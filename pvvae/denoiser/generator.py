@@ -21,6 +21,7 @@ from pvvae.pretrained.denoisers import generator_facts, load_denoiser
 from pvvae.pretrained.generator_facts import GeneratorFacts
 from pvvae.pretrained.pipeline_folder import is_pipeline
 from pvvae.pretrained.runs import load_vae
+from pvvae.pretrained.scored_runs import scored_generator
 from pvvae.pretrained.text_encoder import TextConfig, TextEncoder
 from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.folder import checkpoint_folders, is_run, step_of_folder
@@ -115,9 +116,14 @@ class Sampleable:
 class Generator(Sampleable):
     """A stored generator, whose weights are loaded on demand."""
 
+    decoder: Path | None = None
+    """A fine-tuned VAE that decodes in place of the one that made the latents."""
+    average: bool = True
+    """Whether it is meant to be used with its averaged weights."""
+
     def denoiser(self, *, step: int | None = None, average: bool = True) -> Denoiser:
         """Its network; see :func:`load_denoiser`."""
-        return load_denoiser(Path(self.name), step=step, average=average)
+        return load_denoiser(Path(self.name), step=step, average=average and self.average)
 
     def text_encoder(self, device: torch.device | None = None) -> TextEncoder:
         """The encoder of its prompts, on ``device`` or as it is stored.
@@ -137,7 +143,7 @@ class Generator(Sampleable):
         return encoder
 
     def vae(self, other: str | PeerConfig | None = None, *, key: str = "vae") -> PredictiveVAE:
-        """The VAE that made its latents, or ``other``, which must have the same encoder.
+        """Its VAE, or ``other``, which must have the same encoder.
 
         Raises:
             ConfigError: beginning with ``key``, if that VAE is gone or has another encoder.
@@ -151,13 +157,15 @@ class Generator(Sampleable):
         return vae
 
     def own_vae(self, *, key: str = "vae") -> tuple[str | PeerConfig, PredictiveVAE]:
-        """The source of the VAE that made its latents, and that VAE.
+        """The source of its fine-tuned VAE or of the one that made its latents, and that VAE.
 
         If the VAE has been trained further since, this loads the checkpoint that made the latents.
 
         Raises:
             ConfigError: beginning with ``key``, if that VAE is gone.
         """
+        if self.decoder is not None:
+            return str(self.decoder), self.vae(str(self.decoder), key=key)
         problem = "does not say which VAE made its latents"
         for source in latte_vaes(Path(self.name)):
             name = source if isinstance(source, str) else source.name
@@ -191,6 +199,28 @@ def open_generator(source: str | Path) -> Generator:
         ConfigError: if ``source`` holds none.
     """
     return Generator(name=str(source), facts=generator_facts(Path(source)))
+
+
+def open_as_scored(source: str | Path, *, vae: Path | None = None) -> Generator:
+    """Like :func:`open_generator`, but with the decoder that its samples were scored with.
+
+    ``source`` may also be a pipeline's folder, which gives its sampler too. ``vae`` replaces the
+    decoder.
+    """
+    scored = scored_generator(Path(source))
+    generator = open_generator(scored.latte)
+    facts = replace(generator.facts, sampler=scored.sampler or generator.facts.sampler)
+    if vae is None and scored.vae is not None:
+        own = [Path(one).resolve() for one in latte_vaes(scored.latte) if isinstance(one, str)]
+        if scored.vae.resolve() not in own:
+            try:
+                if scored.sampler is None:  # no report vouches for it
+                    generator.vae(str(scored.vae))
+                vae = scored.vae
+                say(f"{scored.latte}: decoding with {vae}")
+            except ConfigError as error:
+                say(f"{scored.latte}: its fine-tuned decoder is left out: {error}")
+    return replace(generator, facts=facts, decoder=vae, average=scored.average)
 
 
 def _versions(source: str | PeerConfig) -> Iterator[tuple[int | None, PredictiveVAE]]:

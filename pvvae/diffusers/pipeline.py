@@ -27,7 +27,7 @@ from pvvae.denoiser.beginnings import (
     whole_groups,
 )
 from pvvae.denoiser.export import export_generator
-from pvvae.denoiser.generator import Sampleable, open_generator
+from pvvae.denoiser.generator import Sampleable, open_as_scored
 from pvvae.denoiser.prompts import Prompts
 from pvvae.denoiser.rollout import check_room, default_known, frames_of, window_shape
 from pvvae.denoiser.sampling import Done, Generation
@@ -88,7 +88,7 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
 
     @classmethod
     def from_pretrained(cls, pretrained_model_name_or_path: str | Path, **options: Any) -> Any:
-        """Load an export, a hub id, a run of stage latte or ``box:NAME``.
+        """Load an export, a hub id, a pipeline's folder, a run of stage latte or ``box:NAME``.
 
         ``options`` are those of diffusers. The networks are frozen, as in ``pvvae sample``: torch
         rounds differently with weights that require gradients.
@@ -100,7 +100,7 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
                 name = str(folder)
             elif folder.exists():
                 name = temporary
-                export_generator(open_generator(source), Path(name))
+                export_generator(open_as_scored(source), Path(name))
             pipeline = super().from_pretrained(name, **options)
         pipeline.denoiser.requires_grad_(False)
         pipeline.vae.requires_grad_(False)

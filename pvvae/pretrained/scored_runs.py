@@ -1,0 +1,148 @@
+"""The runs that a pipeline's report has scored, which make its folder a model."""
+
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from pvvae.errors import ConfigError
+from pvvae.run.folder import checkpoint_folders, is_finished, is_run, read_config
+from pvvae.run.inputs import changed_inputs, in_words
+from pvvae.run.places import path_in_run
+from pvvae.run.progress_bar import say
+
+VAE_STAGES = ("decoder_finetune", "predictive", "image_pretrain")
+"""Last stage first."""
+Runs = dict[Path, dict[str, Any]]
+"""Stored configs by run folder."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class ScoredGenerator:
+    """A denoiser, and how its samples were made."""
+
+    latte: Path
+    vae: Path | None = None
+    """Its fine-tuned decoder; None is the VAE that made its latents."""
+    sampler: dict[str, Any] | None = None
+    """None is the one that the denoiser recommends."""
+    average: bool = True
+
+
+def holds_runs(folder: Path) -> bool:
+    """Whether ``folder`` is a pipeline's: it is no run, but has runs directly in it."""
+    return not is_run(folder) and any(folder.glob("[!.]*/config.yaml"))
+
+
+def scored_vae(source: Path, *, key: str = "vae") -> Path:
+    """The VAE that a pipeline has evaluated, or else trained last; any other source as it is.
+
+    With the ``key`` predictor, it is the one whose predictions were scored.
+
+    Raises:
+        ConfigError: if the pipeline has no trained VAE, or several.
+    """
+    if not holds_runs(source):
+        return source
+    runs = _runs_in(source)
+    evaluations = _of_stage(runs, "evaluate_reconstruction")
+    scored = _inputs(evaluations, key) or _inputs(evaluations, "vae")
+    found = scored or next(filter(None, (_trained(runs, stage) for stage in VAE_STAGES)), [])
+    vae = _only(found, source, "VAE")
+    _say_choice(source, f"the VAE of {vae}", evaluations)
+    return vae
+
+
+def latents_in(folder: Path) -> Path | None:
+    """A pipeline's finished run of extract_latents, if it has exactly one that is current."""
+    found = _of_stage(_runs_in(folder), "extract_latents")
+    usable = [run for run in found if is_finished(run) and not changed_inputs(run)]
+    return usable[0] if len(usable) == 1 else None
+
+
+def scored_generator(source: Path) -> ScoredGenerator:
+    """The generator of a pipeline's folder, or a denoiser's run with its fine-tuned decoder.
+
+    Raises:
+        ConfigError: if the pipeline has no trained denoiser, or several.
+    """
+    if not holds_runs(source):
+        is_latte = is_run(source) and read_config(source).get("stage") == "latte"
+        return ScoredGenerator(latte=source, vae=_decoder_of(source) if is_latte else None)
+    runs = _runs_in(source)
+    samples = _of_stage(runs, "generate")
+    scored = _inputs(_of_stage(runs, "evaluate_generation"), "samples")
+    samples = {run: samples[run] for run in scored if run in samples} or samples
+    latte = _only(_inputs(samples, "latte") or _trained(runs, "latte"), source, "denoiser")
+    if not samples:
+        _say_choice(source, f"the denoiser of {latte}", {})
+        tuned = _trained(runs, "decoder_finetune")
+        return ScoredGenerator(latte=latte, vae=tuned[0] if len(tuned) == 1 else None)
+    run, stored = next(iter(samples.items()))
+    _say_choice(source, f"the weights and the sampler of {run}", {run: stored})
+    return ScoredGenerator(
+        latte=latte,
+        vae=next(iter(_inputs({run: stored}, "vae")), None),
+        sampler=stored.get("sampler"),
+        average=stored.get("average", True),
+    )
+
+
+def _decoder_of(latte: Path) -> Path | None:
+    """The fine-tuned decoder with which a pipeline, a table or a study has sampled a denoiser."""
+    own = latte.resolve()
+    runs = _runs_in(own.parent)
+    if (own.parent.parent.parent / "outcomes").is_dir():  # a study has runs/STAGE/RUN
+        runs = _runs_in(own.parent.parent, pattern="[!.]*/[!.]*")
+    samples = {
+        run: stored
+        for run, stored in _of_stage(runs, "generate").items()
+        if [path.resolve() for path in _inputs({run: stored}, "latte")] == [own]
+    }
+    vaes = filter(is_run, _inputs(samples, "vae"))
+    tuned = [vae for vae in vaes if read_config(vae).get("stage") == "decoder_finetune"]
+    if len(tuned) > 1:
+        say(f"{latte}: has {len(tuned)} fine-tuned decoders; choose one, as in --vae {tuned[0]}")
+    return tuned[0] if len(tuned) == 1 else None
+
+
+def _runs_in(folder: Path, *, pattern: str = "[!.]*") -> Runs:
+    runs = {}
+    for path in sorted(folder.glob(f"{pattern}/config.yaml")):
+        with suppress(ConfigError, OSError):  # a run that is needed says so when it is opened
+            runs[path.parent] = read_config(path.parent)
+    return runs
+
+
+def _of_stage(runs: Runs, stage: str) -> Runs:
+    return {run: stored for run, stored in runs.items() if stored.get("stage") == stage}
+
+
+def _trained(runs: Runs, stage: str) -> list[Path]:
+    return [run for run in _of_stage(runs, stage) if checkpoint_folders(run / "checkpoints")]
+
+
+def _inputs(runs: Runs, key: str) -> list[Path]:
+    """The different folders that ``key`` names, also after their pipeline's was renamed."""
+    found = []
+    for run, stored in runs.items():
+        if isinstance(name := stored.get(key), str):
+            beside = run.parent / Path(name).name
+            was_beside = Path(name).parent == Path(str(stored.get("run"))).parent
+            found.append(beside if was_beside and beside.exists() else path_in_run(run, name))
+    return list(dict.fromkeys(found))
+
+
+def _only(found: list[Path], folder: Path, what: str) -> Path:
+    if not found:
+        raise ConfigError(f"{folder}: has no trained {what} yet; `pvvae status` shows its runs")
+    if len(found) > 1:
+        raise ConfigError(f"{folder}: has {len(found)} {what}s; name one, such as {found[0]}")
+    return found[0]
+
+
+def _say_choice(folder: Path, what: str, scoring: Runs) -> None:
+    changes = [one for run in scoring for one in changed_inputs(run) if one.key in ("vae", "latte")]
+    if changes:
+        what += f"; its report is outdated, since {in_words(changes)}"
+    say(f"{folder}: using {what}{'' if scoring else ', which has not been scored'}")
