@@ -11,6 +11,7 @@ from launchers.studies.pipeline_runs import PipelineRuns
 from launchers.studies.resolver import Resolver, command_words, config_path
 from launchers.studies.words import has_variables
 from pvvae import config as codec
+from pvvae.data.first_windows import comparable_sets
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.study.outcomes import read_outcomes
@@ -119,6 +120,10 @@ class StudyRequest:
             sets[RATE] = UNCHOSEN if choice is None else choice.rate
         if self.study.plugins:
             sets["plugins"] = list(task.plain["plugins"])
+        peers = (
+            cell.runs[task.stage].folder for cell in self.whole.cells if task.stage in cell.runs
+        )
+        sets = comparable_sets(str(task.plain.get("stage")), task.folder, among=peers) | sets
         sets = {"run": str(task.folder), **sets, **seed, **self.tuning(task)}
         return StageCommand(config=config_path(entry, task.sets), sets=sets)
 

@@ -15,6 +15,7 @@ from launchers.machines.shipped_configs import config_named
 from launchers.tables.subjects import Opened, Vae
 from launchers.tables.substitutes import Clips
 from pvvae import config as codec
+from pvvae.data.first_windows import comparable_sets
 from pvvae.errors import ConfigError
 from pvvae.run.folder import is_run, read_config
 
@@ -55,9 +56,11 @@ def learning(
             have.
     """
     latents, latte = (Path(f"{lesson.folder}_{name}") for name in ("latents", "latte"))
+    rows = (row / latents.name for row in latents.parent.parent.glob("*"))
+    kept = comparable_sets("extract_latents", latents, among=rows)
     encode = StageCommand(
         config=config_named(lesson.files.latents),
-        sets={"run": str(latents), **lesson.opened.sets, "train": lesson.real},
+        sets={"run": str(latents), **lesson.opened.sets, "train": lesson.real, **kept},
         processes=processes,
     )
     encoding = encode.load()

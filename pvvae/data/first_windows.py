@@ -55,6 +55,15 @@ def comparable_sets(stage: str, run: Path, *, among: Iterable[Path]) -> dict[str
         return {}
     if is_begun(run):
         is_first = read_config(run).get("windows") == "first"
-    else:
+    elif stage == "extract_latents":
         is_first = any(map(missed_clips, among))
+    else:
+        is_first = any(_windows(other, stage) == "first" for other in among)
     return {"windows": "first"} if is_first else {}
+
+
+def _windows(run: Path, stage: str) -> str | None:
+    with suppress(ConfigError):
+        if is_begun(run) and (stored := read_config(run)).get("stage") == stage:
+            return str(stored.get("windows", "first"))
+    return None

@@ -10,6 +10,7 @@ from pvvae import distributed
 from pvvae.data.clip_shape import FrameSize
 from pvvae.data.evaluation.clip_set import FILE as MANIFEST
 from pvvae.data.evaluation.clip_set import EvaluationClips, evaluation_clips
+from pvvae.data.windows import Windows
 from pvvae.errors import ConfigError
 from pvvae.metrics.fvd import FRAMES
 from pvvae.metrics.i3d import MIN_FRAMES
@@ -28,9 +29,17 @@ class DrawingConfig(FrameSize, RunConfig):
     ``RUN/eval_manifest.json``."""
     workers: Workers | None = None
     """Processes that decode ahead, for each that evaluates; null decodes in that process."""
+    windows: Windows = "all"
+    """Whether stored videos give all their consecutive clips if there are fewer than ``num``."""
 
     def draw(
-        self, where: str, *, frames: int, frame_stride: int = 1, random_start: bool = False
+        self,
+        where: str,
+        *,
+        frames: int,
+        frame_stride: int = 1,
+        random_start: bool = False,
+        fps: float | None = None,
     ) -> EvaluationClips:
         """The clips, out of ``where``; a collective call, see :func:`evaluation_clips`.
 
@@ -48,6 +57,8 @@ class DrawingConfig(FrameSize, RunConfig):
             random_start=random_start,
             manifest=Path(self.manifest or Path(self.run) / MANIFEST),
             workers=self.workers or 0,
+            fps=fps,
+            windows=self.windows,
         )
 
 

@@ -6,17 +6,21 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
 from pathlib import Path
 
+import numpy as np
+
 from pvvae import seeding
 from pvvae.addresses import is_remote
 from pvvae.data.evaluation.clip_lists import read_clip_list
 from pvvae.data.held_out import turns
 from pvvae.data.packing.clip_files import clip_length, find_clip_files, iterate_clip
 from pvvae.data.packing.sources import Source
-from pvvae.data.shards.clip import read_clip
+from pvvae.data.shards.clip import read_clip, timed_frames
 from pvvae.data.shards.foreign import class_numbers
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.tars import shard_files
-from pvvae.data.video.video import Frames
+from pvvae.data.video.seeking import frame_times
+from pvvae.data.video.video import Frames, probe, read_frames
+from pvvae.data.windows import numbered, window_counts, window_lengths
 from pvvae.errors import ConfigError
 
 Choose = Callable[[int], int]
@@ -63,19 +67,24 @@ class Candidates(ABC):
             before[self.sources[i]] += 1
         return sorted(order, key=rounds.__getitem__)
 
+    def in_windows(self, *, frames: int, stride: int, fps: float | None) -> "Candidates":
+        """All consecutive clips of stored videos; a file is always one clip."""
+        return self
+
     def caption(self, i: int) -> str:
         """The caption of clip ``i``; only shards have any."""
         return ""
 
     @abstractmethod
     def frames(
-        self, i: int, *, frames: int, stride: int, choose: Choose | None
+        self, i: int, *, frames: int, stride: int, choose: Choose | None, fps: float | None = None
     ) -> Iterator[Frames]:
         """``frames`` frames (H, W, 3) of clip ``i``, as large as they are.
 
         Args:
             stride: keep every stride-th frame.
             choose: picks the start; None is the first frame.
+            fps: keep the frames that are shown nearest to this rate instead, if it has one.
 
         Raises:
             ConfigError: if it is damaged or too short.
@@ -99,10 +108,13 @@ class ClipFiles(Candidates):
         self.rounds = [0] * len(files)
 
     def frames(
-        self, i: int, *, frames: int, stride: int, choose: Choose | None
+        self, i: int, *, frames: int, stride: int, choose: Choose | None, fps: float | None = None
     ) -> Iterator[Frames]:
         """See :class:`Candidates`."""
         file, start, span = self._files[i], 0, (frames - 1) * stride + 1
+        if fps is not None and file.is_video_file:
+            yield from _at_rate(file, frames=frames, fps=fps, choose=choose or _first)
+            return
         if choose is not None:
             length = clip_length(file)
             if length < span:
@@ -140,16 +152,54 @@ class ShardClips(Candidates):
         self.labels = index.column("label").tolist()
         self.rounds = turns(sources).tolist()
 
+    def in_windows(self, *, frames: int, stride: int, fps: float | None) -> Candidates:
+        """See :class:`Candidates`."""
+        lengths = window_lengths(self._index, frames=frames, stride=stride, fps=fps)
+        counts = window_counts(self._index, lengths)
+        if counts.max() == 1:
+            return self
+        samples = np.repeat(np.arange(len(self)), counts)
+        return WindowClips(self, samples.tolist(), (numbered(counts) * lengths[samples]).tolist())
+
     def caption(self, i: int) -> str:
         """See :class:`Candidates`."""
         return self._index.sample(i).caption
 
     def frames(
-        self, i: int, *, frames: int, stride: int, choose: Choose | None
+        self, i: int, *, frames: int, stride: int, choose: Choose | None, fps: float | None = None
     ) -> Iterator[Frames]:
         """See :class:`Candidates`."""
         choose = choose or _first
-        yield from read_clip(self._index, i, frames=frames, stride=stride, choose=choose)
+        yield from read_clip(self._index, i, frames=frames, stride=stride, fps=fps, choose=choose)
+
+
+class WindowClips(Candidates):
+    """Each clip has a fixed start in a longer one."""
+
+    def __init__(self, whole: Candidates, places: Sequence[int], starts: Sequence[int]) -> None:
+        """Clip i begins at frame ``starts[i]`` of clip ``places[i]`` of ``whole``."""
+        self._whole, self._places, self._starts = whole, places, starts
+        self.resized, self.classes = whole.resized, whole.classes
+        self.ids = [f"{whole.ids[i]}+{start}" for i, start in zip(places, starts, strict=True)]
+        self.sources = [whole.sources[i] for i in places]
+        self.labels = [whole.labels[i] for i in places]
+        self.rounds = turns(np.array(self.sources)).tolist()
+
+    def caption(self, i: int) -> str:
+        """See :class:`Candidates`."""
+        return self._whole.caption(self._places[i])
+
+    def frames(
+        self, i: int, *, frames: int, stride: int, choose: Choose | None, fps: float | None = None
+    ) -> Iterator[Frames]:
+        """See :class:`Candidates`."""
+        return self._whole.frames(
+            self._places[i],
+            frames=frames,
+            stride=stride,
+            fps=fps,
+            choose=lambda starts: min(self._starts[i], starts - 1),
+        )
 
 
 def open_candidates(where: Path | str) -> Candidates:
@@ -166,6 +216,14 @@ def open_candidates(where: Path | str) -> Candidates:
     if where.is_dir():
         return ClipFiles(find_clip_files(where)[1])
     return ClipFiles(read_clip_list(where))
+
+
+def _at_rate(file: Source, *, frames: int, fps: float, choose: Choose) -> Iterator[Frames]:
+    times = frame_times(file.path)
+    if times is None:
+        times = np.arange(clip_length(file)) / (probe(file.path).fps or fps)
+    wanted = timed_frames(times, frames=frames, fps=fps, choose=choose, where=str(file.path))
+    yield from read_frames(file.path, wanted)
 
 
 def _first(starts: int) -> int:

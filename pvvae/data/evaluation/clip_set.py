@@ -5,7 +5,7 @@ Pillow's antialiased bicubic, centre crop; shards, already resized, are cropped,
 where they are larger than asked for.
 """
 
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -19,6 +19,7 @@ from pvvae.data.held_out import FixedClips, HeldOutClip
 from pvvae.data.shards.samples import Reject
 from pvvae.data.video.pixels import clip_digest, set_digest
 from pvvae.data.video.video import Frames
+from pvvae.data.windows import Windows
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.run.progress_bar import say
@@ -82,6 +83,7 @@ class EvaluationClips(FixedClips):
             "num": len(self),
             "seed": self.draw.seed,
             "frame_stride": self.draw.frame_stride,
+            **({"fps": self.draw.fps} if self.draw.fps else {}),
             "start": "random, by seed and id" if self.draw.random_start else "first frame",
             "resize": self._resize(),
             "sha256": set_digest(clip.sha256 for clip in self.chosen),
@@ -119,6 +121,8 @@ def evaluation_clips(
     manifest: Path | None = None,
     candidates: Candidates | None = None,
     workers: int = 0,
+    fps: float | None = None,
+    windows: Windows = "all",
 ) -> EvaluationClips:
     """``num`` clips drawn by ``seed``, fewer if there are no more; a collective call.
 
@@ -133,6 +137,8 @@ def evaluation_clips(
         random_start: see :class:`ClipDraw`; reconstruction is measured on first frames.
         candidates: what ``where`` holds, if that is known.
         workers: processes that read clips here, for each that calls; with 0 that one does.
+        fps: frames a second, in place of the stride.
+        windows: whether stored videos give all their clips if there are fewer than ``num``.
 
     Raises:
         ConfigError: if there is nothing that can be used, or ``manifest`` is of other clips.
@@ -146,13 +152,19 @@ def evaluation_clips(
         seed=seed,
         frame_stride=frame_stride,
         random_start=random_start,
+        fps=fps,
     )
     candidates = open_candidates(where) if candidates is None else candidates
+    cut = partial(candidates.in_windows, frames=frames, stride=frame_stride, fps=fps)
     if manifest is not None:
         known = distributed.from_main(partial(_read_manifest, manifest, draw))
         if known is not None:
-            _check_there(candidates, known[0], manifest)
-            return EvaluationClips(draw, candidates, *known)
+            draw, chosen, skipped = known
+            candidates = cut() if draw.windows == "all" else candidates
+            _check_there(candidates, chosen, manifest)
+            return EvaluationClips(draw, candidates, chosen, skipped)
+    if windows == "all" and num is not None and len(candidates) < num:
+        draw, candidates = replace(draw, windows="all"), cut()
     clips = EvaluationClips(draw, candidates, *survey(candidates, draw, workers=workers))
     _tell(clips)
     if manifest is not None:
@@ -172,7 +184,7 @@ def write_manifest(path: Path, clips: EvaluationClips) -> None:
 
 def _read_manifest(
     path: Path, draw: ClipDraw
-) -> tuple[tuple[Chosen, ...], tuple[Reject, ...]] | None:
+) -> tuple[ClipDraw, tuple[Chosen, ...], tuple[Reject, ...]] | None:
     """What an earlier start, here or elsewhere, wrote of this draw; None if there is no file.
 
     Where the clips lay then does not matter: their checksums say whether they are the same.
@@ -184,14 +196,19 @@ def _read_manifest(
         return None
     known = formats.check(read_object(path), path)
     with expected_form(path):
-        changed = differences(known["draw"] | {"where": draw.where}, asdict(draw))
+        then = {"fps": None, "windows": "first"} | known["draw"] | {"where": draw.where}
+        if "windows" not in known["draw"] and draw.fps:
+            say(f"{path}: an earlier release drew these clips at their own rate; they are kept")
+            draw = replace(draw, fps=None)
+        draw = replace(draw, windows=then["windows"])
+        changed = differences(then, asdict(draw))
         chosen = tuple(Chosen(**clip) for clip in known["clips"])
         skipped = tuple(Reject(**reject) for reject in known["skipped"])
     if changed:
         raise ConfigError(
             f"{path}: was sampled with other settings ({'; '.join(changed)}); name another file"
         )
-    return chosen, skipped
+    return draw, chosen, skipped
 
 
 def _check_there(candidates: Candidates, chosen: tuple[Chosen, ...], path: Path) -> None:

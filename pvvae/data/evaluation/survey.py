@@ -19,6 +19,7 @@ from pvvae.data.video.crops import Crop
 from pvvae.data.video.frames import resize_to_cover
 from pvvae.data.video.pixels import clip_digest
 from pvvae.data.video.video import Frames
+from pvvae.data.windows import Windows
 from pvvae.errors import ConfigError
 from pvvae.run.progress_bar import progress
 
@@ -39,6 +40,10 @@ class ClipDraw:
     random_start: bool
     """Any clip of a video, from a place of its own, by seed and id; otherwise the first clip, from
     its first frame."""
+    fps: float | None = None
+    """Frames a second, in place of the stride."""
+    windows: Windows = "first"
+    """Whether stored videos are cut into all their clips."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -125,6 +130,7 @@ def read_drawn(candidates: Candidates, place: int, draw: ClipDraw) -> tuple[Fram
         place,
         frames=draw.frames,
         stride=draw.frame_stride,
+        fps=draw.fps,
         choose=choose if draw.random_start else None,
     )
     size, covering = "", list[Frames]()

@@ -46,7 +46,7 @@ def read_clip(
             return _strided(available, frames=frames, stride=stride, choose=choose, where=where)
         if times is None:
             times = np.arange(available) / (rate or fps)
-        return _timed(times, frames=frames, fps=fps, choose=choose, where=where)
+        return timed_frames(times, frames=frames, fps=fps, choose=choose, where=where)
 
     suffix = f".{sample.extension}"
     if suffix == ".npy":
@@ -84,7 +84,7 @@ def _strided(
     return range(first, first + span, stride)
 
 
-def _timed(
+def timed_frames(
     times: NDArray[np.float64],
     *,
     frames: int,
