@@ -53,8 +53,8 @@ examples:
 
 SOURCE is a folder of videos, images or .npy clips; LeRobot 2 or 3, UCF101, Kinetics, RealEstate10K
 or ImageNet as downloaded; shards of video2dataset or img2dataset; or a table (CSV, JSON lines,
-parquet) or list of files, with times if each clip is a part of one. A table among the
-videos, such as metadata.csv, gives their classes and captions; NAME.txt is the caption of NAME.mp4.
+parquet) or list of files, with times if each clip is a part of one. Tables in the folder, such
+as val.csv, give the split, classes and captions; NAME.txt is the caption of NAME.mp4.
 
 OUT/train is for training. OUT/held_out has whole videos that training never sees: those that the
 data set itself holds out, or a tenth. Resized, mirrored or trimmed copies of them are left out of
@@ -115,7 +115,7 @@ def add(commands: "Commands") -> None:
         "--split",
         type=number(Count),
         metavar="N",
-        help="UCF101's split that is held out; default: 1",
+        help="which numbered split of UCF101, HMDB51 or the like; default: the first",
     )
     prepare.add_argument(
         "--keep-cuts",

@@ -75,7 +75,7 @@ def _surveyed(arguments: argparse.Namespace, found: Preparation) -> Preparation:
     if not new:
         same = known == {source.name for source in sources}
         changed = max((s.path.stat().st_mtime for s in sources if s.path.exists()), default=0.0)
-        captions = {source.name: source.caption for source in sources}
+        captions = {source.name: source.captions for source in sources}
         done = same and all(_is_whole(side, settings, captions, since=changed) for side in sides)
         return replace(found, done=done)
     sample = new[:: -(-len(new) // SAMPLE)]
@@ -121,7 +121,7 @@ def _is_begun(side: Path) -> bool:
 
 
 def _is_whole(
-    side: Path, settings: PackSettings, captions: Mapping[str, str], *, since: float
+    side: Path, settings: PackSettings, captions: Mapping[str, tuple[str, ...]], *, since: float
 ) -> bool:
     """Whether a folder has all its shards, made with these settings and not before ``since``,
     and the captions that its sources have now."""

@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from arch.ranges import Count, Positive, Range, Share, Workers
-from pvvae import distributed
+from pvvae import distributed, seeding
 from pvvae.config import check_ranges
 from pvvae.data.fitting import FittingSamples
 from pvvae.data.held_out import HeldOutClip, HeldOutClips, held_out_clips
@@ -108,11 +108,28 @@ class ClipBatch:
     captions: tuple[str, ...] = ()
 
 
+def drawn_caption(captions: Sequence[str], *, seed: int, position: int) -> str:
+    """One of a clip's captions, chosen by the seed and the clip's position in the run."""
+    if len(captions) <= 1:
+        return captions[0] if captions else ""
+    return captions[seeding.numpy_generator(seed, "caption", position).integers(len(captions))]
+
+
 class TrainingClips:
     """All batches of a run; each is a function of (seed, step, slot), on every process."""
 
-    def __init__(self, config: DataConfig, *, steps: int, seed: int, mixed: bool = True) -> None:
+    def __init__(
+        self,
+        config: DataConfig,
+        *,
+        steps: int,
+        seed: int,
+        mixed: bool = True,
+        keeps_sides: bool = False,
+    ) -> None:
         """Open the shards and draw the schedule; ``mixed`` is as in :class:`Schedule`.
+
+        With ``keeps_sides``, a clip whose class or caption names left or right is never flipped.
 
         Raises:
             ConfigError: if shards are missing, or all samples of a folder are known to be too
@@ -154,6 +171,7 @@ class TrainingClips:
             resize=config.resize or "pillow",
             camera_motion=config.camera_motion or 0.0,
             key_frames=config.key_frames,
+            keeps_sides=keeps_sides,
         )
 
     def _look(self, i: int, folder: int) -> None:
@@ -259,7 +277,10 @@ class TrainingClips:
             labels=labels,
             keys=keys,
             draw=stored.draw,
-            captions=tuple(sample.caption for sample in samples),
+            captions=tuple(
+                drawn_caption(sample.captions, seed=self.schedule.seed, position=position)
+                for sample, position in zip(samples, stored.draw.positions.tolist(), strict=True)
+            ),
         )
 
     def _unusable(self, i: int, reason: str, *, position: int, instead: str) -> Unusable:

@@ -5,7 +5,7 @@ that are added to the clips later need no new encoding.
 """
 
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -19,6 +19,7 @@ from safetensors.numpy import save_file
 from pvvae import formats
 from pvvae.config.reading import expected_form
 from pvvae.data.latent_shards import LatentDataset, clip_id
+from pvvae.data.shards.captions import SEPARATOR, SEVERAL, packed, unpacked
 from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
@@ -30,21 +31,21 @@ FILE = "captions.safetensors"
 
 @dataclass(frozen=True, eq=False)
 class LatentCaptions:
-    """A caption for each latent; equal ones are stored once."""
+    """The captions of each latent; equal ones are stored once."""
 
     text: NDArray[np.uint8]
-    """The different captions in UTF-8, one after the other. The first is the empty one."""
+    """The different captions, ``packed``, one after the other. The first is the empty one."""
     bounds: NDArray[np.int64]
     """Where each of them begins, and where the last ends."""
     number: NDArray[np.int64]
     """(latents,) which of them each latent has."""
 
     @classmethod
-    def of(cls, captions: Sequence[str]) -> "LatentCaptions":
-        """From the caption of each latent."""
-        numbers = {"": 0}
-        number = [numbers.setdefault(caption, len(numbers)) for caption in captions]
-        parts = [caption.encode() for caption in numbers]
+    def of(cls, captions: Iterable[tuple[str, ...]]) -> "LatentCaptions":
+        """From the captions of each latent."""
+        numbers = {b"": 0}
+        number = [numbers.setdefault(packed(own), len(numbers)) for own in captions]
+        parts = list(numbers)
         bounds = np.cumsum([0, *map(len, parts)], dtype=np.int64)
         return cls(np.frombuffer(b"".join(parts), np.uint8), bounds, np.array(number, np.int64))
 
@@ -52,8 +53,12 @@ class LatentCaptions:
         return len(self.number)
 
     def __getitem__(self, index: int) -> str:
+        return next(iter(self.captions(index)), "")
+
+    def captions(self, index: int) -> tuple[str, ...]:
+        """All captions of a latent; indexing gives the first."""
         number = self.number[index]
-        return self.text[self.bounds[number] : self.bounds[number + 1]].tobytes().decode()
+        return unpacked(self.text[self.bounds[number] : self.bounds[number + 1]].tobytes())
 
     @property
     def digest(self) -> str:
@@ -68,7 +73,8 @@ def keep_captions(folder: Path, index: ShardIndex) -> None:
         captions = _looked_up(LatentDataset(folder), index)
     except ConfigError:  # only training with text needs them, and it says why they are missing
         return
-    facts = {key: str(value) for key, value in formats.stamp().items()}
+    version = SEVERAL if ord(SEPARATOR) in captions.text else 1
+    facts = {key: str(value) for key, value in formats.stamp(version).items()}
     write_atomic(folder / FILE, partial(_save, captions, facts | {"source": index.captions_digest}))
 
 
@@ -82,7 +88,9 @@ def latent_captions(latents: LatentDataset) -> LatentCaptions:
     if path.is_file():
         with expected_form(path, SafetensorError), safe_open(path, framework="np") as file:
             facts = file.metadata()
-            formats.check(facts | {formats.FORMAT_KEY: int(facts[formats.FORMAT_KEY])}, path)
+            formats.check(
+                facts | {formats.FORMAT_KEY: int(facts[formats.FORMAT_KEY])}, path, SEVERAL
+            )
             if index is None or index.captions_digest in ("", facts["source"]):
                 stored = LatentCaptions(*map(file.get_tensor, ("text", "bounds", "number")))
                 if len(stored) != len(latents):
@@ -116,4 +124,4 @@ def _looked_up(latents: LatentDataset, index: ShardIndex) -> LatentCaptions:
     names = zip(index.column("key").tolist(), index.column("source").tolist(), strict=True)
     places = {clip_id(key.decode(), source.decode()): i for i, (key, source) in enumerate(names)}
     found = (places.get(clip) for clip in latents.clip_ids().tolist())
-    return LatentCaptions.of(["" if i is None else index.caption(i) for i in found])
+    return LatentCaptions.of(() if i is None else index.captions(i) for i in found)

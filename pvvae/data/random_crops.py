@@ -4,6 +4,7 @@ import numpy as np
 
 from pvvae import seeding
 from pvvae.data.held_out import CroppedClips, HeldOutClips
+from pvvae.data.mirroring import is_sided
 from pvvae.data.video.camera_motion import write_moving
 from pvvae.data.video.crops import Crop
 from pvvae.data.video.video import Frames
@@ -29,7 +30,7 @@ class RandomCrops(CroppedClips):
             per_clip: crops of each clip.
             min_scale: smallest side of a crop, relative to the largest that fits.
             camera_motion: share of the crops that pan and zoom.
-            flips: whether half of the crops are mirrored.
+            flips: whether half of the crops are mirrored, but none of a clip that names a side.
             seed: of all draws.
         """
         super().__init__(clips, per_clip=per_clip)
@@ -50,7 +51,8 @@ class RandomCrops(CroppedClips):
             where=self.sample(i).key,
         )
         clip = self.uncropped(i, lambda starts: int(begin * starts))
-        out, mirrored = np.empty(self.shape, np.uint8), self._flips and flip < 0.5
+        out = np.empty(self.shape, np.uint8)
+        mirrored = self._flips and flip < 0.5 and not is_sided(self.index, self.sample(i))
         if motion < self._camera_motion and frames > 1:
             write_moving(clip, out, crop=crop, generator=generator, mirrored=mirrored)
         else:

@@ -6,6 +6,7 @@ from itertools import chain
 
 from pvvae import seeding
 from pvvae.data.fitting import FittingSamples
+from pvvae.data.mirroring import is_sided
 from pvvae.data.schedule import Bucket
 from pvvae.data.shards.clip import read_clip
 from pvvae.data.video.camera_motion import write_moving
@@ -44,14 +45,16 @@ class ClipReader:
         resize: Resize,
         camera_motion: float = 0.0,
         key_frames: bool = False,
+        keeps_sides: bool = False,
     ) -> None:
-        """See ``DataConfig``."""
+        """See ``DataConfig`` and ``TrainingClips``."""
         self.samples, self._fitting = fitting.samples, fitting
         self.avoided: dict[int, str] = {}
         """Samples that are not to be touched, since they ended or held up who read them."""
         self._seed, self._stride, self._fps = seed, stride, fps
         self._min_scale, self._flip, self._resize = min_scale, flip, resize
         self._camera_motion, self._key_frames = camera_motion, key_frames
+        self._keeps_sides = keeps_sides
 
     def read(
         self,
@@ -122,7 +125,10 @@ class ClipReader:
             choose=lambda starts: every * int(begin * -(-starts // every)),
             looked=everything if moves else looked,
         )
+        mirrored = flip < self._flip
+        if mirrored and self._keeps_sides:
+            mirrored = not is_sided(index, index.sample(number))
         if moves:
-            write_moving(clip, out, crop=crop, generator=generator, mirrored=flip < self._flip)
+            write_moving(clip, out, crop=crop, generator=generator, mirrored=mirrored)
         else:
-            crop.write(clip, out, mirrored=flip < self._flip)
+            crop.write(clip, out, mirrored=mirrored)

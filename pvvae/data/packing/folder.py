@@ -262,7 +262,7 @@ class FolderPacker:
 
     def _has_captions_of(self, index: Mapping[str, Any]) -> bool:
         """Whether the index has the captions that the sources have now."""
-        used = [(self.sources[i].caption, n) for i, n in self._known.items() if i in self.sources]
+        used = [(self.sources[i].captions, n) for i, n in self._known.items() if i in self.sources]
         return has_captions(index, used)
 
     def _find_finished(self, *, unmoved: bool = False) -> dict[Path, _Finished]:

@@ -104,8 +104,8 @@ def _header(source: Source, settings: PackSettings, check: Check) -> Header:
         if source.seconds is not None:
             source = _in_frames(source, source.seconds, known)
         elif source.may_be_cut and source.stop is not None:
-            length = source.stop - source.start
-            if 0 < known.frames < min(source.stop - BEYOND * known.fps, LONGER * length):
+            beyond = BEYOND * known.fps
+            if _is_trimmed(known.frames, source.start, source.stop, beyond=beyond):
                 source = replace(source, start=0, stop=None)
     except (ConfigError, OSError) as error:
         reason = reason_of(error, source)
@@ -128,7 +128,7 @@ def _in_frames(source: Source, seconds: tuple[float, float | None], known: "_Len
         )
     start, end = seconds
     length = known.frames / known.fps if known.fps and not source.is_part else 0.0
-    if end is not None and 0 < length < min(end - BEYOND, LONGER * (end - start)):
+    if end is not None and _is_trimmed(length, start, end, beyond=BEYOND):
         return replace(source, seconds=None)
     # Others than MP4 would have to be read to their end to tell.
     times = uneven_times(source.file(), name=str(source.path)) if known.is_certain else None
@@ -140,6 +140,16 @@ def _in_frames(source: Source, seconds: tuple[float, float | None], known: "_Len
 
     stop = None if end is None else frame_at(end)
     return replace(source, start=frame_at(start), stop=stop, seconds=None)
+
+
+def _is_trimmed(length: float, start: float, end: float, *, beyond: float) -> bool:
+    """Whether a file of this length is the part from ``start`` to ``end``, and not its film.
+
+    Either it ends long before ``end``, or it is much nearer to the part's length than to ``end``.
+    """
+    if not 0 < length < LONGER * (end - start):
+        return False
+    return end - length > min(beyond, 2 * abs(length - (end - start)))
 
 
 def _key(source: Source) -> str:

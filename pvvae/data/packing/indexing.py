@@ -92,4 +92,5 @@ def _samples(
             digest=clip.digest,
             key_every=clip.key_every,
             caption=source.caption,
+            other_captions=source.other_captions,
         )

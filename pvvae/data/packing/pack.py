@@ -87,7 +87,7 @@ def pack(
             data set itself says what is held out.
         files: folder with the files that a table lists; the table's own by default.
         columns: names of a table's columns, by field of ``layouts.table.Columns``.
-        split: which of UCF101's splits is held out.
+        split: which of a data set's numbered splits is used.
         frame_folders: every folder of images is one video.
         only: videos or images, where a folder has both.
         check: "headers" believes what containers say and decodes only videos whose container does
@@ -202,6 +202,7 @@ def _planned(
         growth.headers,
         wish,
         min_side=settings.smallest_side,
+        full_side=0 if settings.enlarge and settings.store != "file" else settings.short_side,
         trained=growth.trained,
         measured=growth.measured,
     )
@@ -209,7 +210,8 @@ def _planned(
     if not sides.held_out:
         parts = [(out if wish.fraction == 0 else out / "train", sides.train)]
     # A side may have nothing in common with what it held, but not just for another --held-out.
-    is_same_set = growth.is_same_set and bool(growth.changed or growth.is_divided or sides.is_given)
+    has_changed = bool(growth.changed or growth.gone or growth.is_divided)
+    is_same_set = growth.is_same_set and (has_changed or sides.is_given)
     packers = [
         _packer(folder, chosen, growth.headers, settings, is_same_set=is_same_set)
         for folder, chosen in parts

@@ -47,6 +47,8 @@ class FolderReport:
     """Names of the classes that have a clip in this folder."""
     num_captioned: int = 0
     """Clips that have a caption."""
+    num_several: int = 0
+    """Those of them that have more than one."""
 
     def __str__(self) -> str:
         rejected = {reject.source for reject in self.rejects} - self.partly_used
@@ -58,6 +60,7 @@ class FolderReport:
             f"{self.folder}: {clips} of {sources} in {shards}, {self.num_bytes / 1e6:.1f} MB, "
             + classes
             + (f", {self.num_captioned} with a caption" if self.num_captioned else "")
+            + (f" ({self.num_several} with several)" if self.num_several else "")
             + (f", {len(rejected)} rejected" if rejected else "")
             + (" (was already packed)" if self.already_done else "")
             + "".join(f"\n  {line}, into a new folder" for line in self.advice)
@@ -142,6 +145,7 @@ def folder_report(
     rejects: list[Reject] = []
     labels: set[str] = set()
     captioned: list[int] = []
+    several: list[int] = []
     partly_used: set[str] = set()
     flaws: list[tuple[str, Flaws]] = []
 
@@ -155,6 +159,7 @@ def folder_report(
                     if record.used:
                         labels.update([] if source.label is None else [source.label])
                         captioned.append(len(record.used) if source.caption else 0)
+                        several.append(len(record.used) if source.other_captions else 0)
                         partly_used.update([source.name] if record.rejected else [])
                         flaws.append((source.name, record.flaws))
                 yield record
@@ -174,6 +179,7 @@ def folder_report(
         num_classes=len(labels),
         labels=frozenset(labels),
         num_captioned=sum(captioned),
+        num_several=sum(several),
         partly_used=frozenset(partly_used),
         flaws=tuple(flaw_lines(flaws)),
     )

@@ -49,6 +49,7 @@ def choose_sides(
     wish: Wish,
     *,
     min_side: int = 0,
+    full_side: int = 0,
     trained: Set[str] = frozenset(),
     measured: Set[str] = frozenset(),
 ) -> Sides:
@@ -62,6 +63,7 @@ def choose_sides(
         headers: of each, by name.
         wish: what is held out.
         min_side: smaller sources give no clips, and do not count for the fraction.
+        full_side: if two videos are so large, one is held out; smaller ones do not fill a clip.
         trained: contents that were trained on before, which no fraction takes away.
         measured: contents that were held out before, which a fraction keeps.
 
@@ -113,21 +115,26 @@ def choose_sides(
         old = {key: {contents[name] for name in names} for key, names in groups.items()}
         chosen = chosen | {key for key in groups if old[key] & measured}
         counted = {key: [name for name in names if name in usable] for key, names in groups.items()}
-        free = {
-            key: names
-            for key, names in counted.items()
-            if names and not (key in chosen or old[key] & trained)
-        }
+        # Earlier versions took parts of a file for videos of their own.
+        stay = {name for name, content in contents.items() if content in trained}
+        fresh = [k for k in groups if counted[k] and not (k in chosen or old[k] & trained)]
+        remain = (name for key in chosen for name in counted[key] if name not in stay)
+        if measured and not (named or fresh or any(remain)):  # all that was held out is gone
+            fresh, stay = [key for key in groups if counted[key] and key not in chosen], set()
         labels = {source.name: source.label for source in sources}
+        is_first = not chosen
         chosen |= _fraction(
-            {key: Counter(labels[name] for name in names) for key, names in free.items()},
+            {key: Counter(labels[name] for name in counted[key]) for key in fresh},
             round(fraction * len(usable)),
             held=sum(len(counted[key]) for key in chosen),
             left=Counter(labels[name] for name in usable if keys[name] not in chosen),
-            at_least_one=not chosen,
+            at_least_one=is_first,
         )
-        # Earlier versions took parts of a file for videos of their own.
-        stay = {name for name, content in contents.items() if content in trained}
+        large = [k for k in fresh if any(min(headers[n].size) >= full_side for n in counted[k])]
+        if is_first and chosen and len(large) > 1 and chosen.isdisjoint(large):
+            sizes = Counter(labels[name] for name in usable)
+            spare = min(large, key=lambda k: (len(counted[k]), -sizes[labels[counted[k][0]]], k))
+            chosen = chosen - {max(chosen)} | {spare}
     held = {name for key in chosen for name in groups[key] if key in named or name not in stay}
     train = [source for source in sources if source.name not in held]
     if chosen and not train:
@@ -136,6 +143,12 @@ def choose_sides(
             f"--held-out: all {len(sources)} videos are held out{same}, none is left to train on"
         )
     held_out = [source for source in sources if source.name in held]
+    if learned := found.held_out - held:
+        notes.append(
+            f"the data set's own split is not used: {len(learned)} of its held-out files, such as "
+            f"{min(learned)}, are trained on; `pvvae data prepare` without --held-out and "
+            "--held-out-fraction keeps it"
+        )
     notes += [line for line in (_mixture(train, headers), _mixture(held_out, headers)) if line]
     notes += [f"same content: {', '.join(names)}" for names in same_content(sources, contents)]
     train = _labelled(train, notes)

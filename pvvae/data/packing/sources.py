@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import islice
 from pathlib import Path
@@ -14,6 +14,7 @@ from pvvae.data.file_names import printable
 from pvvae.data.packing.tree import OUTSIDE, told, tree_of
 from pvvae.data.shards.tars import Extent, read_extent
 from pvvae.data.slow_loops import tracked
+from pvvae.data.tables.captions import distinct
 from pvvae.data.video.arrays import NPY, holds_clip, read_array
 from pvvae.data.video.images import (
     COMMON_IMAGE_SUFFIXES,
@@ -67,6 +68,34 @@ class Source:
     listing: Listing | None = None
     """What its container says of the whole file, if that is believed."""
     caption: str = ""
+    other_captions: tuple[str, ...] = ()
+
+    @property
+    def captions(self) -> tuple[str, ...]:
+        """All of its captions; there may be none."""
+        return distinct((self.caption, *self.other_captions))
+
+    def captioned(self, captions: Iterable[str]) -> "Source":
+        """The same with these captions."""
+        if (texts := distinct(captions)) == self.captions:
+            return self
+        return replace(self, caption=texts[0] if texts else "", other_captions=texts[1:])
+
+    def among(self, listed: Mapping[str, "Source"]) -> "Source":
+        """What to list for this row: merged with an earlier row of the same clip, or renamed if
+        that is another part with the same start."""
+        if (earlier := listed.get(self.name)) is None:
+            return self
+        if (earlier.seconds, earlier.stop) != (self.seconds, self.stop):
+            end = self.seconds[1] if self.seconds else self.stop
+            return replace(self, name=f"{self.name} to {end or 'the end'}").among(listed)
+        merged = replace(self, label=self.label or earlier.label, video=self.video or earlier.video)
+        return merged.captioned((*earlier.captions, *self.captions))
+
+    @property
+    def names_its_video(self) -> bool:
+        """Whether ``video`` says more than the file's own name."""
+        return self.video not in (None, str(self.path), self.path.stem, self.path.name)
 
     @property
     def whole(self) -> tuple[Path, Member | None]:
@@ -123,6 +152,8 @@ class FoundSources:
     """Files among the sources that may be tables about them."""
     passed_over: Counter[str] = field(default_factory=Counter)
     """The counts that one of the notes tells."""
+    caption_files: Mapping[Path, Sequence[Path]] = field(default_factory=dict)
+    """Files in other folders that may hold a video's caption."""
 
     def using(self, paths: Iterable[Path]) -> "FoundSources":
         """The same, with files that turned out to be of use no longer counted as passed over."""

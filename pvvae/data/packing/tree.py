@@ -15,7 +15,9 @@ HIDDEN, CLOSED, BROKEN = "hidden", "folders that cannot be read", "broken links"
 LINKED = "links that loop or repeat a folder"
 SPECIAL, BARE, OUTSIDE = "special files", "without a suffix", "images in no folder"
 """How files are counted that are passed over, where it is not by their suffix."""
-TABLE_SUFFIXES = frozenset((".csv", ".tsv", ".jsonl", ".ndjson", ".json", ".parquet", ".txt"))
+TABLE_SUFFIXES = frozenset(
+    (".csv", ".tsv", ".jsonl", ".ndjson", ".json", ".parquet", ".txt", ".lst", ".list")
+)
 
 
 @dataclass(frozen=True)

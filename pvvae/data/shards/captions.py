@@ -2,6 +2,7 @@
 
 The file holds the texts in UTF-8, then the offset and length of each sample's text as int64.
 Consecutive samples with the same caption, such as the clips of one video, share its bytes.
+In version 2, a sample may have several captions, with a byte between them that UTF-8 never uses.
 """
 
 import hashlib
@@ -21,11 +22,24 @@ from pvvae.files import write_atomic
 
 SPAN = 16
 """Bytes of one sample's offset and length."""
+SEPARATOR = b"\xff"
+SEVERAL = 2
+"""The format version of files in which a sample has several captions; others keep version 1."""
+
+
+def packed(captions: Iterable[str]) -> bytes:
+    """The captions of one sample, as they are stored."""
+    return SEPARATOR.join(text.encode(errors="replace") for text in captions)
+
+
+def unpacked(data: bytes) -> tuple[str, ...]:
+    """What :func:`packed` was given."""
+    return tuple(text.decode(errors="replace") for text in data.split(SEPARATOR) if text)
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
 class Captions:
-    """The caption of each sample; the default has none."""
+    """The captions of each sample; the default has none."""
 
     data: NDArray[np.uint8] | None = None
     samples: int = 0
@@ -37,7 +51,7 @@ class Captions:
 
     @classmethod
     def of(cls, texts: NDArray[np.object_]) -> "Captions":
-        """Captions that are held in memory."""
+        """Captions that are held in memory, from the :func:`packed` ones of each sample."""
         if not (captioned := sum(map(bool, texts))):
             return cls()
         data = b"".join(_encoded(texts))
@@ -69,8 +83,8 @@ class Captions:
             problem=problem and f"{path}: {problem}; {remedy}",
         )
 
-    def text(self, i: int) -> str:
-        """The caption of sample ``i``; empty if it has none.
+    def texts(self, i: int) -> tuple[str, ...]:
+        """The captions of sample ``i``.
 
         Raises:
             ConfigError: if the file is lost.
@@ -78,17 +92,17 @@ class Captions:
         if self.problem:
             raise ConfigError(self.problem)
         if self.data is None:
-            return ""
+            return ()
         spans = self.data[len(self.data) - SPAN * self.samples :].view("<i8").reshape(-1, 2)
         offset, length = spans[i].tolist()
-        return self.data[offset : offset + length].tobytes().decode(errors="replace")
+        return unpacked(self.data[offset : offset + length].tobytes())
 
 
 def write_captions(
     path: Path, parts: Iterable[NDArray[Any]], *, shared: bool = False
 ) -> dict[str, Any] | None:
     """Write a column of captions, and return what :meth:`Captions.open` needs; None if all are
-    empty. ``parts`` is iterated twice, and ``shared`` is as for ``write_atomic``."""
+    empty. ``parts`` is iterated again, and ``shared`` is as for ``write_atomic``."""
     if not (captioned := sum(bool(text) for part in parts for text in part)):
         return None
 
@@ -98,10 +112,12 @@ def write_captions(
 
     write_atomic(path, write, shared=shared)
     size = path.stat().st_size
-    return {"file": path.name, "size": size, "sha256": file_digest(path), "captioned": captioned}
+    facts = {"file": path.name, "size": size, "sha256": file_digest(path), "captioned": captioned}
+    several = sum(SEPARATOR in text for part in parts for text in part)
+    return facts | {"several": several} if several else facts
 
 
-def captions_digest(texts: Iterable[str]) -> str:
+def captions_digest(texts: Iterable[bytes]) -> str:
     """The digest that an index with these captions, one for each sample, would have."""
     digest = hashlib.sha256()
     for piece in _encoded(texts):
@@ -109,21 +125,20 @@ def captions_digest(texts: Iterable[str]) -> str:
     return digest.hexdigest()
 
 
-def has_captions(index: Mapping[str, Any], used: Iterable[tuple[str, int]]) -> bool:
+def has_captions(index: Mapping[str, Any], used: Iterable[tuple[tuple[str, ...], int]]) -> bool:
     """Whether a stored index has these captions, each for so many consecutive samples."""
-    texts = (text for caption, samples in used for text in repeat(caption, samples))
+    texts = (text for captions, samples in used for text in repeat(packed(captions), samples))
     stored = index.get("details", {}).get("captions")
     return not any(texts) if stored is None else bool(stored["sha256"] == captions_digest(texts))
 
 
-def _encoded(texts: Iterable[str]) -> Iterator[bytes]:
+def _encoded(texts: Iterable[bytes]) -> Iterator[bytes]:
     spans = array("q")
-    last, offset, length = "", 0, 0
+    last, offset, length = b"", 0, 0
     for text in texts:
         if text != last:
-            data = text.encode(errors="replace")
-            last, offset, length = text, offset + length, len(data)
-            yield data
+            last, offset, length = text, offset + length, len(text)
+            yield text
         spans.extend((offset, length))
     yield bytes(-(offset + length) % SPAN)
     yield np.asarray(spans, "<i8").tobytes()

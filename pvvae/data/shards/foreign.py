@@ -132,10 +132,10 @@ def scan_tar(path: Path, number: int, *, headers: bool = False) -> TarContents:
         try:
             facts = _facts(path, kinds)
             sample = _sample(path, number, key, media, kinds[media], facts)
-            caption, doubt = tars.read_caption(path, members, facts)
+            captions, doubt = tars.read_captions(path, members, facts)
             doubts += [f"{path.name}: the caption of {key} is {doubt}"] if doubt else []
-            if caption:
-                sample = replace(sample, caption=caption)
+            if captions:
+                sample = replace(sample, caption=captions[0], other_captions=captions[1:])
             samples.append(_with_header(sample, path) if headers else sample)
             labels.append(_label(facts))
         except ConfigError as error:

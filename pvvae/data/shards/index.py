@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 from pvvae import formats
 from pvvae.addresses import is_remote
 from pvvae.data.shards import tars
-from pvvae.data.shards.captions import Captions
+from pvvae.data.shards.captions import Captions, packed
 from pvvae.data.shards.digests import stored_digest
 from pvvae.data.shards.foreign_index import FOREIGN_INDEX, changed_shards, foreign_index
 from pvvae.data.shards.remote import RemoteFolder
@@ -149,16 +149,21 @@ class ShardIndex:
         return replace(self._contents, columns=columns | self.caption_column(chosen), least={})
 
     def caption(self, i: int) -> str:
-        """The caption of sample ``i``; empty if it has none.
+        """The first caption of sample ``i``; empty if it has none.
 
         Raises:
             ConfigError: if the file of the captions is lost.
         """
-        return self._captions.text(i)
+        return next(iter(self.captions(i)), "")
+
+    def captions(self, i: int) -> tuple[str, ...]:
+        """All captions of sample ``i``; it fails as :meth:`caption` does."""
+        return self._captions.texts(i)
 
     def caption_column(self, chosen: NDArray[np.int64]) -> dict[str, NDArray[np.object_]]:
         """The captions of some samples, as a column for another index."""
-        texts = map(self.caption, chosen.tolist()) if self.num_captioned else [""] * len(chosen)
+        each = map(packed, map(self.captions, chosen.tolist()))
+        texts = each if self.num_captioned else [b""] * len(chosen)
         return {CAPTION: np.fromiter(texts, object, len(chosen))}
 
     @property
@@ -209,7 +214,8 @@ class ShardIndex:
         for name, column in self._contents.columns.items():
             value = column[i].item()
             values[name] = value.decode() if isinstance(value, bytes) else value
-        return Sample(**values, caption="" if self._captions.problem else self.caption(i))
+        texts = () if self._captions.problem else self.captions(i)
+        return Sample(**values, caption=texts[0] if texts else "", other_captions=texts[1:])
 
     def name(self, i: int) -> str:
         """Shard and key of sample ``i``, for messages."""

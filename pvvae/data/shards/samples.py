@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pvvae import formats
-from pvvae.data.shards.captions import Captions, write_captions
+from pvvae.data.shards.captions import SEVERAL, Captions, packed, write_captions
 from pvvae.data.shards.columns import Parts, column_texts, map_columns, write_columns
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
@@ -58,9 +58,15 @@ class Sample:
     key_every: int = 0
     """Most frames from one key frame to the next, or to the end; 1 of arrays and images."""
     caption: str = ""
+    other_captions: tuple[str, ...] = ()
+
+    @property
+    def captions(self) -> tuple[str, ...]:
+        """All of its captions; there may be none."""
+        return (self.caption, *self.other_captions) if self.caption else ()
 
 
-KINDS = {f.name: f.type for f in fields(Sample) if f.name != CAPTION}
+KINDS = {f.name: f.type for f in fields(Sample) if f.name not in (CAPTION, "other_captions")}
 """Types of the fields that an index keeps as columns of a fixed width."""
 
 
@@ -95,7 +101,7 @@ class Contents:
     least: Mapping[str, int] = field(default_factory=dict)
     """Least known number of a column, where the columns are too long to look for it."""
     captions: Captions = field(default_factory=Captions)
-    """Those of a stored index. Before it is stored, they are the column "caption", of ``str``."""
+    """Those of a stored index. Before it is stored, they are the column "caption", of bytes."""
 
 
 def columns_of(samples: Iterable[Sample]) -> dict[str, NDArray[Any]]:
@@ -104,7 +110,7 @@ def columns_of(samples: Iterable[Sample]) -> dict[str, NDArray[Any]]:
     columns = {
         name: _column(kind, [getattr(r, name) for r in rows]) for name, kind in KINDS.items()
     }
-    return columns | {CAPTION: np.array([row.caption for row in rows], object)}
+    return columns | {CAPTION: np.array([packed(row.captions) for row in rows], object)}
 
 
 def _column(kind: Any, values: Sequence[Any]) -> NDArray[Any]:
@@ -155,9 +161,10 @@ def save_contents(
         known = json.loads("".join(stored(".details", details))) if details else {}
         return (json.dumps(known | {"captions": captions}),)
 
+    version = SEVERAL if captions and "several" in captions else 1
     parts = {
         "format": (json.dumps(FORMAT if inline else MAPPED),),
-        **{key: (json.dumps(value),) for key, value in formats.stamp().items()},
+        **{key: (json.dumps(value),) for key, value in formats.stamp(version).items()},
         "settings": (json.dumps(dict(settings)),),
         "classes": (json.dumps(contents.classes),),
         "shards": (json.dumps([vars(shard) for shard in contents.shards]),),
@@ -191,7 +198,7 @@ def read_index(path: Path) -> dict[str, Any] | None:
         raise _unreadable(path, error) from None
     if not isinstance(data, dict) or not (data.keys() >= OURS or _names_us(data)):
         return None
-    data = formats.check(data, path)
+    data = formats.check(data, path, SEVERAL)
     if data.get("format") not in (FORMAT, MAPPED):
         found = repr(data.get("format"))[:40]
         raise ConfigError(

@@ -1,7 +1,7 @@
 """Samples on their way to an index, kept in a file: memory does not grow with them."""
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, fields
+from dataclasses import dataclass
 from itertools import islice
 from typing import IO, Any
 
@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pvvae.data.shards.columns import Parts
-from pvvae.data.shards.samples import Sample, columns_of
+from pvvae.data.shards.samples import CAPTION, KINDS, Sample, columns_of
 
 AT_ONCE = 1024
 """Samples that are in memory at a time. Ours: half a megabyte."""
@@ -18,7 +18,7 @@ AT_ONCE = 1024
 def store_rows(file: IO[bytes], samples: Iterable[Sample]) -> Mapping[str, Parts]:
     """Write samples to an empty file, and give its columns, for as long as it is open."""
     rows = iter(samples)
-    places: dict[str, list[int]] = {field.name: [] for field in fields(Sample)}
+    places: dict[str, list[int]] = {name: [] for name in (*KINDS, CAPTION)}
     some = list(islice(rows, AT_ONCE))
     while some or not places["key"]:  # a column without a row has a part too
         for name, column in columns_of(some).items():

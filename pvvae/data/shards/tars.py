@@ -11,7 +11,7 @@ from typing import Any, BinaryIO, NamedTuple
 
 from pvvae.addresses import PAUSES
 from pvvae.data.file_names import is_hidden, printable
-from pvvae.data.tables.captions import CAPTION_SUFFIXES, LONGEST, caption_in, decoded_caption
+from pvvae.data.tables.captions import CAPTION_SUFFIXES, LONGEST, captions_in, decoded_caption
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
 
@@ -118,18 +118,23 @@ def read_extent(path: Path, extent: Extent) -> bytes:
     raise AssertionError("the last try returns or raises")
 
 
-def read_caption(
+def read_captions(
     path: Path, members: Mapping[str, Extent], facts: Mapping[str, Any]
-) -> tuple[str, str]:
-    """A sample's caption, from a member or else its JSON ``facts``, and any doubt about it."""
+) -> tuple[tuple[str, ...], str]:
+    """A sample's captions, from a member or else its JSON ``facts``, and any doubt about them."""
     names = (*CAPTION_SUFFIXES, "caption.txt", "prompt.txt", "prompt")
     caption = doubt = ""
     if extent := next((members[name] for name in names if name in members), None):
         data = read_extent(path, Extent(extent.offset, min(extent.size, LONGEST + 1)))
         caption, doubt = decoded_caption(data)
-    if not caption and "\ufffd" in (caption := caption_in(facts)):
+    if caption:
+        return (caption,), doubt
+    captions = captions_in(facts)
+    if sum(map(len, captions)) > LONGEST:
+        return (), "larger than 1 MB, so not used"
+    if any("\ufffd" in text for text in captions):
         doubt = "not UTF-8 in its JSON, so some characters are lost"
-    return caption, doubt
+    return captions, doubt
 
 
 def _read_once(path: Path, extent: Extent) -> bytes:

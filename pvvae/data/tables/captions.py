@@ -4,17 +4,17 @@ import ast
 import json
 import re
 import warnings
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any
 
-from pvvae.data.tables.names import KNOWN, matching
+from pvvae.data.tables.names import KNOWN, matching, numbered
 from pvvae.data.tables.text import encoding_of
 
 CAPTION_SUFFIXES = ("txt", "caption", "text")
 """Files and tar members that hold a caption, in order of preference."""
 LONGEST = 2**20
-"""Bytes of a caption's file. Ours: a book's worth; a larger file is something else."""
+"""Bytes of a caption's file, and characters of a cell. Ours: a book's worth."""
 CONTROL = re.compile(r"[\x00-\x08\x0e-\x1f]")
 
 
@@ -49,10 +49,22 @@ def captions_of(value: Any) -> list[str]:
     return [_text(value)]
 
 
+def captions_in(facts: Mapping[str, Any]) -> tuple[str, ...]:
+    """The captions in a sample's metadata, under the first usual name that has any."""
+    for name in matching(facts, KNOWN["caption"]) or numbered(facts, KNOWN["caption"]):
+        if found := distinct(t for key in numbered(facts, [name]) for t in captions_of(facts[key])):
+            return found
+    return ()
+
+
 def caption_in(facts: Mapping[str, Any]) -> str:
-    """The first caption in a sample's metadata; empty if it has none."""
-    names = matching(facts, KNOWN["caption"])
-    return next((text for name in names for text in captions_of(facts[name]) if text), "")
+    """The first of them; empty if there is none."""
+    return next(iter(captions_in(facts)), "")
+
+
+def distinct(captions: Iterable[str]) -> tuple[str, ...]:
+    """In their order, without empty and repeated ones."""
+    return tuple(dict.fromkeys(filter(None, captions)))
 
 
 def _list_in(text: str) -> list[str] | str:

@@ -9,8 +9,9 @@ from itertools import chain, islice, zip_longest
 from pathlib import Path
 
 from pvvae.data.tables.formulas import unguarded
-from pvvae.data.tables.names import KNOWN, folded
+from pvvae.data.tables.names import KNOWN, folded, role_in
 from pvvae.data.tables.row import Row
+from pvvae.data.tables.splits import side
 from pvvae.data.video.arrays import NPY
 from pvvae.data.video.images import IMAGE_SUFFIXES
 from pvvae.data.video.video import VIDEO_SUFFIXES
@@ -19,12 +20,16 @@ from pvvae.errors import ConfigError, quoted
 SEPARATORS = ",;\t| "
 HEADER_WITHIN = 50
 """Lines in which the header is looked for."""
+LONGEST_HEADER = 2**17
 SUFFIX = "(?i:" + "|".join(map(re.escape, sorted(VIDEO_SUFFIXES | IMAGE_SUFFIXES | {NPY}))) + ")"
 NAMES_FILE = re.compile(rf"""\S{SUFFIX}(?:["'\s,;|]|$)""")
 END = "\0"
 """Appended to the input; it ends up inside a cell if a quote is never closed."""
 LONGEST_CELL = 2**24
 """Characters. Python's own limit of 131,072 would refuse a table for one long caption."""
+HMDB_LIST = re.compile(r".+_test_split\d")
+HMDB_SPLITS = {"0": "unused", "1": "train", "2": "test"}
+"""HMDB51 has a list for each class, where the number after a file is its split."""
 
 
 @dataclass(frozen=True)
@@ -39,18 +44,22 @@ def delimited_rows(
 ) -> Iterator[Row]:
     """The rows below the header; without a header, the columns are ``path`` and ``label``.
 
+    In a file with a name such as ``captions.txt``, the second is ``caption``.
+
     Raises:
         ConfigError: naming the first row that cannot be split into its columns.
     """
     known = set(map(folded, chain(wanted, *KNOWN.values())))
+    csv.field_size_limit(max(csv.field_size_limit(), LONGEST_CELL))
     head = list(islice(lines, HEADER_WITHIN))
     header = _find_header(path, head, known)
     if header is None:
+        column = _second_column(path, head)
         for number, line in enumerate(chain(head, lines), 1):
             if _is_comment(line):
                 note("lines that begin with # are comments")
             elif not _is_empty(line):
-                yield _list_row(path, number, line.strip())
+                yield _list_row(path, number, line.strip(), column)
         return
     if not all(map(_is_empty, head[: header.number - 1])):
         note(f"the header is row {header.number}; the text above it is ignored")
@@ -82,8 +91,8 @@ def _find_header(path: Path, head: Sequence[str], known: set[str]) -> _Header | 
     """The line above the data with the most known names, and then with the most cells."""
     is_table = path.suffix.lower() in (".csv", ".tsv")
     best, best_score = None, (0, 0)
-    for number, line in enumerate(head, 1):
-        is_data = bool(NAMES_FILE.search(line))
+    for number, line in enumerate((line[:LONGEST_HEADER] for line in head), 1):
+        is_data = bool(NAMES_FILE.search(line) or re.match(r'"?\d+"?[,;\t]', line))
         if is_data and best_score[0]:
             break
         for separator in SEPARATORS:
@@ -105,7 +114,6 @@ def _records(
     path: Path, lines: Iterable[str], header: _Header
 ) -> Iterator[tuple[int, list[str], str]]:
     """The number, the cells and the text of each row."""
-    csv.field_size_limit(max(csv.field_size_limit(), LONGEST_CELL))
     read: list[str] = []
 
     def noted() -> Iterator[str]:
@@ -134,11 +142,28 @@ def _last_cell(text: str, header: _Header) -> str:
     return "" if re.fullmatch(in_quotes, rest) else rest
 
 
-def _list_row(path: Path, number: int, line: str) -> Row:
-    """A path, which may contain spaces, and perhaps a label."""
+def _second_column(path: Path, head: Sequence[str]) -> str:
+    """What follows the paths of a list without a header."""
+    ends = {line.split()[-1] for line in head if not (_is_empty(line) or _is_comment(line))}
+    if HMDB_LIST.fullmatch(path.stem) and ends <= HMDB_SPLITS.keys():
+        # Beside a list of the training videos, the numbers are classes.
+        has_twin = path.with_name(path.name.replace("_test_", "_train_")).exists()
+        return "label" if has_twin else "split"
+    if "split" in path.stem.lower() and None not in {side(re.split("[,;|]", e)[-1]) for e in ends}:
+        return "split"
+    return "caption" if role_in(path.stem) == "caption" else "label"
+
+
+def _list_row(path: Path, number: int, line: str, column: str) -> Row:
+    """A path, which may contain spaces, and perhaps a cell of ``column``."""
     after_file = re.search(rf"""{SUFFIX}["']?(?: *([,;\t|])| )""", line)
     if re.search(f"{SUFFIX}$", line) or os.path.exists(path.parent / line):
         cells = [line]
+    elif column == "caption" and (gap := after_file or re.search(r" *[,;\t|]| ", line)):
+        text = line[gap.end() :].strip()
+        in_quotes = re.fullmatch(r'"((?:[^"]|"")*+)"', text)
+        name = line[: gap.end() - 1].strip().strip("\"'")
+        cells = [name, in_quotes[1].replace('""', '"') if in_quotes else text]
     elif after_file:
         name = line[: after_file.end() - 1].strip().strip("\"'")
         rest = line[after_file.end() :]
@@ -146,7 +171,7 @@ def _list_row(path: Path, number: int, line: str) -> Row:
         cells = [name, *_split(rest, separator)]
     else:
         separators = ",;\t" if path.suffix.lower() == ".csv" else "\t"
-        cells = max((_split(line, separator) for separator in separators), key=len)
+        cells = _split(line, next((one for one in line if one in separators), "\t"))
         if len(cells) == 1 and (numbered := re.fullmatch(r"(.*\S)\s+(\d+)", cells[0])):
             cells = list(numbered.groups())
     if len(cells) > 2:
@@ -154,7 +179,9 @@ def _list_row(path: Path, number: int, line: str) -> Row:
             f"{path}:{number}: a list has the columns path and label, but {quoted(line)} has "
             f"{len(cells)}; add a header that names them, such as path,start,end,label"
         )
-    return Row(path, number, dict(zip(("path", "label"), cells, strict=False)))
+    if column == "split" and len(cells) == 2:
+        cells[1] = HMDB_SPLITS.get(cells[1], cells[1])
+    return Row(path, number, dict(zip(("path", column), cells, strict=False)))
 
 
 def _split(line: str, separator: str) -> list[str]:

@@ -2,29 +2,33 @@
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
-from itertools import chain
+from itertools import chain, islice
 from pathlib import Path
 from typing import Any
 
 from pvvae.data.tables.delimited import NAMES_FILE
-from pvvae.data.tables.names import folded
+from pvvae.data.tables.json_documents import document_rows
+from pvvae.data.tables.names import KNOWN, folded, matching, role_in
 from pvvae.data.tables.row import Row
 from pvvae.errors import ConfigError, shown
 
 BETWEEN_VALUES = re.compile(r"(?:[\s,\x1e]|(?:#|//).*)*")
 
 
-def json_rows(path: Path, lines: Iterator[str]) -> Iterator[Row]:
+def json_rows(path: Path, lines: Iterator[str], wanted: Collection[str] = ()) -> Iterator[Row]:
     """One row for each object. Every key takes the spelling that it first had.
 
     Raises:
         ConfigError: naming the line, for anything but objects.
     """
     first_spelling: dict[str, str] = {}
-    for line, value in _values(path, lines):
-        for number, item in enumerate(_items(path, value), line):
+    values = _values(path, lines)
+    head = list(islice(values, 2 if path.suffix.lower() == ".json" else 0))
+    for line, value in chain(head, values):
+        items = _items(path, value, wanted, is_alone=len(head) == 1)
+        for number, item in enumerate(items, line):
             if not isinstance(item, dict):
                 raise ConfigError(
                     f"{path}:{number}: must be an object with a path, got {shown(item)}"
@@ -34,11 +38,15 @@ def json_rows(path: Path, lines: Iterator[str]) -> Iterator[Row]:
                 yield Row(path, number, cells)
 
 
-def _items(path: Path, value: Any) -> list[Any]:
-    """The rows in a value. ``captions.json`` may be one object with a key for each file."""
-    if isinstance(value, dict) and value and all(map(NAMES_FILE.search, value)):
+def _items(path: Path, value: Any, wanted: Collection[str], *, is_alone: bool) -> list[Any]:
+    """The rows in a value, which ``is_alone`` if it is the whole of a ``.json``."""
+    is_document = is_alone and isinstance(value, dict | list)
+    if is_document or (isinstance(value, dict) and value and all(map(NAMES_FILE.search, value))):
         column = path.stem.removesuffix("s")
-        return [(v if isinstance(v, dict) else {column: v}) | {"path": k} for k, v in value.items()]
+        if not matching([column], wanted):
+            is_taken = matching([column], KNOWN["file"])
+            column = role_in(path.stem) or ("value" if is_taken else column)
+        return document_rows(value, column=column, wanted=wanted)
     return value if isinstance(value, list) else [value]
 
 

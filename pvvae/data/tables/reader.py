@@ -6,9 +6,10 @@ from pathlib import Path
 
 from pvvae.config.reading import expected_form
 from pvvae.data.slow_loops import tracked
-from pvvae.data.tables.delimited import delimited_rows
+from pvvae.data.tables.captions import LONGEST
+from pvvae.data.tables.delimited import LONGEST_CELL, delimited_rows
 from pvvae.data.tables.json_rows import json_rows
-from pvvae.data.tables.names import KNOWN, folded
+from pvvae.data.tables.names import KNOWN, folded, numbered
 from pvvae.data.tables.row import Row
 from pvvae.data.tables.text import text_lines
 from pvvae.errors import ConfigError
@@ -26,24 +27,37 @@ class TableReader:
         """What was assumed while reading, for the caller to show."""
 
     def __iter__(self) -> Iterator[Row]:
-        suffix, lines = self.path.suffix.lower(), text_lines(self.path, self.note)
+        suffix = self.path.suffix.lower()
+        longest = None if suffix in JSON_SUFFIXES else LONGEST_CELL
+        lines = text_lines(self.path, self.note, longest=longest)
         with expected_form(self.path, csv.Error):
             if suffix == ".parquet":
                 yield from self._parquet_rows()
             elif suffix in JSON_SUFFIXES:
-                yield from json_rows(self.path, lines)
+                yield from json_rows(self.path, lines, self._wanted)
             else:
                 yield from delimited_rows(self.path, lines, self._wanted, self.note)
 
     def load(self, also: Collection[str] = ()) -> tuple[list[str], list[Row]]:
         """The names of all columns, and all rows without the cells that can have no role,
-        unless they are among ``also``."""
+        unless they are among ``also``.
+
+        Raises:
+            ConfigError: for such a cell that is too long.
+        """
         known = {folded(name) for names in (also, self._wanted, *KNOWN.values()) for name in names}
         is_kept: dict[str, bool] = {}
         rows = []
         for row in tracked(self, f"reading rows of {self.path.name}"):
-            is_kept |= {name: folded(name) in known for name in row.cells if name not in is_kept}
+            for name in (name for name in row.cells if name not in is_kept):
+                is_kept[name] = folded(name) in known or bool(numbered([name], KNOWN["caption"]))
             cells = {name: value for name, value in row.cells.items() if is_kept[name]}
+            for name, value in cells.items():
+                if isinstance(value, str | list) and (size := len(str(value))) > LONGEST:
+                    raise ConfigError(
+                        f"{self.path}: row {row.number}, column {name}: has {size:,} characters, "
+                        f"and a cell may have {LONGEST:,}; shorten it or remove the row"
+                    )
             rows.append(Row(row.path, row.number, cells, row.decimal_comma))
         return list(is_kept), rows
 

@@ -2,6 +2,7 @@
 
 import codecs
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 
 from pvvae.errors import ConfigError
@@ -12,15 +13,24 @@ BOMS = {
 }
 
 
-def text_lines(path: Path, note: Callable[[str], None]) -> Iterator[str]:
+def text_lines(
+    path: Path, note: Callable[[str], None], *, longest: int | None = None
+) -> Iterator[str]:
     """The lines of a file in UTF-8, UTF-16 or UTF-32, or else, with a note, in Windows-1252.
 
     Raises:
-        ConfigError: if the file cannot be read or is in none of these.
+        ConfigError: if the file cannot be read, is in none of these, or has a line of more than
+            ``longest`` characters.
     """
     try:
         with path.open(encoding=_encoding(path), errors="surrogateescape") as file:
-            for line in file:
+            lines = iter(partial(file.readline, longest + 1 if longest else -1), "")
+            for number, line in enumerate(lines, 1):
+                if longest and len(line) > longest and not line.endswith("\n"):
+                    raise ConfigError(
+                        f"{path}:{number}: a line may have {longest:,} characters, and this one "
+                        "has more; shorten or remove it"
+                    )
                 try:
                     line.encode()
                 except UnicodeEncodeError:

@@ -8,9 +8,9 @@ from functools import cache
 from pathlib import Path
 
 from pvvae.data.file_names import printable
-from pvvae.data.packing.sources import FoundSources
+from pvvae.data.packing.sources import FoundSources, Source
 from pvvae.data.slow_loops import tracked
-from pvvae.data.tables.captions import CAPTION_SUFFIXES, LONGEST, caption_in, decoded_caption
+from pvvae.data.tables.captions import CAPTION_SUFFIXES, LONGEST, captions_in, decoded_caption
 from pvvae.data.tables.text import lenient_text
 from pvvae.files import names_in
 
@@ -26,23 +26,32 @@ def with_caption_files(found: FoundSources) -> FoundSources:
     doubts: dict[str, list[Path]] = defaultdict(list)
     sources = []
     for source in tracked(found.sources, "reading captions"):
-        caption, folder = source.caption, source.path.parent
-        if not caption and source.member is None and (there := listed(folder)):
-            stems = [source.path.name] if source.is_folder else [source.path.name, source.path.stem]
-            names = (there.get((stem, suffix)) for suffix in SUFFIXES for stem in stems)
-            for path in (folder / name for name in names if name):
-                caption, doubt = _read(path)
+        captions, folder = source.captions, source.path.parent
+        if not captions and source.member is None:
+            for path in (
+                *_beside(source, listed(folder)),
+                *found.caption_files.get(source.path, ()),
+            ):
+                captions, doubt = read_captions(path)
                 if doubt:
                     doubts[doubt].append(path)
-                if caption:
+                if captions:
                     used.add(path)
                     break
-        sources.append(source if caption == source.caption else replace(source, caption=caption))
+        sources.append(source.captioned(captions))
     notes = [
         f"{printable(str(paths[0]))}: this caption is {doubt} (files: {len(paths)})"
         for doubt, paths in doubts.items()
     ]
     return replace(found, sources=tuple(sources), notes=(*found.notes, *notes)).using(used)
+
+
+def _beside(source: Source, there: dict[tuple[str, str], str]) -> list[Path]:
+    if not there:
+        return []
+    stems = [source.path.name] if source.is_folder else [source.path.name, source.path.stem]
+    names = (there.get((stem, suffix)) for suffix in SUFFIXES for stem in stems)
+    return [source.path.parent / name for name in names if name]
 
 
 def _caption_files(folder: Path) -> dict[tuple[str, str], str]:
@@ -51,20 +60,22 @@ def _caption_files(folder: Path) -> dict[tuple[str, str], str]:
     return {(stem, end.lower()): name for name, stem, _, end in parts if end.lower() in SUFFIXES}
 
 
-def _read(path: Path) -> tuple[str, str]:
-    """A file's caption, and what is doubtful about it; either may be empty."""
+def read_captions(path: Path) -> tuple[tuple[str, ...], str]:
+    """A file's captions, and what is doubtful about them; either may be empty."""
     if path.exists() and not path.is_file():
-        return "", ""
+        return (), ""
     try:
         with path.open("rb") as file:
             data = file.read(LONGEST + 1)
     except OSError as error:
-        return "", f"not used, since it cannot be read ({error.strerror})"
-    if path.suffix.lower() == ".json":
+        return (), f"not used, since it cannot be read ({error.strerror})"
+    if path.suffix.lower() == ".json" and len(data) <= LONGEST:
         try:
             facts = json.loads(lenient_text(data))
         except (ValueError, RecursionError):
-            return "", ""  # `with_recordings` names it
-        return caption_in(facts) if isinstance(facts, dict) else "", ""
+            return (), ""  # `with_recordings` names it
+        return captions_in(facts) if isinstance(facts, dict) else (), ""
     caption, doubt = decoded_caption(data)
-    return ("", "") if NUMBERS.fullmatch(caption.rpartition("\n")[2]) else (caption, doubt)
+    if NUMBERS.fullmatch(caption.rpartition("\n")[2]):
+        return (), ""
+    return (caption,) if caption else (), doubt

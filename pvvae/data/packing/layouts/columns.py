@@ -4,10 +4,11 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from pvvae.data.tables.reader import JSON_SUFFIXES, TableReader
+from pvvae.data.packing.tree import TABLE_SUFFIXES
+from pvvae.data.tables.reader import TableReader
 
 SourceRow = Mapping[str, Any]
-TABLES = frozenset((".csv", ".tsv", *JSON_SUFFIXES, ".parquet", ".txt", ".lst"))
+TABLES = TABLE_SUFFIXES
 """What names of tables end in."""
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from pvvae.data.packing.tree import tree_of
 from pvvae.data.slow_loops import tracked
+from pvvae.data.tables.splits import side, side_in
 from pvvae.data.video.arrays import NPY, holds_clip
 from pvvae.data.video.images import IMAGE_SUFFIXES
 from pvvae.data.video.video import VIDEO_SUFFIXES
@@ -24,13 +25,20 @@ class AmbiguousNameError(Exception):
 class FileLookup:
     """Matches names and files by the longest common end of their paths."""
 
-    def __init__(self, folder: Path, names: Iterable[str]) -> None:
-        """``names`` are all that the table lists: a file never goes to another row's name."""
+    def __init__(
+        self, folder: Path, names: Iterable[str], *, paths: Iterable[Path] | None = None
+    ) -> None:
+        """Index the videos and images below ``folder``, or only these ``paths`` in it."""
         self.folder = folder
         self._files: dict[str, list[Path]] = defaultdict(list)
-        for path in tracked(tree_of(folder, suffixes=MEDIA).paths, "indexing files"):
+        paths = tree_of(folder, suffixes=MEDIA).paths if paths is None else paths
+        for path in tracked(paths, "indexing files"):
             for tail in self._tails_of(path):
                 self._files[tail].append(path)
+        self.expect(names)
+
+    def expect(self, names: Iterable[str]) -> None:
+        """Begin a table that lists these ``names``: a file never goes to another row's name."""
         listed = {_without_suffix(_normal(name)) for name in names}
         self._listed = Counter(
             t for name in tracked(listed, "indexing names") for t in _tails(name)
@@ -66,13 +74,25 @@ class FileLookup:
             files = [p for p in files if p.suffix.lower() in VIDEO_SUFFIXES] or files  # thumbnails
             files = [p for p in files if p.stem == stem.rpartition("/")[2]] or files
             for hint in (KINETICS_REPLACEMENTS, *hints):
-                files = [p for p in files if hint in p.relative_to(self.folder).parts] or files
+                if len(files) > 1:
+                    files = self._in_folder(files, hint)
             if len(files) > 1:
                 raise AmbiguousNameError(f"fits both {files[0]} and {files[1]}")
             if tail != stem.casefold() and self._listed[tail] > 1:
                 raise AmbiguousNameError(f"and another row both fit {files[0]}")
             return files[0]
         return None
+
+    def _in_folder(self, files: list[Path], hint: str) -> list[Path]:
+        """The files in a folder of this name, else in one of this split, else all."""
+        parts = {path: path.relative_to(self.folder).parts for path in files}
+        if named := [path for path in files if hint in parts[path]]:
+            return named
+        if (held := side_in(hint)) is None:
+            return files
+        sided = [path for path in files if held in map(side, parts[path])]
+        is_test = "test" in hint.lower()
+        return [p for p in sided if ("test" in str(parts[p]).lower()) == is_test] or sided or files
 
     def _is_another(self, path: Path, stem: str, tail: str) -> bool:
         """Whether a file that ends in ``tail`` is just a namesake of the one that is meant."""
@@ -87,6 +107,11 @@ class FileLookup:
 
     def _tails_of(self, path: Path) -> list[str]:
         return _tails(_without_suffix(_normal(path.relative_to(self.folder).as_posix())))
+
+
+def stem_of(name: str) -> str:
+    """The last part of a path, without the suffix of a video or image."""
+    return _without_suffix(_normal(name)).rpartition("/")[2]
 
 
 def _normal(name: str) -> str:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from pvvae.data.file_names import is_hidden, printable
 from pvvae.data.packing.layouts.caption_files import with_caption_files
+from pvvae.data.packing.layouts.caption_folders import with_caption_folders
 from pvvae.data.packing.layouts.columns import TABLES, read_rows
 from pvvae.data.packing.layouts.lerobot import lerobot_roots, with_episodes
 from pvvae.data.packing.layouts.metadata import with_tables
@@ -13,11 +14,13 @@ from pvvae.data.packing.layouts.numbered_frames import frame_folder_note
 from pvvae.data.packing.layouts.recordings import with_recordings
 from pvvae.data.packing.layouts.split_folders import side, split_folder
 from pvvae.data.packing.layouts.table import table_sources
+from pvvae.data.packing.layouts.table_search import prepare_command
 from pvvae.data.packing.layouts.tar_files import tar_sources
 from pvvae.data.packing.layouts.ucf101 import test_clips
 from pvvae.data.packing.sources import KINDS, FoundSources, Only, Source, find_sources
-from pvvae.data.packing.tree import walk
+from pvvae.data.packing.tree import tree_of, walk
 from pvvae.data.tables.names import matching
+from pvvae.data.tables.splits import fold_in, side_in
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.errors import ConfigError
 
@@ -49,7 +52,7 @@ def find_any(
         place: folders of files, a data set in a known layout, shards, a table, or one video.
         files: folder with the files of a table; its own by default.
         columns: names of the table's columns, by field of ``Columns``.
-        split: which of UCF101's splits is held out.
+        split: which of a data set's numbered splits is used.
         frame_folders: every folder of images is one video.
         only: videos or images; the other is passed over.
 
@@ -61,6 +64,7 @@ def find_any(
             found = FoundSources((Source(path=place, name=printable(place.name)),))
         elif place.suffix.lower() in TABLES:
             found = table_sources(place, files=files, chosen=columns)
+            found = replace(found, notes=(*found.notes, *_other_split(place, files, columns or {})))
         else:
             known = " ".join(sorted(TABLES))
             raise ConfigError(f"{place}: name a folder, a video, or a table: {known}")
@@ -72,12 +76,40 @@ def find_any(
     )
     if tars.sources:
         return with_recordings(tars)
+    tables = _tables_alone(place) if files else ()
+    apart = files if tables else None
     try:
-        found = _find_files(place, files=files, split=split, frame_folders=frame_folders, only=only)
+        found = _find_files(
+            apart or place,
+            files=files,
+            split=None if apart else split,
+            frame_folders=frame_folders,
+            only=only,
+        )
     except ConfigError as error:
         raise ConfigError("; ".join((str(error), *tars.notes[:1]))) from None
-    found = with_tables(replace(found, notes=(*tars.notes, *found.notes)), place, columns or {})
+    found = replace(found, notes=(*tars.notes, *found.notes), tables=tables or found.tables)
+    chosen = dict(columns or {})
+    found = with_caption_folders(found, place, chosen, files=apart)
+    if found.caption_files and "caption" in chosen:  # it named a folder
+        chosen["caption"] = ""
+    found = with_tables(found, place, chosen, split=split, files=apart)
     return with_caption_files(with_recordings(found))
+
+
+def _tables_alone(place: Path) -> tuple[Path, ...]:
+    """The tables of a folder of annotations, which has no videos or images."""
+    tree = tree_of(place, suffixes=KINDS["videos"] | KINDS["images"])
+    return () if tree.paths or _kinetics(place) else tree.tables
+
+
+def _other_split(table: Path, files: Path | None, columns: Mapping[str, str]) -> list[str]:
+    """A line if a table of training videos has one of held-out videos beside it."""
+    if side_in(table.stem) is not False:
+        return []
+    others = sorted(p for p in table.parent.glob(f"[!.]*{table.suffix}") if side_in(p.stem))
+    command = prepare_command(table.parent, files, columns)
+    return [f"{path} is not read; to hold out its videos, run {command}" for path in others[:1]]
 
 
 def _find_files(
@@ -90,7 +122,10 @@ def _find_files(
 ) -> FoundSources:
     """All videos and images that lie in a folder themselves."""
     if tables := _kinetics(place):
-        found = [table_sources(path, files=files or place) for path in tables]
+        found = [
+            table_sources(path, files=files or place, held=side_in(path.stem) and len(tables) > 1)
+            for path in tables
+        ]
         return FoundSources(
             tuple({s.name: s for one in found for s in one.sources}.values()),
             tuple(note for one in found for note in one.notes),
@@ -118,7 +153,10 @@ def _find_files(
         )
         for source in found_there.sources
     ]
-    held_out = test_clips(place, sources, split=split)
+    others = (p.relative_to(place) for p in found_there.tables)
+    has_folds = split is not None and any(fold_in(str(path)) is not None for path in others)
+    is_ucf101 = any(path.name.startswith("testlist0") for path in found_there.tables)
+    held_out = test_clips(place, sources, split=None if has_folds and not is_ucf101 else split)
     images = (s.name for s in sources if s.is_image and s.path.parent not in numbered)
     hint = "" if only == "images" else frame_folder_note(images)
     notes = (*found_there.notes, *filter(None, [hint]))

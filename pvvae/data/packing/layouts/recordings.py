@@ -14,6 +14,7 @@ from pvvae.data.tables.names import KNOWN, matching
 
 CLIP_NAMES = (
     re.compile(r"([\w-]{11})_\d{6}_\d{6}"),  # Kinetics: ID, start, end
+    re.compile(r"(?=.{1,10}[A-Z])(?=.{0,10}[a-z])([\w-]{11})_\d{1,4}_\d{1,4}"),  # MSVD: likewise
     re.compile(r"(.+)_\d+_\d+to\d+"),  # OpenVid: ID, clip, frames
     re.compile(r"(.+)[-_]scene[-_]\d+", re.IGNORECASE),  # PySceneDetect
 )
@@ -23,7 +24,7 @@ def with_recordings(found: FoundSources) -> FoundSources:
     """Fill in each source's video from the JSON file beside it, or else from its name."""
     sources, unreadable = [], []
     for source in tracked(found.sources, "grouping clips by video"):
-        if source.video in (None, str(source.path)):
+        if not source.names_its_video:
             try:
                 video = _from_sidecar(source)
             except (OSError, ValueError, RecursionError):

@@ -1,23 +1,26 @@
 """Tables of files with optional start and end times: Kinetics, WebVid, OpenVid, Panda-70M."""
 
+import os
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
 from pvvae.data.file_names import printable
 from pvvae.data.packing.layouts.file_lookup import AmbiguousNameError, FileLookup
-from pvvae.data.packing.layouts.split_folders import side
 from pvvae.data.packing.sources import FoundSources, Source
 from pvvae.data.slow_loops import tracked
-from pvvae.data.tables.captions import captions_of, tidied
-from pvvae.data.tables.names import KNOWN, describe, matching
+from pvvae.data.tables.captions import LONGEST, captions_of, tidied
+from pvvae.data.tables.names import KNOWN, describe, matching, numbered
 from pvvae.data.tables.reader import TableReader
 from pvvae.data.tables.row import Row
+from pvvae.data.tables.splits import side_in
 from pvvae.data.tables.text import text_lines
 from pvvae.errors import ConfigError
 
 WEBVID = {"videoid", "name"}
 """Columns of WebVid, where the name is the caption."""
+SOMETHING = ("template", "label")
+"""Columns of Something-Something: the class, with brackets around its objects, and the caption."""
 LISTS, PROMPTS = ("videos.txt", "images.txt"), ("prompts.txt", "prompt.txt", "captions.txt")
 """Lists of files, and lists beside them that have the caption of each on the same line."""
 
@@ -43,7 +46,7 @@ class Columns:
     video: str | None = None
     """The video that clips were cut from: those of one video are on one side of the split."""
     caption: str | None = None
-    """A text, or a list with one for each pair of ``times``."""
+    """A text or a list: several captions of the clip, or one for each pair of ``times``."""
 
 
 def choose_columns(path: Path, names: Sequence[str], chosen: Mapping[str, str]) -> Columns:
@@ -69,16 +72,25 @@ def choose_columns(path: Path, names: Sequence[str], chosen: Mapping[str, str]) 
             # An ID that names the file may be the clip's own; another column then has its video.
             found[role] = min(fitting, key=lambda name: name == found.get("file"))
     if "file" not in found:
-        raise ConfigError(
-            f"{path}: which column has the files? There are {', '.join(names)}; "
-            "say it with --columns file=NAME"
-        )
+        raise _no_file_column(path, names)
+    if len(pair := matching(names, SOMETHING)) == 2 and matching(names, ["id", "placeholders"]):
+        found |= {} if "label" in chosen else {"label": pair[0]}
+        found = found if "caption" in chosen else {"caption": pair[1]} | found
     if "caption" not in chosen:
+        if "caption" not in found and (several := numbered(names, KNOWN["caption"])):
+            found["caption"] = several[0]
         if "caption" not in found and len(matching(names, WEBVID)) == len(WEBVID):
             (found["caption"],) = matching(names, ["name"])
         if found.get("caption") == found["file"]:
             del found["caption"]
     return Columns(**found)
+
+
+def _no_file_column(path: Path, names: Sequence[str]) -> ConfigError:
+    return ConfigError(
+        f"{path}: which column has the files? There are {', '.join(names)}; "
+        "say it with --columns file=NAME"
+    )
 
 
 def prompt_list(path: Path) -> Path | None:
@@ -88,7 +100,12 @@ def prompt_list(path: Path) -> Path | None:
 
 
 def table_sources(
-    path: Path, *, files: Path | None = None, chosen: Mapping[str, str] | None = None
+    path: Path,
+    *,
+    files: Path | None = None,
+    chosen: Mapping[str, str] | None = None,
+    lookup: FileLookup | None = None,
+    held: bool | None = None,
 ) -> FoundSources:
     """All clips that a table lists, in its order.
 
@@ -96,39 +113,65 @@ def table_sources(
         path: of the table.
         files: folder that its files lie in, at any depth; the table's own by default.
         chosen: names of columns that are not found by themselves.
+        lookup: in place of ``files``, where several tables list the files of one folder.
+        held: whether rows that name no split are held out.
 
     Raises:
         ConfigError: if the table cannot be read, or lists nothing.
     """
     table = TableReader(path, [name for name in (chosen or {}).values() if name])
-    names, rows = table.load(also=WEBVID)
+    names, rows = table.load(also=(*WEBVID, *SOMETHING))
     if not rows:
         raise ConfigError(f"{path}: lists nothing")
     if (prompts := prompt_list(path)) is not None:
         names, rows = [*names, prompts.name], _with_prompts(rows, prompts, table)
         chosen = {"caption": prompts.name, **(chosen or {})}
     columns = choose_columns(path, names, chosen or {})
-    table.note(describe(names, asdict(columns)))
-    listed = (row.text(columns.file) for row in tracked(rows, "collecting file names"))
-    places = FileLookup(files or path.parent, listed)
+    if "video" not in (chosen or {}):
+        columns = replace(columns, video=_film_column(names, rows, columns))
+    texts = [columns.caption] if columns.caption else []
+    if "caption" not in (chosen or {}):
+        texts = list(dict.fromkeys((*texts, *numbered(names, texts))))
+    others = (name for name in names if name not in texts)
+    table.note(describe(others, asdict(columns) | {"caption": ",".join(texts)}))
+    places = lookup or FileLookup(files or path.parent, ())
+    places.expect(row.text(columns.file) for row in tracked(rows, "collecting file names"))
     sources: dict[str, Source] = {}
-    held_out, twice = set(), 0
+    held_out, twice, relabelled = set(), 0, []
     for row in tracked(rows, "finding files"):
         try:
-            clips = list(_sources(row, columns, places)) if row.text(columns.file) else []
+            clips = list(_sources(row, columns, texts, places)) if row.text(columns.file) else []
         except AmbiguousNameError as error:
             remedy = "write the path in full, or name its folder with --files"
             raise row.error(columns.file, f"{error}; {remedy}") from None
-        for source in clips:
-            twice += source.name in sources
+        for source in (clip.among(sources) for clip in clips):
+            if earlier := sources.get(source.name):
+                twice += not source.other_captions
+                relabelled += [row] if earlier.label not in (None, source.label) else []
             sources[source.name] = source
-            if side(row.text(columns.split)):
+            if side_in(split) if (split := row.text(columns.split)) else held:
                 held_out.add(source.name)
     if not sources:
         raise ConfigError(f"{path}: column {columns.file} is empty; use --columns file=NAME")
+    is_guess = lookup is None and "file" not in (chosen or {}) and matching([columns.file], ["id"])
+    if is_guess and not any(os.path.exists(source.path) for source in sources.values()):
+        raise ConfigError(f"{_no_file_column(path, names)}, and their folder with --files")
     notes = [*table.notes, *_doubts(rows, columns)]
     notes += [f"listed more than once: {twice}"] if twice else []
+    if relabelled:
+        outcome = f"replaces the class that an earlier row gave this clip ({len(relabelled)} rows)"
+        notes.append(str(relabelled[0].error(columns.label, outcome)))
     return FoundSources(tuple(sources.values()), tuple(notes), frozenset(held_out))
+
+
+def _film_column(names: Sequence[str], rows: Sequence[Row], columns: Columns) -> str | None:
+    """The column that joins most clips: MSR-VTT's ``video_id`` is the clip, ``url`` its film."""
+    usual = matching(names, KNOWN["video"])
+    if columns.video is None or len(usual) == 1:
+        return columns.video
+    films = {n: len({row.text(n) or row.text(columns.file) for row in rows}) for n in usual}
+    # One address in all rows is more likely that of the data set.
+    return min([columns.video, *(n for n in usual if films[n] > 1)], key=films.__getitem__)
 
 
 def _with_prompts(rows: Sequence[Row], path: Path, table: TableReader) -> list[Row]:
@@ -137,7 +180,8 @@ def _with_prompts(rows: Sequence[Row], path: Path, table: TableReader) -> list[R
     Raises:
         ConfigError: if the lines are not as many, so that captions would go to the wrong files.
     """
-    lines = list(map(tidied, text_lines(path, lambda note: table.note(f"{path.name} is {note}"))))
+    read = text_lines(path, lambda note: table.note(f"{path.name} is {note}"), longest=LONGEST)
+    lines = list(map(tidied, read))
     if len(texts := list(filter(None, lines))) != len(rows):
         if len(lines) < rows[-1].number or any(lines[rows[-1].number :]):
             raise ConfigError(
@@ -158,43 +202,52 @@ def _doubts(rows: Sequence[Row], columns: Columns) -> Iterator[str]:
 
     for column, applies, outcome in (
         (columns.file, lambda text: not text, "names no file, so the row is left out"),
-        (columns.split, lambda text: side(text) is None, "is no known split, so counts as train"),
+        (
+            columns.split,
+            lambda text: side_in(text) is None,
+            "is no known split, so counts as train",
+        ),
         (columns.label, is_respelled, "differs from another class only in case, and stays apart"),
     ):
         checked = tracked(rows, f"checking column {column}")
         if column and (found := [row for row in checked if applies(row.text(column))]):
             yield str(found[0].error(column, f"{outcome} ({len(found)} of {len(rows)} rows)"))
-    several = [
-        row for row in rows if len(_captions(row, columns)) > max(len(row.pairs(columns.times)), 1)
-    ]
-    if several:
-        outcome = f"has several captions, of which the first is used ({len(several)} rows)"
-        yield str(several[0].error(columns.caption, outcome))
 
 
-def _captions(row: Row, columns: Columns) -> list[str]:
-    return captions_of(row.cells.get(columns.caption or "")) if columns.caption else []
+def _captions(row: Row, texts: Sequence[str], clips: int) -> list[list[str]]:
+    """The captions of each of a row's clips, from the columns ``texts``."""
+    found: list[list[str]] = [[] for _ in range(clips)]
+    for column in texts:
+        captions = captions_of(row.cells.get(column))
+        is_shared = clips == 1 or len(captions) <= 1
+        if not is_shared and len(captions) != clips:
+            problem = f"has {len(captions)} captions for {clips} pairs of times"
+            raise row.error(column, f"{problem}; write one for each, or use --columns caption=")
+        for i, own in enumerate(found):
+            own.extend(captions if is_shared else [captions[i]])
+    return found
 
 
-def _sources(row: Row, columns: Columns, files: FileLookup) -> Iterator[Source]:
+def _sources(
+    row: Row, columns: Columns, texts: Sequence[str], files: FileLookup
+) -> Iterator[Source]:
     """The clips of one row."""
     name, label = row.text(columns.file), row.text(columns.label)
+    if matching([columns.label or ""], SOMETHING[:1]):
+        label = label.replace("[", "").replace("]", "")
     hints = [hint for hint in (label, row.text(columns.split)) if hint]
+    hints += (word for word in (row.path.stem, row.path.parent.name) if side_in(word) is not None)
     if label and len(row.cells.keys() - PROMPTS) == 2 and files.find(f"{name} {label}"):
         name, label = f"{name} {label}", ""  # a list's "take 2" is the file "take 2.mp4"
     times = _times(row, columns)
-    captions = _captions(row, columns) or [""]
-    if len(times) <= 1 or len(captions) == 1:
-        captions = captions[:1] * max(len(times), 1)
-    elif len(captions) != len(times):
-        problem = f"has {len(captions)} captions for {len(times)} pairs of times"
-        raise row.error(
-            columns.caption, f"{problem}; write one for each, or use --columns caption="
-        )
-    for (start, end), caption in zip(times or [(0.0, None)], captions, strict=True):
+    captions = _captions(row, texts, max(len(times), 1))
+    for (start, end), own in zip(times or [(0.0, None)], captions, strict=True):
         # Kinetics' clips are cut already, and say in their names from where.
         cut = None if end is None else files.find(f"{name}_{int(start):06d}_{int(end):06d}", hints)
-        path = cut or files.find(name, hints) or files.folder / name
+        path = cut or files.find(name, hints)
+        if path is None and len(name) == 11:  # ActivityNet's files have "v_" before YouTube's ID
+            path = files.find(f"v_{name}", hints)
+        path = path or files.folder / name
         inside = path.relative_to(files.folder) if path.is_relative_to(files.folder) else path
         part = (start, end) if times and cut is None else None
         source = Source(
@@ -203,8 +256,7 @@ def _sources(row: Row, columns: Columns, files: FileLookup) -> Iterator[Source]:
             label=printable(label) or None,
             video=row.text(columns.video) or (str(path) if part else None),
             seconds=part,
-            caption=caption,
-        )
+        ).captioned(own)
         yield source if times else _with_frames(source, row, columns)
 
 

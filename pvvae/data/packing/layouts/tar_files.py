@@ -5,7 +5,6 @@ JSON member of each sample too.
 """
 
 import json
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +14,7 @@ from pvvae.data.packing.layouts.recordings import recording_in
 from pvvae.data.packing.sources import FoundSources, Member, Source
 from pvvae.data.shards import tars
 from pvvae.data.tables.captions import captions_of
+from pvvae.data.tables.splits import side_in
 from pvvae.data.tables.text import lenient_text
 from pvvae.data.video.images import IMAGE_SUFFIXES, RARE_IMAGE_SUFFIXES
 from pvvae.data.video.video import VIDEO_SUFFIXES
@@ -28,12 +28,13 @@ def tar_sources(folder: Path, *, caption: str | None = None) -> FoundSources:
 
     A label is ``label`` of a sample's JSON; samples of one ``url`` were cut from one video. A
     caption is the member ``KEY.txt`` or in the JSON, unless ``caption`` names its key there. Damage
-    costs what it touches alone, and is among the notes.
+    costs what it touches alone, and is among the notes. The split is in the JSON or the tar's name.
     """
     sources: list[Source] = []
     untold: list[Source] = []
     notes: list[str] = []
     doubts: list[str] = []
+    held_out: set[str] = set()
     others = 0
     for path in tars.shard_files(folder):
         samples, problem = tars.list_whole(path)
@@ -47,11 +48,13 @@ def tar_sources(folder: Path, *, caption: str | None = None) -> FoundSources:
             facts = _facts(path, members, is_cut=problem is not None)
             source = _source(path, key, Member(_suffix(media), members[media]), facts or {})
             if caption is None:
-                text, doubt = tars.read_caption(path, members, facts or {})
+                texts, doubt = tars.read_captions(path, members, facts or {})
                 doubts += [f"the caption of {source.name} is {doubt}"] if doubt else []
             else:
-                text = next(iter(captions_of((facts or {}).get(caption))), "")
-            sources.append(replace(source, caption=text))
+                texts = tuple(captions_of((facts or {}).get(caption)))
+            sources.append(source.captioned(texts))
+            if side_in(str((facts or {}).get("split") or path.stem)):
+                held_out.add(source.name)
             untold += sources[-1:] if facts is None else []
     if doubts:
         notes.append(f"{doubts[0]} (captions in doubt: {len(doubts)})")
@@ -62,7 +65,9 @@ def tar_sources(folder: Path, *, caption: str | None = None) -> FoundSources:
     if untold:
         sources, note = _without_facts(sources, untold)
         notes.append(note)
-    return FoundSources(tuple(sources), tuple(notes))
+    held_out &= {source.name for source in sources}
+    given = frozenset(held_out if len(held_out) < len(sources) else ())
+    return FoundSources(tuple(sources), tuple(notes), given)
 
 
 def _suffix(extension: str) -> str:

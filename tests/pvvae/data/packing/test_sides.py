@@ -129,3 +129,26 @@ def test_classes_that_are_only_held_out_are_named(tmp_path, make_video):
     assert report.notes == (
         f"classes that are only held out, so a denoiser never learns them: '{name}'",
     )
+
+
+@pytest.mark.parametrize("large", [(0, 1), (2, 3), (4, 5)])
+def test_a_video_that_fills_the_clips_is_held_out(large, tmp_path, make_video):
+    for n in range(6):
+        make_video(tmp_path / f"in/{n}.mp4", frames=17 + n, size=(32 if n in large else 24, 32))
+    pack(tmp_path / "in", tmp_path / "out", **SMALL, enlarge=False, held_out_fraction=None)
+    assert ShardIndex.open(tmp_path / "out/held_out").column("height").tolist() == [32]
+
+
+def test_another_video_is_held_out_while_the_only_one_is_gone(dataset, tmp_path):
+    def prepared():
+        report = pack(dataset, tmp_path / "out", **SMALL, held_out_fraction=None)
+        return str(report), sources_of(tmp_path / "out")
+
+    _, (train, (held,)) = prepared()
+    (dataset / held.decode()).rename(tmp_path / "away")
+    lines, (rest, (other,)) = prepared()
+    assert rest == train - {other} != train
+    assert "no longer among the sources: 1" in lines and "in training before: 1" in lines
+    assert prepared()[1] == [rest, {other}]
+    (tmp_path / "away").rename(dataset / held.decode())
+    assert prepared()[1] == [train, {held}]

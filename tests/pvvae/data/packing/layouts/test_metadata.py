@@ -48,22 +48,23 @@ def test_each_split_folder_has_its_own_table(tmp_path):
 
 
 @pytest.mark.parametrize("name", ["metadata.csv", "results.csv"])
-def test_only_metadata_overrules_folders_and_splits(name, tmp_path):
+def test_only_metadata_overrules_class_folders(name, tmp_path):
     table = "file,label,split\na/0.mp4,dog,train\nb/1.mp4,cat,test\n"
     found = found_in(tmp_path, {name: table}, ["a/0.mp4", "b/1.mp4"])
     labels = [source.label for source in found.sources]
     if name == "metadata.csv":
         assert (labels, found.held_out) == (["dog", "cat"], {"b/1.mp4"})
     else:
-        assert (labels, found.held_out) == (["a", "b"], set())
-        assert sum(note.endswith("give the table as SOURCE") for note in found.notes) == 2
+        assert (labels, found.held_out) == (["a", "b"], {"b/1.mp4"})
+        assert found.notes[-1].endswith("--columns label=label`")
+        assert said(find_any(tmp_path, columns={"label": "label"})) == [("dog", ""), ("cat", "")]
 
 
 @pytest.mark.parametrize(
     ("text", "note"),
     [
         ("file,start,end,label\n0.mp4,0,1,dog\n", "lists parts of these videos"),
-        ("id,kind\n0,dog\n", "--columns file=NAME"),
+        ("take,kind\n0,dog\n", "--columns file=NAME"),
         ("file,label\nother.mp4,dog\n", "lists none of the files"),
     ],
 )
