@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated
 
-from arch.ranges import Count, Range, Share, Workers
+from arch.ranges import Count, Positive, Range, Share, Workers
 from pvvae import distributed
 from pvvae.config import check_ranges
 from pvvae.data.clip_shape import ClipShape
@@ -30,6 +30,8 @@ class Config(ClipShape, RunConfig):
     """Maximum number of training clips, taken evenly from the videos; null takes all."""
     num_held_out: Count | None = None
     """The same for the held-out clips."""
+    fps: Positive | None = None
+    """Frames a second of the crops; null keeps all frames."""
     repeat: bool = False
     """Whether a folder with fewer clips than asked for gives several crops of each."""
     min_scale: Annotated[float, Range(0.0, 1.0, above=True)] = 0.7
@@ -61,7 +63,9 @@ class Config(ClipShape, RunConfig):
     def _crops(self, name: str, folder: str, limit: int | None) -> HeldOutClips:
         def clips_of(height: int, width: int) -> HeldOutClips:
             size = {"frames": self.frames, "height": height, "width": width}
-            return held_out_clips(folder, **size, limit=limit, partly=True, seed=self.seed)
+            return held_out_clips(
+                folder, **size, limit=limit, fps=self.fps, partly=True, seed=self.seed
+            )
 
         clips = clips_of(self.height, self.width)
         if self.camera_motion and self.frames > 1 and (small := cramped(clips)):
@@ -94,7 +98,7 @@ def run(config: Config) -> None:
     if distributed.is_main():
         settings = {"camera_motion": config.camera_motion, "min_scale": config.min_scale}
         for name, clips in splits.items():
-            index_crops(clips, list(parts[name]), settings | {"seed": config.seed})
+            index_crops(clips, list(parts[name]), settings | {"seed": config.seed}, fps=config.fps)
     say_if_validated_on_training(config)
     counts = {name: len(clips) for name, clips in splits.items()}
     lines = [{"split": name, "clips": count, "times": {}} for name, count in counts.items()]

@@ -2,22 +2,24 @@
 
 from collections.abc import Sequence
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 import torch
 
-from arch.ranges import Count
+from arch.ranges import Count, Positive
 from pvvae import distributed
 from pvvae.config.reading import read_object
 from pvvae.data.evaluation.clip_set import EvaluationClips
 from pvvae.data.loading.ahead import read_all
 from pvvae.denoiser.samples import find_samples, read_labels, read_sample
 from pvvae.errors import ConfigError
+from pvvae.evaluation import nearest_clips
 from pvvae.evaluation.generation_controls import Controls
 from pvvae.evaluation.judges import Judges, distance
+from pvvae.evaluation.learned_clips import LearnedClips, learned_clips
 from pvvae.evaluation.stage import EvaluationConfig, finish_with_results
 from pvvae.metrics.c3d import C3D
 from pvvae.metrics.cached_features import KnownFeatures
@@ -28,6 +30,7 @@ from pvvae.metrics.results import FILE, Results, Value
 from pvvae.metrics.weight_catalog import I3D_KINETICS
 from pvvae.run.folder import is_run, read_config, read_metrics
 from pvvae.run.item_results import ItemResults, ItemRow
+from pvvae.run.progress_bar import say
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run
 
@@ -42,7 +45,9 @@ class Config(EvaluationConfig):
     """Real clips: a folder of shards, of videos or of frames, or a list of them. Use the denoiser's
     training set, as StyleGAN-V and Latte do."""
     frame_stride: Count = 1
-    """Keep every n-th frame of the real clips, as Latte's training did."""
+    """Keep every n-th frame of the real clips; 1 reads them at the generator's training rate."""
+    fps: Positive | None = None
+    """Frames a second of the real clips, in place of that stride or rate."""
     random_start: bool = False
     """Start each real clip at a random frame of its video, as in Latte's training; false takes the
     first frames."""
@@ -52,8 +57,8 @@ class Config(EvaluationConfig):
     c3d_mean: str | None = None
     """C3D's mean cube, if it is not where ``pvvae weights`` puts it."""
     controls: bool = False
-    """Also measure ``untrained_fvd``, of the denoiser before training, and ``reconstruction_fvd``,
-    of the real clips passed through the samples' VAE. I3D then processes twice as many clips."""
+    """Also measure FVD at step 0, of reconstructions and against held-out clips, and find the first
+    samples' nearest training clips. I3D then processes up to 2.5 times as many clips."""
 
 
 def run(config: Config) -> None:
@@ -76,25 +81,64 @@ def run(config: Config) -> None:
     c3d, judges = _c3d(config), Judges(config.judges or (), device=distributed.device())
     size = frames, height, width
     controls = Controls(Path(config.samples), size=size) if config.controls else None
-    real = config.draw(
-        config.real,
-        frames=frames,
-        frame_stride=config.frame_stride,
-        random_start=config.random_start,
-    )
+    learned = learned_clips(Path(config.samples))
+    real = _draw(config, config.real, learned, frames=frames)
+    held_out = _held_out(config, learned, frames=frames) if config.controls else None
     kept = ItemResults(record.folder / "measured")
-    _measure(paths, real, c3d, judges, controls, config, record, kept)
+    _measure(paths, real, held_out, c3d, judges, controls, config, record, kept)
+    if config.controls:
+        _find_nearest(record.folder, paths, learned, size)
     rows = kept.rows(range(config.num))
     classifiers = [I3D_K400] if c3d is None else [I3D_K400, c3d.classifier]
     classes = _classes(Path(config.samples))  # empty for unconditional samples
     counted = classifiers if classes else []
-    _conclude(record, config, rows, real, judges, classifiers=counted, frames=frames)
+    _conclude(record, config, rows, real, held_out, judges, classifiers=counted, frames=frames)
     kept.discard()
+
+
+def _draw(config: Config, where: str, learned: LearnedClips, *, frames: int) -> EvaluationClips:
+    rate = config if config.fps or config.frame_stride != 1 else learned
+    return config.draw(
+        where,
+        frames=frames,
+        frame_stride=1 if rate.fps else rate.frame_stride,
+        fps=rate.fps,
+        random_start=config.random_start,
+    )
+
+
+def _held_out(config: Config, learned: LearnedClips, *, frames: int) -> EvaluationClips | None:
+    """The generator's held-out clips, if there are enough for an FVD."""
+    why = "the generator has no held-out clips"
+    if learned.held_out is not None:
+        own = replace(config, manifest=str(Path(config.run, "held_out_manifest.json")))
+        try:
+            clips = _draw(own, learned.held_out, learned, frames=frames)
+            if len(clips) > 1:
+                return clips
+            why = f"it needs two clips, and {learned.held_out} has one"
+        except ConfigError as error:
+            why = str(error)
+    say(f"held-out FVD is left out: {why}")
+    return None
+
+
+def _find_nearest(
+    run: Path, paths: Sequence[Path], learned: LearnedClips, size: tuple[int, int, int]
+) -> None:
+    try:
+        clips = learned.searched(size)
+    except ConfigError as error:
+        say(f"nearest training clips are left out: {error}")
+        return
+    made = [read_sample(path) for path in paths[: nearest_clips.SAMPLES]]
+    say(f"{run}: {nearest_clips.copies_sentence(nearest_clips.write_nearest(run, made, clips))}")
 
 
 def _measure(
     paths: Sequence[Path],
     real: EvaluationClips,
+    held_out: EvaluationClips | None,
     c3d: C3D | None,
     judges: Judges,
     controls: Controls | None,
@@ -107,7 +151,8 @@ def _measure(
     known = KnownFeatures(videos, folder=config.features_folder, device=distributed.device())
 
     def measured(index: int) -> bool:
-        return kept.has(index) and (controls is None or "untrained" in kept.row(index))
+        last = "held_out" if index < len(held_out or ()) else "untrained"
+        return kept.has(index) and (controls is None or last in kept.row(index))
 
     items = ResumableItems(record, range(config.num), kept=measured)
     beside = [index for index in items.mine() if index < len(real)]
@@ -124,6 +169,8 @@ def _measure(
                 row |= {"real": known.of(clip), **judges.row(clip, real=True)}
                 if controls is not None:
                     row["reconstruction"] = videos.features_of(controls.reconstruction(clip))
+            if held_out is not None and index < len(held_out):
+                row["held_out"] = known.of(torch.tensor(held_out.frames(index))[None])
             kept.keep(index, row)
 
 
@@ -140,6 +187,7 @@ def _conclude(
     config: Config,
     rows: Sequence[ItemRow],
     real: EvaluationClips,
+    held_out: EvaluationClips | None,
     judges: Judges,
     *,
     classifiers: Sequence[Classifier],
@@ -180,7 +228,10 @@ def _conclude(
         },
         seeds={"clips": config.seed, "intervals": config.seed},
         weights=digests,
-        facts={"floor": {"fvd": found.floor, "clips": found.num_floor}},
+        facts={
+            "floor": {"fvd": found.floor, "clips": found.num_floor},
+            **({"held_out_clips": held_out.protocol()} if held_out else {}),
+        },
     )
     finish_with_results(record, results, kind="generation", done={"clips": found.num_generated})
 
@@ -190,10 +241,22 @@ def _control_distances(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value
         torch.cat([row[kind] for row in rows if kind in row])
         for kind in ("real", "untrained", "reconstruction")
     )
-    return {
+    found = {
         "untrained_fvd": distance(real, untrained, paired=False, seed=seed),
         "reconstruction_fvd": distance(real, reconstruction, paired=True, seed=seed),
     }
+    if unseen := [row["held_out"] for row in rows if "held_out" in row]:
+        sides = {
+            "": torch.cat([row["sample"] for row in rows]),
+            "untrained_": untrained,
+            "reconstruction_": reconstruction,
+            "copied_": real,
+        }
+        for prefix, made in sides.items():
+            found[f"{prefix}held_out_fvd"] = distance(
+                torch.cat(unseen), made, paired=False, seed=seed
+            )
+    return found
 
 
 def _sampling(samples: Path) -> dict[str, Any]:

@@ -12,7 +12,8 @@ from arch.interface import PeerConfig
 from arch.ranges import Number
 from pvvae import distributed
 from pvvae.config.reading import read_object
-from pvvae.data.clips import to_pixels, to_uint8
+from pvvae.data.clip_shape import ClipRate
+from pvvae.data.clips import HeldOutClips, to_pixels, to_uint8
 from pvvae.data.evaluation.clip_set import EvaluationClips
 from pvvae.data.loading.ahead import read_all
 from pvvae.errors import ConfigError
@@ -48,7 +49,7 @@ MEAN_CLIPS = 2048
 
 
 @dataclass(frozen=True, kw_only=True)
-class Config(EncodedClips, EvaluationConfig):
+class Config(ClipRate, EncodedClips, EvaluationConfig):
     """Evaluate a VAE's reconstructions of the first frames of each video. Table 2 also has 512 x
     512."""
 
@@ -75,7 +76,13 @@ class Config(EncodedClips, EvaluationConfig):
     def check(self, processes: int) -> None:
         self.check_length(self.frames, where="frames")
         check_side(JUDGE, height=self.height, width=self.width, where="height, width")
+        self.check_rate()
         super().check(processes)
+
+    def training_clips(self, limit: int) -> HeldOutClips:
+        """Clips of ``train`` for the baselines."""
+        assert self.train is not None
+        return self.held_out_clips(self.train, limit=limit, stride=self.frame_stride, fps=self.fps)
 
 
 def run(config: Config) -> None:
@@ -91,7 +98,9 @@ def run(config: Config) -> None:
     if config.tfvd:
         check_inner_frames(config.frames, vae.backbone)
     judges = Judges(config.judges or (), device=distributed.device())
-    clips = config.draw(config.clips, frames=config.frames)
+    clips = config.draw(
+        config.clips, frames=config.frames, frame_stride=config.frame_stride, fps=config.fps
+    )
     say_if_trained_on(config.clips, key="clips", models=[config.vae, config.predictor])
     kept = ItemResults(record.folder / "measured")
     _measure(vae, predictor, judges, clips, config, record, kept)
@@ -158,7 +167,7 @@ def _baseline(config: Config, vae: PredictiveVAE, folder: Path) -> PredictiveVAE
     if config.train is None:
         return read_baseline(Path(config.vae)) if isinstance(config.vae, str) else None
     if read_baseline(folder) is None:
-        known = config.held_out_clips(config.train, limit=FIT_CLIPS)
+        known = config.training_clips(FIT_CLIPS)
         clips = read_all(known, range(len(known)), workers=config.workers or 0)
         crops = fit_crops((to_pixels(clip.frames) for clip in clips), vae.backbone)
         write_baseline(folder, like=vae.backbone, clips=crops)
@@ -234,8 +243,7 @@ def _conclude(
 
 def _mean_frame_psnr(clips: EvaluationClips, config: Config) -> float:
     """PSNR of a baseline that outputs the training set's mean frame for every clip."""
-    assert config.train is not None
-    known = config.held_out_clips(config.train, limit=MEAN_CLIPS)
+    known = config.training_clips(MEAN_CLIPS)
     total = np.zeros((config.height, config.width, 3))
     with progress("mean frame", len(known)) as bar:
         for clip in read_all(known, range(len(known)), workers=config.workers or 0):

@@ -8,8 +8,9 @@ from typing import Annotated, Any
 
 import torch
 
-from arch.ranges import Count, Positive, Range, Share, Workers
+from arch.ranges import Count, Range, Share, Workers
 from pvvae import distributed
+from pvvae.data.clip_shape import ClipRate
 from pvvae.data.clips import HeldOutClip, HeldOutClips, held_out_clips, to_pixels
 from pvvae.data.first_windows import first_windows_note
 from pvvae.data.latent_captions import keep_captions
@@ -40,7 +41,7 @@ from pvvae.run.run import Run
 
 
 @dataclass(frozen=True, kw_only=True)
-class Config(EncodedClips):
+class Config(ClipRate, EncodedClips):
     """Each clip is cropped and encoded. Mean and log-variance are stored, for sampling later."""
 
     train: str
@@ -49,11 +50,6 @@ class Config(EncodedClips):
     """Shards of its validation clips."""
     windows: Windows = "all"
     """Whether a stored video gives all its consecutive clips, or one, as before pvvae 0.5."""
-    frame_stride: Count = 1
-    """Keep every n-th frame."""
-    fps: Positive | None = None
-    """Frame rate to resample to, by the videos' timestamps; null takes all frames. Clips that are
-    too short, or have a lower frame rate, are left out."""
     flips: bool = False
     """Also encode a mirrored copy of each training clip. This replaces Latte's random flips, which
     cannot be applied to cached latents, and doubles the disk space."""
@@ -83,12 +79,8 @@ class Config(EncodedClips):
     """On a GPU, run float32 products and convolutions in TF32, which is as exact as the float16
     that is stored."""
 
-    def __post_init__(self) -> None:
-        super().__post_init__()
-        if self.fps is not None and self.frame_stride != 1:
-            raise ConfigError("fps: takes frames by their times; leave out frame_stride")
-
     def check(self, processes: int) -> None:
+        self.check_rate()
         super().check(processes)
         for shards in (self.train, self.held_out):
             if shards is not None:

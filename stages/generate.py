@@ -40,6 +40,7 @@ from pvvae.distributed.slots import check_sharing, check_teams
 from pvvae.engine import KernelFlags, compile_whole, share_clips
 from pvvae.errors import ConfigError, said_of
 from pvvae.evaluation import nearest_clips
+from pvvae.evaluation.learned_clips import LearnedClips
 from pvvae.files import write_array, write_json
 from pvvae.pretrained.clip_rate import stored_rate
 from pvvae.pretrained.vae_source import check_trained
@@ -309,17 +310,10 @@ def _training_clips(
     """The clips of ``nearest``, at the shape of the samples."""
     if config.nearest is None:
         return None
+    facts, space = generator.facts, backbone.stride.space
     with said_of("nearest"):
-        return held_out_clips(
-            config.nearest,
-            frames=frames,
-            height=shape[2] * backbone.stride.space,
-            width=shape[3] * backbone.stride.space,
-            limit=nearest_clips.SEARCHED,
-            stride=generator.facts.frame_stride,
-            fps=generator.facts.fps,
-            partly=True,
-        )
+        learned = LearnedClips(train=config.nearest, frame_stride=facts.frame_stride, fps=facts.fps)
+        return learned.searched((frames, shape[2] * space, shape[3] * space))
 
 
 def _prompts(config: Config, generator: Generator, first: Beginnings | None) -> Prompts | None:
@@ -353,6 +347,11 @@ def _own_labels(config: Config, generator: Generator, first: Beginnings) -> list
 
 def _conclude(record: Run, config: Config, generator: Generator, maker: _Maker) -> None:
     """Write the labels, the exported videos and metrics.jsonl, and finish the run."""
+    if maker.training_clips is not None:
+        first = range(min(config.num, nearest_clips.SAMPLES))
+        made = [read_sample(clip_path(record.folder, i)) for i in first]
+        found = nearest_clips.write_nearest(record.folder, made, maker.training_clips)
+        say(f"{record.folder / 'samples'}: {nearest_clips.copies_sentence(found)}")
     if distributed.is_main():
         names, numbers = (*generator.classes, ""), range(config.num)  # the null label is last
         write_json(record.folder / LABELS, [names[maker.labels.of(i)] for i in numbers])
@@ -362,12 +361,6 @@ def _conclude(record: Run, config: Config, generator: Generator, maker: _Maker) 
             write_json(record.folder / FIRSTS, [maker.first.name(i) for i in numbers])
         out = record.folder / "samples"
         show_samples(record.folder, config.formats, out=out, fps=generator.fps)
-        if maker.training_clips is not None:
-            made = [
-                read_sample(clip_path(record.folder, i)) for i in numbers[: nearest_clips.SAMPLES]
-            ]
-            found = nearest_clips.write_nearest(record.folder, made, maker.training_clips)
-            say(f"{out}: {nearest_clips.copies_sentence(found)}")
     line = {"step": 0, "kind": "samples", "clips": config.num, "times": {}}
     if maker.labels.is_uneven:  # for the protocol of evaluate_generation
         line["class_shares"] = config.class_shares

@@ -3,9 +3,9 @@
 from dataclasses import dataclass
 
 from arch.interface import Backbone
-from arch.ranges import Length, Pixels
+from arch.ranges import Count, Length, Pixels, Positive
 from pvvae.data.held_out import HeldOutClips, held_out_clips
-from pvvae.errors import said_of
+from pvvae.errors import ConfigError, said_of
 
 
 def latent_grid(
@@ -37,6 +37,22 @@ class FrameSize:
     """Frame height in pixels (section 4.1)."""
     width: Pixels = 256
     """Frame width in pixels (section 4.1)."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class ClipRate:
+    """Base of configs that choose the rate of their clips."""
+
+    frame_stride: Count = 1
+    """Keep every n-th frame."""
+    fps: Positive | None = None
+    """Frame rate to resample to, by the videos' timestamps; null goes by ``frame_stride``. Clips
+    that are too short, or have a lower frame rate, are left out."""
+
+    def check_rate(self) -> None:
+        """Refuse two rates at once."""
+        if self.fps is not None and self.frame_stride != 1:
+            raise ConfigError("fps: takes frames by their times; leave out frame_stride")
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -61,7 +61,13 @@ def _digest(tar: Path) -> str:
     return note.read_text() if note.is_file() else file_digest(tar)
 
 
-def index_crops(clips: HeldOutClips, paths: Sequence[Path], settings: Mapping[str, Any]) -> None:
+def index_crops(
+    clips: HeldOutClips,
+    paths: Sequence[Path],
+    settings: Mapping[str, Any],
+    *,
+    fps: float | None = None,
+) -> None:
     """Write the index of the tars. A crop keeps the video and the label of its clip."""
     frames, height, width, _ = clips.shape
     samples = [
@@ -75,6 +81,7 @@ def index_crops(clips: HeldOutClips, paths: Sequence[Path], settings: Mapping[st
             frames=frames,
             height=height,
             width=width,
+            fps=fps or clips.sample(int(key)).fps,
             digest="",
             key_every=1,
         )

@@ -28,6 +28,7 @@ from pvvae.data.loading.own_reads import NOTHING, OwnReads
 from pvvae.data.loading.readers import Note
 from pvvae.data.schedule import Bucket, Schedule, SlotDraw
 from pvvae.data.validation_clips import ValidationClips
+from pvvae.data.windows import Windows
 from pvvae.errors import ConfigError
 from pvvae.pretrained.vae_source import vae_of_latents
 from pvvae.run.folder import is_run, read_config
@@ -108,6 +109,8 @@ class LatentSource(ABC):
     """Clips, or shards of cached latents, that could not be used."""
     captions: SourceCaptions | None = None
     """None unless they are needed."""
+    windows: Windows = "all"
+    """Which clips of a stored video it learns."""
     known: int | None = None
     """First groups that were encoded without the later frames."""
 
@@ -166,7 +169,8 @@ class CachedLatents(LatentSource):
             ConfigError: if the run is unfinished, or most validation latents are damaged.
         """
         self._run, self._train = run, LatentDataset(run / "train")
-        self.known = read_config(run).get("known") if is_run(run) else None
+        stored = read_config(run) if is_run(run) else {}
+        self.known, self.windows = stored.get("known"), stored.get("windows", "first")
         self._held_out: ValidationClips[Tensor] | None = None
         if (run / "held_out").is_dir():
             held_out = LatentDataset(run / "held_out")

@@ -120,6 +120,7 @@ class SampleFVD:
         self._config, self._latents, self._seed = config, latents.scale, seed
         self._blocks, self._team = -(-config.num // config.batch), team
         self._stride, self._fps = latents.rate
+        self._windows = latents.windows
         vae = open_vae(config.vae or latents.vae)
         check_decoder(vae, latents.scale, key="early.vae", name=str(config.vae))
         self._backbone = vae.to(distributed.device()).backbone
@@ -200,6 +201,7 @@ class SampleFVD:
             fps=self._fps,
             partly=True,
             seed=self._seed if self._config.random_start else None,
+            windows=self._windows if self._config.random_start else "first",
         )
         if len(clips) < self._config.num:
             raise ConfigError(

@@ -87,6 +87,7 @@ class MovingCameraConfig(RunConfig):
             stride=stride,
             fps=fps,
             seed=0,  # from anywhere in each video, and the same for every run
+            windows="all",
         )
         if len(clips) < self.num:
             raise ConfigError(

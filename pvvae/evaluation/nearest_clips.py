@@ -3,14 +3,17 @@
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import torch
 
+from pvvae import distributed
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.held_out import HeldOutClips, say_left_out
 from pvvae.data.loading.ahead import read_ahead
 from pvvae.data.video.video import Frames
+from pvvae.distributed.life import alive
 from pvvae.errors import ConfigError
 from pvvae.files import write_array, write_json
 
@@ -31,25 +34,53 @@ class Nearest:
     """The video that it is from."""
     psnr: float
     copy: bool
+    searched: int = 0
+    """Number of clips that it is the nearest of; 0 if unknown."""
 
 
 def write_nearest(run: Path, samples: Sequence[Frames], clips: HeldOutClips) -> list[Nearest]:
-    """Store the nearest of ``clips`` for each sample (T, H, W, 3), by squared error of pixels."""
-    made = torch.from_numpy(np.stack(samples)).flatten(1) / 255
-    errors, problems = torch.full((len(clips), len(made)), torch.inf), []
-    for i, clip in enumerate(read_ahead(clips, range(len(clips)), workers=0)):
+    """Store the nearest of ``clips`` for each sample (T, H, W, 3); a collective call.
+
+    The distance is the squared error of pixels. Mirror images count, since training flips clips.
+    """
+    device = distributed.device()
+    made = torch.from_numpy(np.stack(samples)).to(device) / 255
+    mine: dict[int, list[list[float]] | str] = {}
+    places = range(distributed.rank(), len(clips), distributed.world_size())
+    for i, clip in zip(places, read_ahead(clips, places, workers=0), strict=True):
         if isinstance(clip, ConfigError):
-            problems.append(str(clip))
+            mine[i] = str(clip)
         else:
-            errors[i] = (made - torch.tensor(clip.frames).flatten() / 255).square().mean(dim=1)
+            x = torch.tensor(clip.frames, device=device) / 255
+            mine[i] = [(made - y).square_().flatten(1).mean(1).tolist() for y in (x, x.flip(2))]
+        alive()
+    errors, problems = torch.full((len(clips), 2, len(made)), torch.inf), []
+    parts: Any = distributed.gather_objects(mine)
+    for i, found in sorted(item for part in parts for item in part.items()):
+        if isinstance(found, str):
+            problems.append(found)
+        else:
+            errors[i] = torch.tensor(found)
     say_left_out(problems, of=len(clips))
+    return distributed.from_main(lambda: _write(run, errors, clips))
+
+
+def _write(run: Path, errors: torch.Tensor, clips: HeldOutClips) -> list[Nearest]:
     found = []
-    for number, (error, index) in enumerate(zip(*errors.min(dim=0), strict=True)):
-        best = clips[int(index)]
-        write_array(nearest_path(run, number), best.frames)
+    for number, (error, index) in enumerate(zip(*errors.flatten(0, 1).min(dim=0), strict=True)):
+        place, mirrored = divmod(int(index), 2)
+        best = clips[place]
+        write_array(nearest_path(run, number), best.frames[:, :, ::-1] if mirrored else best.frames)
         variance = max(float((best.frames / 255).var(axis=(0, 1, 2)).mean()), LEAST_VARIANCE)
         psnr = float(-10 * error.clamp(min=1e-10).log10())
-        found.append(Nearest(source=best.source, psnr=psnr, copy=bool(error < COPY * variance)))
+        found.append(
+            Nearest(
+                source=best.source,
+                psnr=psnr,
+                copy=bool(error < COPY * variance),
+                searched=len(clips),
+            )
+        )
     write_json(run / FOLDER / FILE, {"samples": [asdict(one) for one in found]})
     return found
 
@@ -76,6 +107,8 @@ def copies_sentence(found: Sequence[Nearest]) -> str:
     """How many samples are copies, and what that means."""
     copies = sum(one.copy for one in found)
     counted = f"{copies} of {len(found)} samples are close copies of a training clip"
+    if found[0].searched >= SEARCHED:
+        counted += f", of the {SEARCHED:,} that were searched"
     if 2 * copies >= len(found):
         return f"{counted}: this small data set was memorised. New scenes need far more video."
     return f"{counted}. The others are new, or have not been learned yet."

@@ -133,6 +133,7 @@ SCORES: Mapping[str, ScoreEntry] = {
         parts=("latent_distance",),
     ),
     "fvd": replace(_FVD, in_study="gFVD"),
+    "held_out_fvd": replace(_FVD, label="Held-out FVD", in_study="held-out gFVD"),
     "kvd": replace(_FVD, label="KVD", parts=("fvd", "kvd")),
     # The paper's IS is C3D's, of ten splits as far as one can tell; over I3D's classes it is
     # another metric, with a label of its own.

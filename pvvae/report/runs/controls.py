@@ -13,11 +13,12 @@ CONTROLS = {
     "repeated_": "Last frame repeated",
     "frozen_": "Frozen frame",
     "reconstruction_": "Reconstructions",
+    "copied_": "Training clips",
 }
 """The name of each control's row, by the prefix of its metrics."""
 CONTROLLED = {
     RECONSTRUCTION: ("psnr", "ssim", "lpips", "rfvd", "predicted_mse"),
-    GENERATION: ("fvd",),
+    GENERATION: ("fvd", "held_out_fvd"),
     CONTINUATION: ("motion_explained", "fvd"),
 }
 """By stage, the metrics that can have controls."""

@@ -35,7 +35,7 @@ def samples(groups: Sequence[RunGroup]) -> tuple[str, str]:
         if record.stage == "generate" and not record.damage
         if (paths := sorted((record.folder / "clips").glob("[!.]*.npy")))
     ]
-    runs.sort(key=lambda run: not read_nearest(run[1].folder))  # stable
+    runs.sort(key=lambda run: not read_nearest(_searcher(*run[:2])))  # stable
     most = max(min(16, MOST_SAMPLES // max(len(runs), 1)), 1)
     parts = [_samples(f"s{i}", run, most=most) for i, run in enumerate(runs)]
     return "".join(parts[:1]), "".join(parts[1:])
@@ -43,7 +43,8 @@ def samples(groups: Sequence[RunGroup]) -> tuple[str, str]:
 
 def _samples(key: str, run: Samples, *, most: int) -> str:
     group, record, paths = run
-    labels, nearest = _labels(record.folder), read_nearest(record.folder)
+    searcher = _searcher(group, record)
+    labels, nearest = _labels(record.folder), read_nearest(searcher)
     if record.status != "finished":  # with a lost file, samples and neighbours no longer pair up
         nearest = []
     cells = []
@@ -51,7 +52,7 @@ def _samples(key: str, run: Samples, *, most: int) -> str:
         clip, caption = np.load(path), escape(labels.get(path.stem, ""))
         words = f"Sample {path.stem}"
         if nearest:
-            clip = film.beside([clip, np.load(nearest_path(record.folder, i))])
+            clip = film.beside([clip, np.load(nearest_path(searcher, i))])
             words, caption = f"{words} and its nearest training clip", _pair(caption, nearest[i])
         screen = alone(f"{key}-{path.stem}", clip, words=words)
         cells.append(f"<figure>{screen}<figcaption>{caption or '&nbsp;'}</figcaption></figure>")
@@ -63,6 +64,17 @@ def _samples(key: str, run: Samples, *, most: int) -> str:
         f'</h3>{memorised}<div class="grid samples{" twos" if nearest else ""}">{"".join(cells)}'
         "</div></div>"
     )
+
+
+def _searcher(group: RunGroup, record: RunRecord) -> Path:
+    """The run that looked for the nearest training clips of these samples: it or its evaluation."""
+    evaluations = (
+        other.folder
+        for other in group.records
+        if other.status == "finished" and other.results
+        if other.config.get("samples") == record.config.get("run")
+    )
+    return next(filter(read_nearest, (record.folder, *evaluations)), record.folder)
 
 
 def _pair(label: str, nearest: Nearest) -> str:

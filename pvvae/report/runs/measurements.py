@@ -74,6 +74,11 @@ def _captions(groups: Sequence[RunGroup]) -> list[str]:
             "not comparable to published numbers; read it beside real vs real, the same distance "
             "between two halves of the real clips."
         )
+    if any(at(GENERATION, "held_out_clips")(results_of(group)) for group in groups):
+        parts.append(
+            "FVD compares samples with training clips, so it rewards copying them; held-out FVD "
+            "compares them with clips that no network has seen."
+        )
     parts.append(
         "MSE of predicted frames is over the withheld frames only, pixels in [0, 1]. "
         "Latent distance is on latents normalised channel by channel; lower is smoother."

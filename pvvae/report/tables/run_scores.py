@@ -96,6 +96,11 @@ def _latent_distance() -> Score:
     return declared(score_catalog.SCORES[path], RECONSTRUCTION, read)
 
 
+def _held_out_clips(found: Found) -> str:
+    clips = at(GENERATION, "held_out_clips", "num")(found)
+    return f"{clips} held-out clips" if clips else ""
+
+
 SCORES = (
     *_of_frames("psnr"),
     *(measured(RECONSTRUCTION, name) for name in ("pca_psnr", "psnr_over_pca", "seam_ratio")),
@@ -111,6 +116,7 @@ SCORES = (
     measured(RECONSTRUCTION, "predicted_motion_explained"),
     _latent_distance(),
     measured(GENERATION, "fvd"),
+    replace(measured(GENERATION, "held_out_fvd"), beside=_held_out_clips),
     replace(measured(GENERATION, "kvd"), beside=counts_of(GENERATION)),
     measured(GENERATION, "motion_distance"),
     *(measured(GENERATION, name) for name in INCEPTION_SCORES),

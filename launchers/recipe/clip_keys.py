@@ -1,0 +1,164 @@
+"""The length, rate and size of clips, which the stages must agree on under their several keys."""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from launchers.recipe.keys import Stage
+from launchers.recipe.resolutions import buckets
+from pvvae import formats
+from pvvae.errors import ConfigError
+from pvvae.run.data_seen import value_at
+from pvvae.run.folder import is_begun, read_config
+from pvvae.run.provenance_file import read_provenance
+
+RATES = ("fps", "frame_stride")
+CROPS = "add_camera_motion"
+"""The stage whose clips the others read again, with their own stride."""
+READERS = ("extract_latents", "evaluate_reconstruction")
+"""Stages with a rate of their own. Those that use a generator take its rate."""
+EARLIER_RELEASES = ("0.1.", "0.2.", "0.3.", "0.4.")
+"""Versions in which these keys reached only the stages that spell them so."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Reading:
+    """How a stage takes clips from stored frames."""
+
+    frames: int
+    stride: int = 1
+    fps: float | None = None
+
+    @property
+    def span(self) -> int:
+        """Stored frames that a clip needs, if they have its rate."""
+        return (self.frames - 1) * self.stride + 1
+
+    @property
+    def rate(self) -> str:
+        """The rate in words."""
+        return f"fps={self.fps:g}" if self.fps else f"frame_stride={self.stride}"
+
+
+def shared_values(*layers: Mapping[str, Any]) -> dict[str, Any]:
+    """``frames``, ``fps`` and ``frame_stride``, from keys for all stages; later layers win.
+
+    Raises:
+        ConfigError: if one layer gives a rate twice.
+    """
+    found = {}
+    for keys in layers:
+        for name in RATES:
+            values = [keys[key] for key in (name, f"data.{name}") if key in keys]
+            if values and values[0] != values[-1]:
+                raise ConfigError(f"{name}: differs from data.{name}; give one, for all stages")
+            found |= {name: values[0]} if values else {}
+        found |= {"frames": keys["frames"]} if "frames" in keys else {}
+    return found
+
+
+def with_shared(stage: Stage, values: Mapping[str, Any], *, stated: Collection[str]) -> Stage:
+    """The stage with the shared ``values`` under its own keys, except those ``stated`` for it."""
+    sets = {key: value for key, value in _spelled(stage, values).items() if key not in stated}
+    if stage.kind == CROPS and isinstance(stride := values.get("frame_stride"), int):
+        sets["frames"] = Reading(frames=stage.load().frames, stride=stride).span
+    stored = _of_earlier_release(stage)
+    if stored is not None:  # it continues as it began, and `disagreement` says so
+        sets = {key: value for key, value in sets.items() if value_at(stored, key) == value}
+    return stage.with_sets(sets)
+
+
+def reading_of(stage: Stage) -> Reading | None:
+    """How a stage reads its longest clips; None if it reads none, or as its generator did."""
+    config = stage.load()
+    if buckets(stage):
+        frames, rate = max(bucket.frames for bucket in config.data.buckets), config.data
+        if config.data.held_out is not None:
+            frames = max(frames, config.held_out.frames)
+    elif stage.kind in READERS or _is_online(stage):
+        rate = config.latents if _is_online(stage) else config
+        frames = rate.frames
+    else:
+        return None
+    return Reading(frames=frames, stride=rate.frame_stride, fps=rate.fps)
+
+
+def video_readings(stages: Sequence[Stage]) -> dict[str, Reading]:
+    """The readings of more than one frame, by the name of their stage."""
+    found: dict[str, Reading] = {}
+    for stage in stages:
+        name, reading = stage.label or stage.kind, reading_of(stage)
+        if reading and reading.span > (found[name].span if name in found else 1):
+            found[name] = reading
+    return found
+
+
+def disagreement(stages: Sequence[Stage]) -> Iterator[str]:
+    """A line if the stages read clips at different rates."""
+    names: dict[str, list[str]] = {}
+    for name, reading in video_readings(stages).items():
+        names.setdefault(reading.rate, []).append(name)
+    if len(names) > 1:
+        listed = "; ".join(f"{rate} in {', '.join(users)}" for rate, users in names.items())
+        yield (
+            f"the stages see motion at different speeds: {listed}. In a new folder, fps= or "
+            "frame_stride= without a stage's name sets all"
+        )
+
+
+def with_size_of_samples(stage: Stage, stages: Sequence[Stage]) -> Stage:
+    """An evaluation of samples at the size that they will have; any other stage as it is."""
+    samples = _maker(stage, "samples", stages) if stage.kind == "evaluate_generation" else None
+    latte = samples and _maker(samples, "latte", stages)
+    latents = latte and _maker(latte, "latents", stages)
+    if samples is None or latents is None:
+        return stage
+    own, made, learned = stage.load(), samples.load(), latents.load()
+    size = made.height or learned.height, made.width or learned.width
+    sets = {} if size == (own.height, own.width) else {"height": size[0], "width": size[1]}
+    return stage.with_sets(sets | ({"num": made.num} if made.num < own.num else {}))
+
+
+def with_frames(bucket: Mapping[str, Any], frames: int) -> dict[str, Any]:
+    """A bucket of clips of another length, whose batch has about as many pixels."""
+    batch = max(1, round(bucket["batch"] * bucket["frames"] / frames))
+    return {**bucket, "frames": frames, "batch": batch}
+
+
+def _spelled(stage: Stage, values: Mapping[str, Any]) -> dict[str, Any]:
+    rates = {name: values[name] for name in RATES if name in values}
+    if stage.kind in READERS:
+        return rates
+    if stage.kind == CROPS:
+        return {"fps": rates["fps"]} if "fps" in rates else {}
+    if _is_online(stage):
+        return {f"latents.{name}": value for name, value in values.items()}
+    if not (values and buckets(stage)) or all(b.is_image for b in stage.load().data.buckets):
+        return {}
+    sets = {f"data.{name}": value for name, value in rates.items()}
+    frames = values.get("frames")
+    if isinstance(frames, int) and frames > 0:  # the stages with this key refuse any other
+        changed = [with_frames(one, frames) if one["frames"] > 1 else one for one in buckets(stage)]
+        sets |= {"data.buckets": changed, "held_out.frames": frames}
+    return sets
+
+
+def _is_online(stage: Stage) -> bool:
+    return stage.kind == "latte" and isinstance(stage.plain.get("latents"), Mapping)
+
+
+def _maker(stage: Stage, key: str, stages: Sequence[Stage]) -> Stage | None:
+    """The stage whose run ``key`` names, by its folder or as a study does."""
+    name = stage.plain.get(key)
+    return next((s for s in stages[::-1] if name in (s.plain.get("run"), f"${s.label}")), None)
+
+
+def _of_earlier_release(stage: Stage) -> dict[str, Any] | None:
+    run = Path(str(stage.plain.get("run")))
+    with suppress(ConfigError):
+        if is_begun(run) and not stage.label:
+            version = str(read_provenance(run).get(formats.RELEASE_KEY, "0.1.0"))
+            return read_config(run) if version.startswith(EARLIER_RELEASES) else None
+    return None
