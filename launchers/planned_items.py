@@ -2,16 +2,14 @@
 
 from collections.abc import Mapping
 from dataclasses import fields, replace
-from math import ceil, inf, prod
+from math import ceil, prod
 from pathlib import Path
 from typing import Any
 
 from arch.interface import Backbone, PeerConfig
+from launchers.recipe.passes import encoded_clips
 from pvvae import config as codec
-from pvvae.addresses import is_remote
 from pvvae.data.clip_shape import latent_grid
-from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
-from pvvae.data.windows import count_clips
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.latte_latents import latte_scale, latte_vae
 from pvvae.denoiser.rollout import check_window, frames_of
@@ -25,7 +23,6 @@ from pvvae.planning.encoding_and_sampling import (
     encoding,
     prompting,
 )
-from pvvae.planning.loader import StoredClips
 from pvvae.planning.plan import Machines
 from pvvae.planning.vae_rehearsal import META
 from pvvae.pretrained.box import located
@@ -114,34 +111,17 @@ def _encoded(
     network = _backbone(config.vae, path, earlier)
     clip = config.frames, config.height, config.width
     stored = [folder for folder in (config.train, config.held_out) if folder is not None]
-    numbers = [min(_clips_in(folder, config, earlier), config.num or inf) for folder in stored]
-    copies = config.crops or (1 if config.camera_motion else 1 + config.flips)
+    numbers = [encoded_clips(config, folder, earlier) for folder in stored]
     cells = prod(config.grid(network))
     return ItemPlan(
         machines=machines,
         kind="clips",
-        count=int(numbers[0] * copies + sum(numbers[1:])),
+        count=numbers[0] * config.copies + sum(numbers[1:]),
         batch=config.batch,
         parts={"encoder": encoding(network, clip, batch=config.batch)},
         disk_bytes=MOMENTS * HALF * network.latent_channels * cells,
         pixels=clip[0] * clip[1] * clip[2],
         readers=config.workers or 0,
-    )
-
-
-def _clips_in(folder: str, config: extract_latents.Config, earlier: Earlier) -> int:
-    """Clips that are there or expected; 0 if that is not known."""
-    expected = earlier.get(Path(folder).absolute())
-    if isinstance(expected, StoredClips) and not (Path(folder) / PACKED_INDEX).is_file():
-        return expected.count
-    if not (is_remote(folder) or Path(folder).is_dir()):
-        return 0
-    return count_clips(
-        ShardIndex.open(folder),
-        frames=config.frames,
-        stride=config.frame_stride,
-        fps=config.fps,
-        windows=config.windows,
     )
 
 

@@ -170,7 +170,7 @@ def _measure(
                 if controls is not None:
                     row["reconstruction"] = videos.features_of(controls.reconstruction(clip))
             if held_out is not None and index < len(held_out):
-                row["held_out"] = known.of(torch.tensor(held_out.frames(index))[None])
+                row["held_out"] = known.of(torch.tensor(held_out[index].frames)[None])
             kept.keep(index, row)
 
 

@@ -86,6 +86,11 @@ class Config(ClipRate, EncodedClips):
             if shards is not None:
                 self.clips_in(shards)
 
+    @property
+    def copies(self) -> int:
+        """Latents of each training clip."""
+        return self.crops or (1 if self.camera_motion else 1 + self.flips)
+
     def clips_in(self, shards: str) -> HeldOutClips:
         """The clips of a folder that are encoded, before any are cropped or mirrored."""
         return held_out_clips(

@@ -17,6 +17,7 @@ from launchers.machines.nodes import gpus_per_node
 from launchers.machines.queue import told
 from launchers.machines.slurm import parts_of
 from launchers.planned_items import clip_encoder, coming_latents, planned_items
+from launchers.recipe.passes import DataUse, data_use
 from pvvae.config.overrides import dotted
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.distributed import visible_cores
@@ -65,6 +66,7 @@ class JobCost:
     cost: Cost = Cost()
     note: str = ""
     """Why its cost is not known."""
+    use: DataUse | None = None
 
 
 def place_of(graph: Graph, *, slurm: bool, dry_run: bool) -> Place:
@@ -115,7 +117,10 @@ def job_costs(graph: Graph, place: Place) -> list[JobCost]:
             share = _own_steps(job.config, earlier) / first.job.config.steps
             cost = replace(first.cost, hours=first.cost.hours and first.cost.hours * share)
             costs.append(replace(first, job=job, cost=cost))
-    return costs
+    return [
+        one if one.job.done else replace(one, use=data_use(one.job.config, earlier))
+        for one in costs
+    ]
 
 
 def _command_cost(job: Job, place: Place) -> JobCost:

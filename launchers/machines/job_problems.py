@@ -19,7 +19,9 @@ from launchers.machines.command import ConsoleCommand
 from launchers.machines.job_costs import JobCost, Place
 from launchers.machines.job_graph import Graph, Job
 from launchers.machines.job_table import gib
+from launchers.recipe.passes import memorising_warning
 from pvvae.addresses import is_remote
+from pvvae.data.first_windows import first_windows_note
 from pvvae.data.packing.forecast import in_units
 from pvvae.data.shards.index import ShardIndex
 from pvvae.denoiser.config import DenoiserTrainingConfig
@@ -63,6 +65,12 @@ def problems_of(
         *_disk(left),
         *(problem for job in left for problem in memory_problems(job, place)),
     ]
+    latents = (Path(job.config.run) for job in graph.jobs if "windows" in job.plain)
+    warnings = [
+        first_windows_note(latents, remember=fetch),
+        memorising_warning({one.job.name: one.use for one in left}),
+    ]
+    found += [Problem(text, is_certain=False) for text in warnings if text]
     if place.device is None and graph.gpu in DEVICES and configs:
         lacking = "this size is made for GPUs, and there is none here; size=tiny suits CPUs"
         found.append(Problem(lacking, is_certain=False))

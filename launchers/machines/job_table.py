@@ -11,7 +11,7 @@ from pvvae.data.packing.forecast import in_units
 from pvvae.errors import one_line
 from pvvae.planning.table import GIB, columns
 
-HEADS = ("Job", "GPUs", "ZeRO", "memory", "hours", "GPU-hours", "disk")
+HEADS = ("Job", "GPUs", "ZeRO", "memory", "hours", "GPU-hours", "disk", "clips", "passes")
 UNKNOWN = "-"
 
 
@@ -29,6 +29,8 @@ def job_table(jobs: Sequence[JobCost], place: Place) -> list[str]:
         _hours(hours if is_timed else None),
         _hours(sum(job.gpus * (job.cost.hours or 0.0) for job in timed) if is_timed else None),
         in_units(sum(job.cost.disk or 0 for job in left)),
+        "",
+        "",
     ]
     lines = columns(HEADS, [*map(_row, jobs), total]).splitlines()
     if place.device is None:
@@ -83,6 +85,7 @@ def _row(job: JobCost) -> list[str]:
         _hours(cost.hours) + "*" * cost.is_measured,
         _hours(None if cost.hours is None else cost.hours * job.gpus) if job.gpus else "",
         UNKNOWN if cost.disk is None else in_units(cost.disk),
+        *(job.use.cells if job.use else ("", "")),
     ]
 
 

@@ -25,6 +25,7 @@ from typing import Any
 from launchers.machines.command import Command, Give, StageCommand, give_status, read_command, typed
 from launchers.machines.job_graph import Graph, Job, jobs_of
 from launchers.machines.job_runner import Runner
+from launchers.machines.model_commands import model_commands
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
@@ -110,6 +111,8 @@ def run_pipeline(
     if status:
         return status
     write_json(done_file, {"digest": digest})
+    if uses := model_commands(pipeline):
+        print("To use the trained models:", *uses, sep="\n  ")
     print(f"Done in {(time.monotonic() - began) / 60:.1f} min. See {result}")
     return 0
 

@@ -1,6 +1,7 @@
 """What a pipeline's ``pvvae data prepare`` has left to do, from a sample of its sources."""
 
 import argparse
+import math
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
@@ -16,6 +17,7 @@ from pvvae.data.packing.forecast import VIDEO_MARGIN, Forecast
 from pvvae.data.packing.headers import Header, read_headers
 from pvvae.data.packing.records import RECORDS, read_units
 from pvvae.data.packing.settings import PackSettings
+from pvvae.data.packing.storing import LONGEST
 from pvvae.data.shards.captions import has_captions
 from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
 from pvvae.data.shards.samples import read_index
@@ -83,13 +85,13 @@ def _surveyed(arguments: argparse.Namespace, found: Preparation) -> Preparation:
     if not sides and len(sample) == len(new) and not any(header.clips for header in headers):
         first = f"{sample[0].name}: {headers[0].reason}"
         raise ConfigError(f"{arguments.source}: none of its {len(new)} files can be used; {first}")
-    scale = len(new) / len(sample)
+    scale, held = len(new) / len(sample), arguments.held_out_fraction
     pixels = scale * sum(header.frames * header.size[0] * header.size[1] for header in headers)
     disk = round(scale * Forecast([headers], settings).size())
     return replace(
         found,
         sources=len(new),
-        clips=_expected(headers, settings, scale=scale),
+        clips=_expected(headers, settings, scale=scale * (0.9 if held is None else 1 - held)),
         core_hours=pixels / AN_HOUR * (ENCODING if settings.store == "video" else 1.0),
         disk=disk,
         # A part may be written already, and the sample may be larger than the rest.
@@ -112,8 +114,19 @@ def _expected(
         height=side,
         width=long * side // short,
         key_every=settings.group if is_video else 1,
-        count=round(scale * sum(header.clips for header in usable)),
+        count=round(scale * sum(_clips(header, settings) for header in usable)),
+        frames=1 if typical.source.is_image else settings.frames,
     )
+
+
+def _clips(header: Header, settings: PackSettings) -> int:
+    """The consecutive clips of a source, if it has no cut."""
+    frames = math.ceil(header.frames / settings.thinning(header.fps))
+    if settings.store != "video":
+        return min(max(frames // settings.span, 1), settings.max_clips_per_video or frames)
+    longest = max(LONGEST, settings.span)
+    pieces, rest = divmod(math.ceil(frames / settings.stride), longest)
+    return max(pieces * (longest // settings.frames) + rest // settings.frames, 1)
 
 
 def _is_begun(side: Path) -> bool:

@@ -40,6 +40,8 @@ class OwnData:
     options: Mapping[str, str]
     """Options of ``pvvae data prepare`` by name, without the leading dashes."""
     needs_captions: bool = False
+    fps: float | None = None
+    """The highest rate at which a stage reads the clips, if one sets any."""
 
     @cached_property
     def prepared(self) -> str | None:
@@ -106,7 +108,8 @@ class OwnData:
                 "column as prepare.columns=caption=NAME, or leave out text=true"
             )
         sample = sources[:: -(-len(sources) // SAMPLE) or 1]
-        headers = read_headers(sample, PackSettings(frames=self.frames), processes=0)
+        settings = PackSettings(frames=self.frames, fps=self.fps or arguments.fps)
+        headers = read_headers(sample, settings, processes=0)
         usable = [one for one in headers if one.clips and one.frames >= self.frames]
         if not usable:
             failed = next((one for one in headers if one.reason), None)
@@ -116,6 +119,13 @@ class OwnData:
                 else "if its images are the frames of videos, add prepare.frame_folders=true"
             )
             raise ConfigError(f"{self.source} has no clip of {self.frames} frames; {why}")
+        packing = PackSettings(fps=arguments.fps, stride=arguments.stride or 1)
+        fastest = max(packing.stored_rate(one.fps) for one in usable)
+        if self.fps and 0 < fastest < 0.98 * self.fps:  # 29.97 passes for 30
+            raise ConfigError(
+                f"{self.source} gives at most {fastest:g} frames a second, not {self.fps:g}; set "
+                f"fps={fastest:g} or less"
+            )
         if len(sample) == len(sources) and sum(one.clips for one in usable) < FEWEST_CLIPS:
             raise ConfigError(
                 f"{self.source} has fewer than {FEWEST_CLIPS} clips of {self.frames} frames, too "

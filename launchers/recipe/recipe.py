@@ -2,17 +2,18 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
+from launchers.recipe import clip_keys
 from launchers.recipe.fast import with_cheaper_pixels, with_larger_slots
 from launchers.recipe.keys import Stage, keys_for, with_keys
 from launchers.recipe.optimizer import chosen_optimizer, with_optimizer
 from launchers.recipe.own_data import OwnData
 from launchers.recipe.resolutions import (
-    buckets,
     clip_resolutions,
     fills,
     in_words,
@@ -119,10 +120,25 @@ def apply_recipe(
     if "optimizer" in variables:
         sized = [with_optimizer(stage, variables["optimizer"], size) for stage in sized]
 
+    names = {name for stage in stages for name in stage.names}
+    of_size = size.keys(None)
+    shared = clip_keys.shared_values(of_size, keys or {})
+
+    def stated(stage: Stage) -> set[str]:
+        """The keys that a shared value does not replace."""
+        found = {*stage.sets, *keys_for(stage, keys or {}, names=names)}
+        if "frames" not in (keys or {}):
+            found |= {"data.buckets"} & keys_for(stage, of_size, names=names).keys()
+        return found
+
     def completed(folders: Mapping[str, str]) -> list[Stage]:
         pairs = zip(sized, stages, strict=True)
         own = [s.with_sets(_data_sets(s, folders, size)).with_sets(old.sets) for s, old in pairs]
-        return with_keys(own, keys or {}, variables=VARIABLES)
+        own = with_keys(own, keys or {}, variables=VARIABLES)
+        return [
+            clip_keys.with_shared(stage, shared, stated=stated(old)) if shared else stage
+            for stage, old in zip(own, stages, strict=True)
+        ]
 
     draft = completed({})
     backbone = _backbone_of(draft).load().backbone
@@ -144,6 +160,8 @@ def apply_recipe(
     if "videos" in folders:
         recipe.train, recipe.held_out = (f"{folders['videos']}/{s}" for s in ("train", "held_out"))
     recipe.stages = [_with_channels(s, backbone.latent_channels, recipe) for s in recipe.stages]
+    recipe.stages = [clip_keys.with_size_of_samples(s, recipe.stages) for s in recipe.stages]
+    recipe.notes += clip_keys.disagreement(recipe.stages)
     if _is_fast(variables) and size.fast_gpus:
         # Last, so that the clips of a step stay what the user's keys have made them.
         recipe.stages = [with_larger_slots(stage, size.fast_gpus) for stage in recipe.stages]
@@ -236,17 +254,16 @@ def _sources(
     }
     found = {}
     if "videos" in variables:
-        configs = [stage.load() for stage in stages]
-        spans = [getattr(config, "frames", None) or 1 for config in configs] + [
-            bucket.span(config.data.frame_stride)
-            for stage, config in zip(stages, configs, strict=True)
-            for bucket in (config.data.buckets if buckets(stage) else ())
-        ]
+        readings = clip_keys.video_readings(stages).values()
+        spans = [getattr(stage.load(), "frames", None) or 1 for stage in stages]
+        spans += [reading.span for reading in readings]
+        rates = {reading.fps for reading in readings}
         found["videos"] = OwnData(
             variable="videos",
             source=variables["videos"],
             frames=max(spans),
-            options={"store": size.store} | options,
+            options=_storing(size, rates, options) | options,
+            fps=max(filter(None, rates), default=None),
             needs_captions=_wants_text(variables),
         )
     if options and ("videos" not in found or found["videos"].prepared):
@@ -259,6 +276,16 @@ def _sources(
             variable="images", source=variables["images"], frames=1, options=files
         )
     return found
+
+
+def _storing(size: Size, rates: set[float | None], options: Mapping[str, str]) -> dict[str, str]:
+    """Options of the preparation with which clips can be read at all these ``rates``."""
+    if not any(rates) or "frames" in options or options.get("store") == "file":
+        return {"store": size.store}
+    fps = str(float(max(filter(None, rates)))).removesuffix(".0")
+    if len(rates) > 1 or options.get("fps", fps) != fps or "stride" in options:
+        return {"store": "video"}  # its pieces are long enough for a lower rate
+    return {"store": size.store, "fps": fps}
 
 
 def _source_of(stage: Stage, given: Mapping[str, object]) -> str:
@@ -290,9 +317,18 @@ def _prepare(
     except ConfigError as error:
         recipe.problems.append(str(error))
     side = max((max(one) for one in wanted), default=1)
+    source = _as_stored_before(source, side)
     if (words := source.preparation(side)) is not None:
         recipe.preparations.append(words)
     return source.folder(side), sizes
+
+
+def _as_stored_before(source: OwnData, side: int) -> OwnData:
+    """Keep using videos that were prepared at their own rate, from which stages take any other."""
+    if not source.fps or source.options["store"] != "video" or Path(source.folder(side)).exists():
+        return source
+    whole = replace(source, options={k: v for k, v in source.options.items() if k != "fps"})
+    return whole if Path(whole.folder(side)).exists() else source
 
 
 def _require_a_resolution(

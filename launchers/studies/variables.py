@@ -9,6 +9,7 @@ from typing import Any
 
 from launchers.machines.shipped_configs import config_named
 from launchers.recipe import Recipe, Stage, apply_recipe, is_variable
+from launchers.recipe.clip_keys import with_frames
 from launchers.recipe.keys import keys_for
 from launchers.recipe.request import RecipeRequest
 from launchers.recipe.resolutions import buckets
@@ -183,11 +184,7 @@ def _with_frames(stage: Stage, sized: Stage, frames: Any) -> Stage:
             f"{CLIP_FRAMES}: is a number of frames for a stage that trains a VAE, got "
             f"{quoted(frames)} for {stage.label}"
         )
-    changed = [
-        {**one, "frames": frames, "batch": max(1, round(one["batch"] * one["frames"] / frames))}
-        for one in buckets(sized)
-    ]
-    return stage.with_sets({BUCKETS: changed})
+    return stage.with_sets({BUCKETS: [with_frames(one, frames) for one in buckets(sized)]})
 
 
 def _as_named(recipe: Recipe, videos: str | None) -> Recipe:

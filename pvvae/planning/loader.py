@@ -35,6 +35,8 @@ class StoredClips:
     """Frames from one key frame to the next; 1 where nothing is decoded as video."""
     count: int = 0
     """Number of clips, if it is known."""
+    frames: int = 1
+    """Frames of each of those clips."""
 
 
 def stored_clips(data: DataConfig) -> StoredClips:

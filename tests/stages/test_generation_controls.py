@@ -6,10 +6,11 @@ import numpy as np
 import pytest
 import torch
 
-from pvvae.data.clips import to_pixels, to_uint8
+from pvvae.data.clips import held_out_clips, to_pixels, to_uint8
 from pvvae.denoiser import generator
 from pvvae.errors import ConfigError
 from pvvae.evaluation.generation_controls import Controls
+from pvvae.evaluation.nearest_clips import nearest_path, read_nearest, write_nearest
 from pvvae.pretrained.denoisers import denoiser_config
 from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.item_results import ItemResults
@@ -60,9 +61,11 @@ def measure(runs, shards, tmp_path):
     return measured
 
 
-def test_controls_add_two_metrics_and_change_no_other(measure):
+def test_controls_add_metrics_and_change_no_other(measure):
     found = measure("controls=true")
     controls = found.pop("untrained_fvd"), found.pop("reconstruction_fvd")
+    held_out = {found.pop(key) for key in list(found) if key.endswith("held_out_fvd")}
+    assert len(held_out) == 4
     assert found == measure(name="without")
     assert len({found["fvd"], *controls}) == 3
 
@@ -97,6 +100,26 @@ def test_the_reconstruction_is_the_posterior_mean_decoded_by_the_samples_vae(run
     expected = to_uint8(backbone.decode(backbone.encode(to_pixels(clip)).mean))
     controls = Controls(runs / "samples", size=(17, 32, 32))
     assert np.array_equal(controls.reconstruction(torch.from_numpy(clip)[None]), expected)
+
+
+def test_copies_get_a_perfect_fvd_and_are_shown_up(measure, runs, shards, tmp_path):
+    sample(runs, tmp_path / "copies", "num=8")
+    clips = list(held_out_clips(shards / "train", frames=17, height=32, width=32))
+    for i, clip in enumerate(clips):
+        np.save(tmp_path / f"copies/clips/{i:06d}.npy", clip.frames)
+    found = measure("controls=true", f"samples={tmp_path}/copies", "num=8")
+    assert abs(found["fvd"]) < 1e-4 * found["held_out_fvd"]
+    assert found["held_out_fvd"] == pytest.approx(found["copied_held_out_fvd"], rel=1e-4)
+    assert [(one.source, one.copy) for one in read_nearest(tmp_path / "run")] == [
+        (clip.source, True) for clip in clips
+    ]
+
+
+def test_a_mirrored_copy_is_a_copy(shards, tmp_path):
+    clips = held_out_clips(shards / "train", frames=17, height=32, width=32)
+    mirrored = clips[3].frames[:, :, ::-1]
+    assert write_nearest(tmp_path, [mirrored], clips)[0].copy
+    assert np.array_equal(np.load(nearest_path(tmp_path, 0)), mirrored)
 
 
 def test_a_lossless_vae_has_no_reconstruction_distance(measure, monkeypatch):

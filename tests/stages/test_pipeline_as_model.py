@@ -15,7 +15,7 @@ pytestmark = pytest.mark.usefixtures("project")
 
 
 def test_commands_and_diffusers_use_the_fine_tuned_decoder(capsys):
-    from diffusers import DiffusionPipeline
+    from pvvae.diffusers import PVPipeline
 
     shutil.rmtree("runs")
     train("vae")
@@ -32,7 +32,7 @@ def test_commands_and_diffusers_use_the_fine_tuned_decoder(capsys):
     assert not np.array_equal(sample("--num", 2, "--vae", "moved/vae", run="moved", out=1), scored)
     assert np.array_equal(sample("--num", 2, "--guidance", 1.5, run="moved/latte", out=2), scored)
     assert cli.main(["export", "moved", "generator"]) == 0
-    made = DiffusionPipeline.from_pretrained("generator")(num_videos=2, seed=0, output_type="uint8")
+    made = PVPipeline.from_pretrained("generator")(num_videos=2, seed=0, output_type="uint8")
     assert np.abs(made.frames - scored.astype(int)).max() <= 1
     assert cli.main(["export", "moved", "d.safetensors", "--network", "denoiser"]) == 0
     assert np.array_equal(sample("--num", 2, run="d.safetensors", out=3), scored)

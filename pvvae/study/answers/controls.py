@@ -4,15 +4,16 @@ from pvvae.study.answers.analysis import Analysis
 from pvvae.study.answers.doubts import deciding_measures, judged_cells
 from pvvae.study.answers.step_zero import is_unlearned, step_zero
 from pvvae.study.spec.entries import Measure
-from pvvae.study.spec.implied_controls import RECONSTRUCTION, implied_controls
+from pvvae.study.spec.implied_controls import HELD_OUT, RECONSTRUCTION, implied_controls
 
 
 def measured_controls(analysis: Analysis) -> list[Measure]:
-    """The implied FVDs of reconstructions that any cell has values of."""
+    """The implied FVDs of reconstructions and against held-out clips that any cell has."""
     return [
         control.measure(name)
         for name, control in implied_controls(analysis.study.measures).items()
-        if name.endswith(RECONSTRUCTION) and any(cell.values(name) for cell in analysis.cells)
+        if name.endswith((RECONSTRUCTION, HELD_OUT))
+        and any(cell.values(name) for cell in analysis.cells)
     ]
 
 

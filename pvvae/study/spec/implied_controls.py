@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 from pvvae.study.spec.entries import MeasureEntry
 
-UNTRAINED, RECONSTRUCTION = "_untrained", "_reconstruction"
+UNTRAINED, RECONSTRUCTION, HELD_OUT = "_untrained", "_reconstruction", "_held_out"
 """Suffixes that turn the name of a measure into the names of its controls."""
 
 
@@ -22,6 +22,8 @@ def implied_controls(measures: Mapping[str, MeasureEntry]) -> dict[str, MeasureE
         if measure.value == "fvd" and not declares:
             value = "reconstruction_fvd" if measure.of is None else "fvd_floor"
             wanted[RECONSTRUCTION] = (value, f"{label} of reconstructions")
+        if measure.value == "fvd" and measure.of is None:
+            wanted[HELD_OUT] = ("held_out_fvd", f"{label} against held-out clips")
         for suffix, (value, heading) in wanted.items():
             controls[name + suffix] = MeasureEntry(
                 stage=measure.stage, of=measure.of, value=value, label=heading, optional=True
