@@ -13,12 +13,14 @@ import subprocess
 import sys
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import nullcontext
 from pathlib import Path
 from types import FrameType
 from typing import Any
 
 from arch.ranges import Positive
 from launchers.arguments import number
+from launchers.machines.job_ends import NOTES, noting_end
 from launchers.machines.local import UNFINISHED, exit_status
 from launchers.machines.nodes import (
     LAUNCH,
@@ -341,4 +343,5 @@ def _say(text: str, status: int) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    with noting_end(_id()) if NOTES in os.environ else nullcontext():
+        sys.exit(main())

@@ -187,6 +187,8 @@ def _not_begun(record: Mapping[str, Any], queue: Mapping[str, Queued]) -> tuple[
     found = queue.get(record["job"])
     steps = f"0/{record['steps']}" if record.get("steps") else ""
     state = _queued(record["job"], found) if found else ""
+    if not record["job"]:
+        state = "not submitted"
     if "stage" not in record:  # a command, which leaves nothing to look at
         state = state or "ended"
     return record["name"], record.get("stage", ""), state or "not begun", steps, "", ""

@@ -160,8 +160,8 @@ def _submit(arguments: argparse.Namespace) -> int:
     if not arguments.dry_run and not pipeline.problems:
         need_sbatch()
     slurm.check(pipeline)
-    hours = {one.job.name: one.cost.hours for one in _begin(arguments, pipeline) if one.gpus}
-    jobs = slurm.plan(pipeline, hours=hours)
+    costs = {one.job.name: one.cost for one in _begin(arguments, pipeline) if one.gpus}
+    jobs = slurm.plan(pipeline, costs=costs)
     if arguments.dry_run:
         print("\n".join(slurm.script(jobs, pipeline)))
         arguments.made = ""  # a script, and nothing else

@@ -125,13 +125,17 @@ def job_costs(graph: Graph, place: Place) -> list[JobCost]:
 
 def _command_cost(job: Job, place: Place) -> JobCost:
     own, _ = resources.for_job(place.slurm or {}, job)
+    gpus = resources.asks_for_gpus(own) * gpus_per_node(own)
     if (found := job.preparation) is None:
-        return JobCost(job=job, gpus=resources.asks_for_gpus(own) * gpus_per_node(own))
+        return JobCost(job=job, gpus=gpus)
     cores = visible_cores()
     if place.slurm is not None:
-        cores = resources.cores_of(own) * max(parts_of(found, own), 1)
+        parts = max(parts_of(found, own), 1)
+        cores, gpus = resources.cores_of(own) * parts, gpus * parts
     hours = None if found.core_hours is None else found.core_hours / cores
-    return JobCost(job=job, cost=Cost(hours=hours, disk=found.disk, least_disk=found.least_disk))
+    return JobCost(
+        job=job, gpus=gpus, cost=Cost(hours=hours, disk=found.disk, least_disk=found.least_disk)
+    )
 
 
 def job_cost(job: Job, place: Place, earlier: Mapping[Path, Any]) -> JobCost:

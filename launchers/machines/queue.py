@@ -10,7 +10,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
-from pvvae.accelerator import CHOSEN
 from pvvae.config.reading import read_json, read_text
 from pvvae.errors import ConfigError
 
@@ -25,6 +24,11 @@ controller takes to start anew."""
 PAUSE = 15.0
 """Seconds between them."""
 T = TypeVar("T")
+Record = dict[str, Any]
+"""A job in ``jobs.json``: ``name``; ``job``, its id, which is empty while it waits for room in the
+queue; the names that it ``needs`` and ``when``; and what submits it: ``sbatch``, ``words`` and
+``with_gpu``. A task of an array has an ``index``, a preparation ``parts`` and ``shared``, and a job
+that the guard has dealt with is ``ended``."""
 
 
 @dataclass(frozen=True)
@@ -54,35 +58,16 @@ def queued_jobs() -> dict[str, Queued]:
     """This user's jobs that are pending or running, by id; none where there is no Slurm."""
     if shutil.which("squeue") is None:
         return {}
-    lines = told(["squeue", "--me", "--array", "--noheader", "--format=%i|%T|%r"]).splitlines()
-    parts = [line.split("|", 2) for line in lines]
+    parts = listed("%i|%T|%r", "--array")
     return {job: Queued(state, reason) for job, state, reason in parts}
 
 
-def submitted(command: Sequence[str], *, with_gpu: Sequence[str] = ()) -> str:
-    """Give a command of sbatch; the job's id.
-
-    Args:
-        command: in words.
-        with_gpu: options that ask for a GPU, for a second try if a job without one is refused.
-
-    Raises:
-        ConfigError: if Slurm refuses the job.
-    """
-    # A login node mostly has no GPU, and what was chosen there would go to the job's nodes.
-    environment = {name: value for name, value in os.environ.items() if name != CHOSEN}
-    try:
-        answer = told(command, environment)
-    except ConfigError as error:
-        if not with_gpu:
-            raise
-        answer = told([command[0], *with_gpu, *command[1:]], environment)
-        print(
-            f"pvvae: a job without GPUs was refused ({error}), so it takes one; "
-            "slurm.cpu.partition=NAME sends such jobs elsewhere",
-            file=sys.stderr,
-        )
-    return answer.strip().split(";")[0]
+def listed(form: str, *options: str) -> list[list[str]]:
+    """Fields of this user's jobs, also in hidden partitions, whatever their shell tells squeue."""
+    environment = {k: v for k, v in os.environ.items() if not k.startswith("SQUEUE_")}
+    command = ["squeue", "--me", "--all", *options, "--noheader", f"--format={form}"]
+    rows = (line.split("|", form.count("|")) for line in told(command, environment).splitlines())
+    return [row for row in rows if len(row) > form.count("|")]
 
 
 def told(command: Sequence[str], environment: Mapping[str, str] | None = None) -> str:

@@ -23,6 +23,8 @@ CPU = "cpu"
 GPU_REQUESTS = ("gpus-per-node", "gpus-per-task", "gres", "gpus")
 WITH_GPUS = ("cpus-per-gpu", "mem-per-gpu", "ntasks-per-gpu", "gpus-per-socket", "gres-flags")
 """Options that sbatch refuses in a job without GPUs; so are those that begin with ``gpu-``."""
+MEMORY = ("mem", "mem-per-cpu", "mem-per-gpu")
+"""Options of which sbatch takes only one."""
 OF_PARTITION = ("constraint", "nodelist", "reservation")
 """Options that choose among the nodes of a partition, and do not hold in another."""
 CPU_STAGES = ("add_camera_motion",)
@@ -32,8 +34,6 @@ ONE_GPU_COMMANDS = ("probe", "analyze", "sample", "reconstruct", "predict", "met
 SHORT_COMMANDS = ("report", "status", "data subset", "data list")
 CORES = 8
 """Most cores of a job without GPUs. Ours: such a job fits beside a training on most nodes."""
-CPU_MEMORY = "32G"
-"""In place of a node's whole memory. Ours: 4 GB for each of ``CORES``."""
 SHORT_HOURS = 2.0
 """Time limit of reports and subsets. Ours: they take minutes."""
 EVALUATION_HOURS = 4.0
@@ -153,10 +153,9 @@ def for_cpus(
         raise ConfigError(f"slurm.{CPU}: takes options of sbatch, as in slurm.{CPU}.partition=NAME")
     dropped = [CPU, "exclusive", "tres-per-task", *WITH_GPUS, *_gpu_requests(slurm)]
     dropped += [name for name in slurm if name.startswith("gpu-")]
+    dropped += MEMORY if chosen.keys() & MEMORY else ()
     own = _without(slurm, *dropped, *(OF_PARTITION if "partition" in chosen else ()))
     own |= {"nodes": 1, "cpus-per-task": cores or min(CORES, cores_of(slurm))}
-    if str(own.get("mem")) == "0":
-        own["mem"] = CPU_MEMORY
     return (own if hours is None else limited(own, hours)) | dict(chosen)
 
 

@@ -19,20 +19,17 @@ from typing import Any
 from launchers.machines import resources
 from launchers.machines.command import StageCommand
 from launchers.machines.job_graph import Graph, Job
+from launchers.machines.job_memory import with_memory
 from launchers.machines.nodes import SWITCH, check_nodes, cores_option
 from launchers.machines.preparation import Preparation
-from launchers.machines.queue import JOBS, log_path, need_sbatch
+from launchers.machines.queue import JOBS, Record, log_path, need_sbatch
+from launchers.machines.sbatch_calls import dependency, narrowing, parts_command
 from launchers.machines.shipped_configs import as_typed
-from launchers.machines.submission import (
-    Record,
-    dependency,
-    dispatch,
-    narrowing,
-    parts_command,
-)
+from launchers.machines.submission import RESERVED, dispatch
 from launchers.recipe.sizes import MOST_GPUS
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_text
+from pvvae.planning.cost import Cost
 from pvvae.run.resume import check_same_config
 
 SCRIPT = Path(__file__).parents[1] / "slurm.sbatch"
@@ -44,6 +41,8 @@ MOST_PARTS = 64
 GUARD_HOURS = 0.5
 AT_ONCE = 8
 """Tasks of an array at the same time. Ours: a node of eight GPUs, one each."""
+LIMITS = {"at_once": 1, "most_jobs": RESERVED + 1}
+"""Keys of ``slurm:`` that limit an array and the user's whole queue, with their least values."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -61,8 +60,8 @@ class Batch:
     """Of an array: the text of the file that its last word names."""
 
 
-def plan(graph: Graph, *, hours: Mapping[str, float | None] | None = None) -> list[Batch]:
-    """The batches of a graph, in order. The expected ``hours`` of jobs shorten their time limits.
+def plan(graph: Graph, *, costs: Mapping[str, Cost] | None = None) -> list[Batch]:
+    """The batches of a graph, in order. ``costs``, by job, refine their time and memory.
 
     Raises:
         ConfigError: for anything wrong with a config, or two commands with one run folder.
@@ -80,7 +79,7 @@ def plan(graph: Graph, *, hours: Mapping[str, float | None] | None = None) -> li
     batches = []
     for name in order:
         left = [job for job in groups[name] if not job.done]
-        batch = _batch(left, graph, hours=(hours or {}).get(name)) if left else Batch(name=name)
+        batch = _batch(left, graph, costs or {}) if left else Batch(name=name)
         after = sorted(needs[name], key=None if batch.tasks else order.index)
         batches.append(replace(batch, after=after))
     return batches
@@ -111,8 +110,9 @@ def check(graph: Graph) -> None:
     for own in (graph.slurm, resources.for_cpus(graph.slurm)):
         options(own)
         exports(own)
-    if not isinstance(at_once := graph.slurm.get("at_once", AT_ONCE), int) or at_once < 1:
-        raise ConfigError(f"slurm.at_once: must be 1 or more, got {at_once}")
+    for key, least in LIMITS.items():
+        if type(value := graph.slurm.get(key, least)) is not int or value < least:
+            raise ConfigError(f"slurm.{key}: must be {least} or more, got {value}")
 
 
 def _check_jobs(graph: Graph) -> None:
@@ -134,13 +134,15 @@ def _check_jobs(graph: Graph) -> None:
         check_nodes(job.config, graph.slurm, job.command.processes)
 
 
-def _batch(jobs: Sequence[Job], graph: Graph, *, hours: float | None) -> Batch:
+def _batch(jobs: Sequence[Job], graph: Graph, costs: Mapping[str, Cost]) -> Batch:
     job = max(jobs, key=lambda one: one.plain.get("sequence_parallel", 1))
-    own, processes = resources.for_job(graph.slurm, job, hours=hours)
+    cost = max((costs.get(one.name, Cost()) for one in jobs), key=lambda one: one.host_memory)
+    own, processes = resources.for_job(graph.slurm, job, hours=None if job.array else cost.hours)
     desk, name, tasks = (graph.folder / JOBS).parent, job.name, ""
     label = re.sub(r"[^\w.-]+", "_", job.label)[:60]
     log = desk / f"{graph.jobs.index(job) + 1:02d}_{label}-%j.log"
     cores = cores_option((one.plain for one in jobs), own, processes)
+    own = with_memory(graph.slurm, own, processes=processes, offloaded=cost.host_memory)
     asked, restart = options(own), restart_options(own, processes=processes)
     if job.array:
         name = f"{graph.folder.name}/{job.array}"
@@ -153,16 +155,15 @@ def _batch(jobs: Sequence[Job], graph: Graph, *, hours: float | None) -> Batch:
     elif isinstance(job.command, StageCommand):
         words = [str(SCRIPT), as_typed(job.command.config), *job.command.overrides]
         asked += cores
-    elif graph.survives_failures:  # a study's report
-        name, log, restart = f"{graph.folder.name}/{name}", desk / f"{name}-%j.log", []
-        words = [f"--wrap={shlex.join(job.command.line)}"]
     else:
+        if graph.survives_failures:  # a study's report
+            name, log = f"{graph.folder.name}/{name}", desk / f"{name}-%j.log"
         # With exec, Slurm sees the signal that kills the command, and not the shell's status.
         words = [f"--wrap=exec {shlex.join(job.command.line)}"]
     common: Record = {
         "sbatch": sbatch(name, log, restart=restart, resources=asked),
         "words": words,
-        "with_gpu": resources.one_gpu_instead(graph.slurm, own),
+        **_fallbacks(graph.slurm, own),
         "when": "afterany" if graph.survives_failures else "afterok",
     }
     if found := job.preparation:
@@ -192,11 +193,11 @@ def submit(batches: Sequence[Batch], graph: Graph) -> None:
         elif batch.tasks:
             write_text(Path(batch.records[0]["words"][-1]), f"{batch.tasks}\n")
     records = [record for batch in batches for record in batch.records]
-    dispatch(graph.folder / JOBS, records, None if graph.survives_failures else _guard(graph))
+    dispatch(graph.folder / JOBS, records, _guard(graph))
 
 
 def script(batches: Sequence[Batch], graph: Graph) -> Iterator[str]:
-    """Lines of a shell script that would submit the same, without the guard."""
+    """Lines of a shell script that would submit the same, all at once and without the guard."""
     check(graph)
     yield "#!/usr/bin/env bash"
     yield from (f"# {line}".rstrip() for line in [f"{SCRIPT}:", *SCRIPT.read_text().splitlines()])
@@ -260,7 +261,7 @@ def options(slurm: Mapping[str, Any]) -> list[str]:
     """
     words = []
     for name, value in slurm.items():
-        if name in (DOCTOR, resources.CPU, MOST_GPUS, "at_once"):
+        if name in (DOCTOR, resources.CPU, MOST_GPUS, *LIMITS):
             continue  # no options of sbatch
         if name == "time" and type(value) is int:
             raise ConfigError(
@@ -294,9 +295,19 @@ def parts_of(found: Preparation, own: Mapping[str, Any]) -> int:
 
 def _guard(graph: Graph) -> Record:
     own = resources.for_cpus(graph.slurm, cores=1, hours=GUARD_HOURS) | {"cpus-per-task": 1}
+    own = with_memory(graph.slurm, own)
     name, log = f"{graph.folder}/guard", (graph.folder / JOBS).with_name("guard-%j.log")
     return {
         "sbatch": sbatch(name, log, restart=restart_options(own), resources=options(own)),
-        "with_gpu": resources.one_gpu_instead(graph.slurm, own),
+        **_fallbacks(graph.slurm, own),
         "longest": options({"time": graph.slurm.get("time", False)}),
+        "most_jobs": graph.slurm.get("most_jobs"),
+        "at_once": graph.slurm.get("at_once", AT_ONCE),
     }
+
+
+def _fallbacks(slurm: Mapping[str, Any], own: Mapping[str, Any]) -> Record:
+    """What may change if Slurm refuses a job: a GPU is added, or our default memory left out."""
+    is_ours = "mem" in own and "mem" not in (*slurm, *slurm.get(resources.CPU, ()))
+    memory = f"--mem={own['mem']}" if is_ours else None
+    return {"with_gpu": resources.one_gpu_instead(slurm, own), "memory": memory}

@@ -1,41 +1,55 @@
-"""Submitting jobs that wait for one another, and again if one of them is killed.
+"""Getting jobs through Slurm's queue: in waves if it is short, and again if they are killed.
 
-Slurm requeues a job whose node is lost, and a run queues itself again if its processes die. But if
-the batch script itself is killed, Slurm cancels all that waits for it. So a small job, the guard,
-starts when any job fails, and submits a killed one again together with those that it held up. As
-a program, this file is that guard.
+Slurm requeues a job whose node is lost, and a run queues itself again if its processes die. The
+rest is left to a small job, the guard, which starts when a job fails or makes room. It submits
+killed jobs again, with those that they held up, and as many waiting ones as fit. As a program, this
+file is that guard.
 """
 
 import fcntl
 import hashlib
 import os
-import re
 import shlex
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from itertools import groupby
 from pathlib import Path
-from typing import Any, Literal
 
-from launchers.machines.queue import check_free, patiently, queued_jobs, read_jobs, submitted, told
+from launchers.machines.job_ends import NOTES, end_of, has_results
+from launchers.machines.queue import (
+    Queued,
+    Record,
+    check_free,
+    patiently,
+    queued_jobs,
+    read_jobs,
+    told,
+)
+from launchers.machines.sbatch_calls import (
+    QueueFullError,
+    array_command,
+    dependency,
+    narrowing,
+    parts_command,
+    submitted,
+)
 from launchers.run_status import counted
+from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
-from pvvae.files import write_json
+from pvvae.files import names_in, write_json
 from pvvae.launch import python_module
 
-Record = dict[str, Any]
-"""A job in ``jobs.json``: ``name``, ``job`` (its id), ``after`` (ids), and what submits it:
-``sbatch``, ``words``, ``with_gpu``, ``needs`` (names) and ``when``. A task of an array has an
-``index``, and a preparation ``parts`` and ``shared``."""
-
 GUARD = "guard.json"
-"""Beside ``jobs.json``: the guard's id, and its options."""
+"""Beside ``jobs.json``: the guard's id and options, the queue's limits, and the format of both."""
 REVIVALS = 3
 """Times that a killed job is submitted again. Ours: more deaths than that have a cause."""
-LOST = ("NODE_FAIL", "BOOT_FAIL", "PREEMPTED")
-"""States of jobs that ended through no fault of their command, and that nobody cancelled."""
+RESERVED = 2
+"""Places in the queue that are kept for the guard, and for the one that it submits."""
+MOST_WATCHED = 500
+"""Tasks that a guard waits for one by one; above that, it waits for whole arrays."""
+PENDING = Queued("PENDING", "None")
 
 
 @contextmanager
@@ -48,195 +62,271 @@ def locked(path: Path) -> Iterator[None]:
         yield
 
 
-def dependency(when: str, after: Sequence[str], *, parts: str = "") -> list[str]:
-    """The option with which a job waits for others, and for the array of its ``parts``."""
-    waits = [f"{when}:{':'.join(after)}"] * bool(after) + [f"afterany:{parts}"] * bool(parts)
-    return [f"--dependency={','.join(waits)}"] if waits else []
+def dispatch(path: Path, wanted: Sequence[Record], guard: Record) -> None:
+    """Submit the jobs that are not queued yet, note them in ``path``, and post their guard.
 
-
-def parts_command(record: Record) -> Record:
-    """The array that goes before a preparation."""
-    parts, name = record["parts"], f"{record['name']} --part K/{record['parts']}"
-    named = (f"--job-name={name}" if w.startswith("--job-name=") else w for w in record["sbatch"])
-    command = [*(re.sub(r"%j\.log$", "%A_%a.log", word) for word in named), f"--array=1-{parts}"]
-    words = [f'{record["words"][0]} --part "$SLURM_ARRAY_TASK_ID/{parts}"']
-    return record | {"name": name, "sbatch": command, "words": words, "parts": 0}
-
-
-def narrowing(
-    tasks: Sequence[Record], ids: Mapping[str, str], earlier: Mapping[str, str]
-) -> Iterator[list[str]]:
-    """Commands that let tasks wait for their own inputs, and not for all ``earlier`` jobs."""
-    for task in tasks:
-        if len(own := [earlier[name] for name in task["needs"] if name in earlier]) < len(earlier):
-            waits = f"afterany:{':'.join(own)}" if own else ""
-            yield ["scontrol", "update", f"JobId={ids[task['name']]}", f"Dependency={waits}"]
-
-
-def dispatch(path: Path, wanted: Sequence[Record], guard: Record | None) -> None:
-    """Submit the jobs that are not queued yet, note them in ``path``, and post their guard."""
+    Raises:
+        ConfigError: if sbatch refuses one, or a running job is in its way.
+    """
     with locked(path):
-        queue = queued_jobs()
-        records = {record["name"]: record for record in read_jobs(path) if record["job"] in queue}
-        for _, alike in groupby(wanted, key=lambda record: record["sbatch"]):
-            new = []
-            for record in alike:
-                name = record["name"]
-                if name in records and (guard or "index" in record):
-                    records[name] = records.pop(name)  # the guard needs them in this order
-                    print(f"{name}: queued already, job {records[name]['job']}")
+        jobs = _Submission(path, queued_jobs())
+        jobs.guard = guard | {"job": jobs.guard.get("job")}
+        jobs.add(wanted)
+        if jobs.waiting or jobs.guard["job"] not in jobs.queue:
+            jobs.advance()
+
+
+def revive(path: Path) -> None:
+    """Do the guard's work."""
+    with locked(path):
+        jobs = _Submission(path, patiently(queued_jobs))
+        jobs.judge()
+        jobs.advance(at_once=jobs.guard.get("at_once"))
+
+
+class _Submission:
+    """The records of ``jobs.json``, each after those that it needs."""
+
+    def __init__(self, path: Path, queue: dict[str, Queued]) -> None:
+        self.path, self.queue, note = path, queue, path.with_name(GUARD)
+        self.guard = formats.check(read_object(note), note) if note.is_file() else {}
+        self.records = {record["name"]: record for record in read_jobs(path)}
+        self._notes = path.absolute().with_name("ended")
+        self._new: list[Record] = []
+        names = {record["job"]: name for name, record in self.records.items()}
+        for record in self.records.values():  # release 0.4 noted only ids
+            record.setdefault("needs", [names[j] for j in record.get("after", ()) if j in names])
+            record.setdefault("when", "afterok")
+
+    @property
+    def waiting(self) -> list[Record]:
+        """The jobs that have yet to be submitted."""
+        return [one for one in self.records.values() if not one["job"] and "ended" not in one]
+
+    def add(self, wanted: Sequence[Record]) -> None:
+        """Take in jobs. A queued one stays, unless its command or what it needs has changed."""
+        live = {name: one for name, one in self.records.items() if one["job"] in self.queue}
+        if self.guard["job"] in self.queue:  # other seeds of a study may still wait for room
+            live |= {one["name"]: one for one in self.waiting if "index" in one}
+        self.records, replaced = live, []
+        for record in map(dict, wanted):
+            old = live.pop(name := record["name"], {"job": ""})
+            if found := self.queue.get(old["job"]):
+                differs = "index" not in record and old.get("words") != record["words"]
+                if found.state == "RUNNING" and differs and "stage" in record:
+                    raise ConfigError(
+                        f"{name}: job {old['job']} is running it with other settings; wait for "
+                        f"it or `scancel {old['job']}`, then repeat the command"
+                    )
+                is_running = found.state == "RUNNING" and "stage" in record
+                if is_running or (not differs and self._is_ready(record)):
+                    print(f"{name}: queued already, job {old['job']}")
+                    record["job"] = old["job"]
                 else:
-                    new.append(record)
-            earlier = {n: records[n]["job"] for r in new for n in r["needs"] if n in records}
-            ids = (job if job in queue else job.partition("_")[0] for job in earlier.values())
-            after = list(dict.fromkeys(ids))
-            if new and "index" in new[0]:
-                records |= {task["name"]: task for task in _array(new, after, earlier)}
-            elif new:
-                if "stage" in record:
-                    check_free(Path(name))
-                records[name] = submit_record(record, after)
-            write_json(path, list(records.values()))
-        jobs = [records[record["name"]]["job"] for record in wanted]
-        if guard and set(jobs) - queue.keys():
-            post_guard(path, guard, jobs)
+                    replaced.append(old)
+                    record["needs"] = list(dict.fromkeys([*record["needs"], *old["needs"]]))
+            elif "stage" in record:
+                check_free(Path(name))
+            live[name] = record
+        for old in replaced:
+            self._withdraw(old)
 
-
-def _array(tasks: Sequence[Record], after: list[str], earlier: dict[str, str]) -> list[Record]:
-    first, numbers = tasks[0], _ranges([task["index"] for task in tasks])
-    command = [re.sub(r"^--array=[^%]*", f"--array={numbers}", word) for word in first["sbatch"]]
-    command += [*dependency(first["when"], after), *first["words"]]
-    job, refused = submitted(command, with_gpu=first["with_gpu"]), []
-    ids = {task["name"]: f"{job}_{task['index']}" for task in tasks}
-    for words in narrowing(tasks, ids, earlier):
-        try:
-            told(words)
-        except ConfigError as error:
-            refused.append(str(error))
-    if refused:
-        late = f"{counted(len(refused), 'task')} will wait for all runs of the stages before"
-        print(f"pvvae: {first['stage']}: {late} ({refused[0]})", file=sys.stderr)
-    print(f"{first['stage']}: job {job}, {counted(len(tasks), 'task')}", flush=True)
-    return [task | {"job": ids[task["name"]], "after": after} for task in tasks]
-
-
-def _ranges(numbers: Sequence[int]) -> str:
-    """Rising numbers as ``0-3,7-9``."""
-    runs = ([n for _, n in run] for _, run in groupby(enumerate(numbers), lambda p: p[1] - p[0]))
-    return ",".join(f"{run[0]}-{run[-1]}" for run in runs)
-
-
-def submit_record(record: Record, after: Sequence[str]) -> Record:
-    """Submit a job, unless another pipeline has queued this ``shared`` one; its new record."""
-    if "shared" not in record:
-        return _submitted(record, after)
-    path = Path(record["shared"])
-    key = hashlib.sha256(os.fsencode(f"{Path.cwd()} {record['name']}")).hexdigest()[:16]
-    with locked(path):
-        known = read_object(path) if path.is_file() else {}
-        if known.get(key) in queued_jobs():
-            print(f"{record['name']}: queued already, job {known[key]}", flush=True)
-            return record | {"job": known[key], "after": []}
-        record = _submitted(record, after)
-        write_json(path, known | {key: record["job"]})
-    return record
-
-
-def _submitted(record: Record, after: Sequence[str]) -> Record:
-    parts = _submitted(parts_command(record), after)["job"] if record.get("parts") else ""
-    waits = dependency(record.get("when", "afterok"), after, parts=parts)
-    job = submitted([*record["sbatch"], *waits, *record["words"]], with_gpu=record["with_gpu"])
-    shown = [*after, *filter(None, [parts])]
-    print(f"{record['name']}: job {job}{', after ' * bool(shown)}{', '.join(shown)}", flush=True)
-    return record | {"job": job, "after": list(after), "parts": 0}
-
-
-def post_guard(path: Path, guard: Record, watched: Sequence[str]) -> None:
-    """Replace the guard of the jobs in ``path`` by one that starts if any of ``watched`` fails."""
-    note = path.with_name(GUARD)
-    before = read_object(note).get("job") if note.is_file() else None
-    line = shlex.join([*python_module("launchers.machines.submission"), str(path), *watched])
-    any_fails = "?".join(f"afternotok:{job}" for job in watched)
-    command = [*guard["sbatch"], f"--dependency={any_fails}", f"--wrap=exec {line}"]
-    try:
-        job = submitted(command, with_gpu=guard["with_gpu"])
-        write_json(note, guard | {"job": job})
-        if (old := queued_jobs().get(str(before))) and old.state == "PENDING":
-            told(["scancel", str(before)])
-    except ConfigError as error:
-        print(
-            f"pvvae: no guard, so repeat the command if a job is killed: {error}", file=sys.stderr
-        )
-    else:
-        print(f"guard: job {job}, which starts only if another fails", flush=True)
-
-
-def revive(path: Path, watched: Sequence[str]) -> None:
-    """Submit killed jobs again, with all that waited for them, and post a new guard."""
-    with locked(path):
-        records, queue = read_jobs(path), patiently(queued_jobs)
-        guard = read_object(path.with_name(GUARD))
-        new: dict[str, str] = {}  # ids, by the ids that they replace
+    def judge(self) -> None:
+        """Have killed jobs submitted again, with all that waited for them."""
+        again: set[str] = set()
         dead: set[str] = set()
-        for number, record in enumerate(records):
-            job, after = record["job"], record.get("after", [])
-            if job not in watched:
+        for name, record in self.records.items():
+            job, needs = record["job"], set(record["needs"])
+            if "ended" in record:
                 continue
-            end = None if job in queue else _end_of(job)
-            held_up = bool(new.keys() & set(after))
-            lost = end in ("killed", "out of time")
-            times = record.get("revivals", 0) + lost
-            failed = end == "failed" and not held_up
-            unknown = (lost or held_up) and "sbatch" not in record  # an earlier release's job
-            if dead & set(after) or failed or unknown or times > REVIVALS:
-                print(f"{record['name']}: job {job} is not submitted again")
-                dead.add(job)
+            end = end_of(record, self._notes) if job and job not in self.queue else None
+            if end == "forgotten" and "stage" not in record and self._let_others_start(name):
+                end = "finished"
+            lost = end in ("killed", "out of time", "forgotten")
+            held_up = bool(needs & again) and not has_results(record)
+            record["revivals"] = record.get("revivals", 0) + (lost and not held_up)
+            if (
+                (needs & dead and record["when"] == "afterok")
+                or (end == "failed" and not held_up)
+                or ((lost or held_up) and "sbatch" not in record)  # an earlier release's job
+                or record["revivals"] > REVIVALS
+            ):
+                print(f"{name}: {f'job {job} ' if job else ''}is not submitted again")
+                record["ended"] = "failed"
+                dead.add(name)
             elif lost or held_up:
-                if job in queue:
-                    with suppress(ConfigError):  # Slurm is cancelling it too
-                        told(["scancel", job])
-                waits = [new.get(one, one) for one in after if one in new or one in queue]
-                again = record | {"revivals": times}
                 if lost:
-                    print(f"{record['name']}: job {job} was {end}")
+                    print(f"{name}: job {job} was {end}")
                 if end == "out of time":
-                    again["sbatch"] = [*record["sbatch"], *guard["longest"]]
-                records[number] = submit_record(again, waits)
-                new[job] = records[number]["job"]
-                write_json(path, records)
-        left = [new.get(job, job) for job in watched if job in new or job in queue.keys() - dead]
-        if left:
-            post_guard(path, guard, left)
+                    record["sbatch"] = [*record["sbatch"], *self.guard["longest"]]
+                self._withdraw(record)
+                again.add(name)
+            elif end:
+                record["ended"] = end
+
+    def _let_others_start(self, name: str) -> bool:
+        """Whether a job has succeeded for sure, since Slurm did not cancel one that needs it."""
+        there = self.queue.keys() | names_in(self._notes)
+        later = (one for one in self.records.values() if name in one["needs"])
+        return any(one["job"] in there or has_results(one) for one in later)
+
+    def advance(self, *, at_once: int | None = None) -> None:
+        """Submit what fits, up to ``at_once`` queued tasks of a begun array, and a new guard."""
+        try:
+            for _, batch in groupby(self.waiting, key=lambda one: (one["sbatch"], one["words"])):
+                ready = list(filter(self._is_ready, batch))
+                if ready and at_once and "index" in ready[0]:
+                    queued = sum(one.get("stage") == ready[0]["stage"] for one in self._queued())
+                    ready = ready[: max(at_once - queued, 0)] if queued else ready
+                self._submit_fitting(ready)
+            self._post_guard()
+        finally:
+            self._save()
+
+    def _is_ready(self, record: Record) -> bool:
+        needed = (self.records[name] for name in record["needs"] if name in self.records)
+        return all(one["job"] or "ended" in one for one in needed)
+
+    def _queued(self) -> list[Record]:
+        return [r for r in self.records.values() if r["job"] in self.queue and "ended" not in r]
+
+    def _room(self) -> int:
+        most: int = self.guard.get("most_jobs") or sys.maxsize
+        return most - RESERVED - len(self.queue.keys() - {self.guard.get("job")})
+
+    def _submit_fitting(self, ready: list[Record]) -> None:
+        """Halve what Slurm refuses. Where it refuses a single job, its limit is known."""
+        most = sys.maxsize
+        while (
+            ready and (most := min(most, self._room(), len(ready) + ready[0].get("parts", 0))) > 0
+        ):
+            try:
+                if "index" in ready[0]:
+                    self._submit_array(ready[:most])
+                elif "shared" in ready[0]:
+                    self._submit_shared(ready[0], most_parts=most - 1)
+                else:
+                    self._submit(ready[0])
+                del ready[:most]
+                self._save()
+            except QueueFullError:
+                if not (most := most // 2):
+                    self.guard["most_jobs"] = max(len(self.queue), RESERVED + 1)
+
+    def _sbatch(self, record: Record, waits: Sequence[str]) -> str:
+        return submitted(record, waits, known=self.queue, variables={NOTES: str(self._notes)})
+
+    def _inputs(self, records: Sequence[Record]) -> tuple[dict[str, str], list[str]]:
+        """The queued jobs that ``records`` need: by name, and with whole arrays as one id."""
+        needed = {name for record in records for name in record["needs"]}
+        jobs = {one["name"]: one["job"] for one in self._queued() if one["name"] in needed}
+        whole = {_array_of(one["job"]) for one in self._new}
+        whole -= {_array_of(one["job"]) for one in self._new if one["name"] not in needed}
+        ids = (_array_of(job) if _array_of(job) in whole else job for job in jobs.values())
+        return jobs, list(dict.fromkeys(ids))
+
+    def _note(self, record: Record, job: str, after: list[str]) -> None:
+        record |= {"job": job, "after": after}
+        self.queue[job] = PENDING
+        self._new.append(record)
+
+    def _submit(self, record: Record) -> None:
+        _, after = self._inputs([record])
+        parts = record["first"] if record.get("first") in map(_array_of, self.queue) else ""
+        job = self._sbatch(record, dependency(record["when"], after, parts=parts))
+        self._note(record, job, after)
+        waits = ", ".join(filter(None, [*after, parts]))
+        print(f"{record['name']}: job {job}{', after ' * bool(waits)}{waits}", flush=True)
+
+    def _submit_array(self, tasks: Sequence[Record]) -> None:
+        (earlier, after), stage = self._inputs(tasks), tasks[0]["stage"]
+        job, refused = self._sbatch(array_command(tasks), dependency("afterany", after)), []
+        for task in tasks:
+            self._note(task, f"{job}_{task['index']}", after)
+        for words in narrowing(tasks, {task["name"]: task["job"] for task in tasks}, earlier):
+            try:
+                told(words)
+            except ConfigError as error:
+                refused.append(str(error))
+        if refused:
+            late = f"{counted(len(refused), 'task')} will wait for all runs of the stages before"
+            print(f"pvvae: {stage}: {late} ({refused[0]})", file=sys.stderr)
+        print(f"{stage}: job {job}, {counted(len(tasks), 'task')}", flush=True)
+
+    def _submit_shared(self, record: Record, *, most_parts: int) -> None:
+        """A preparation after its parts, unless another pipeline or study has queued it."""
+        path, name = Path(record["shared"]), record["name"]
+        key = hashlib.sha256(os.fsencode(f"{Path.cwd()} {record.get('key', name)}")).hexdigest()[
+            :16
+        ]
+        with locked(path):
+            known = read_object(path) if path.is_file() else {}
+            if found := queued_jobs().get(job := known.get(key, "")):
+                record["job"], self.queue[job] = job, found
+                print(f"{name}: queued already, job {job}", flush=True)
+                return
+            if (parts := min(record.get("parts", 0), most_parts)) > 1:
+                waits = dependency(record["when"], self._inputs([record])[1])
+                job = self._sbatch(parts_command(record | {"parts": parts}), waits)
+                record |= {"first": job, "parts": 0}
+                self.queue |= {f"{job}_{part + 1}": PENDING for part in range(parts)}
+                print(f"{name}: job {job}, {parts} parts", flush=True)
+            self._submit(record)
+            write_json(path, known | {key: record["job"]})
+
+    def _withdraw(self, record: Record) -> None:
+        if self.queue.pop(record["job"], None):
+            with suppress(ConfigError):  # it has just ended
+                told(["scancel", record["job"]])
+        record["job"] = ""
+
+    def _post_guard(self) -> None:
+        """Replace the guard. In a full queue, the last job that was submitted makes way."""
+        if (old := self.queue.get(self.guard.get("job", ""))) and old.state == "PENDING":
+            self._withdraw(self.guard)
+        line = shlex.join([*python_module("launchers.machines.submission"), str(self.path)])
+        self.guard["words"] = [f"--wrap=exec {line}"]
+        while (watched := [one["job"] for one in self._queued()]) or self.waiting:
+            if len(watched) > MOST_WATCHED:
+                watched = list(dict.fromkeys(map(_array_of, watched)))
+            left = len(self.waiting)
+            either = "?".join(f"{'afterany' if left else 'afternotok'}:{job}" for job in watched)
+            start = f"--dependency={either}" if watched else "--begin=now+10minutes"
+            try:
+                self.guard["job"] = job = self._sbatch(self.guard, [start])
+            except ConfigError as error:
+                if isinstance(error, QueueFullError) and self._new:
+                    self._withdraw(self._new.pop())
+                    continue
+                if left:
+                    rest = (
+                        f"{counted(left, 'job')} could not be submitted; repeat the command later"
+                    )
+                    raise type(error)(f"{error}; {rest}") from None
+                remedy = "repeat the command if a job is killed"
+                print(f"pvvae: no guard, so {remedy}: {error}", file=sys.stderr)
+            else:
+                duty = f"submits {left} more as room is free" if left else "starts if another fails"
+                print(f"guard: job {job}, which {duty}", flush=True)
+            return
+
+    def _save(self) -> None:
+        write_json(self.path, list(self.records.values()))
+        write_json(self.path.with_name(GUARD), self.guard | formats.stamp())
 
 
-def _end_of(job: str) -> Literal["killed", "out of time", "failed"] | None:
-    """How a job ended; None if it succeeded, or Slurm no longer knows."""
-    state, signal = _state_of(job)
-    if state == "TIMEOUT":
-        return "out of time"
-    if state in LOST or (state == "FAILED" and signal):
-        return "killed"
-    return None if state in ("", "COMPLETED") else "failed"
-
-
-def _state_of(job: str) -> tuple[str, int]:
-    """A job's state and the signal that ended it. The controller forgets them within minutes."""
-    questions: Mapping[str, list[str]] = {
-        r"(?ms)^ +JobState=(\w+).*?\bExitCode=\d+:(\d+)": ["scontrol", "show", "job", job],
-        r"(\w+)[^|]*\|\d+:(\d+)": ["sacct", "-nPX", "--format=State,ExitCode", f"--jobs={job}"],
-    }
-    for pattern, command in questions.items():
-        with suppress(ConfigError):
-            if found := re.search(pattern, told(command)):
-                return found[1], int(found[2])
-    return "", 0
+def _array_of(job: str) -> str:
+    return job.partition("_")[0]
 
 
 if __name__ == "__main__":
+    own = os.environ.get("SLURM_JOB_ID", "")
     for name in [name for name in os.environ if name.startswith("SLURM_")]:
         if not name.startswith(("SLURM_CONF", "SLURM_CLUSTERS")):
             del os.environ[name]  # the guard's own, which the jobs that it submits would inherit
     try:
-        revive(Path(sys.argv[1]), sys.argv[2:])
+        revive(Path(sys.argv[1]))
+    except QueueFullError:  # other jobs have taken its successor's place, but it still has its own
+        told(["scontrol", "requeue", own])
     except ConfigError as error:
         sys.exit(f"pvvae: {error}")

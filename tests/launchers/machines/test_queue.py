@@ -5,21 +5,21 @@ from pathlib import Path
 
 import pytest
 
-from launchers.machines.queue import submitted
+from launchers.machines.sbatch_calls import submitted
 from pvvae.errors import ConfigError
 
-Sbatch = Callable[[str], list[str]]
+Sbatch = Callable[[str], dict]
 
 
 @pytest.fixture
 def sbatch(tmp_path: Path) -> Sbatch:
     """The command line of an sbatch with this body."""
 
-    def write(body: str) -> list[str]:
+    def write(body: str) -> dict:
         path = tmp_path / "sbatch"
         path.write_text(f"#!/bin/sh\n{body}\n")
         path.chmod(0o755)
-        return [str(path)]
+        return {"sbatch": [str(path)], "words": []}
 
     return write
 

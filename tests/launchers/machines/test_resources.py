@@ -4,6 +4,7 @@ import pytest
 
 from launchers.machines import resources
 from launchers.machines.command import ConsoleCommand
+from launchers.machines.job_memory import with_memory
 
 PAPER = {"nodes": 2, "gpus-per-node": 8, "cpus-per-task": 40, "time": "1-00:00:00", "account": "a"}
 
@@ -60,7 +61,8 @@ def test_gpus_may_be_asked_for_in_any_of_sbatchs_ways(name, asked, one):
 
 @pytest.mark.parametrize("words", [["report"], ["data", "subset"], ["study", "a.yaml", "--report"]])
 def test_reports_and_subsets_take_no_gpu_and_little_time(words):
-    own = for_command(PAPER | {"mem": 0, "exclusive": True}, words)
+    slurm = PAPER | {"mem": 0, "exclusive": True}
+    own = with_memory(slurm, for_command(slurm, words))
     wanted = {"nodes": 1, "cpus-per-task": 8, "time": "0-02:00:00", "account": "a", "mem": "32G"}
     assert own == wanted
 
@@ -88,3 +90,25 @@ def test_time_limits_are_read_as_sbatch_reads_them(time, minutes):
 
 def test_no_time_limit_is_added_that_a_partition_might_refuse():
     assert "time" not in for_command({"gpus-per-node": 8}, ["report"])
+
+
+@pytest.mark.parametrize(
+    ("stated", "wanted"),
+    [
+        ({}, ["272G", "34G", "32G"]),
+        ({"mem": "500G"}, ["500G", "63G", "100G"]),
+        ({"mem": 16000}, [16000] * 3),
+        ({"mem": 0}, [0, "34G", "32G"]),
+        ({"mem": False}, [False] * 3),
+        ({"mem-per-cpu": "3G"}, [None] * 3),
+        ({"mem-per-gpu": "60G"}, [None, None, "32G"]),
+        ({"mem": "1T", "cpu": {"mem": "9G"}}, ["1T", "128G", "9G"]),
+        ({"mem": "1T", "cpu": {"mem-per-cpu": "1G"}}, ["1T", "128G", None]),
+    ],
+)
+def test_training_an_evaluation_and_a_report_get_their_shares_of_memory(stated, wanted):
+    slurm = PAPER | stated
+    plains = [{"stage": "latte", "steps": 1}, {"stage": "evaluate_generation"}]
+    jobs = [resources.for_stage(slurm, plain, processes=None)[0] for plain in plains]
+    jobs.append(for_command(slurm, ["report"]))
+    assert [with_memory(slurm, own).get("mem") for own in jobs] == wanted

@@ -11,9 +11,11 @@ import yaml
 
 from launchers import cli
 from launchers.machines import slurm
+from launchers.machines.job_ends import NOTES, noting_end
 from launchers.machines.pipeline import read_pipeline
 from launchers.machines.queue import JOBS, read_jobs
 from launchers.machines.submission import REVIVALS, revive
+from pvvae.files import write_json
 from tests.launchers.recipe.conftest import write_videos
 from tests.launchers.shell import submitted
 
@@ -52,8 +54,7 @@ class FakeSlurm:
     def start_guard(self):
         guard = json.loads(Path("runs/slurm/guard.json").read_text())["job"]
         (self.folder / "queue" / guard).unlink()
-        *_, path = words = shlex.split(self.option(guard, "wrap"))[:6]
-        revive(Path(path), shlex.split(self.option(guard, "wrap"))[len(words) :])
+        revive(Path(shlex.split(self.option(guard, "wrap"))[-1]))
 
 
 @pytest.fixture
@@ -182,3 +183,35 @@ def test_a_report_that_ran_out_of_time_gets_more_even_if_only_the_accounts_know(
     (fake.folder / "accounted/--jobs=1").write_text("TIMEOUT|0:0\n")
     fake.start_guard()
     assert [fake.option(job, "time") for job in (1, 3)] == ["0-02:00:00", "1-00:00:00"]
+
+
+def test_jobs_that_slurm_has_forgotten_are_judged_by_their_folders(fake, chain):
+    for job in "1234":
+        (fake.folder / "queue" / job).unlink()
+    write_json(Path("runs/c/finished.json"), {})
+    fake.start_guard()
+    assert ids() == [6, 7, 3, 8]
+
+
+def test_a_forgotten_job_that_ended_by_itself_is_not_repeated(fake, chain, monkeypatch):
+    monkeypatch.setenv(NOTES, "runs/slurm/ended")
+    with noting_end("1"):
+        for job in "124":
+            (fake.folder / "queue" / job).unlink()
+    fake.start_guard()
+    assert ids() == [1, 2, 3, 4]
+
+
+def test_a_guard_of_release_0_4_still_revives(fake, chain):
+    keys = ("name", "job", "after", "stage", "steps", "sbatch", "words", "with_gpu")
+    path = Path("runs") / JOBS
+    write_json(path, [{key: one[key] for key in keys if key in one} for one in read_jobs(path)])
+    fake.end(1, "FAILED", "0:9")
+    fake.start_guard()
+    assert ids() == [6, 7, 3, 8]
+
+
+def test_a_pending_job_whose_command_has_changed_is_replaced_with_those_after_it(fake, chain):
+    submit(chain[0], f"{chain[1]} steps=4", *chain[2:])
+    assert ids() == [1, 6, 3, 7] and "steps=4" in fake.words(6)
+    assert sorted(os.listdir(fake.folder / "queue")) == ["1", "3", "6", "7", "8"]

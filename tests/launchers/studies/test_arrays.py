@@ -97,7 +97,7 @@ def test_what_is_submitted_is_noted_and_waits_for_the_jobs_it_builds_on(
 ) -> None:
     asked = ask()
     submit(asked)
-    images, vae, report = cluster.read_text().splitlines()
+    images, vae, report, _ = cluster.read_text().splitlines()
     assert "--array=0-1%8" in images and "--dependency" not in images
     assert "--array=0-3%8" in vae and "--dependency=afterany:1 " in vae
     assert "--dependency=afterany:1:2 " in report
@@ -126,7 +126,7 @@ def test_tasks_wait_for_the_whole_stage_where_slurm_refuses_that(ask, cluster, c
     (cluster.parent / "bin/scontrol").write_text("#!/bin/sh\necho 'Access denied' >&2; exit 1\n")
     submit(ask())
     assert "vae: 4 tasks will wait for all runs of the stages before" in capsys.readouterr().err
-    assert len(cluster.read_text().splitlines()) == 3
+    assert len(cluster.read_text().splitlines()) == 4
 
 
 def test_what_is_queued_is_waited_for_and_not_submitted_again(
@@ -136,7 +136,7 @@ def test_what_is_queued_is_waited_for_and_not_submitted_again(
     (tmp_path / "queue").write_text("1_0|RUNNING|None\n2_0|PENDING|Dependency\n")
     cluster.write_text("-\n" * 3)
     submit(ask(seeds=[0]))
-    vae, report = cluster.read_text().splitlines()[3:]
+    vae, report, _ = cluster.read_text().splitlines()[3:]
     assert "--array=1-1%8" in vae and "--dependency=afterany:1_0 " in vae
     assert "--dependency=afterany:1_0:2_0:4 " in report
 

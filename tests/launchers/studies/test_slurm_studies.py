@@ -1,5 +1,7 @@
 """Studies on a real Slurm: arrays that wait for one another, runs that two studies share."""
 
+import os
+import shutil
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -8,7 +10,7 @@ import pytest
 import yaml
 
 from launchers import cli
-from launchers.machines.queue import JOBS, read_jobs, told
+from launchers.machines.queue import JOBS, job_of, read_jobs, told
 from launchers.studies.request import StudyRequest
 from pvvae.files import write_json
 from pvvae.run.folder import read_config
@@ -81,3 +83,39 @@ def test_slurm_lets_each_task_wait_for_its_own_inputs(cluster, ask, plain, capsy
     told(["scancel", *waits])
     own = ["(null)", *(f"afterany:{job}(unfulfilled)" for job in jobs[:2])]
     assert [waits[job] for job in jobs[2:]] == [one for one in own for _ in range(2)]
+
+
+LIMITED = """#!/bin/bash
+# Slurm's own limit needs a database of accounts, so this refuses in its place.
+jobs=$(squeue --array --noheader | wc -l) new=1
+if [[ $* =~ --array=([0-9,-]+) ]]; then
+    new=0
+    for span in ${BASH_REMATCH[1]//,/ }; do new=$((new + 1 - (span))); done
+fi
+((jobs + new <= 4)) && exec SBATCH "$@"
+echo 'sbatch: error: QOSMaxSubmitJobPerUserLimit' >&2; exit 1
+"""
+
+
+def test_a_study_gets_through_a_short_queue_although_a_job_is_killed(
+    cluster, ask, plain, tmp_path, monkeypatch
+):
+    (tmp_path / "sbatch").write_text(LIMITED.replace("SBATCH", shutil.which("sbatch")))
+    (tmp_path / "sbatch").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
+    plain["slurm"] = {"nodes": 1, "cpus-per-task": 1, "time": "0:10:00", "doctor": False}
+    asked = ask()
+    assert cli.main(["study", str(asked.path), "--slurm"]) == 0
+
+    def logs():
+        return "".join(f"{log}:\n{log.read_text()}" for log in asked.folder.glob("slurm/*.log"))
+
+    first, *others = read_jobs(asked.folder / JOBS)
+    assert len(others) == 6 and not others[-1]["job"]
+    until(lambda: job_of(Path(first["name"])), "the first run", more=logs, times=2)
+    job = cluster.job(first["job"])
+    cluster.kill_job(job["JobId"])
+    until(lambda: not cluster.tell("squeue", "--noheader"), "all jobs to end", more=logs, times=8)
+    assert job["MinMemoryNode"] == "4G" and f"job {first['job']} was killed" in logs()
+    assert [outcome.failed for outcome in read_outcomes(asked.folder)] == [""] * 4, logs()
+    assert (asked.folder / "index.html").is_file()

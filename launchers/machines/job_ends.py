@@ -1,0 +1,76 @@
+"""How a Slurm job ended: by what Slurm remembers, or else by what the job left on disk."""
+
+import os
+import re
+import signal
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from types import FrameType
+from typing import Literal
+
+from launchers.machines.queue import Record, told
+from pvvae.errors import ConfigError
+from pvvae.files import names_in, write_text
+from pvvae.run.resume import is_longer
+from pvvae.study.outcomes import is_any_complete
+
+End = Literal["finished", "failed", "killed", "out of time", "forgotten"]
+NOTES = "PVVAE_ENDS"
+"""Variable that names a folder in which a job leaves its id, unless it is killed."""
+LOST = ("NODE_FAIL", "BOOT_FAIL", "PREEMPTED")
+"""States of jobs that ended through no fault of their command, and that nobody cancelled."""
+
+
+@contextmanager
+def noting_end(job: str) -> Iterator[None]:
+    """Leave a note if this job ends by itself or is cancelled, so that no guard repeats it."""
+    path = Path(os.environ[NOTES], job)
+
+    def cancelled(number: int, _frame: FrameType | None) -> None:
+        write_text(path, "")
+        signal.signal(number, signal.SIG_DFL)
+        signal.raise_signal(number)
+
+    path.unlink(missing_ok=True)  # a requeued job keeps its id
+    before = signal.signal(signal.SIGTERM, cancelled)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGTERM, before)
+        write_text(path, "")
+
+
+def has_results(record: Record) -> bool:
+    """Whether the job has a run folder, and that is complete."""
+    if "stage" not in record:
+        return False
+    names_in(run := Path(record["name"]))  # another node has written it
+    return is_any_complete(run) and not is_longer(run, record)
+
+
+def end_of(record: Record, notes: Path) -> End:
+    """How a job ended that is no longer in the queue."""
+    if has_results(record):
+        return "finished"
+    state, number = _state_of(record["job"])
+    if state == "TIMEOUT":
+        return "out of time"
+    if state in LOST or (state == "FAILED" and number):
+        return "killed"
+    if not state and record["job"] not in names_in(notes):
+        return "forgotten"
+    return "finished" if state == "COMPLETED" else "failed"
+
+
+def _state_of(job: str) -> tuple[str, int]:
+    """A job's state and the signal that ended it. The controller forgets them within minutes."""
+    questions: Mapping[str, list[str]] = {
+        r"(?ms)^ +JobState=(\w+).*?\bExitCode=\d+:(\d+)": ["scontrol", "show", "job", job],
+        r"(\w+)[^|]*\|\d+:(\d+)": ["sacct", "-nPX", "--format=State,ExitCode", f"--jobs={job}"],
+    }
+    for pattern, command in questions.items():
+        with suppress(ConfigError):
+            if found := re.search(pattern, told(command)):
+                return found[1], int(found[2])
+    return "", 0

@@ -1,0 +1,125 @@
+"""Calls of sbatch, and what its refusals mean."""
+
+import os
+import re
+import sys
+import time
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from itertools import groupby
+from pathlib import Path
+
+from launchers.machines.queue import PAUSE, Record, listed, patiently, told
+from pvvae.accelerator import CHOSEN
+from pvvae.errors import ConfigError
+
+TRIES = 4
+"""Calls for one job while the controller does not answer."""
+SILENT = re.compile(
+    r"timed out|unable to contact|temporarily|connection (refused|reset)|zero bytes", re.I
+)
+FULL = re.compile(r"(Max|Grp)Submit")
+NEEDS_GPU = re.compile(
+    r"MinGRES|(requi|request|must|need|without|only|non-)[^;]*(gpu|gres)|(gpu|gres)[^;]*requi", re.I
+)
+NO_MEMORY = re.compile(r"memory|MaxMem|--mem|node configuration is not available", re.I)
+
+
+class QueueFullError(ConfigError):
+    """The user may not queue this many more jobs."""
+
+
+def submitted(
+    record: Record,
+    waits: Sequence[str] = (),
+    *,
+    known: Collection[str] = (),
+    variables: Mapping[str, str] | None = None,
+) -> str:
+    """Submit a job once; its id. What a cluster's rules make it change is kept in ``record``.
+
+    Args:
+        record: what submits it.
+        waits: options that say when it starts.
+        known: ids of the jobs that were in the queue before.
+        variables: for its environment.
+
+    Raises:
+        ConfigError: if Slurm refuses the job, or does not answer.
+    """
+    # A login node mostly has no GPU, and what was chosen there would go to the job's nodes.
+    environment = {k: v for k, v in os.environ.items() if k != CHOSEN} | dict(variables or {})
+    tries = 0
+    while True:
+        try:
+            answer = told([*record["sbatch"], *waits, *record["words"]], environment)
+            return answer.strip().split(";")[0]
+        except ConfigError as error:
+            if not SILENT.search(str(error)):
+                _comply(record, error)
+                continue
+            time.sleep(PAUSE)
+            if job := _arrived(record, known):
+                return job
+            if (tries := tries + 1) == TRIES:
+                raise ConfigError(f"{error}; repeat the command when Slurm answers") from None
+
+
+def _arrived(record: Record, known: Collection[str]) -> str | None:
+    """The job's id, if the controller took it although its answer was lost."""
+    names = [word.partition("=")[2] for word in record["sbatch"] if word.startswith("--job-name=")]
+    before = {job.partition("_")[0] for job in known}
+    rows = patiently(lambda: listed("%F|%Z %j"))
+    own = f"{Path.cwd()} {names[-1]}"
+    return next((job for job, what in rows if what == own and job not in before), None)
+
+
+def _comply(record: Record, error: ConfigError) -> None:
+    """Change a refused job as the cluster demands, where that is harmless; else raise."""
+    if FULL.search(str(error)):
+        raise QueueFullError(str(error))
+    if NO_MEMORY.search(str(error)) and (memory := record.get("memory")) in record["sbatch"]:
+        record["sbatch"] = [word for word in record["sbatch"] if word != memory]
+        line = f"{memory} was refused, so the job names no memory; slurm.mem=SIZE sets another"
+    elif NEEDS_GPU.search(str(error)) and (gpu := record.get("with_gpu")):
+        elsewhere = "slurm.cpu.partition=NAME sends jobs without GPUs elsewhere"
+        if any(word.startswith("--array=") for word in record["sbatch"]):
+            consent = " ".join(word.replace("--", "slurm.cpu.", 1) for word in gpu)
+            raise ConfigError(f"{error}; {elsewhere}, and `{consent}` gives each of them a GPU")
+        record |= {"sbatch": [*record["sbatch"], *gpu], "with_gpu": []}
+        line = f"the partition demands a GPU, so the job takes one; {elsewhere}"
+    else:
+        raise error
+    print(f"pvvae: {line} ({error})", file=sys.stderr)
+
+
+def dependency(when: str, after: Sequence[str], *, parts: str = "") -> list[str]:
+    """The option with which a job waits for others, and for the array of its ``parts``."""
+    waits = [f"{when}:{':'.join(after)}"] * bool(after) + [f"afterany:{parts}"] * bool(parts)
+    return [f"--dependency={','.join(waits)}"] if waits else []
+
+
+def parts_command(record: Record) -> Record:
+    """The array that goes before a preparation."""
+    parts, name = record["parts"], f"{record['name']} --part K/{record['parts']}"
+    named = (f"--job-name={name}" if w.startswith("--job-name=") else w for w in record["sbatch"])
+    command = [*(re.sub(r"%j\.log$", "%A_%a.log", word) for word in named), f"--array=1-{parts}"]
+    words = [f'{record["words"][0]} --part "$SLURM_ARRAY_TASK_ID/{parts}"']
+    return record | {"name": name, "sbatch": command, "words": words, "parts": 0}
+
+
+def narrowing(
+    tasks: Sequence[Record], ids: Mapping[str, str], earlier: Mapping[str, str]
+) -> Iterator[list[str]]:
+    """Commands that let tasks wait for their own inputs, and not for all ``earlier`` jobs."""
+    for task in tasks:
+        if len(own := [earlier[name] for name in task["needs"] if name in earlier]) < len(earlier):
+            waits = f"afterany:{':'.join(own)}" if own else ""
+            yield ["scontrol", "update", f"JobId={ids[task['name']]}", f"Dependency={waits}"]
+
+
+def array_command(tasks: Sequence[Record]) -> Record:
+    """The array that has just these of its tasks."""
+    numbers = groupby(enumerate(task["index"] for task in tasks), lambda pair: pair[1] - pair[0])
+    runs = ([number for _, number in run] for _, run in numbers)
+    option = "--array=" + ",".join(f"{run[0]}-{run[-1]}" for run in runs)
+    return tasks[0] | {"sbatch": [re.sub(r"^--array=[^%]*", option, w) for w in tasks[0]["sbatch"]]}
