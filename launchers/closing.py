@@ -66,3 +66,8 @@ def closing(heading: str, facts: Sequence[str] = (), *, then: Sequence[str] = ()
     for number, command in enumerate(then):
         print(f"{dim}│ {'next' if number == 0 else '    '}{plain}  {command}")
     print(f"{dim}╰─{plain}", flush=True)
+
+
+def counted(number: int, what: str) -> str:
+    """``1 run``, ``2 runs``."""
+    return f"{number} {what}" if number == 1 else f"{number} {what}s"

@@ -160,11 +160,6 @@ def hours(seconds: float) -> str:
     return f"{minutes // 60} h {minutes % 60:02d} min" if minutes >= 60 else f"{minutes} min"
 
 
-def counted(number: int, what: str) -> str:
-    """``1 run``, ``2 runs``."""
-    return f"{number} {what}" if number == 1 else f"{number} {what}s"
-
-
 def _submitted(runs: Path) -> list[dict[str, Any]]:
     """What pipelines whose folder is at or below ``runs`` have submitted to Slurm."""
     records = []

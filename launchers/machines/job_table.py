@@ -2,11 +2,11 @@
 
 from collections.abc import Sequence
 
+from launchers.closing import counted
 from launchers.machines.command import StageCommand
 from launchers.machines.job_costs import JobCost, Place
 from launchers.machines.job_graph import Job
 from launchers.machines.resources import TRAINING
-from launchers.run_status import counted
 from pvvae.data.packing.forecast import in_units
 from pvvae.errors import one_line
 from pvvae.planning.table import GIB, columns

@@ -16,6 +16,7 @@ from contextlib import contextmanager, suppress
 from itertools import groupby
 from pathlib import Path
 
+from launchers.closing import counted
 from launchers.machines.job_ends import NOTES, end_of, has_results
 from launchers.machines.queue import (
     Queued,
@@ -34,7 +35,6 @@ from launchers.machines.sbatch_calls import (
     parts_command,
     submitted,
 )
-from launchers.run_status import counted
 from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError

@@ -3,8 +3,9 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
+from launchers.closing import counted
 from launchers.machines.command import typed
-from launchers.run_status import counted, hours
+from launchers.run_status import hours
 from launchers.studies.request import StudyRequest, taken
 from pvvae.study.runs.gathering import is_done
 from pvvae.study.spec.expansion import Task
