@@ -3,6 +3,7 @@
 import itertools
 import random
 import re
+import shutil
 from pathlib import Path
 
 import pytest
@@ -11,7 +12,7 @@ from launchers.machines import job_ends, queue, sbatch_calls, slurm, submission
 from launchers.studies.request import read
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
-from tests.launchers.machines import test_submission as pipelines
+from tests.launchers.machines import pipelines
 from tests.launchers.studies.on_slurm import submit
 
 STUDY = """
@@ -86,7 +87,7 @@ def model(tmp_path, monkeypatch):
     found = Queue()
     for module in (job_ends, queue, sbatch_calls, submission):
         monkeypatch.setattr(module, "told", found.told)
-    monkeypatch.setattr(queue.shutil, "which", str)
+    monkeypatch.setattr(shutil, "which", str)
     monkeypatch.setattr(sbatch_calls, "PAUSE", 0)
     return found
 

@@ -7,15 +7,14 @@ import shutil
 from pathlib import Path
 
 import pytest
-import yaml
 
 from launchers import cli
 from launchers.machines import slurm
 from launchers.machines.job_ends import NOTES, noting_end
-from launchers.machines.pipeline import read_pipeline
 from launchers.machines.queue import JOBS, read_jobs
 from launchers.machines.submission import REVIVALS, revive
 from pvvae.files import write_json
+from tests.launchers.machines.pipelines import pipeline_of, prepare, submit
 from tests.launchers.recipe.conftest import write_videos
 from tests.launchers.shell import submitted
 
@@ -68,22 +67,6 @@ def fake(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(folder / "bin"), prepend=os.pathsep)
     monkeypatch.chdir(tmp_path)
     return FakeSlurm(folder)
-
-
-def pipeline_of(*commands, folder="runs"):
-    options = {"gpus-per-node": 2, "cpus-per-task": 10, "time": "1-00:00:00"}
-    data = {"folder": folder, "result": "x", "commands": list(commands), "slurm": options}
-    Path("pipeline.yaml").write_text(yaml.safe_dump(data))
-    return read_pipeline(Path("pipeline.yaml"))
-
-
-def submit(*commands, folder="runs"):
-    pipeline = pipeline_of(*commands, folder=folder)
-    slurm.submit(slurm.plan(pipeline), pipeline)
-
-
-def prepare(source):
-    return f"pvvae data prepare {shlex.quote(str(source))} data/mine --short-side 32 --processes 1"
 
 
 def test_a_preparation_is_an_array_and_a_joining_job_that_two_pipelines_share(fake, videos, config):
