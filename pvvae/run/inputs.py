@@ -79,6 +79,8 @@ class OutOfDateError(ConfigError):
 
     changes: str
     """Which ones, in words."""
+    digest: str
+    """What ``accept_data`` accepts them by."""
 
 
 def inputs_named(plain: Mapping[str, Any], *, run: Path | None = None) -> dict[str, str]:

@@ -86,7 +86,7 @@ def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None
     if not is_begun(folder):
         check_latents_current(plain)
         return
-    if other := _forbidden_changes(folder, plain, config):
+    if other := forbidden_changes(folder, plain, config):
         other.sort(key=lambda line: "optimizer.name: " not in line)  # it explains the others
         if other[0].startswith("batch: ") and "slots" in plain:
             other[0] += " (batch counts a whole step; to need less memory, raise only slots)"
@@ -107,7 +107,7 @@ def check_same_as_trunk(trunk: Path, plain: Mapping[str, Any], config: Any) -> N
     Raises:
         ConfigError: naming the first key that differs, or the inputs that have changed.
     """
-    for line in _forbidden_changes(trunk, plain, config):
+    for line in forbidden_changes(trunk, plain, config):
         if line.partition(": ")[0] not in LENGTH:
             raise ConfigError(
                 f"{trunk} was made with another config: {line}; a branch changes only steps and "
@@ -117,7 +117,8 @@ def check_same_as_trunk(trunk: Path, plain: Mapping[str, Any], config: Any) -> N
     check_inputs(trunk, plain, done=False)
 
 
-def _forbidden_changes(folder: Path, plain: Mapping[str, Any], config: Any) -> list[str]:
+def forbidden_changes(folder: Path, plain: Mapping[str, Any], config: Any) -> list[str]:
+    """The differences, as ``key: before != now``, with which a begun run cannot go on."""
     then = read_config(folder)
     now = restricted(plain, then) if config is None else plain
     found = codec.differences(bound(with_defaults(then, config)), bound(now))
@@ -287,7 +288,7 @@ def _refuse(found: list[Change], plain: Mapping[str, Any], what: str, remedy: st
         error = OutOfDateError(
             f"{what}: {in_words(found)}; {remedy}, or go on anyway: accept_data={digest[:DIGITS]}"
         )
-        error.changes = in_words(found)
+        error.changes, error.digest = in_words(found), digest
         raise error
 
 
