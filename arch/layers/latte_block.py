@@ -128,7 +128,7 @@ class Block(nn.Module):
         self.attention = Attention(widths, axis)
         self.text = None
         if text:
-            self.text = TextAttention(widths.width, heads=widths.heads, backend=widths.backend)
+            self.text = TextAttention(widths.width, heads=widths.heads)
         self.mlp = mlp(widths)
 
     def forward(

@@ -12,7 +12,7 @@ import torch.nn.functional as F
 from einops import rearrange
 from torch import Tensor, nn
 
-from arch.layers.attention import Backend, PrefixMask, attention
+from arch.layers.attention import PrefixMask, attention
 from arch.layers.conditioning import INIT_STD, Linear, ZeroLinear
 from arch.layers.fused import fused
 from arch.layers.normal_init import normal_
@@ -56,9 +56,9 @@ class TextEmbedding(nn.Module):
 class TextAttention(nn.Module):
     """Every token of a clip attends to the tokens of its caption."""
 
-    def __init__(self, width: int, *, heads: int, backend: Backend) -> None:
+    def __init__(self, width: int, *, heads: int) -> None:
         super().__init__()
-        self.heads, self.backend = heads, backend
+        self.heads = heads
         self.query = Linear(width, width)
         self.key_value = fused(Linear(width, 2 * width), parts=2)
         self.out = ZeroLinear(width, width)
@@ -71,7 +71,8 @@ class TextAttention(nn.Module):
             rearrange(part, "b m (heads d) -> b heads m d", heads=self.heads)
             for part in self.key_value(text).chunk(2, dim=-1)
         )
-        mixed = attention(q, k, v, mask=mask, backend=self.backend)
+        # Packed kernels slice each caption by its length, so each batch would be compiled anew.
+        mixed = attention(q, k, v, mask=mask, backend="sdpa")
         result: Tensor = self.out(
             rearrange(mixed, "b heads (t n) d -> b t n (heads d)", t=x.shape[1])
         )

@@ -8,6 +8,7 @@ import torch.nn.functional as F
 
 from arch.interface import Text
 from arch.layers.attention import PrefixMask
+from arch.layers.attention.kernels import KERNELS, TorchKernel
 from arch.layers.text_attention import TextAttention
 from tests.tiny import denoiser_config
 
@@ -52,7 +53,7 @@ def test_every_parameter_takes_part_even_if_all_captions_are_empty(case):
 
 
 def test_the_attention_is_that_of_the_formula():
-    layer = awake(TextAttention(8, heads=2, backend="auto"))
+    layer = awake(TextAttention(8, heads=2))
     x, text = torch.randn(1, 2, 3, 8), torch.randn(1, 5, 8)
     q = layer.query(F.layer_norm(x, (8,))).view(6, 2, 4)
     k, v = layer.key_value(text[0, :3]).view(3, 2, 2, 4).unbind(1)
@@ -60,6 +61,20 @@ def test_the_attention_is_that_of_the_formula():
     expected = layer.out(torch.einsum("nhm,mhd->nhd", weights, v).reshape(x.shape))
     found = layer(x, text, PrefixMask.of(torch.tensor([3]), keys=5))
     torch.testing.assert_close(found, expected)
+
+
+def test_captions_never_reach_a_packed_kernel(case, monkeypatch):
+    masks = []
+
+    class Packed(TorchKernel):
+        def __call__(self, q, k, v, mask):
+            masks.append(mask)
+            return super().__call__(q, k, v, mask)
+
+    monkeypatch.setitem(KERNELS, "flash-attn", Packed())
+    _, x, text = case
+    replace(CONFIG, attention_backend="flash-attn").build()(x, TIME, None, text)
+    assert set(masks) == {None}
 
 
 def test_a_latte_without_text_has_no_new_weights_and_refuses_text(case):
