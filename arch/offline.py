@@ -2,25 +2,51 @@
 
 import importlib
 import os
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+from typing import TypeVar
+
+T = TypeVar("T")
+_FROM_CACHE = ContextVar("from_cache", default=False)
 
 
 def is_offline() -> bool:
     """Whether ``PVVAE_OFFLINE`` is set, so that only local files and caches may be read."""
-    return os.environ.get("PVVAE_OFFLINE", "").lower() not in ("", "0", "false", "no")
+    return _FROM_CACHE.get() or os.environ.get("PVVAE_OFFLINE", "").lower() not in (
+        "",
+        "0",
+        "false",
+        "no",
+    )
 
 
 @contextmanager
-def hub_follows_offline() -> Iterator[None]:
+def hub_follows_offline(*, always: bool = False) -> Iterator[None]:
     """Put the installed client of the Hugging Face hub in offline mode meanwhile, if we are.
 
     ``local_files_only`` is not enough: the client still sends requests of its own.
     """
     settings = vars(importlib.import_module("huggingface_hub.constants"))
     before = settings["HF_HUB_OFFLINE"]
-    settings["HF_HUB_OFFLINE"] = before or is_offline()
+    settings["HF_HUB_OFFLINE"] = before or always or is_offline()
     try:
         yield
     finally:
         settings["HF_HUB_OFFLINE"] = before
+
+
+def cache_first(load: Callable[[], T]) -> T:
+    """Load as if offline, and ask the hub only if that fails.
+
+    Behind a firewall, the hub's clients wait for minutes or crash although the cache has it all.
+    """
+    if not is_offline():
+        token = _FROM_CACHE.set(True)
+        try:
+            with suppress(OSError, ValueError), hub_follows_offline():
+                return load()
+        finally:
+            _FROM_CACHE.reset(token)
+    with hub_follows_offline():
+        return load()

@@ -2,9 +2,11 @@
 
 from launchers.lab.gpu_checks.shipped_networks import shipped_backbone
 from pvvae.autoencoder import Autoencoder
+from pvvae.data.packing.forecast import in_units
 from pvvae.pretrained.vae_folder import describe
 from tests.processes import run_python
 from tests.pvvae.diffusers.hub import Hub
+from tests.stages.tiny_text import write_encoder
 from tests.tiny import tiny_vae
 
 LOAD = """
@@ -29,17 +31,63 @@ if sys.argv[1:]:
         except ValueError as error:
             print("refused:", error)
 """
+CHECK_THEN_RUN = """
+import os, urllib.request
+from contextlib import suppress
+from launchers.machines.hub_models import hub_problems
+from pvvae.pretrained.box import located
+from pvvae.pretrained.text_encoder import TextConfig, TextEncoder, encoder_size
+
+texts = [{"text": {"model": f"someone/{name}"}} for name in ("t5", "mute")]
+(problem,) = hub_problems([*texts, {"init": "hub:someone/vae"}], fetch=True)
+assert "someone/mute cannot be loaded" in problem and "tokenizer" in problem, problem
+with suppress(OSError):
+    urllib.request.urlopen(os.environ["HF_ENDPOINT"] + "/submitted")
+os.environ["SLURM_JOB_ID"] = "1"
+assert TextEncoder.open(TextConfig(model="someone/t5")).channels == encoder_size("someone/t5")[0]
+assert (located("hub:someone/vae") / "config.json").is_file()
+"""
+
+
+def files_in(folder):
+    return {path.name: path.read_bytes() for path in folder.iterdir()}
+
+
+def vae_files(folder):
+    config = shipped_backbone("tiny/lapped_cnn")
+    network = tiny_vae(config)
+    Autoencoder(network, describe(network, config)).save_pretrained(folder)
+    return files_in(folder)
+
+
+def client_of(hub, home):
+    env = {"HF_ENDPOINT": hub.address, "HF_HOME": str(home), "NO_PROXY": "127.0.0.1"}
+    return env | {"HF_HUB_CACHE": str(home / "hub")}
+
+
+def test_after_the_check_a_job_sends_no_request_though_it_is_not_told_to_be_offline(tmp_path):
+    write_encoder(tmp_path / "t5")
+    t5 = files_in(tmp_path / "t5")
+    mute = {name: content for name, content in t5.items() if "token" not in name}
+    with Hub() as hub:
+        hub.files = {
+            "someone/t5": t5,
+            "someone/mute": mute,
+            "someone/vae": vae_files(tmp_path / "vae"),
+        }
+        done = run_python(["-c", CHECK_THEN_RUN], env=client_of(hub, tmp_path))
+    assert done.returncode == 0, done.stderr
+    assert hub.requests[-1] == "/submitted"
+    size = in_units(sum(map(len, t5.values())))
+    assert f"someone/t5: downloading {size} to {tmp_path}/hub" in done.stdout + done.stderr
+    assert f"Fetching {len(t5)} files" in done.stderr
 
 
 def test_offline_reads_the_hubs_cache_and_sends_no_request(tmp_path):
-    config = shipped_backbone("tiny/lapped_cnn")
-    network = tiny_vae(config)
-    Autoencoder(network, describe(network, config)).save_pretrained(tmp_path / "vae")
-    files = {path.name: path.read_bytes() for path in (tmp_path / "vae").iterdir()}
+    files = vae_files(tmp_path / "vae")
     with Hub() as hub:
         hub.files = {"someone/vae": files, "someone/other": files}
-        env = {"HF_ENDPOINT": hub.address, "HF_HOME": str(tmp_path), "NO_PROXY": "127.0.0.1"}
-        env |= {"HF_HUB_CACHE": str(tmp_path / "hub")}
+        env = client_of(hub, tmp_path)
         online = run_python(["-c", LOAD], env=env)
         assert online.returncode == 0 and hub.requests, online.stderr
         hub.requests.clear()

@@ -19,7 +19,7 @@ from arch.interop.diffusers import class_of_diffusers
 from arch.interop.diffusers_folder import read_arguments
 from arch.latents import LatentFacts, Posterior, Stride
 from arch.layers.causal_conv import repeat_first
-from arch.offline import hub_follows_offline, is_offline
+from arch.offline import cache_first, is_offline
 from arch.registry import register
 
 
@@ -279,13 +279,14 @@ def _pretrained(cls: Any, weights: str) -> Any:
     if folder.is_dir() and not (folder / "config.json").is_file():
         raise ValueError(f"weights: {folder} has no config.json; name the folder of the VAE itself")
     try:
-        with hub_follows_offline():
-            network, found = cls.from_pretrained(
+        network, found = cache_first(
+            lambda: cls.from_pretrained(
                 weights,
                 use_safetensors=True,
                 output_loading_info=True,
                 local_files_only=is_offline(),
             )
+        )
     except (OSError, ValueError, RuntimeError) as error:
         line = " ".join(str(error).split())
         if is_offline() and not folder.is_dir():

@@ -16,6 +16,7 @@ from launchers.doctor.machine.memory import MEMINFO, available
 from launchers.doctor.machine.wanted import Wanted
 from launchers.doctor.machine.weights import weights
 from launchers.machines.command import ConsoleCommand
+from launchers.machines.hub_models import hub_problems
 from launchers.machines.job_costs import JobCost, Place
 from launchers.machines.job_graph import Graph, Job
 from launchers.machines.job_table import gib
@@ -24,12 +25,10 @@ from pvvae.addresses import is_remote
 from pvvae.data.first_windows import first_windows_note
 from pvvae.data.packing.forecast import in_units
 from pvvae.data.shards.index import ShardIndex
-from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.errors import ConfigError, one_line
 from pvvae.metrics import weight_catalog
 from pvvae.metrics.released_weights import load
 from pvvae.pretrained.box import HUB, located
-from pvvae.pretrained.text_encoder import fetch_encoder
 from pvvae.run.data_seen import LATENTS, data_named
 from pvvae.run.folder import checkpoint_folders
 from pvvae.run.inputs import inputs_named
@@ -61,13 +60,15 @@ def problems_of(
         *map(Problem, graph.problems),
         *_inputs(graph, jobs),
         *_weights(configs, fetch=fetch),
-        *_text_encoders(configs, fetch=fetch),
         *_disk(left),
         *(problem for job in left for problem in memory_problems(job, place)),
     ]
+    # Last, since a download may take an hour, and is of no use if nothing can start.
+    starts = fetch and not any(one.is_certain for one in found)
+    found += map(Problem, hub_problems([one.job.plain for one in left], fetch=starts))
     latents = (Path(job.config.run) for job in graph.jobs if "windows" in job.plain)
     warnings = [
-        first_windows_note(latents, remember=fetch),
+        first_windows_note(latents, remember=starts),
         memorising_warning({one.job.name: one.use for one in left}),
     ]
     found += [Problem(text, is_certain=False) for text in warnings if text]
@@ -178,15 +179,6 @@ def _weights(configs: Sequence[Any], *, fetch: bool) -> Iterator[Problem]:
                 load(source)
             except ConfigError as error:
                 yield Problem(str(error))
-
-
-def _text_encoders(configs: Sequence[Any], *, fetch: bool) -> Iterator[Problem]:
-    texts = (config.text for config in configs if isinstance(config, DenoiserTrainingConfig))
-    for model in dict.fromkeys(text.model for text in texts if text is not None):
-        try:
-            fetch_encoder(model, download=fetch)
-        except ConfigError as error:
-            yield Problem(str(error))
 
 
 def _disk(jobs: Sequence[JobCost]) -> Iterator[Problem]:

@@ -10,13 +10,16 @@ Where a run's folder is asked for, ``box:NAME`` is network NAME of either, and
 ``hub:OWNER/NAME`` a model of the Hugging Face hub, ``hub:OWNER/NAME@REVISION`` one of its versions.
 """
 
+import os
 from dataclasses import dataclass
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Literal
 
 import torch
 
 from arch.interface import Denoiser
+from arch.offline import cache_first
 from arch.ranges import Count
 from pvvae import config as codec
 from pvvae import formats
@@ -156,6 +159,14 @@ def shipped_folders() -> list[Path]:
     return [SHIPPED / LAPPED, SHIPPED] if (SHIPPED / LAPPED).is_dir() else [SHIPPED]
 
 
+def _from_hub(source: str | Path) -> Path:
+    name, _, revision = str(source).removeprefix(HUB).partition("@")
+    folder = find_folder(name, subfolder=None, revision=revision or None)
+    if is_published(folder) or name.count("/") != 1:
+        return folder
+    return fetch_pipeline(name, revision=revision or None)
+
+
 def located(source: str | Path) -> Path:
     """The folder that is named.
 
@@ -167,11 +178,9 @@ def located(source: str | Path) -> Path:
             not give it.
     """
     if str(source).startswith(HUB):
-        name, _, revision = str(source).removeprefix(HUB).partition("@")
-        folder = find_folder(name, subfolder=None, revision=revision or None)
-        if is_published(folder) or name.count("/") != 1:
-            return folder
-        return fetch_pipeline(name, revision=revision or None)
+        # A job takes the copy that was fetched before it was submitted.
+        in_job = "SLURM_JOB_ID" in os.environ and find_spec("huggingface_hub")
+        return cache_first(lambda: _from_hub(source)) if in_job else _from_hub(source)
     if not str(source).startswith(PREFIX):
         return Path(source)
     name = str(source).removeprefix(PREFIX)

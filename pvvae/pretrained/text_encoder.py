@@ -14,11 +14,13 @@ from safetensors import SafetensorError
 from torch import Tensor
 
 from arch.interface import Text, import_torchvision
-from arch.offline import hub_follows_offline, is_offline
+from arch.offline import cache_first, hub_follows_offline, is_offline
 from arch.ranges import Range
 from pvvae.config import check_ranges
 from pvvae.errors import ConfigError, quoted, shown
 from pvvae.files import apply_umask
+from pvvae.pretrained import hub_cache
+from pvvae.run.progress_bar import say
 
 ENCODER, TOKENIZER = "text_encoder", "tokenizer"
 """Their folders in a pipeline, as in diffusers."""
@@ -28,8 +30,12 @@ SIZES = {
     "google/flan-t5-xxl": (4096, 4_762_310_656),
 }
 """Channels and parameters of the encoders that our configs name, so that plans need no download."""
-FILES = ["*.json", "*.model", "*.txt", "model*.safetensors"]
-"""What an encoder and its tokenizer need of a hub repository."""
+DOWNLOADS = {
+    "google/flan-t5-small": "0.3 GB",
+    "google/flan-t5-base": "1 GB",
+    "google/flan-t5-xxl": "45 GB",
+}
+"""Their files, which hold the decoder too, in float32."""
 CACHED_VALUES = 2**26
 """Values of encoded captions that a CPU keeps. Ours: 256 MB."""
 CHARACTERS_PER_TOKEN = 100
@@ -59,30 +65,28 @@ def encoder_size(model: str) -> tuple[int, int]:
     if model in SIZES:
         return SIZES[model]
     with _loading(model) as library, torch.device("meta"):
-        config = library.AutoConfig.from_pretrained(model, **_source())
+        config = cache_first(lambda: library.AutoConfig.from_pretrained(model, **_source()))
         network = _auto_class(library, config).from_config(config)
     return config.hidden_size, sum(parameter.numel() for parameter in network.parameters())
 
 
 def fetch_encoder(model: str, *, download: bool) -> None:
-    """Put an encoder of the hub into the cache without loading it, for nodes that are offline.
+    """Put an encoder into the cache for nodes that are offline, and try its config and tokenizer.
 
-    Without ``download`` nothing is fetched. A folder is left as it is.
+    Without ``download``, a line says what would be fetched.
 
     Raises:
-        ConfigError: if it is not in the cache and cannot be downloaded.
+        ConfigError: if it cannot be downloaded, or is no text encoder.
     """
-    with _loading(model):
-        if Path(model).is_dir() or not (download or is_offline()):
+    with _loading(model, quiet=False):
+        if not (download or is_offline() or hub_cache.cached_copy(model)):
+            size = DOWNLOADS.get(model, "its weights")
+            say(f"text.model: {model} needs a download of {size} to {hub_cache.cache_folder()}")
             return
-        from huggingface_hub import snapshot_download
-
-        try:
-            copy = snapshot_download(model, allow_patterns=FILES, local_files_only=is_offline())
-        except Exception as error:  # a lost connection is of no standard type
-            raise OSError(str(error) or type(error).__name__) from None
-        if not any(Path(copy).glob("*.safetensors")):
-            raise OSError("there are no weights in safetensors")
+    weights, words = _folders(model)
+    with _loading(model) as library:
+        _auto_class(library, library.AutoConfig.from_pretrained(weights, **_source()))
+        _tokenizer(library, words)
 
 
 class TextEncoder:
@@ -105,12 +109,10 @@ class TextEncoder:
         Raises:
             ConfigError: if it is not available, is no text encoder, or lacks weights.
         """
-        model = words = config.model
-        if Path(model, TOKENIZER).is_dir() and Path(model, ENCODER).is_dir():
-            model, words = str(Path(model, ENCODER)), str(Path(model, TOKENIZER))
-        dtype: Any = "auto"
-        if device is not None:
-            dtype = torch.bfloat16 if device.type == "cuda" else torch.float32
+        model, words = _folders(config.model)
+        on_gpu = device is not None and device.type == "cuda"
+        # As they are stored, weights stay mapped from their files, which a node's processes share.
+        dtype: Any = "auto" if device is None or on_gpu else torch.float32
         with _loading(config.model) as library, torch.random.fork_rng(devices=[]):
             settings = library.AutoConfig.from_pretrained(model, **_source())
             network, report = _auto_class(library, settings).from_pretrained(
@@ -118,14 +120,10 @@ class TextEncoder:
             )
             if missing := [key for key in report["missing_keys"] if not key.startswith("pooler.")]:
                 raise ValueError(f"its weights lack {min(missing)}")
-            tokenizer = library.AutoTokenizer.from_pretrained(words, **_source())
-            if (
-                set(tokenizer("a video", add_special_tokens=False).input_ids)
-                <= {tokenizer.unk_token_id}
-                or len(tokenizer) <= len(tokenizer.all_special_ids) + 1
-            ):
-                raise ValueError("the files of its tokenizer are missing")
+            tokenizer = _tokenizer(library, words)
         network = network.eval().requires_grad_(False)
+        for weight in network.parameters() if on_gpu else ():
+            weight.data = weight.data.to(device, torch.bfloat16)
         return cls(network.to(device or "cpu"), tokenizer, tokens=config.tokens)
 
     def save(self, folder: Path) -> dict[str, list[str]]:
@@ -195,6 +193,26 @@ class TextEncoder:
         return tokens
 
 
+def _folders(model: str) -> tuple[str, str]:
+    """The local folders of the network and the tokenizer. Given a name, both would ask the hub."""
+    with _loading(model, quiet=False):
+        folder = hub_cache.fetch(model)
+    if (folder / TOKENIZER).is_dir() and (folder / ENCODER).is_dir():
+        return str(folder / ENCODER), str(folder / TOKENIZER)
+    return str(folder), str(folder)
+
+
+def _tokenizer(library: Any, folder: str) -> Any:
+    with hub_follows_offline(always=True):
+        tokenizer = library.AutoTokenizer.from_pretrained(folder, **_source())
+    if (
+        set(tokenizer("a video", add_special_tokens=False).input_ids) <= {tokenizer.unk_token_id}
+        or len(tokenizer) <= len(tokenizer.all_special_ids) + 1
+    ):
+        raise ValueError("the files of its tokenizer are missing")
+    return tokenizer
+
+
 def _source() -> dict[str, bool]:
     return {"local_files_only": is_offline(), "trust_remote_code": False}
 
@@ -213,8 +231,8 @@ def _auto_class(library: Any, config: Any) -> Any:
 
 
 @contextmanager
-def _loading(model: str) -> Iterator[Any]:
-    """Give ``transformers`` without its reports and bars, and turn its errors into one line."""
+def _loading(model: str, *, quiet: bool = True) -> Iterator[Any]:
+    """Give ``transformers`` without bars if ``quiet``, and turn its errors into one line."""
     try:
         import_torchvision()
         library = importlib.import_module("transformers")
@@ -223,10 +241,13 @@ def _loading(model: str) -> Iterator[Any]:
     logging = library.utils.logging
     level, bars = logging.get_verbosity(), logging.is_progress_bar_enabled()
     logging.set_verbosity_error()
-    logging.disable_progress_bar()
+    if quiet:
+        logging.disable_progress_bar()
     try:
         with hub_follows_offline():
             yield library
+    except ConfigError:
+        raise
     except (OSError, ValueError, RuntimeError, SafetensorError) as error:
         offline = ", or unset PVVAE_OFFLINE" if is_offline() else ""
         raise ConfigError(

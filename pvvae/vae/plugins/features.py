@@ -11,7 +11,7 @@ from safetensors import SafetensorError
 from torch import Tensor
 
 from arch.interface import import_torchvision
-from arch.offline import hub_follows_offline, is_offline
+from arch.offline import cache_first, is_offline
 from pvvae.config.reading import read_object
 from pvvae.errors import shown
 
@@ -35,8 +35,7 @@ class FrozenFeatures:
         except ImportError:
             raise ValueError(f"model {model} needs transformers; install pvvae[features]") from None
         try:
-            with hub_follows_offline():
-                self.network, pixels = _load(library, model)
+            self.network, pixels = cache_first(lambda: _load(library, model))
         except (OSError, ValueError, RuntimeError, SafetensorError) as error:
             offline = ", or unset PVVAE_OFFLINE" if is_offline() else ""
             raise ValueError(

@@ -5,7 +5,6 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
-import huggingface_hub
 import pytest
 import yaml
 
@@ -18,6 +17,7 @@ from launchers.machines.pipeline import read_pipeline
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.planning import cost as cost_module
+from pvvae.pretrained import hub_cache
 from pvvae.training.monitoring.flops import DEVICES
 from tests.processes import ROOT
 
@@ -74,17 +74,10 @@ def test_all_problems_are_listed_at_once_and_nothing_starts(config, started, mon
     assert not started and not Path("runs").exists()
 
 
-def test_the_text_encoder_is_fetched_before_anything_starts(monkeypatch, started, capsys):
-    asked = []
-
-    def download(name, *, allow_patterns, local_files_only):
-        asked.append((name, local_files_only))
-        if local_files_only:
-            raise OSError("not in the cache")
-        Path("model.safetensors").touch()
-        return "."
-
-    monkeypatch.setattr(huggingface_hub, "snapshot_download", download)
+def test_a_missing_text_encoder_is_told_and_downloaded_only_if_all_else_is_right(
+    monkeypatch, started, capsys
+):
+    monkeypatch.setattr(hub_cache, "cached_copy", lambda *_: None)
     keys = "run=runs/a text.model=google/flan-t5-small denoiser.num_classes=0"
     pipeline = read_pipeline(Path(written(f"pvvae train {ROOT}/configs/cnn/latte.yaml {keys}")))
     jobs = job_costs(pipeline, place := Place(device=None))
@@ -95,9 +88,10 @@ def test_the_text_encoder_is_fetched_before_anything_starts(monkeypatch, started
 
     (offline,) = about_text(fetch=False)
     assert "not in the cache" in offline and "unset PVVAE_OFFLINE" in offline
+    monkeypatch.setattr(hub_cache, "fetch", pytest.fail)
     monkeypatch.delenv("PVVAE_OFFLINE")
     assert not about_text(fetch=False) and not about_text(fetch=True)
-    assert asked == [("google/flan-t5-small", True), ("google/flan-t5-small", False)]
+    assert "needs a download of 0.3 GB to /" in "".join(capsys.readouterr())
 
 
 def test_a_dry_run_goes_on_despite_missing_data_and_no_check_starts(config, started, told, capsys):
