@@ -55,10 +55,17 @@ def planned_items(
         ConfigError: if neither a run nor a config beside this one says what the networks are.
     """
     if isinstance(config, extract_latents.Config):
-        return _encoded(config, path, machines, earlier or {})
-    if isinstance(config, generate.Config):
-        return _sampled(config, path, machines, earlier or {})
-    return None
+        plan = _encoded(config, path, machines, earlier or {})
+    elif isinstance(config, generate.Config):
+        plan = _sampled(config, path, machines, earlier or {})
+    else:
+        return None
+    in_tf32 = {
+        name: replace(part, precision="tf32")
+        for name, part in plan.parts.items()
+        if part.precision == "fp32" and config.tf32 is not False
+    }
+    return replace(plan, parts=plan.parts | in_tf32)
 
 
 def clip_encoder(config: object, path: Path, earlier: Earlier | None = None) -> Backbone | None:

@@ -23,8 +23,8 @@ What this rests on
   FLOPs     Two for a multiplication and an addition; norms and activation functions count nothing.
   Memory    All tensors alive at the worst moment of a batch, and weights; what decodes works beside
             what denoises.
-  Time      {fraction:.0%} of a GPU's peak: {bf16:.0f} TFLOP/s in bf16, {fp32:.0f} in fp32.
-            Convolutions may be faster (TF32).
+  Time      {fraction:.0%} of a GPU's peak: {bf16:.0f} TFLOP/s in bf16, half as many in TF32,
+            and {fp32:.0f} in fp32.
   Clips     {read:.0f} million pixels a second of a core, as `pvvae bench data` finds for videos of
             256x256; larger ones take longer. Workers read while a GPU works, which waits without
             any."""
@@ -39,7 +39,7 @@ class Part:
     """FLOPs of one item."""
     peak: int
     """Most bytes alive at once, weights included."""
-    precision: Literal["fp32", "bf16"] = "fp32"
+    precision: Literal["fp32", "tf32", "bf16"] = "fp32"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -64,7 +64,11 @@ class ItemPlan:
     def seconds(self) -> dict[str, float]:
         """Time of one GPU for one item, by what it goes to."""
         device = self.machines.device
-        rates = {"bf16": device.bf16_flops, "fp32": device.fp32_flops}
+        rates = {
+            "bf16": device.bf16_flops,
+            "tf32": device.bf16_flops / 2,
+            "fp32": device.fp32_flops,
+        }
         found = {
             f"the {name}": part.flops / rates[part.precision] / self.machines.fraction
             for name, part in self.parts.items()
