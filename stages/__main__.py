@@ -3,6 +3,7 @@
 import argparse
 import atexit
 import gc
+import os
 import sys
 import time
 from collections.abc import Sequence
@@ -81,6 +82,7 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
 def _run(path: Path, overrides: Sequence[str], *, check_first: bool) -> None:
     from pvvae import distributed
     from pvvae.engine import start, stop
+    from pvvae.engine.compile import compile_caches
     from pvvae.metrics.closing_line import closing_line
     from pvvae.run.group_hang import ended_if_hung
     from pvvae.run.progress_bar import say
@@ -96,6 +98,8 @@ def _run(path: Path, overrides: Sequence[str], *, check_first: bool) -> None:
         if stage.already_finished():
             return
         config.check(1)
+    if getattr(config, "tuning", None) is not None:
+        os.environ.update(compile_caches(Path(config.tuning.folder), os.environ))
     start(longest_step=config.longest_step)
     if stage.note:
         say(stage.note)

@@ -2,7 +2,7 @@
 
 import math
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -18,6 +18,7 @@ from launchers.machines.queue import told
 from launchers.machines.slurm import parts_of
 from launchers.planned_items import clip_encoder, coming_latents, planned_items
 from launchers.recipe.passes import DataUse, data_use
+from launchers.tuning import budget
 from pvvae.config.overrides import dotted
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.distributed import visible_cores
@@ -67,6 +68,8 @@ class JobCost:
     note: str = ""
     """Why its cost is not known."""
     use: DataUse | None = None
+    tuning: float | None = None
+    """Hours of its search for the fastest options, which its cost includes; 0 if too short."""
 
 
 def place_of(graph: Graph, *, slurm: bool, dry_run: bool) -> Place:
@@ -119,8 +122,23 @@ def job_costs(graph: Graph, place: Place) -> list[JobCost]:
             costs.append(replace(first, job=job, cost=cost))
     return [
         one if one.job.done else replace(one, use=data_use(one.job.config, earlier))
-        for one in costs
+        for one in _with_tuning(costs)
     ]
+
+
+def _with_tuning(costs: list[JobCost]) -> Iterator[JobCost]:
+    """The first job that needs a choice of options pays for the search."""
+    searched = set()
+    for one in costs:
+        name, hours = budget.pending_search(one.job.config), one.cost.hours
+        if name is None or name in searched or hours is None or one.job.done:
+            yield one
+        elif not budget.pays(one.job.config, hours=hours):
+            yield replace(one, tuning=0.0)
+        else:
+            searched.add(name)
+            search = budget.MINUTES / 60
+            yield replace(one, tuning=search, cost=replace(one.cost, hours=hours + search))
 
 
 def _command_cost(job: Job, place: Place) -> JobCost:

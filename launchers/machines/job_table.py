@@ -41,6 +41,13 @@ def job_table(jobs: Sequence[JobCost], place: Place) -> list[str]:
     lines[-1] += f" Memory is for each process; {UNKNOWN} is not estimated."
     if any(job.cost.is_measured for job in left):
         lines.append("* From steps that were measured.")
+    if searches := [one.gpus * one.tuning for one in left if one.tuning]:
+        lines.append(
+            f"Tuning {counted(len(searches), 'stage')} takes {sum(searches):,.1f} of these "
+            "GPU-hours; what it saves is not counted."
+        )
+    if short := dict.fromkeys(one.job.label for one in left if one.tuning == 0):
+        lines.append(f"Too short for tuning to pay, and so not tuned: {', '.join(short)}.")
     return lines + [f"{_name(one.job)}: not estimated: {one.note}" for one in left if one.note]
 
 

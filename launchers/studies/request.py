@@ -134,8 +134,13 @@ class StudyRequest:
         from launchers.tuning.choice import tuning_sets
 
         kind = task.plain["stage"]
-        alike = (one.sets for one in self.whole.tasks.values() if one.plain.get("stage") == kind)
-        return tuning_sets(kind, alike, folder=self.folder)
+        alike = [one for one in self.whole.tasks.values() if one.plain.get("stage") == kind]
+        steps = sum(
+            one.plain.get("steps", 0)
+            for one in alike
+            if all(one.plain.get(key) == task.plain.get(key) for key in ("backbone", "denoiser"))
+        )
+        return tuning_sets(kind, (one.sets for one in alike), folder=self.folder, steps=steps)
 
 
 def read(

@@ -4,27 +4,34 @@ import math
 import sys
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
+from dataclasses import replace
+from itertools import combinations
 from pathlib import Path
 from typing import Any
 
 import torch
 
+from launchers.tuning.budget import choice_name, pays
 from launchers.tuning.group import Group
 from launchers.tuning.search import measure, table
 from pvvae import config as codec
 from pvvae.config.overrides import dotted
+from pvvae.engine.compile import compile_caches
 from pvvae.errors import ConfigError
 from pvvae.evaluation.timing.speed import processor_name
 from pvvae.files import names_in, write_json
+from pvvae.formats import NewerFormatError
+from pvvae.planning import FRACTION
+from pvvae.planning.cost import training_cost
 from pvvae.planning.measured import (
-    Measurement,
+    device_in,
     in_a_name,
     is_option,
-    network_of,
+    measured_step,
     read_measurement,
     work_of,
 )
-from pvvae.planning.plan import configured_memory
+from pvvae.planning.plan import Machines, configured_memory
 from pvvae.planning.stage import stage_of
 from pvvae.planning.synthetic_data import Training
 from pvvae.run.process_lifetime import lock_folder
@@ -36,38 +43,40 @@ FOLDER = "tuning"
 MEMORY = ("engine.activation_checkpointing", "engine.zero_stage", "engine.overlap")
 
 
-def tuning_sets(stage: str, sets: Iterable[Mapping[str, Any]], *, folder: Path) -> dict[str, Any]:
+def tuning_sets(
+    stage: str, sets: Iterable[Mapping[str, Any]], *, folder: Path, steps: int = 0
+) -> dict[str, Any]:
     """Overrides that have a stage tuned, if it trains. Options that ``sets`` name are kept."""
     if stage not in program.names() or not issubclass(program.config_class(stage), Training):
         return {}
     named = (item for one in sets for item in dotted(one).items())
     keep = sorted({key for key, value in named if is_option(key) and value != "auto"})
-    return {"tuning.folder": str(folder / FOLDER)} | ({"tuning.keep": keep} if keep else {})
+    found = {"tuning.folder": str(folder / FOLDER), "tuning.keep": keep, "tuning.steps": steps}
+    return {key: value for key, value in found.items() if value}
 
 
 def tuned(config: object, group: Group) -> dict[str, Any]:
     """The overrides that a run starts with; none unless it has the key ``tuning``.
 
-    The first run of a stage and a network on a kind of GPU measures, while any others wait.
+    The first run of a stage and a network on a kind of GPU measures, while any others wait. A
+    stage that is too short for that, or whose first trial fails, runs as it is configured.
 
     Raises:
-        ConfigError: if the config takes no steps, or the stored choice is damaged.
+        ConfigError: if the stored choice is damaged.
     """
     if not isinstance(config, Training) or config.tuning is None:
         return {}
-    name = f"{program.resolved(config)['stage']}-{network_of(config)}-{in_a_name(processor_name())}"
+    name = f"{choice_name(config)}-{in_a_name(processor_name())}"
     folder = Path(config.tuning.folder, name)
     path = folder / "choice.json"
     with lock_folder(folder, patience=math.inf):
-        if path.name not in names_in(folder):  # another node may have written it
-            print(
-                f"pvvae: {config.run}: measuring the fastest options", file=sys.stderr, flush=True
-            )
-            found = measure(config, group, within=folder, keep=config.tuning.keep)
-            write_json(path, codec.encode(found))
-            print(table(found), flush=True)
+        # Another node may have written it.
+        if path.name not in names_in(folder) and not _search(config, group, path):
+            return {}
     try:
         found = read_measurement(path)
+    except NewerFormatError:
+        raise
     except ConfigError as error:
         raise ConfigError(f"{error}; delete it to measure again") from None
     sets: dict[str, Any] = {}
@@ -76,14 +85,49 @@ def tuned(config: object, group: Group) -> dict[str, Any]:
             if key not in config.tuning.keep:
                 _changed(config, sets | {key: value})
                 sets[key] = value
-    if not _fits(_changed(config, sets), found, group):
-        print(
-            f"pvvae: {config.run}: needs more memory than the run that {path} was measured on, "
-            "so it keeps its own recomputation and ZeRO stage",
-            file=sys.stderr,
-        )
-        return {key: value for key, value in sets.items() if key not in MEMORY}
-    return sets
+    same = (work_of(config), group.size) == (found.work, found.nodes * found.processes)
+    fitting = sets if same or not found.on_gpu else _fitting(config, sets, group)
+    if left_out := sorted(sets.keys() - fitting.keys()):
+        why = f"needs more memory than the run that {path} was measured on"
+        _tell(config, f"{why}, so it keeps its own {', '.join(left_out)}")
+    return fitting
+
+
+def _search(config: Training, group: Group, path: Path) -> bool:
+    """Measure, if that pays; whether a choice was stored."""
+    hours = _planned_hours(config, group)
+    if hours is not None and not pays(config, hours=hours):
+        _tell(config, f"not tuned: its {60 * hours:.0f} minutes are too few for a search to pay")
+        return False
+    assert config.tuning is not None
+    _tell(config, "measuring the fastest options")
+    caches = compile_caches(Path(config.tuning.folder), group.environment)
+    group = replace(group, environment={**group.environment, **caches})
+    try:
+        found = measure(config, group, within=path.parent, keep=config.tuning.keep, must_pay=True)
+    except ConfigError as error:  # if the fault is the config's, the run says so itself
+        _tell(config, f"not tuned: {error}; it starts as configured")
+        return False
+    write_json(path, found.stored())
+    print(table(found), flush=True)
+    return True
+
+
+def _planned_hours(config: Training, group: Group) -> float | None:
+    """As in the table of jobs; None on CPUs, and where there is no plan."""
+    device = device_in(processor_name()) if torch.cuda.is_available() else None
+    if device is None or not isinstance(getattr(config, "latents", ""), str):
+        return None
+    machines = Machines(nodes=group.nodes, gpus=group.processes, device=device, fraction=FRACTION)
+    with suppress(Exception):  # a network that only runs on real tensors still trains
+        measured = measured_step(config, processes=group.size, device=device)
+        freeze = isinstance(config, decoder_finetune.Config)
+        return training_cost(config, machines, freeze_encoder=freeze, measured=measured).hours
+    return None
+
+
+def _tell(config: Training, line: str) -> None:
+    print(f"pvvae: {config.run}: {line}", file=sys.stderr, flush=True)
 
 
 def _changed(config: Training, sets: Mapping[str, Any]) -> Training:
@@ -92,12 +136,19 @@ def _changed(config: Training, sets: Mapping[str, Any]) -> Training:
     return changed
 
 
-def _fits(config: Training, found: Measurement, group: Group) -> bool:
-    """Whether the GPUs hold a run that differs from the measured one, by the plan."""
-    same = (work_of(config), group.size) == (found.work, found.nodes * found.processes)
-    if same or not found.on_gpu or not found.best.keys() & set(MEMORY):
-        return True
+def _fitting(config: Training, sets: dict[str, Any], group: Group) -> dict[str, Any]:
+    """The most of ``sets`` with which the plan fits the GPUs, or else those of the least memory."""
+    keys = [key for key in MEMORY if key in sets]
+    if not keys:
+        return sets
     freeze = isinstance(config, decoder_finetune.Config)
-    stage = stage_of(config, freeze_encoder=freeze, processes=group.size)
     room = (1 - RESERVED) * torch.cuda.get_device_properties(0).total_memory
-    return bool(configured_memory(stage, processes=group.size)[0] <= room)
+    tried = []
+    for left_out in (some for n in range(len(keys) + 1) for some in combinations(keys, n)):
+        kept = {key: value for key, value in sets.items() if key not in left_out}
+        with suppress(ConfigError):  # these options do not go together
+            stage = stage_of(_changed(config, kept), freeze_encoder=freeze, processes=group.size)
+            if (memory := configured_memory(stage, processes=group.size)[0]) <= room:
+                return kept
+            tried.append((memory, kept))
+    return min(tried, key=lambda one: one[0])[1] if tried else {}

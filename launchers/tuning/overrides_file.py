@@ -6,8 +6,9 @@ from pathlib import Path
 
 import yaml
 
+from launchers.tuning.budget import MINUTES
 from launchers.tuning.group import Group
-from launchers.tuning.search import MINUTES, measure, table
+from launchers.tuning.search import measure, table
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.files import write_text

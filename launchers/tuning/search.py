@@ -8,6 +8,7 @@ from typing import Any
 
 import torch
 
+from launchers.tuning.budget import MINUTES, pays
 from launchers.tuning.group import Group
 from launchers.tuning.options import Option, options_for
 from launchers.tuning.trials import SECONDS, Trials, trials_of
@@ -21,7 +22,7 @@ from pvvae.planning.table import GIB, columns
 from pvvae.planning.trial import Trial, beyond_rounding
 from pvvae.training.monitoring.flops import RESERVED
 
-MINUTES = 10.0
+TOO_SHORT = "The stage is too short for a search to pay, so no option was tried."
 GAIN = 0.02
 """Share of a step that an option must save. Ours: less may be noise."""
 SPARING = {"engine.activation_checkpointing": "all"}
@@ -37,6 +38,7 @@ def measure(
     keep: Sequence[str] = (),
     options: Callable[[Training, Group], Iterable[Option]] = options_for,
     seconds: float = SECONDS,
+    must_pay: bool = False,
 ) -> Measurement:
     """Find the fastest options that give the same numbers, and remember their times for plans.
 
@@ -48,15 +50,18 @@ def measure(
         keep: paths of keys that are not varied.
         options: what to try.
         seconds: of each trial's timed steps.
+        must_pay: whether to stop after the first trial if that shows the stage to be too short.
 
     Raises:
         ConfigError: if the config itself takes no steps.
     """
     deadline, values = time.monotonic() + 60 * minutes, options_of(config)
     with trials_of(config, group, within=within, seconds=seconds) as trials:
-        search = Search(trials, values, keep=keep)
+        search = Search(trials, values, keep=keep, steps=config.steps)
         search.begin()
-        for option in options(config, group):
+        hours = config.steps * (search.best.seconds or 0.0) / 3600
+        is_short = must_pay and not pays(config, hours=hours)
+        for option in () if is_short else options(config, group):
             search.vary(option, is_late=lambda: time.monotonic() > deadline)
     made_up = f"On made-up data, so the loader is not measured ({trials.made_up})."
     found = Measurement(
@@ -68,7 +73,7 @@ def measure(
         options=values,
         rows=tuple(search.rows),
         best=search.best.sets,
-        note=made_up if trials.made_up else "",
+        note=TOO_SHORT if is_short else made_up if trials.made_up else "",
     )
     remember(found)
     return found
@@ -79,8 +84,11 @@ class Search:
 
     best: Row
 
-    def __init__(self, trials: Trials, values: Mapping[str, Any], *, keep: Sequence[str]) -> None:
-        """``values`` are the config's own."""
+    def __init__(
+        self, trials: Trials, values: Mapping[str, Any], *, keep: Sequence[str], steps: int
+    ) -> None:
+        """``values`` are the config's own; a run of ``steps`` must earn back a slower start."""
+        self._steps, self._start_up = steps, 0.0
         self._trials, self._values, self._keep = trials, values, set(keep)
         self.rows: list[Row] = []
 
@@ -100,6 +108,7 @@ class Search:
             print(self._trials.log.read_text(errors="replace")[-4000:], file=sys.stderr)
             raise ConfigError(f"nothing could be measured, since the config itself {found}")
         self.best = self._add(self._row(sets, found, "the reference"))
+        self._start_up = found.start_up
 
     def vary(self, option: Option, *, is_late: Callable[[], bool]) -> None:
         """Try an option's candidates, and keep the fastest."""
@@ -130,8 +139,13 @@ class Search:
             # A slow loader would hide what the others gain.
             own, other = (0.0, 0.0) if of_loader else (found.waited, self.best.waited)
             wins = found.seconds - own < (1 - GAIN) * (self.best.seconds - other)
-            row = self._add(self._row(sets, found, "faster" if wins else "no faster"))
-            self.best = row if wins else self.best
+            verdict = "faster" if wins else "no faster"
+            saved = self._steps * (self.best.seconds - other - found.seconds + own)
+            if wins and saved < (later := found.start_up - self._start_up):
+                wins, verdict = False, f"saves {saved:.0f} s, but starts {later:.0f} s later"
+            row = self._add(self._row(sets, found, verdict))
+            if wins:
+                self.best, self._start_up = row, found.start_up
 
     def _row(self, sets: dict[str, Any], found: Trial, verdict: str) -> Row:
         waited = found.waited if not self._trials.made_up else 0.0

@@ -1,6 +1,7 @@
 """torch.compile: segment by segment for training, whole for sampling."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from pathlib import Path
 from typing import Any
 
 import torch
@@ -36,6 +37,23 @@ def compile_static(function: Callable[..., Any]) -> Callable[..., Any]:
     torch._dynamo.config.recompile_limit = GRAPHS
     torch._dynamo.config.accumulated_recompile_limit = GRAPHS
     return torch.compile(function, dynamic=False)
+
+
+def compile_caches(folder: Path, environment: Mapping[str, str]) -> dict[str, str]:
+    """Variables that keep compiled graphs in ``folder``, unless the user has chosen a place.
+
+    By default they are lost with a node's temporary folder. Triton's own cache stays there, since
+    it is unreliable on network disks.
+    """
+    from torch._inductor.runtime.cache_dir_utils import default_cache_dir
+
+    usual = default_cache_dir()  # torch itself puts it into the environment
+    if environment.get("TORCHINDUCTOR_CACHE_DIR", usual) != usual:
+        return {}
+    return {
+        "TORCHINDUCTOR_CACHE_DIR": str(folder.absolute() / "compiled"),
+        "TRITON_CACHE_DIR": environment.get("TRITON_CACHE_DIR", f"{usual}/triton"),
+    }
 
 
 def compile_whole(network: nn.Module) -> None:

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from pvvae import config as codec
+from pvvae import formats
 from pvvae.config.overrides import dotted
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
@@ -17,6 +18,7 @@ from pvvae.files import write_json
 from pvvae.metrics.weight_catalog import default_cache
 from pvvae.planning.denoiser_rehearsal import latent_bucket
 from pvvae.planning.synthetic_data import Training
+from pvvae.planning.vae_rehearsal import shortens_clips
 from pvvae.training.monitoring.flops import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
 
@@ -69,6 +71,10 @@ class Measurement:
     """``sets`` of the row that won."""
     note: str = ""
 
+    def stored(self) -> dict[str, Any]:
+        """As a file holds it."""
+        return dict(codec.encode(self)) | formats.stamp()
+
     def seconds(self, config: Training) -> float | None:
         """Of a step with a config's options, or with the best if it is tuned; None if not tried."""
         wanted = options_of(config)
@@ -106,6 +112,8 @@ def work_of(config: Training, grid: tuple[int, int, int] | None = None) -> str:
     names = _keys(config, ("optimizer.name", "discriminator_optimizer.name"))
     # AdamW is left out, so that measurements from before optimizers had names are still found.
     keys = _keys(config, WORK) | {key: name for key, name in names.items() if name != "adamw"}
+    if isinstance(config, VAETrainingConfig) and shortens_clips(config):
+        keys |= _keys(config, ("objective.max_drop_ratio",))
     return _digest([type(config).__module__, keys, more])[:32]
 
 
@@ -119,9 +127,7 @@ def remember(found: Measurement) -> None:
     """Keep a measurement for later plans, in place of an earlier one on such machines."""
     name = f"{in_a_name(found.device)}-{found.nodes}x{found.processes}.json"
     with suppress(ConfigError, OSError):  # plans then remain estimates
-        write_json(
-            default_cache() / "measured" / found.work / name, codec.encode(found), shared=True
-        )
+        write_json(default_cache() / "measured" / found.work / name, found.stored(), shared=True)
 
 
 def measurements(
@@ -166,7 +172,8 @@ def read_measurement(path: Path) -> Measurement:
     Raises:
         ConfigError: if the file holds none.
     """
-    found: Measurement = codec.decode(Measurement, read_object(path), str(path))
+    stored = formats.check(read_object(path), path)
+    found: Measurement = codec.decode(Measurement, stored, str(path))
     return found
 
 

@@ -246,11 +246,8 @@ def make_plan(stage: Stage, machines: Machines, *, measured: float | None = None
     networks = {name: sizes for name, (sizes, _) in stage.engines.items()}
     (_, main), *_ = stage.engines.values()
     step = step_flops(stage, flops, processes=machines.processes, floors=floors)
-    if measured is not None:  # a trial has the GAN from the start, and may drop no groups
-        skipped = None if stage.trials_drop_nothing else stage.skipped
-        tried = dataclasses.replace(
-            stage, skipped=skipped, gan_steps=stage.steps * bool(stage.gan_steps)
-        )
+    if measured is not None:  # a trial has the GAN from the start
+        tried = dataclasses.replace(stage, gan_steps=stage.steps * bool(stage.gan_steps))
         most = step_flops(tried, flops, processes=machines.processes).slowest_process
         measured *= step.slowest_process / most
     return Plan(

@@ -18,7 +18,7 @@ from pvvae.errors import ConfigError
 from pvvae.planning.denoiser_rehearsal import DenoiserRehearsal, latent_bucket
 from pvvae.planning.loader import StoredClips, clip_seconds, stored_clips
 from pvvae.planning.states import Sizes
-from pvvae.planning.vae_rehearsal import VAERehearsal, drops_nothing
+from pvvae.planning.vae_rehearsal import VAERehearsal
 from pvvae.pretrained.text_encoder import encoder_size
 from pvvae.training.loop import LoopConfig
 from pvvae.vae.config import VAETrainingConfig
@@ -65,8 +65,6 @@ class Stage:
     loop: LoopConfig
     skipped: Callable[[SlotDraw], int] | None = None
     """Groups that the encoder skips in a batch; latents drop none."""
-    trials_drop_nothing: bool = True
-    """Whether measured steps encode whole clips."""
     bucket_per: BucketPer = "slot"
     """Whether slots or steps draw a bucket, as in ``DataConfig``; latents have one shape."""
     mixed: bool = True
@@ -193,7 +191,6 @@ def _vae_stage(config: VAETrainingConfig, stored: StoredClips, *, freeze_encoder
         adaptive=config.objective.gan_weighting == "adaptive",
         loop=config.loop,
         skipped=rehearsal.skipped,
-        trials_drop_nothing=drops_nothing(config),
         helper_name="losses" if plugins else "lpips",
         bucket_per=config.data.bucket_per or "slot",
         mixed=not config.objective.by_slot,

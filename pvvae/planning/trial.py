@@ -16,16 +16,18 @@ import torch
 from torch import Tensor
 
 from pvvae import distributed
+from pvvae.data.schedule import SlotDraw
 from pvvae.denoiser.trainer import DenoiserTrainer
 from pvvae.engine.probing import SAMPLES, disturb, first_moments
 from pvvae.planning.real_steps import engines_of, schedule_in, timed_steps, trainer_of
 from pvvae.planning.synthetic_data import Training, from_scratch
-from pvvae.planning.vae_rehearsal import drops_nothing
+from pvvae.planning.vae_rehearsal import shortens_clips, skipped_in
 from pvvae.training.loop import LoopConfig
 from pvvae.vae.config import VAETrainingConfig
+from pvvae.vae.plugins import Grid
 from pvvae.vae.trainer import VAETrainer
 
-WARMUP = range(2, 61)
+WARMUP = range(2, 121)
 """Steps before the timed ones: until every process has met every shape, within these limits."""
 TIMED = range(5, 201)
 """Limits of the number of timed steps."""
@@ -58,6 +60,8 @@ class Trial:
     numbers: Numbers
     rounding: dict[str, float]
     """Relative change of each of ``numbers`` when every weight moves by one rounding, if asked."""
+    start_up: float = 0.0
+    """Seconds by which the first steps were slower, mostly from compiling."""
 
 
 def for_trials(config: Training, folder: Path) -> Training:
@@ -65,16 +69,23 @@ def for_trials(config: Training, folder: Path) -> Training:
     judged = isinstance(config, VAETrainingConfig) and config.objective.gan_start < config.steps
     config = from_scratch(config, folder)
     still = config.optimizer.for_probing()
-    config = replace(config, optimizer=still, steps=WARMUP.stop + 2 * TIMED.stop, loop=LoopConfig())
+    config = replace(
+        config, optimizer=still, steps=2 * (WARMUP.stop + TIMED.stop), loop=LoopConfig()
+    )
     if not isinstance(config, VAETrainingConfig):
         return config
-    objective = config.objective
     return replace(
         config,
         discriminator=config.discriminator if judged else None,
         discriminator_optimizer=config.discriminator_optimizer.for_probing(),
-        objective=replace(objective, max_drop_ratio=0.0) if drops_nothing(config) else objective,
     )
+
+
+def on_whole_clips(config: Training) -> Training:
+    """The stage without dropped groups, for comparing a few steps with a plan."""
+    if isinstance(config, VAETrainingConfig) and shortens_clips(config):
+        return replace(config, objective=replace(config.objective, max_drop_ratio=0.0))
+    return config
 
 
 def take_trial(
@@ -114,6 +125,8 @@ def take_trial(
     if torch.cuda.is_available():  # autotuning has tried workspaces as large as the free memory
         torch.cuda.reset_peak_memory_stats()
     first = len(times) + 1 + count // 4
+    # The peak of memory needs the largest shapes again.
+    first = max(first, _steps_for_all_shapes(trainer, after=len(times), largest=True) - count)
     timed_steps(step, range(len(times), first))  # they use up what the loader has read ahead
     distributed.barrier()
     timed = timed_steps(step, range(first, first + count))
@@ -134,6 +147,7 @@ def take_trial(
         peak=max(peaks),
         numbers=numbers,
         rounding=rounding,
+        start_up=max(sum(times) - len(times) * max(means), 0.0),
     )
 
 
@@ -192,14 +206,32 @@ def _pooled(samples: Mapping[str, Tensor]) -> Iterator[tuple[str, Tensor]]:
         yield "small parameters", torch.cat(small)
 
 
-def _steps_for_all_shapes(trainer: VAETrainer | DenoiserTrainer) -> int:
+def _steps_for_all_shapes(
+    trainer: VAETrainer | DenoiserTrainer, *, after: int = 0, largest: bool = False
+) -> int:
+    """The step by which every process has met every shape, or some process the ``largest``."""
+    skipped = _skipped_groups(trainer.config)
     schedule, teams = schedule_in(trainer), trainer.teams
     first: dict[object, int] = {}
-    for number in range(WARMUP.stop - 1):
+    for number in range(after, after + WARMUP.stop - 1):
         for batch in range(len(trainer.slots) * teams):
             draw = schedule.draw(number, batch, teams=teams)
-            first.setdefault((batch % teams, draw.bucket, len(draw.positions)), number)
-    return max(max(first.values()) + 1, WARMUP.start)
+            if not largest:
+                first.setdefault(
+                    (batch % teams, draw.bucket, len(draw.positions), skipped(draw)), number
+                )
+            elif not skipped(draw):
+                first.setdefault(draw.bucket, number)
+    return max(max(first.values(), default=after) + 1, WARMUP.start)
+
+
+def _skipped_groups(config: Training) -> Callable[[SlotDraw], int]:
+    if not isinstance(config, VAETrainingConfig):
+        return lambda _: 0
+    with torch.device("meta"):
+        backbone = config.backbone.build()
+    grids = {b: Grid.of(backbone, (b.frames, b.height, b.width)) for b in config.data.buckets}
+    return lambda draw: skipped_in(config, draw, grids[draw.bucket])
 
 
 def _steps_in(seconds: float, *, each: float) -> int:

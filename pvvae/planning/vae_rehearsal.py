@@ -72,9 +72,7 @@ class VAERehearsal:
 
     def skipped(self, draw: SlotDraw) -> int:
         """Groups that the encoder skips in this batch of the real run."""
-        positions = tuple(draw.positions.tolist())
-        draws = Draws(self.config.seed, positions, draw.slot_position, draw.step_position)
-        return draw_mask(self.config.objective, self._grid(draw.bucket), draws).skipped
+        return skipped_in(self.config, draw, self._grid(draw.bucket))
 
     def phases(self, bucket: Bucket, *, dropped: int = 0, gan: bool = True) -> Iterator[str]:
         """Work of one slot: forward, losses, backward; with ``gan`` that of the discriminator."""
@@ -113,9 +111,17 @@ class VAERehearsal:
         return Grid.of(self.vae.backbone, (bucket.frames, bucket.height, bucket.width))
 
 
-def drops_nothing(config: VAETrainingConfig) -> bool:
-    """Whether trials encode whole clips: each number of dropped groups would be compiled anew."""
-    return config.objective.masking is None and config.objective.drop != "sample"
+def skipped_in(config: VAETrainingConfig, draw: SlotDraw, grid: Grid) -> int:
+    """The groups that the encoder skips in a batch, as training draws them."""
+    positions = tuple(draw.positions.tolist())
+    draws = Draws(config.seed, positions, draw.slot_position, draw.step_position)
+    return draw_mask(config.objective, grid, draws).skipped
+
+
+def shortens_clips(config: VAETrainingConfig) -> bool:
+    """Whether ``max_drop_ratio`` changes the shapes that the encoder sees."""
+    objective = config.objective
+    return objective.masking is None and objective.drop != "sample" and objective.max_drop_ratio > 0
 
 
 def rehearse_recomputing(network: nn.Module, config: EngineConfig) -> None:

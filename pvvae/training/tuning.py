@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass
 
+from arch.ranges import Count
+
 
 @dataclass(frozen=True, kw_only=True)
 class TuningConfig:
@@ -11,3 +13,5 @@ class TuningConfig:
     """Where the choices are stored, one for each stage, network and kind of GPU."""
     keep: tuple[str, ...] = ()
     """Paths of keys that stay as the config has them."""
+    steps: Count | None = None
+    """Steps of all runs that share the choice, over which it must pay; null is this run's."""

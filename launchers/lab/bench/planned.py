@@ -58,7 +58,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     from pvvae.planning.real_steps import timed_steps, trainer_of
     from pvvae.planning.stage import stage_of
     from pvvae.planning.synthetic_data import on_made_up_data
-    from pvvae.planning.trial import for_trials
+    from pvvae.planning.trial import for_trials, on_whole_clips
     from pvvae.training.monitoring.flops import DEVICES
 
     start()
@@ -68,7 +68,10 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     for name, config in _configs(arguments.size, on_cpu=limits.is_host).items():
         with tempfile.TemporaryDirectory(prefix="pvvae-bench-") as folder:
             config = on_made_up_data(
-                for_trials(config, Path(folder)), Path(folder), processes=1, grid=GRID
+                for_trials(on_whole_clips(config), Path(folder)),
+                Path(folder),
+                processes=1,
+                grid=GRID,
             )
             stage = stage_of(config, freeze_encoder=False, processes=1)
             plan = make_plan(replace(stage, rehearsals={}, readers=0), machines)

@@ -17,6 +17,7 @@ from pvvae.evaluation.timing.speed import ceiling
 from pvvae.planning import FRACTION
 from pvvae.planning.plan import Machines, make_plan
 from pvvae.planning.stage import stage_of
+from pvvae.planning.trial import on_whole_clips
 from pvvae.planning.vae_rehearsal import dtype_of
 from pvvae.training.monitoring.flops import DEVICES
 from pvvae.vae.config import VAETrainingConfig
@@ -50,7 +51,7 @@ def stage_steps(path: Path, overrides: Sequence[str], divisor: int) -> StageStep
     config = smaller(loaded, divisor)
     if config is None:
         raise ConfigError(f"{path}: not even one clip fits into this GPU's memory")
-    with trials_of(config, Group(processes=1), seconds=0.0) as trials:
+    with trials_of(on_whole_clips(config), Group(processes=1), seconds=0.0) as trials:
         found = trials.take({})
     if found == NO_MEMORY:
         return None

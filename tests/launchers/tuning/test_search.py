@@ -1,4 +1,5 @@
 import json
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -17,6 +18,7 @@ from pvvae.errors import ConfigError
 from pvvae.planning.cost import planned_step
 from pvvae.planning.synthetic_data import on_made_up_data
 from pvvae.planning.trial import beyond_rounding, for_trials, take_trial
+from pvvae.vae.trainer import VAETrainer
 from stages import program
 from tests.launchers.tuning.conftest import (
     CONFIG,
@@ -86,7 +88,7 @@ def test_the_command_writes_a_config_of_the_winners_whose_plan_has_their_time(sc
     assert planned_step(tuned) == pytest.approx(0.5)
     assert planned_step(program.load(Path("mine.yaml"), words)[1]) == pytest.approx(1.0)
     dropping = program.load(Path("mine.yaml"), [*words, "objective.max_drop_ratio=1"])[1]
-    assert 0.5 < planned_step(dropping) < 1.0
+    assert planned_step(dropping) is None  # its trials have other shapes
     assert planned_step(program.load(Path("mine.yaml"), [*words, "data.slots=4"])[1]) is None
     assert cli.main(["plan", "mine.yaml", "--measure", "--out", "mine.yaml"]) == 2
     assert "would be lost" in capsys.readouterr().err
@@ -132,6 +134,28 @@ def test_a_wrong_gradient_is_told_from_another_order_of_sums(tmp_path):
     first = take("first", "backbone.way=lean", steps=None)
     assert beyond_rounding(take("right", "backbone.way=lean", f"{ZERO}=0"), first) is None
     assert "gradient" in beyond_rounding(take("wrong", "backbone.way=wrong"), first)
+
+
+@pytest.mark.parametrize(("steps", "best"), [(100, {}), (1000, {RECOMPUTED: "none"})])
+def test_an_option_must_earn_back_its_slow_start(steps, best, scripted):
+    scripted(lambda sets: replace(trial(0.5), start_up=200) if RECOMPUTED in sets else trial(1.0))
+    assert search(f"steps={steps}").best == best
+
+
+@pytest.mark.usefixtures("group")
+def test_a_trial_meets_every_number_of_dropped_groups_before_it_is_timed(tmp_path, monkeypatch):
+    dropped, forward = [], VAETrainer._forward
+
+    def noted(self, batch, **options):
+        dropped.append((slot := forward(self, batch, **options)).dropped)
+        return slot
+
+    monkeypatch.setattr(VAETrainer, "_forward", noted)
+    words = ["data.buckets=[{frames: 17, height: 32, width: 32, batch: 1}]", "data.slots=1"]
+    config = for_trials(program.load(CONFIG, [*SMALL, *words, "objective.drop=batch"])[1], tmp_path)
+    config = on_made_up_data(config, tmp_path, processes=1)
+    warm_up = len(take_trial(config, freeze_encoder=False, seconds=0.0, steps=1).numbers["mse"])
+    assert set(dropped[:warm_up]) == {0, 1, 2, 3, 4} and 0 in dropped[warm_up:]
 
 
 @pytest.mark.matrix
