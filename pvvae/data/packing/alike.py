@@ -4,11 +4,13 @@ A frame's look is its difference hash (Krawetz, 2013): whether luminance rises f
 fields to the next. Of those 64 bits the last is left out, so that a look is a number of any JSON.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 import numpy as np
 from PIL import Image
 
+from pvvae.data.packing.excerpts import moves_alike
+from pvvae.data.packing.records import SourceRecord
 from pvvae.data.video.video import Frames
 
 FLAT = 8
@@ -18,6 +20,8 @@ NEAR = 6
 120 rows at CRF 35 changes 2 of them, 6 at most; frames of different videos differ in 22 or more."""
 BANDS = 4
 """Parts of a look that candidates are found by: alike are those with an equal one."""
+COMPARED = 16
+"""Sources of one look whose motion is compared. Ours: a fixed camera may have thousands."""
 
 Looks = tuple[int, ...]
 """Looks of a source: of its first clip, one in the middle, and the last; 0 for a flat frame."""
@@ -59,19 +63,34 @@ class KnownLooks:
         for key in _keys(looks):
             self._sources.setdefault(key, []).append((name, looks))
 
-    def like(self, looks: Looks) -> str | None:
-        """Name of the first source that looks the same; None if there is none."""
-        candidates = (one for key in _keys(looks) for one in self._sources.get(key, ()))
-        return next((name for name, other in candidates if _near(looks, other)), None)
+    def like(self, looks: Looks) -> list[str]:
+        """Names of the first sources that look the same."""
+        found: dict[str, None] = {}
+        for name, other in (one for key in _keys(looks) for one in self._sources.get(key, ())):
+            if name not in found and _near(looks, other):
+                found[name] = None
+                if len(found) == COMPARED:
+                    break
+        return list(found)
 
 
-def alike(looks: Iterable[tuple[str, Looks]]) -> list[tuple[str, ...]]:
-    """Names of sources that look the same, together, in the order that they came in."""
+def alike(
+    looks: Iterable[tuple[str, Looks]], records: Mapping[str, SourceRecord] | None = None
+) -> list[tuple[str, ...]]:
+    """Names of sources that look the same, together, in the order that they came in.
+
+    Those whose ``records`` show different motion stay apart.
+    """
+    seen = records or {}
+
+    def differ(one: str, other: str) -> bool:
+        return one in seen and other in seen and moves_alike(seen[one], seen[other]) is False
+
     known = KnownLooks()
     groups: dict[str, list[str]] = {}
     of: dict[str, str] = {}
     for name, own in looks:
-        first = known.like(own)
+        first = next((other for other in known.like(own) if not differ(name, other)), None)
         if first is not None:
             of[name] = of.get(first, first)
             groups.setdefault(of[name], [of[name]]).append(name)

@@ -4,10 +4,11 @@ How a video looks is known once it was decoded. Its clips then lie in the tars o
 the index of training that leaves them out.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import NamedTuple
 
 from pvvae.data.packing.alike import KnownLooks, mirrored
-from pvvae.data.packing.excerpts import overlaps
+from pvvae.data.packing.excerpts import moves_alike, overlaps
 from pvvae.data.packing.folder import FolderPacker
 from pvvae.data.packing.records import Identity, SourceRecord
 
@@ -17,6 +18,40 @@ ones, it is because one camera stood still for all, and nothing else would be le
 SHARED = 0.5
 """Part of the shorter of two videos that the other must have for it to be a copy. Ours: less may be
 a common title sequence, for which no video is given up."""
+NAMED = 10
+"""Suspected copies that the line about them names."""
+
+
+class Match(NamedTuple):
+    """The held-out source that a training source resembles."""
+
+    held_out: Identity
+    is_copy: bool
+    """If not, it is only suspected."""
+
+
+def find_copies(
+    train: Callable[[], Iterable[SourceRecord]], held_out: Sequence[SourceRecord]
+) -> dict[Identity, Match]:
+    """The training sources that are copies of held-out ones, or may be."""
+    known = KnownLooks()
+    for number, record in enumerate(held_out):
+        for looks in (record.looks, tuple(map(mirrored, record.looks))):
+            known.add(str(number), looks)
+    shared = overlaps(train, held_out)
+    found = {}
+    for record in train():
+        matches = []
+        for other in (held_out[int(number)] for number in known.like(record.looks)):
+            if (verdict := moves_alike(record, other)) is not False:
+                # Records from before 0.4.0 have no thumbnails, and keep their verdict.
+                is_copy = verdict or bool(record.copy_of and not record.thumbnails)
+                matches.append(Match(other.identity, is_copy))
+        if overlap := shared.get(record.identity):
+            matches.append(Match(overlap.held_out, overlap.is_clear and overlap.share >= SHARED))
+        if matches:
+            found[record.identity] = max(matches, key=lambda match: match.is_copy)
+    return found
 
 
 def leave_out_copies(train: FolderPacker, held_out: FolderPacker, *, is_given: bool) -> list[str]:
@@ -35,26 +70,16 @@ def leave_out_copies(train: FolderPacker, held_out: FolderPacker, *, is_given: b
     """
     if not (train.is_changed or held_out.is_changed):
         return []
-    known = KnownLooks()
-    for record in _with_clips(held_out):
-        for looks in (record.looks, tuple(map(mirrored, record.looks))):
-            known.add(held_out.sources[record.identity].name, looks)
-    shared = overlaps(lambda: _with_clips(train), _with_clips(held_out))
-    copies: dict[Identity, str] = {}
-    brief = []
+    matches = find_copies(lambda: _with_clips(train), list(_with_clips(held_out)))
+    names = {own: held_out.sources[match.held_out].name for own, match in matches.items()}
+    copies = {own: names[own] for own, match in matches.items() if match.is_copy}
+    suspects = [
+        f"{train.sources[own].name} with {names[own]}" for own in names if own not in copies
+    ]
     clips = total = 0
     for record in _with_clips(train):
         total += 1
-        name = known.like(record.looks)
-        if name is None and (overlap := shared.get(record.identity)):
-            other = held_out.sources[overlap.held_out].name
-            if overlap.share >= SHARED:
-                name = other
-            else:
-                brief.append(f"{train.sources[record.identity].name} with {other}")
-        if name is not None:
-            copies[record.identity] = name
-            clips += len(record.clips)
+        clips += len(record.clips) if record.identity in copies else 0
     stay = is_given or len(copies) > MOST * total
     train.leave_out({} if stay else copies)
     lines = []
@@ -70,10 +95,10 @@ def leave_out_copies(train: FolderPacker, held_out: FolderPacker, *, is_given: b
             f"{len(copies)} of {total} videos and images to train on look like held-out ones, such "
             f"as {first}; they stay, {why}"
         )
-    if brief:
+    if suspects:
         lines.append(
-            f"{len(brief)} videos to train on seem to share a short stretch with a held-out one, "
-            f"such as {brief[0]}; they stay"
+            f"{len(suspects)} videos to train on may be copies or share a short stretch with a "
+            f"held-out one, such as {', '.join(suspects[:NAMED])}; they stay"
         )
     return lines
 

@@ -1,8 +1,8 @@
 """Videos that share a stretch of frames, also mirrored, found by how their thumbnails change.
 
-A window is three thumbnails, a third of a second apart. Held-out videos have one at every frame,
-so those of a training video meet them wherever an excerpt begins. Two windows match only if they
-change alike, which tells an excerpt from another recording by the same fixed camera.
+A window is three thumbnails, a third of a second apart. Held-out videos have one at every frame and
+at several speeds, so those of a training video meet them wherever an excerpt begins. Two windows
+match only if they change alike, which tells an excerpt from another take by a fixed camera.
 """
 
 import base64
@@ -23,10 +23,19 @@ NEAR = 3.0
 """Root mean square of the levels by which matching windows may differ."""
 MOTION = 1.0
 """Root mean square of the changes within a window, below which it shows too little to be told."""
-RESIDUAL = 0.3
-"""Share of those changes by which the other window's may differ. Ours, with the two above: of 40
-excerpts of DROID videos, halved and re-encoded, 39 are found; of 120 other episodes of the same
-days, none is taken for a copy."""
+RESIDUAL = 0.5
+"""Share of those changes by which the other window's may differ."""
+CLEAR, ENOUGH = 0.3, 3
+"""Fewer than ``ENOUGH`` windows only prove a copy if one of them is within this smaller share."""
+SPEEDS = (1.0, 0.8, 1.2)
+"""At which excerpts are looked for; they cover playing 24, 25 and 30 frames a second as another."""
+MANY = 2000
+"""Held-out videos beyond which only the first speed is tried. Ours: each costs as much again."""
+NOISE = 1.0
+"""Root mean square of the changes that strong compression causes."""
+STILL = 2
+"""Levels by which compression changes a video of a single picture. The shares above were chosen on
+half of DROID's laboratories; ``tools/copy_detection.py`` measures them."""
 AT_ONCE = 2**19
 """Held-out windows that are searched together: 200 MB."""
 
@@ -40,6 +49,8 @@ class Overlap(NamedTuple):
     held_out: Identity
     share: float
     """Of the moving windows of the shorter of the two."""
+    is_clear: bool
+    """Whether the match is too good to be chance."""
 
 
 def window_step(fps: float) -> int:
@@ -61,44 +72,84 @@ class Thumbnails:
             self._data += small.tobytes()
 
     def text(self) -> str:
-        """All of them, for a record; empty if they are too few for a window."""
-        return base64.b64encode(self._data).decode() if len(self._data) >= 3 * SIDE**2 else ""
+        """All of them, for a record; empty for a single one, which shows no motion."""
+        return base64.b64encode(self._data).decode() if len(self._data) > SIDE**2 else ""
 
 
 def overlaps(
-    train: Callable[[], Iterable[SourceRecord]], held_out: Iterable[SourceRecord]
+    train: Callable[[], Iterable[SourceRecord]], held_out: Sequence[SourceRecord]
 ) -> dict[Identity, Overlap]:
     """The largest overlap of each training video that has one."""
     found: dict[Identity, Overlap] = {}
-    for batch in _batches(held_out):
+    speeds = SPEEDS if len(held_out) <= MANY else SPEEDS[:1]
+    for batch in _batches(held_out, speeds):
         from scipy.spatial import KDTree  # takes a while, and images need none
 
         known = np.concatenate([windows for _, windows in batch])
         owners = np.repeat(np.arange(len(batch)), [len(windows) for _, windows in batch])
         tree = KDTree(known.reshape(len(known), -1))
         for record in train():
-            if not len(own := _windows(record)):
+            if not len(own := _windows(record, _per_step(record))):
                 continue
             both = np.concatenate([own, own[..., ::-1]])
             flat = both.reshape(len(both), -1)
             _, nearest = tree.query(flat, distance_upper_bound=NEAR * flat.shape[1] ** 0.5)
             near = np.flatnonzero(nearest < len(known))
-            alike = _change(both[near] - known[nearest[near]]) <= RESIDUAL * _change(both[near])
-            for owner, count in Counter(owners[nearest[near[alike]]].tolist()).items():
+            residuals = _change(both[near] - known[nearest[near]]) / _change(both[near])
+            alike, clear = residuals <= RESIDUAL, owners[nearest[near[residuals <= CLEAR]]]
+            places, videos = near[alike] % len(own), owners[nearest[near[alike]]]
+            pairs = sorted(set(zip(videos.tolist(), places.tolist(), strict=True)))
+            for owner, count in Counter(video for video, _ in pairs).items():
                 other, windows = batch[owner]
-                shorter = min(len(own) / _per_step(record), len(windows) / _per_step(other))
-                share = count / _per_step(record) / shorter
+                theirs = len(windows) / len(_steps(other, speeds)) / _per_step(other)
+                share = count / _per_step(record) / min(len(own) / _per_step(record), theirs)
                 if count == 1 and share < 1:
                     continue  # one window may match by chance
                 if record.identity not in found or share > found[record.identity].share:
-                    found[record.identity] = Overlap(other.identity, share)
+                    is_clear = count >= ENOUGH or owner in clear
+                    found[record.identity] = Overlap(other.identity, share, is_clear)
     return found
 
 
-def _batches(records: Iterable[SourceRecord]) -> Iterator[Sequence[tuple[SourceRecord, Windows]]]:
+def moves_alike(one: SourceRecord, other: SourceRecord) -> bool | None:
+    """Whether two sources that look the same are copies, or takes by a fixed camera.
+
+    None if too little moves, or was seen, to tell. Images and still videos have only their looks.
+    """
+    if not (one.thumbnails and other.thumbnails):
+        return True if one.frames == other.frames == 1 else None
+    sparse, dense = sorted((one, other), key=lambda record: -record.thumbnail_every)
+    levels, known = _levels(sparse).astype(np.float32), _levels(dense).astype(np.float32)
+    if max(np.ptp(levels, axis=0).max(), np.ptp(known, axis=0).max()) <= STILL:
+        return True
+    verdict: bool | None = False
+    # A copy has the same frames, or the same duration at another rate.
+    for stretch in {1.0, dense.frames / sparse.frames}:
+        step = stretch * sparse.thumbnail_every / dense.thumbnail_every
+        places = np.round(np.arange(len(levels)) * step).astype(int)
+        theirs = known[places[places < len(known)]]
+        own = levels[: len(theirs)]
+        motion = max(_spread(own), _spread(theirs))
+        residual = min(_spread(own - theirs), _spread(own[..., ::-1] - theirs))
+        if motion >= MOTION and residual <= CLEAR * motion:
+            return True
+        if residual <= NOISE:
+            verdict = None
+    return verdict
+
+
+def _spread(levels: NDArray[np.float32]) -> float:
+    """Root mean square of the thumbnails' deviations from their mean over time."""
+    return float(np.sqrt(levels.var(axis=0).mean()))
+
+
+def _batches(
+    records: Iterable[SourceRecord], speeds: Sequence[float]
+) -> Iterator[Sequence[tuple[SourceRecord, Windows]]]:
     batch, size = [], 0
     for record in records:
-        if len(windows := _windows(record)):
+        windows = np.concatenate([_windows(record, step) for step in _steps(record, speeds)])
+        if len(windows):
             batch.append((record, windows))
             size += len(windows)
         if size >= AT_ONCE:
@@ -113,10 +164,17 @@ def _per_step(record: SourceRecord) -> int:
     return max(window_step(record.fps) // max(record.thumbnail_every, 1), 1)
 
 
-def _windows(record: SourceRecord) -> Windows:
-    """The windows in which something moves."""
-    levels = np.frombuffer(base64.b64decode(record.thumbnails), np.uint8).reshape(-1, SIDE, SIDE)
-    step = _per_step(record)
+def _steps(record: SourceRecord, speeds: Sequence[float]) -> list[int]:
+    return sorted({max(round(speed * _per_step(record)), 1) for speed in speeds})
+
+
+def _levels(record: SourceRecord) -> NDArray[np.uint8]:
+    return np.frombuffer(base64.b64decode(record.thumbnails), np.uint8).reshape(-1, SIDE, SIDE)
+
+
+def _windows(record: SourceRecord, step: int) -> Windows:
+    """The windows in which something moves, of thumbnails that are ``step`` apart."""
+    levels = _levels(record)
     starts = np.arange(max(len(levels) - 2 * step, 0))
     windows = levels[starts[:, None] + step * np.arange(3)].astype(np.float32)
     moving: Windows = windows[_change(windows) >= MOTION]

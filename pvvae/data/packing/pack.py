@@ -19,7 +19,7 @@ from pvvae.data.packing.headers import Header, read_headers
 from pvvae.data.packing.layouts.find import find_any
 from pvvae.data.packing.locks import folder_lock
 from pvvae.data.packing.losses import Losses, fewer_frames
-from pvvae.data.packing.records import RECORDS, read_units
+from pvvae.data.packing.records import RECORDS, SourceRecord, read_units
 from pvvae.data.packing.report import FolderReport, PackReport, folder_report, unseen_classes
 from pvvae.data.packing.settings import PackSettings, Store
 from pvvae.data.packing.shared_headers import forget_headers, read_headers_of_all
@@ -348,12 +348,15 @@ def _same(folders: Sequence[FolderReport]) -> tuple[tuple[str, ...], ...]:
     """Sources of all folders that look the same, if any was packed just now."""
     if all(folder.already_done for folder in folders):
         return ()
-    units = (unit for folder in folders for unit in read_units(folder.folder / RECORDS))
-    return tuple(
-        alike(
-            (record.name, record.looks) for unit in units for record in unit.sources if record.used
-        )
-    )
+
+    def records() -> Iterator[SourceRecord]:
+        units = (unit for folder in folders for unit in read_units(folder.folder / RECORDS))
+        return (record for unit in units for record in unit.sources if record.used)
+
+    # Read twice, so that only the thumbnails of those that look the same are held in memory.
+    names = {name for group in alike((r.name, r.looks) for r in records()) for name in group}
+    similar = {r.name: r for r in records() if r.name in names} if names else {}
+    return tuple(alike(((name, record.looks) for name, record in similar.items()), similar))
 
 
 def _finish(

@@ -50,6 +50,8 @@ class DataFacts:
     """Clips of videos by how far their key frames lie apart, where the index says it."""
     looks: tuple[tuple[str, Looks], ...] = ()
     """Names of the sources that gave clips, and how each looks."""
+    motions: tuple[SourceRecord, ...] = ()
+    """The records of those whose motion was noted."""
     copies: int = 0
     """Clips that are not trained on, since they look like held-out ones."""
     enlarged: int = 0
@@ -99,6 +101,7 @@ def data_facts_of(folder: Path | str, *, name: str) -> DataFacts:
         enlarged = sum(record.is_enlarged for record in records)
         flaws = flaw_lines((record.name, record.flaws) for record in records if record.used)
         found = {"looks": looks, "copies": copies, "enlarged": enlarged}
+        found["motions"] = tuple(r for r in records if r.used and r.thumbnails)
         found["flaws"] = tuple(flaws) or _sampled_flaws(index)
         return DataFacts(**vars(facts) | found)
     columns = (index.column(name).tolist() for name in ("frames", "height", "width", "fps"))

@@ -174,7 +174,8 @@ def _bars(head: str, rows: Sequence[tuple[str, int]]) -> str:
 def _alike(parts: Sequence[DataFacts]) -> str:
     """What looks the same, be it trained on or held out; first how much is both."""
     places = {f"{part.name}/{name}": part.name for part in parts for name, _ in part.looks}
-    groups = alike((f"{part.name}/{name}", own) for part in parts for name, own in part.looks)
+    looks = ((f"{part.name}/{name}", own) for part in parts for name, own in part.looks)
+    groups = alike(looks, {f"{part.name}/{r.name}": r for part in parts for r in part.motions})
     if not groups:
         return ""
     both = [names for names in groups if len({places[name] for name in names}) > 1]
