@@ -29,6 +29,10 @@ FOR_USERS = {
     "status_printer": "tqdm calls it",
     "strided_queries": "docs/studies.md: probes of one's own",
     "tracking_means": "docs/studies.md: probes of one's own",
+    **{
+        f"handle_{event}": "html.parser calls it"
+        for event in ("starttag", "startendtag", "endtag", "data", "entityref", "charref", "decl")
+    },
 }
 """Names that no source of ours mentions again, and who uses them."""
 OFFERED = ("pvvae/autoencoder", "pvvae/diffusers", "pvvae/runs.py")

@@ -34,6 +34,7 @@ __all__ = [
     "HeldOutClip",
     "HeldOutClips",
     "TrainingClips",
+    "check_shards",
     "held_out_clips",
     "to_pixels",
     "to_uint8",
@@ -106,6 +107,19 @@ class ClipBatch:
     draw: SlotDraw
     """What was drawn for the slot."""
     captions: tuple[str, ...] = ()
+
+
+def check_shards(index: ShardIndex, processes: int) -> None:
+    """Refuse more processes than shards, for programs that give each process its own files.
+
+    Raises:
+        ConfigError: saying how to pack.
+    """
+    if processes > index.num_shards:
+        raise ConfigError(
+            f"{index.where}: {index.num_shards} shards for {processes} processes; pack again with "
+            f"--shards {processes} or more"
+        )
 
 
 def drawn_caption(captions: Sequence[str], *, seed: int, position: int) -> str:

@@ -3,5 +3,6 @@
 from pvvae.report.runs.comparison import comparison
 from pvvae.report.runs.curves import write_plots
 from pvvae.report.runs.page import build_report
+from pvvae.report.timeless import without_times
 
-__all__ = ["build_report", "comparison", "write_plots"]
+__all__ = ["build_report", "comparison", "without_times", "write_plots"]

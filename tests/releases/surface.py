@@ -4,6 +4,7 @@ Run as a script, it prints this for whichever release is importable.
 """
 
 import argparse
+import ast
 import dataclasses
 import importlib
 import inspect
@@ -126,6 +127,17 @@ def shipped_configs() -> dict[str, Any]:
     return found
 
 
+def exports(root: Path = Path()) -> dict[str, list[str]]:
+    """The ``__all__`` of each module below ``root`` that has one."""
+    found = {}
+    for package in ("arch", "pvvae", "stages", "launchers"):
+        for path in sorted((root / package).rglob("*.py")):
+            if listed := re.search(r"^__all__ = (\[.*?\])", path.read_text("utf-8"), re.M | re.S):
+                module = ".".join(path.relative_to(root).with_suffix("").parts)
+                found[module.removesuffix(".__init__")] = ast.literal_eval(listed[1])
+    return found
+
+
 def surface() -> dict[str, Any]:
     """All of the above, as JSON would return it."""
     from launchers import cli
@@ -133,6 +145,7 @@ def surface() -> dict[str, Any]:
     parts = {
         "commands": commands(cli.parser()),
         "python": python_names(),
+        "exports": exports(),
         "keys": config_keys(),
         "configs": shipped_configs(),
     }

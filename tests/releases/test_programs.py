@@ -34,8 +34,17 @@ def recorded(release: str) -> dict:
 @pytest.mark.parametrize("name", RELEASES)
 def test_nothing_public_was_removed_or_changed(name, now):
     accepted = tomllib.loads((HERE / "accepted.toml").read_text()).get(name, [])
-    found = surface.broken(recorded(name), now)
+    found = surface.broken(recorded(name) | {"exports": {}}, now)  # those may be aliases
     assert [line for line in found if not any(fnmatchcase(line, a) for a in accepted)] == []
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_every_name_that_a_release_exported_can_be_imported(release):
+    exports = recorded(release)["exports"]
+    names = [(module, name) for module in exports for name in exports[module]]
+    assert ("pvvae.engine", "Engine") in names
+    names += [("pvvae.run", "Run"), ("pvvae.run", "RunConfig")]  # the first manual's stages
+    assert [pair for pair in names if not hasattr(importlib.import_module(pair[0]), pair[1])] == []
 
 
 def test_a_renamed_flag_and_a_changed_value_are_noticed(now):

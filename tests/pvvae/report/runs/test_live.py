@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from pvvae.errors import ConfigError
+from pvvae.report import without_times
 from pvvae.report.runs.live import fingerprint, serve
 from pvvae.report.runs.page import report_page
 from tests.pvvae.report.conftest import write_own
-from tests.pvvae.report.timeless import without_times
 
 
 @pytest.fixture(scope="module")

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from pvvae.report import VOID, without_times
 from pvvae.report.study import plots
 from pvvae.report.study.page import write_study_page
 from pvvae.report.svg import svg_of
@@ -16,7 +17,6 @@ from pvvae.study.answers.analysis import analyse
 from pvvae.study.outcomes import Outcome
 from pvvae.study.spec.entries import Answer, MeasureEntry
 from pvvae.study.spec.study import Study
-from tests.pvvae.report.timeless import VOID, without_times
 from tests.pvvae.study.made_up import (
     BASELINE,
     GFVD_ENTRY,
