@@ -6,11 +6,14 @@ from typing import Any
 
 from pvvae.config import apply_values
 from pvvae.config.reading import read_object
+from pvvae.files import write_json
 from pvvae.run.data_seen import data_named, value_at
-from pvvae.run.provenance_file import read_provenance
+from pvvae.run.provenance_file import PROVENANCE, read_provenance
 
 MIGRATED = "migrated"
 """Key in provenance.json: the settings that were migrated, by path."""
+RESTARTED = "rollouts_restarted"
+"""Key in provenance.json: all samples are of the current method."""
 RESHUFFLED_ABOVE = 2**20
 TINY_RUNS, FORMER_TINY_RUNS = "runs/quickstart_scratch/", "runs/quickstart/"
 
@@ -50,6 +53,28 @@ def _equivalents(plain: Mapping[str, Any]) -> dict[str, Any]:
     if plain.get("stage") == "extract_latents":
         found["windows"] = "first"
     return found
+
+
+def set_aside_old_rollouts(folder: Path, stored: Mapping[str, Any]) -> str | None:
+    """Move away the samples of an unfinished rollout from before 0.4.0; a line if there were any.
+
+    That release changed how given frames are picked and encoded, so the rest would not match them.
+    """
+    if stored.get("stage") != "generate" or not stored.get("known"):
+        return None
+    known = read_provenance(folder)
+    if "class_shares" not in migrated_settings(folder, stored) or known.get(RESTARTED):
+        return None
+    clips, aside = folder / "clips", folder / "clips_before_0.4"
+    if count := len(list(clips.glob("[!.]*.npy"))):
+        clips.rename(aside)
+    write_json(folder / PROVENANCE, known | {RESTARTED: True})
+    if not count:
+        return None
+    return (
+        f"{folder}: videos are continued by another method since 0.4.0, so all samples are made "
+        f"again; the {count} earlier ones are in {aside}"
+    )
 
 
 def numeric_changes(

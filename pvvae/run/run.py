@@ -27,7 +27,12 @@ from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, 
 from pvvae.run.fingerprints import INPUTS
 from pvvae.run.folder import INHERITED, QUARANTINE, is_begun, is_finished, lines_until, read_config
 from pvvae.run.inputs import GENERATOR, keep_inputs, notes_on_inputs
-from pvvae.run.migrations import MIGRATED, migrated_settings, numeric_changes
+from pvvae.run.migrations import (
+    MIGRATED,
+    migrated_settings,
+    numeric_changes,
+    set_aside_old_rollouts,
+)
 from pvvae.run.process_lifetime import lock_folder
 from pvvae.run.progress_bar import say
 from pvvae.run.provenance_file import PROVENANCE, read_provenance
@@ -145,6 +150,8 @@ class Run:
         applied = {key: new for key, new in needed.items() if value_at(self._plain, key) == new}
         if applied and applied != known.get(MIGRATED):
             write_json(self.folder / PROVENANCE, known | {MIGRATED: applied})
+        if not self.finished and (line := set_aside_old_rollouts(self.folder, stored)):
+            say(line)
         for reason in numeric_changes(self.folder, stored, self._plain) if goes_on else ():
             say(f"{self.folder}: numbers will differ from the release that began it: {reason}")
 

@@ -8,7 +8,7 @@ import pytest
 
 from launchers import cli
 from pvvae.diffusers import PVPipeline
-from pvvae.run.folder import read_metrics
+from pvvae.run.folder import FINISHED, read_metrics
 from tests.releases.logs import assert_same_training
 from tests.releases.record_generators import GENERATORS, RECORDED, SAMPLE, SOURCES
 from tests.stages.flat_project import clips
@@ -46,6 +46,20 @@ def test_stored_samples_are_still_current():
     files = {path: path.stat().st_mtime_ns for path in Path("expected/tube/.run/clips").iterdir()}
     assert cli.main(f"sample --run runs/tube --out expected/tube {SAMPLE['tube']}".split()) == 0
     assert {path: path.stat().st_mtime_ns for path in files} == files
+
+
+def test_an_unfinished_rollout_ends_with_one_method(release, capsys):
+    run = Path("expected/tube/.run")
+    kept = (run / "clips/000000.npy").read_bytes()
+    for is_first in (True, False):
+        (run / FINISHED).unlink()
+        (run / "clips/000001.npy").unlink()
+        assert not cli.main(f"sample --run runs/tube --out expected/tube {SAMPLE['tube']}".split())
+        restarts = is_first and release == "bd3f7466"
+        assert ("all samples are made again" in capsys.readouterr().err) == restarts
+        assert len(clips(run)) == 2
+    aside = [path.read_bytes() for path in run.glob("clips_before_0.4/*")]
+    assert aside == [kept] * (release == "bd3f7466")
 
 
 def test_a_tube_run_continues_with_the_same_numbers(capsys):
