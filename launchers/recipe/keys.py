@@ -97,6 +97,22 @@ def keys_for(stage: Stage, keys: Mapping[str, Any], *, names: set[str]) -> dict[
     return {path: keys[key] for key, path in _reaching(stage, keys, names).items()}
 
 
+def check_values(stage: Stage, sets: Mapping[str, Any], *, file: str) -> None:
+    """Refuse a value of the wrong type or range in the name of the ``file`` that ``sets`` are from.
+
+    Other faults are left for later, since further overrides may mend them.
+    """
+    try:
+        stage.with_sets(sets).load()
+    except ConfigError as error:
+        problem = str(error).removeprefix(f"{stage.config}: ")
+        path = problem.partition(": ")[0]
+        is_inside = path.startswith(tuple(f"{key}[" for key in sets))
+        is_own = any(f"{key}.".startswith(f"{path}.") for key in sets)
+        if is_inside or (is_own and problem.startswith(f"{path}: must ")):
+            raise ConfigError(f"{file}: {problem} (for {stage.kind})") from None
+
+
 def _reaching(stage: Stage, keys: Mapping[str, Any], names: set[str]) -> dict[str, str]:
     """For each key that reaches the stage, its path there; in the order of precedence."""
     if not keys:

@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from launchers.recipe import clip_keys
 from launchers.recipe.fast import with_cheaper_pixels, with_larger_slots
-from launchers.recipe.keys import Stage, keys_for, with_keys
+from launchers.recipe.keys import Stage, check_values, keys_for, with_keys
 from launchers.recipe.optimizer import chosen_optimizer, with_optimizer
 from launchers.recipe.own_data import OwnData
 from launchers.recipe.resolutions import (
@@ -112,7 +112,9 @@ def apply_recipe(
             raise ConfigError(f"{name}: needs a value; leave it out for the default")
     size_name = variables.get("size", "full")
     size = read_size(size_name)
-    sized = _sized(stages, size, variables.get("backbone"), check=size_name not in LADDER)
+    sized = _sized(
+        stages, size, variables.get("backbone"), file=None if size_name in LADDER else size_name
+    )
     if _wants_text(variables):
         sized = [_with_text(stage, size) for stage in sized]
     if _is_fast(variables):
@@ -177,24 +179,33 @@ def _is_fast(variables: Mapping[str, str]) -> bool:
 
 
 def _sized(
-    stages: Sequence[Stage], size: Size, backbone: str | None, *, check: bool
+    stages: Sequence[Stage], size: Size, backbone: str | None, *, file: str | None
 ) -> list[Stage]:
-    """The stages with the keys of the size and of the backbone, in place of their own overrides."""
+    """The stages with the keys of the size and of the backbone, in place of their own overrides.
+
+    The keys of a user's size ``file`` are checked.
+    """
     chosen = {} if backbone is None else _backbone_sets(backbone)
     bare = [
         replace(stage, sets={k: v for k, v in chosen.items() if k in stage.plain})
         for stage in stages
     ]
     names, main = set(program.names()), _backbone_of(bare)
-    if check:  # a study may lack stages that the size names
+    if file:  # a study may lack stages that the size names
         absent = names - {stage.kind for stage in stages}
         keys = size.keys(main.plain["backbone"].get("name"))
-        with_keys(bare, {k: v for k, v in keys.items() if k.partition(".")[0] not in absent})
+        try:
+            with_keys(bare, {k: v for k, v in keys.items() if k.partition(".")[0] not in absent})
+        except ConfigError as error:
+            raise ConfigError(f"{file}: {error}") from None
 
     def scaled(stage: Stage) -> Stage:
         network = stage.plain.get("backbone", main.plain["backbone"]).get("name")
         keys = size.keys(network if backbone in (None, *NETWORKS) else None)
-        return stage.with_sets(keys_for(stage, keys, names=names))
+        sets = keys_for(stage, keys, names=names)
+        if file:
+            check_values(stage, sets, file=file)
+        return stage.with_sets(sets)
 
     return [scaled(stage) for stage in bare]
 

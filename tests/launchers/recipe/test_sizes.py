@@ -81,3 +81,20 @@ def test_a_run_that_the_user_names_stays_where_it_is():
     configs = configs_of(paper("folder=it's: 1", "predictive.init=runs/cnn/image_pretrain"))
     assert configs["predictive"].init == "runs/cnn/image_pretrain"
     assert configs["decoder_finetune"].init == "it's: 1/predictive"
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ("set: {latte: {steps: many}}", "steps: must be"),
+        ("set: {optimizer: {lr: [1]}}", "optimizer.lr: must be"),
+        ("set: {data: {buckets: [{frames: a, height: 8, width: 8, batch: 1}]}}", "data.buckets"),
+        ("set: {loop: 3}", "loop: must be"),
+        ("networks: {cnn: {backbone: {head_dim: wide}}}", "backbone.head_dim: must be"),
+        ("set: {stepz: 3}", "'stepz': no stage has this key"),
+    ],
+)
+def test_a_fault_in_a_size_file_names_that_file(text, said):
+    Path("mine.yaml").write_text(f"extends: configs/sizes/tiny.yaml\n{text}")
+    with pytest.raises(ConfigError, match=f"^mine.yaml: {said}"):
+        paper("size=mine.yaml", network="cnn")
