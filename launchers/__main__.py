@@ -3,8 +3,10 @@
 import sys
 
 from pvvae.packages import pin
+from pvvae.utf8 import restart_in_utf8
 
 if __name__ == "__main__":
+    restart_in_utf8()
     pin()
 
     from launchers.cli import main

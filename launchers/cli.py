@@ -3,6 +3,7 @@
 import argparse
 import functools
 import importlib
+import io
 import os
 import shlex
 import signal
@@ -38,6 +39,8 @@ three ways in:
 def main(words: Sequence[str] | None = None) -> int:
     """Run one command; exit status 0, or 2 after one line about a mistake of the user's."""
     left = BEGINS_ANEW
+    if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.errors == "strict":
+        sys.stdout.reconfigure(errors="backslashreplace")  # a terminal may lack a name's letters
     try:
         arguments = parse(words)
         left = arguments.interrupted.format_map(vars(arguments))

@@ -11,8 +11,10 @@ from pathlib import Path
 from typing import NoReturn
 
 from pvvae.packages import pin
+from pvvae.utf8 import restart_in_utf8
 
 if __name__ == "__main__":
+    restart_in_utf8()
     pin()  # before anything imports arch, which may also be a module of the user's
 
 from pvvae.accelerator import keep_freed_memory, kernel_line, on_cpu, settle_accelerator

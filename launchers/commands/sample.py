@@ -222,7 +222,7 @@ def _make_room(config: "Config", *, overwrite: bool) -> "Config":
     Raises:
         ConfigError: if it holds other samples, and they may not be replaced.
     """
-    from pvvae.denoiser.samples import sample_stems
+    from pvvae.denoiser.samples import FORMERLY_UNSAFE, sample_stems
     from pvvae.run.fingerprints import recorded
     from pvvae.run.folder import is_begun, read_config
     from pvvae.run.progress_bar import say
@@ -247,7 +247,8 @@ def _make_room(config: "Config", *, overwrite: bool) -> "Config":
         return config
     if not (unrecorded or shares != config.class_shares or _other_samples(config)):
         return config
-    shown = [f"{stem}{ending}" for stem in sample_stems(work) for ending in ("", ".mp4", ".gif")]
+    stems = {*sample_stems(work), *sample_stems(work, FORMERLY_UNSAFE)}
+    shown = [f"{stem}{ending}" for stem in stems for ending in ("", ".mp4", ".gif")]
     for path in (*(work.parent / name for name in (*shown, NAMES[1])), work):
         if path.is_dir():
             shutil.rmtree(path)
@@ -346,7 +347,7 @@ def _writable(a: argparse.Namespace, config: "Config") -> Path:
 
 def _folder(a: argparse.Namespace, config: "Config") -> Path:
     """The default folder of the samples: beside the generator, named by the settings."""
-    from pvvae.denoiser.samples import file_word
+    from pvvae.denoiser.samples import FORMERLY_UNSAFE, file_word
     from pvvae.run.fingerprints import digest_of
 
     sampler = config.sampler
@@ -366,4 +367,5 @@ def _folder(a: argparse.Namespace, config: "Config") -> Path:
     elif run.name in ("", ".."):
         run = run.resolve()
     folder: Path = run.with_name(f"{run.name}_samples")
-    return folder / file_word("_".join(words))
+    former = folder / file_word("_".join(words), FORMERLY_UNSAFE)
+    return former if former.exists() else folder / file_word("_".join(words))

@@ -21,6 +21,11 @@ from pvvae.run.folder import is_run, read_config
 from pvvae.run.places import path_in_run
 from pvvae.run.progress_bar import say
 
+LARGEST_FILE = 2**24
+"""Bytes of a file of prompts. Ours: 50,000 prompts of 50 words."""
+LONGEST_PROMPT = 2**16
+"""Characters of one of its lines. Ours: far more than any encoder reads."""
+
 
 @dataclass(frozen=True, kw_only=True)
 class Prompts:
@@ -61,11 +66,17 @@ def read_prompts(path: Path) -> tuple[str, ...]:
     """The lines of a text file that are not blank.
 
     Raises:
-        ConfigError: if it cannot be read, or has none.
+        ConfigError: if it cannot be read, is too large, or has none.
     """
+    if path.is_file() and (size := path.stat().st_size) > LARGEST_FILE:
+        raise ConfigError(
+            f"{path}: has {size / 2**20:,.1f} MB, and a file of prompts may have "
+            f"{LARGEST_FILE >> 20}; split it, and sample from each part"
+        )
     notes: set[str] = set()
     try:
-        prompts = tuple(filter(None, (line.strip() for line in text_lines(path, notes.add))))
+        lines = text_lines(path, notes.add, longest=LONGEST_PROMPT)
+        prompts = tuple(filter(None, map(str.strip, lines)))
     except ConfigError as error:
         raise ConfigError(str(error).replace("as CSV in", "as text in")) from None
     if notes:

@@ -1,6 +1,7 @@
 """The files of a generate run: the stored samples, and their export as videos and images."""
 
 import re
+import sys
 from hashlib import sha256
 from pathlib import Path
 from typing import Literal
@@ -30,6 +31,10 @@ PROMPTS = "prompts.json"
 """The file that lists each sample's prompt, if the generator takes text."""
 WORD_BYTES = 96
 """Maximum bytes per part of a file name: two parts and a temporary suffix must fit in 255."""
+UNSAFE = re.compile(r"""[/\\:*?<>"'|$`;&!\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]""")
+"""What shells interpret, Windows refuses in a file name, or a terminal does not show."""
+FORMERLY_UNSAFE = re.compile(r"[/\x00-\x1f]")
+"""What releases before 0.5.0 replaced, by which their files are found."""
 
 
 def clip_path(run: Path, index: int) -> Path:
@@ -63,21 +68,22 @@ def show_samples(
         write_video(out / CONTACT_SHEET, contact_sheet(shown), fps=fps)
 
 
-def sample_stems(run: Path) -> list[str]:
+def sample_stems(run: Path, unsafe: re.Pattern[str] = UNSAFE) -> list[str]:
     """Each sample's file name: its number, the file that it continues, its class or prompt."""
     classes = read_labels(run, PROMPTS) or read_labels(run)
     firsts = read_json(run / FIRSTS) if (run / FIRSTS).is_file() else [""] * len(classes)
     with expected_form(run / FIRSTS):
         parts = [(Path(first).stem, name) for first, name in zip(firsts, classes, strict=True)]
     return [
-        "_".join([f"{i:06d}", *(file_word(part) for part in named if part)])
+        "_".join([f"{i:06d}", *(file_word(part, unsafe) for part in named if part)])
         for i, named in enumerate(parts)
     ]
 
 
-def file_word(text: str) -> str:
+def file_word(text: str, unsafe: re.Pattern[str] = UNSAFE) -> str:
     """``text`` as a part of a file name. If it has to be cut, a digest keeps it distinct."""
-    whole = re.sub(r"[/\x00-\x1f]", "-", text).encode(errors="replace")
+    encoding = sys.getfilesystemencoding()
+    whole = unsafe.sub("-", text.encode(encoding, "replace").decode(encoding)).encode()
     if len(whole) <= WORD_BYTES:
         return whole.decode()
     return f"{whole[: WORD_BYTES - 9].decode(errors='ignore')}-{sha256(whole).hexdigest()[:8]}"
