@@ -15,6 +15,7 @@ from pvvae.data.clips import HeldOutClip, HeldOutClips, held_out_clips, to_pixel
 from pvvae.data.first_windows import first_windows_note
 from pvvae.data.latent_captions import keep_captions
 from pvvae.data.latent_format import open_shard
+from pvvae.data.latent_mirroring import begin_mirroring
 from pvvae.data.latent_scale import encoder_digest
 from pvvae.data.latent_shards import (
     channel_statistics,
@@ -24,6 +25,7 @@ from pvvae.data.latent_shards import (
     write_statistics,
 )
 from pvvae.data.loading.ahead import read_ahead
+from pvvae.data.mirroring import is_sided
 from pvvae.data.random_crops import RandomCrops
 from pvvae.data.shards.foreign_index import FOREIGN_INDEX
 from pvvae.data.windows import Windows
@@ -52,7 +54,8 @@ class Config(ClipRate, EncodedClips):
     """Whether a stored video gives all its consecutive clips, or one, as before pvvae 0.5."""
     flips: bool = False
     """Also encode a mirrored copy of each training clip. This replaces Latte's random flips, which
-    cannot be applied to cached latents, and doubles the disk space."""
+    cannot be applied to cached latents, and doubles the disk space. A clip whose class or caption
+    says left or right is copied unmirrored, so that it is drawn as often as the others."""
     num: Count | None = None
     """Maximum number of clips per folder, taken evenly from its videos; null takes all."""
     crops: Count | None = None
@@ -146,8 +149,10 @@ class _LatentSplit:
         for latent, turn, place, clip in zip(indices, turns, places, found, strict=True):
             if isinstance(clip, ConfigError):
                 quarantine.add([self._unusable(place, latent, str(clip))])
+            elif turn and not is_sided(self.clips.index, self.clips.sample(place)):
+                yield replace(clip, frames=clip.frames[:, :, ::-1].copy())
             else:
-                yield replace(clip, frames=clip.frames[:, :, ::-1].copy()) if turn else clip
+                yield clip
 
     def _unusable(self, place: int, latent: int, reason: str) -> Unusable:
         sample, index = self.clips.sample(place), self.clips.index
@@ -199,6 +204,8 @@ def run(config: Config) -> None:
     quarantine.restart(share=share)
     parts = [shard for split in splits for shard in split.shards(config.clips_per_shard)]
     distributed.from_main(lambda: _look_again(quarantine, record, parts, share))
+    if config.flips:
+        distributed.from_main(lambda: _begin_mirroring(record, parts))
     shards = ResumableItems(
         record,
         parts,
@@ -215,6 +222,11 @@ def run(config: Config) -> None:
     keep_rate(record.folder, splits[0].clips.index)
     record.write_metrics(lines)
     record.finish({str(line["split"]): line["clips"] for line in lines})
+
+
+def _begin_mirroring(record: Run, parts: Sequence[_Shard]) -> None:
+    if not any(part.path.exists() for part in parts):
+        begin_mirroring(record.folder, parts[0].split.clips.index)
 
 
 def _look_again(quarantine: Quarantine, record: Run, parts: Sequence[_Shard], share: float) -> None:

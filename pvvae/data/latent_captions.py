@@ -84,7 +84,7 @@ def latent_captions(latents: LatentDataset) -> LatentCaptions:
     Raises:
         ConfigError: if there are none.
     """
-    path, index = latents.folder / FILE, _clips_of(latents.folder)
+    path, index = latents.folder / FILE, clips_of(latents.folder)
     if path.is_file():
         with expected_form(path, SafetensorError), safe_open(path, framework="np") as file:
             facts = file.metadata()
@@ -109,7 +109,7 @@ def _save(captions: LatentCaptions, facts: dict[str, str], path: Path) -> None:
     save_file(vars(captions), path, metadata=facts)
 
 
-def _clips_of(folder: Path) -> ShardIndex | None:
+def clips_of(folder: Path) -> ShardIndex | None:
     """The shards from which a run of extract_latents made this folder, if they still open."""
     run = folder.parent
     shards = read_config(run).get(folder.name) if is_run(run) else None

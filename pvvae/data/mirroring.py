@@ -6,7 +6,7 @@ from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.samples import Sample
 
 SIDED = re.compile(
-    r"\b(?:top|bottom|upper|lower|up|down|turn|move|swipe|pan)?(?:left|right)"
+    r"\b(?:top|bottom|upper|lower|turn|move|swipe|pan)?(?:left|right)"
     r"(?:wards?|most|hand(?:ed)?|side)?\b|clock ?wise|\bc?cw\b"
     r"|[左右]|[时時][针針]|時計回|왼|오른|\b(?:rechts|link(?:e[mnrs]?)|rechte[mnrs]?|nach links)\b"
     r"|\b(?:gauche|droite|izquierd[ao]|derech[ao]|esquerd[ao]|direit[ao]|sinistra|destra)\b"

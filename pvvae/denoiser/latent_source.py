@@ -19,7 +19,9 @@ from torch import Tensor
 from arch.interface import PeerConfig, Posterior
 from arch.layers.transfer import to_device
 from pvvae import distributed, seeding
+from pvvae.data.clips import drawn_caption
 from pvvae.data.latent_captions import latent_captions
+from pvvae.data.latent_mirroring import may_contradict_captions, say_mirrored_classes
 from pvvae.data.latent_scale import LatentScale
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.data.latent_subset import latent_subset
@@ -72,7 +74,7 @@ class SourceCaptions:
     """Those of the validation clips."""
     digest: str
     mirrored: bool
-    """Whether some training clips are mirror images."""
+    """Whether clips were mirrored without regard to these captions."""
 
 
 @dataclass(frozen=True)
@@ -198,8 +200,10 @@ class CachedLatents(LatentSource):
                 train=[self._captions[i] for i in spread(self._chosen, EXAMINED)],
                 held_out=distributed.from_main(self._held_out_captions),
                 digest=self._captions.digest,
-                mirrored=is_run(run) and bool(read_config(run).get("flips")),
+                mirrored=distributed.from_main(lambda: may_contradict_captions(run)),
             )
+        else:
+            say_mirrored_classes(run, self._train.classes)
         # Damage affects whole files, so count shards. One may be damaged even if there are few.
         self.quarantine = Quarantine(
             self._train.shards, gone=self._train.missing(), unit="shards of latents"
@@ -259,7 +263,11 @@ class CachedLatents(LatentSource):
         means, logvars, labels, taken, lost = zip(*found, strict=True)
         posterior = Posterior(torch.stack(means), torch.stack(logvars))
         known = torch.tensor(labels).clamp_min(0)
-        captions = [] if self._captions is None else [self._captions[i] for i in taken]
+        captions = [
+            drawn_caption(self._captions.captions(i), seed=self.schedule.seed, position=position)
+            for i, position in zip(taken, draw.positions.tolist(), strict=True)
+            if self._captions is not None
+        ]
         batch = LatentBatch(posterior, draw.positions, known, draw.counted, captions=captions)
         return batch, [shard for shard in lost if shard is not None]
 

@@ -63,7 +63,8 @@ class OnlineConfig(ClipShape):
     min_scale: Annotated[float, Range(0.0, 1.0, above=True)] = 1.0
     """Smallest side of a random crop, relative to the largest that fits."""
     flip: Share = 0.5
-    """Probability of a horizontal flip, of the pixels; Latte's."""
+    """Probability of a horizontal flip, of the pixels; Latte's. A clip whose class or caption says
+    left or right is never flipped."""
     measured: Count = 10_000
     """Clips, at most, that each channel's mean and deviation are found from, before the first
     step: LightningDiT's number."""
@@ -147,7 +148,9 @@ class OnlineLatents(LatentSource):
         self._config = config
         vae = open_vae(config.vae)
         self.shape = config.latent_shape(vae.backbone)
-        self._clips = TrainingClips(config.data(demand), steps=demand.steps, seed=demand.seed)
+        self._clips = TrainingClips(
+            config.data(demand), steps=demand.steps, seed=demand.seed, keeps_sides=True
+        )
         self._held_out: ValidationClips[Frames] | None = None
         samples = []
         if config.held_out is not None:
@@ -166,7 +169,7 @@ class OnlineLatents(LatentSource):
                 train=[index.caption(i) for i in spread(range(len(index)), EXAMINED)],
                 held_out=[sample.caption for sample in samples],
                 digest=index.captions_digest,
-                mirrored=config.flip > 0,
+                mirrored=False,
             )
         self._encoder = vae.backbone.to(distributed.device())
         self.schedule, self.quarantine = self._clips.schedule, self._clips.quarantine

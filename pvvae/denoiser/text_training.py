@@ -1,17 +1,15 @@
 """Text in a denoiser's training: checking the captions, and measuring whether they are used."""
 
-import re
 from collections.abc import Sequence
 
 from pvvae import seeding
+from pvvae.data.latent_mirroring import REMEDY
+from pvvae.data.mirroring import names_a_side
 from pvvae.denoiser.latent_source import SourceCaptions
 from pvvae.errors import ConfigError
 from pvvae.metrics.intervals import mean_interval
 from pvvae.pretrained.text_encoder import TextEncoder
 from pvvae.run.progress_bar import say
-
-SIDED = re.compile(r"\b(left|right)(ward|most)?s?\b|clockwise", re.IGNORECASE)
-"""Words that a mirror makes wrong."""
 
 
 def check_captions(captions: SourceCaptions) -> None:
@@ -29,10 +27,10 @@ def say_captions(captions: SourceCaptions, encoder: TextEncoder) -> None:
     lines = [encoder.losses(list(dict.fromkeys(present)), what="different captions examined")]
     if empty := len(captions.train) - len(present):
         lines.append(f"{empty:,} of {len(captions.train):,} clips examined have no caption")
-    if captions.mirrored and (sided := sum(bool(SIDED.search(one)) for one in present)):
+    if captions.mirrored and (sided := sum(map(names_a_side, present))):
         lines.append(
             f"{sided:,} of {len(present):,} captions examined say left or right, but clips are "
-            "mirrored; extract the latents with flips=false, or set latents.flip=0"
+            f"mirrored; {REMEDY}"
         )
     for line in filter(None, lines):
         say(f"text: {line}")

@@ -1,7 +1,9 @@
 """Text to video: from captions beside the videos to prompts in commands, exports and pages."""
 
 import json
+import os
 import shutil
+import subprocess
 import sys
 from contextlib import chdir
 from pathlib import Path
@@ -20,6 +22,7 @@ from pvvae.denoiser.prompts import read_prompts
 from pvvae.denoiser.text_training import shuffled
 from pvvae.errors import ConfigError
 from pvvae.evaluation.generation_controls import Controls
+from pvvae.launch import python_module
 from pvvae.planning.flops import slot_counter
 from pvvae.planning.stage import stage_of
 from pvvae.pretrained.text_encoder import TextConfig, TextEncoder
@@ -124,6 +127,7 @@ def test_odd_prompts_stay_text_and_what_is_lost_is_counted(capsys):
     said = capsys.readouterr().err
     assert "of 4 prompts, 2 are cut to 6 tokens" in said and "3 have characters that" in said
     assert listed("runs/made") == odd and len(list(Path("runs/made/samples").iterdir())) == 4
+    assert Path("runs/made/samples/000000_-script-alert(1)--script- -(rm x) {run}.mp4").is_file()
     page = report_page(Path("runs"))
     assert "&lt;script&gt;alert(1)" in page and "<script>alert(1)" not in page
     encoder = TextEncoder.open(TextConfig(model="t5", tokens=6), device=CPU)
@@ -175,15 +179,40 @@ def test_a_run_resumes_exactly_and_refuses_other_captions():
         train("latte", *words, "label_dropout=0.5")
 
 
-def test_clips_that_are_encoded_during_training_bring_their_captions(capsys):
-    caption("a red wall on the left")
+def test_clips_that_are_encoded_during_training_bring_their_captions():
     online = "{vae: 'box:pca', train: data, held_out: data, frames: 9, height: 32, width: 32}"
     early = "early={num: 2, real: data, sampler: {steps: 1}}"
     with small_i3d():
         train("latte", "run=runs/online", *TEXT, f"latents={online}", early, "steps=4")
     end = read_metrics(Path("runs/online"), "held_out")[-1]
     assert end["text_gain"] != 0 and end["fvd"] > 0
-    assert "2 of 4 captions examined say left or right" in capsys.readouterr().err
+
+
+def test_captions_that_name_a_side_only_after_the_mirroring_are_counted(capsys):
+    train("latents", "run=runs/early", "flips=true")
+    caption("a red wall on the left")
+    train("latents", "run=runs/late", "flips=true")
+    for name in ("early", "late"):
+        train("latte", f"run=runs/on_{name}", *TEXT, f"latents=runs/{name}", "steps=1")
+        is_said = "4 of 8 captions examined say left or right" in capsys.readouterr().err
+        assert is_said == (name == "early")
+
+
+def test_an_accent_works_in_a_locale_without_it():
+    locale = {"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}
+    words = ["sample", "--run", "runs/text", "--out", "été", "--steps", "1", "--prompt", "café"]
+    subprocess.run([*python_module("launchers"), *words], env=os.environ | locale, check=True)
+    assert Path("été/000000_café.mp4").is_file() and listed("été/.run") == ["café"]
+
+
+@pytest.mark.parametrize(
+    ("line", "count", "said"),
+    [("a wall\n", 2**22, "28.0 MB, .* may have 16"), ("a", 2**17, ":1: a line may have 65,536")],
+)
+def test_a_prompt_file_has_limits(line, count, said):
+    Path("prompts.txt").write_text(line * count)
+    with pytest.raises(ConfigError, match=said):
+        read_prompts(Path("prompts.txt"))
 
 
 def test_the_control_of_a_fine_tuned_run_has_the_prompts_of_its_samples():
