@@ -3,13 +3,12 @@
 import shutil
 
 import pytest
-import torch
-from safetensors.torch import load_file
 
 from pvvae.errors import ConfigError
-from pvvae.run.folder import checkpoint_folders, read_metrics, step_of_folder
+from pvvae.run.folder import checkpoint_folders, step_of_folder
 from tests.processes import run_group
 from tests.stages.curves import SHARDED, in_words
+from tests.stages.equal_runs import assert_same, log, state
 from tests.stages.short import run_stage
 
 LOOP = {"log_every": 2, "evaluate_every": 4, "checkpoint_every": 100, "keep_last": 1}
@@ -28,21 +27,6 @@ VAE = in_words(
 )
 TRUNK = ["steps=10", "loop.keep_steps=[3]"]
 """Step 3 lies between two log lines, and the discriminator has learned since step 1."""
-
-
-def log(run):
-    return [{k: v for k, v in line.items() if k != "times"} for line in read_metrics(run)]
-
-
-def state(run):
-    """Weights, optimizer moments and EMA of all networks, at the last step."""
-    last = checkpoint_folders(run / "checkpoints")[-1]
-    return {str(p.relative_to(last)): load_file(p) for p in last.rglob("*.safetensors")}
-
-
-def assert_same(branch, whole):
-    assert log(branch) == log(whole)
-    torch.testing.assert_close(state(branch), state(whole), rtol=0, atol=0)
 
 
 @pytest.fixture(scope="module")

@@ -15,8 +15,8 @@ from pvvae.run.folder import checkpoint_folders, read_config, read_metrics
 from tests.processes import run_group
 from tests.stages.curves import SHARDED, SMOOTH, curve, in_words, vit
 from tests.stages.cuts import VAE, metrics, results
+from tests.stages.equal_runs import assert_same, state
 from tests.stages.short import run_stage
-from tests.stages.test_branches import COOLDOWN, assert_same, state
 from tests.tiny import CONFIGS
 
 MUON = ["optimizer.name=muon", "optimizer.lr=auto"]
@@ -54,7 +54,7 @@ def test_every_stage_trains_with_muon_and_resumes_exactly(stage, words, whole, s
 
 
 def test_a_branch_with_muon_equals_an_uninterrupted_run(whole, shards, tmp_path):
-    common = [*in_words({"optimizer": COOLDOWN}), *MUON]
+    common = ["optimizer={warmup: 2, schedule: cooldown, cooldown: 0.5}", *MUON]
     for name, words in {
         "trunk": ["steps=6", "loop.keep_steps=[2]"],
         "branch": ["steps=4", f"branch={tmp_path}/trunk"],
