@@ -13,12 +13,16 @@ from launchers.machines.pipeline import read_pipeline
 from launchers.machines.shipped_configs import ROOT
 from launchers.planned_items import coming_latents
 from launchers.recipe.sizes import LADDER
+from pvvae.engine import EngineConfig
+from pvvae.engine.optimizers.muon import MuonConfig
+from pvvae.engine.sharding import Sharding
+from pvvae.engine.update import pending_update
 from pvvae.planning.plan import Machines
 from pvvae.planning.stage import stage_of
 from pvvae.planning.vae_rehearsal import dtype_of
 from pvvae.training.monitoring.flops import DEVICES, usable
-from tests.fake_gpu.device import CUDA, Device
-from tests.fake_gpu.full_size import moved_rehearsal, moved_stage, one_for_each_network
+from tests.fake_gpu.device import CUDA, Device, move
+from tests.fake_gpu.full_size import moved_rehearsal, moved_stage, one_for_each_network, planned
 
 PRODUCTS = {f"aten::{name}" for name in ("mm", "addmm", "bmm", "baddbmm", "convolution")}
 
@@ -67,6 +71,22 @@ def test_every_stage_of_every_size_fits_its_gpu(network, size):
     ]
     needed = [cost.memory for cost in costs if cost.memory is not None]
     assert len(needed) == 6 and max(needed) <= room  # all but the two evaluations
+
+
+@pytest.mark.parametrize("name", ["cnn/predictive.yaml", "vit/predictive.yaml", "cnn/latte.yaml"])
+def test_muon_updates_a_full_size_network_with_batched_bf16_products(name):
+    ((_, network), *_), muon = planned(name).optimizers.values(), MuonConfig()
+    cost = muon.cost(network, EngineConfig(), processes=1)
+    weights = [p for p in move(network, torch.float32).parameters() if p.requires_grad]
+    with Device() as device:  # which fails on anything that would wait for a value
+        for weight in weights:
+            weight.grad = torch.empty_like(weight)
+        sharding = Sharding(network, torch.optim.AdamW(weights), zero_stage=0)
+        muon.build(network, sharding, EngineConfig())(pending_update(sharding))
+    products = [tensors[-2:] for operator, tensors in device.calls if operator in PRODUCTS]
+    assert {(x.dtype, x.device) for pair in products for x in pair} == {(torch.bfloat16, CUDA)}
+    assert sum(2 * left.numel() * right.shape[2] for left, right in products) == cost.flops
+    assert len(products) < cost.launches and cost.memory < 2**30
 
 
 def take_a_step(rehearsal, bucket, dtype):
