@@ -7,14 +7,15 @@ chance, in both curves alike.
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from statistics import fmean
 
 from pvvae.study.answers.claims import sentence_of
 from pvvae.study.answers.cost_comparison import named
-from pvvae.study.cells import Condition, cell_of, left_out
+from pvvae.study.cells import Condition, cell_of, left_out, looks
 from pvvae.study.spec.entries import Measure
 from pvvae.study.spec.study import Study
 from pvvae.study.statistics.effects import Effect, paired_effect
-from pvvae.study.statistics.equal_cost import cost_of_reaching
+from pvvae.study.statistics.equal_cost import HOURS, cost_of_reaching, time_of_curves
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -75,9 +76,30 @@ def _sooner(measure: Measure, cell: Condition, baseline: Condition) -> Sooner:
         effect=effect,
         never=tuple(never),
         sentence=_sentence(measure, cell, baseline, effect, never, reached=len(taken))
+        + ("" if effect is None else _in_hours(measure, cell, baseline, seeds=list(taken)))
         + left_out((cell, baseline), measure)
         + ".",
     )
+
+
+def _in_hours(measure: Measure, cell: Condition, baseline: Condition, *, seeds: list[int]) -> str:
+    """The mean training time that both take to that value, since steps need not cost the same."""
+    targets, means = baseline.looks(measure.name), []
+    for one in (cell, baseline):
+        hours = [
+            cost_of_reaching(
+                looks(outcome, measure.name, over_hours=True),
+                targets[outcome.seed][-1][1],
+                higher_is_better=measure.higher_is_better,
+            )
+            for outcome in one.sound
+            if outcome.seed in seeds
+        ]
+        if None in hours:
+            return ""
+        means.append(fmean(filter(None, hours)))
+    unit = time_of_curves((cell, baseline), measure)
+    return f"; that takes {means[0]:.3g} {unit}, against {means[1]:.3g}" if unit in HOURS else ""
 
 
 def _sentence(
