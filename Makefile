@@ -1,3 +1,5 @@
+# make train                   the overfitting test of the whole chain, on the packaged videos
+# make train VIDEOS=DIR SIZE=small   the paper's Transformer on your videos, at a size of configs/sizes
 # make quickstart              train small VAEs on the bundled videos and write a report
 # make quickstart VIDEOS=DIR   train a VAE and a generator on your own videos
 # make demo                    show what the bundled models do
@@ -13,7 +15,7 @@ BIN := .venv/bin
 READY := .venv/.ready
 WORKERS ?= 2
 
-.PHONY: demo quickstart test test-slow test-all matrix matrix-core remote slurm slurm-core browser browser-core
+.PHONY: demo train quickstart test test-slow test-all matrix matrix-core remote slurm slurm-core browser browser-core
 .PHONY: fake-gpu fake-gpu-setup fake-gpu-compiled fake-gpu-kernels
 .PHONY: soak fuzz check docs format setup clean
 .DELETE_ON_ERROR:
@@ -22,7 +24,9 @@ demo: $(READY)
 	@$(BIN)/pvvae demo
 
 # The folder reaches the command through the environment, so neither make nor the shell expands it.
-unexport VIDEOS
+unexport VIDEOS SIZE
+# Only the command line sets SIZE: conda's compilers export a variable of that name.
+SIZE :=
 quickstart: export QUICKSTART_VIDEOS := $(value VIDEOS)
 quickstart: $(READY)
 ifeq ($(value VIDEOS),)
@@ -30,6 +34,11 @@ ifeq ($(value VIDEOS),)
 else
 	@$(BIN)/pvvae pipeline configs/lapped/cpu/pipeline.yaml "videos=$$QUICKSTART_VIDEOS" --with-parent
 endif
+
+train: export TRAIN_VIDEOS := $(value VIDEOS)
+train: export TRAIN_SIZE := $(or $(value SIZE),overfit)
+train: $(READY)
+	@$(BIN)/pvvae pipeline configs/vit/pipeline.yaml "size=$$TRAIN_SIZE" $${TRAIN_VIDEOS:+"videos=$$TRAIN_VIDEOS"} --with-parent
 
 # Each worker has one thread and takes whole files, whose tests share their trained fixtures.
 # Bytecode is always written, so that the next run starts sooner.
@@ -46,12 +55,12 @@ test-all: test test-slow matrix slurm remote browser fake-gpu
 matrix: $(READY)
 	@OMP_NUM_THREADS=1 $(BIN)/pytest -m matrix -n $(WORKERS) --dist loadfile --timeout 1500
 
-# The long tests that CI runs: every shipped config, the wheel, the paper's pipelines, the quickstart,
+# The long tests that CI runs: every shipped config, the wheel, the paper's pipelines, the overfitting test,
 # ZeRO stages, process counts, offloading, recomputation, gradient order, sequence parallelism, rollback, branches,
 # the search for options, a joint law, and a study with a planted effect.
 matrix-core: $(READY)
 	@OMP_NUM_THREADS=1 $(BIN)/pytest -m matrix -n $(WORKERS) --dist loadfile --timeout 1500 \
-		tests/stages/test_curves.py tests/stages/test_lapped_recipe.py::test_a_short_quickstart_learns_on_held_out_real_video \
+		tests/stages/test_curves.py tests/stages/test_overfit.py \
 		tests/stages/test_paper.py tests/stages/test_resume.py tests/pvvae/engine/test_engine.py tests/test_packages.py \
 		tests/stages/test_shipped_training.py tests/stages/test_rollback.py \
 		tests/stages/test_elastic.py::test_two_processes_finish_what_one_began_also_with_offloading_or_recomputation \

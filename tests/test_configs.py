@@ -11,6 +11,7 @@ import yaml
 
 from launchers.commands.configs import runnable_configs
 from launchers.machines.shipped_configs import ROOT
+from launchers.recipe.overfit import JUDGED
 from launchers.tables.generation import GenerationTable
 from launchers.tables.reconstruction import ReconstructionTable
 from pvvae import config as codec
@@ -28,6 +29,8 @@ OF_TABLES = {
     "measure_reconstruction",
     "measure_training",
     "show_clips",
+    "pick_clips",
+    "evaluate_overfit",
     "evaluate_scenes",
     "evaluate_continuation",
     "evaluate_effect",
@@ -97,6 +100,10 @@ def test_a_stage_of_tables_has_a_config_that_they_share(stage: str) -> None:
         words += ["control=runs/twin", "clips=data/clips"]
     if stage == "add_camera_motion":
         words = ["run=runs/here", "train=data/train", "held_out=data/held_out"]
+    if stage == "pick_clips":
+        words = ["run=runs/here"]
+    if stage == "evaluate_overfit":
+        words += [f"{key}=runs/{key}" for key in ("picked", *JUDGED)]
     _, config = program.load(ROOT / "shared" / f"{stage}.yaml", words)
     assert program.resolved(config)["stage"] == stage
 

@@ -1,4 +1,4 @@
-"""`make quickstart` hands a folder's name to the command unchanged."""
+"""`make train` and `make quickstart` hand a folder's name to the command unchanged."""
 
 import subprocess
 
@@ -7,12 +7,12 @@ import pytest
 from tests.processes import ROOT
 
 
-def quickstart(tmp_path, *variables):
+def quickstart(tmp_path, *variables, target="quickstart"):
     """The words that `pvvae` would get."""
     program = tmp_path / "pvvae"
     program.write_text('#!/bin/sh\nprintf "%s\\n" "$@"\n')
     program.chmod(0o755)
-    words = ["make", "-s", "--no-print-directory", "-f", ROOT / "Makefile", "quickstart"]
+    words = ["make", "-s", "--no-print-directory", "-f", ROOT / "Makefile", target]
     words += [f"BIN={tmp_path}", "READY="]
     done = subprocess.run([*words, *variables], cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
@@ -23,6 +23,17 @@ def quickstart(tmp_path, *variables):
 def test_your_own_videos_go_to_the_cpu_pipeline(folder, tmp_path):
     expected = ["pipeline", "configs/lapped/cpu/pipeline.yaml", f"videos={folder}", "--with-parent"]
     assert quickstart(tmp_path, f"VIDEOS={folder}") == expected
+
+
+def test_train_runs_the_overfitting_test_unless_it_is_given_a_size(tmp_path, monkeypatch):
+    monkeypatch.setenv("SIZE", "x86_64-conda-linux-gnu-size")
+    start, folder = (
+        ["pipeline", "configs/vit/pipeline.yaml"],
+        'Ann\'s "best"; $HOME $(shell date) *',
+    )
+    assert quickstart(tmp_path, target="train") == [*start, "size=overfit", "--with-parent"]
+    words = quickstart(tmp_path, f"VIDEOS={folder}", "SIZE=small", target="train")
+    assert words == [*start, "size=small", f"videos={folder}", "--with-parent"]
 
 
 def test_every_file_of_the_slow_tier_exists():

@@ -156,7 +156,7 @@ def _submit(arguments: argparse.Namespace) -> int:
     from launchers.machines.pipeline import read_pipeline
     from launchers.machines.queue import need_sbatch
 
-    pipeline = read_pipeline(arguments.file, arguments.overrides)
+    pipeline = read_pipeline(arguments.file, arguments.overrides, on_slurm=True)
     if not arguments.dry_run and not pipeline.problems:
         need_sbatch()
     slurm.check(pipeline)

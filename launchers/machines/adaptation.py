@@ -1,13 +1,15 @@
 """A pipeline's commands, changed by the variables and keys on its command line."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from launchers.machines.command import Command, ConsoleCommand, StageCommand, read_command
 from launchers.recipe import Recipe, Stage, apply_recipe, recipe_name, with_keys
 from launchers.recipe.keys import dotted
+from launchers.recipe.overfit import JUDGE, overfit_recipe
 from launchers.recipe.request import RecipeRequest
+from launchers.recipe.sizes import Size, read_size
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 
@@ -26,6 +28,8 @@ class Adapted:
     folder: Path
     variables: Mapping[str, str]
     recipe: Recipe
+    result: str | None = None
+    """Its page, if that is not the pipeline's own."""
 
 
 def with_words(
@@ -40,7 +44,13 @@ def with_words(
     return _commands(commands, with_keys(_stages(commands), keys, variables=variables))
 
 
-def adapt(commands: Sequence[Command], words: Sequence[str], *, folder: Path) -> Adapted:
+def adapt(
+    commands: Sequence[Command],
+    words: Sequence[str],
+    *,
+    folder: Path,
+    has_gpus: Callable[[Size], bool],
+) -> Adapted:
     """The paper's commands, whose runs are in ``folder``, with variables and keys.
 
     Raises:
@@ -50,14 +60,22 @@ def adapt(commands: Sequence[Command], words: Sequence[str], *, folder: Path) ->
     variables, keys = request.variables, request.keys
     chosen = {name: value for name, value in variables.items() if name != FOLDER}
     stages, target = _stages(commands), folder
+    size = read_size(chosen.get("size") or "full")
     if chosen:
         target = folder.with_name(recipe_name(stages, chosen))
+    if chosen and not size.overfit:  # whose judge measures step 0
         stages = [s.with_sets({"controls": True}) if s.kind in EVALUATIONS else s for s in stages]
     if FOLDER in variables:
         if not variables[FOLDER]:
             raise ConfigError(f"{FOLDER}: needs a value; leave it out for {target}")
         target = Path(variables[FOLDER])
-    recipe = apply_recipe([_moved_stage(s, folder, target) for s in stages], chosen, keys)
+    stages = [_moved_stage(stage, folder, target) for stage in stages]
+    if size.overfit:
+        recipe = overfit_recipe(stages, chosen, keys, folder=target, has_gpus=has_gpus(size))
+        pick, judge = (StageCommand(config=recipe.stages[end].config) for end in (0, -1))
+        commands = [pick, *commands, judge]
+    else:
+        recipe = apply_recipe(stages, chosen, keys)
     rest = [
         ConsoleCommand(words=tuple(moved(word, folder, target) for word in command.words))
         if isinstance(command, ConsoleCommand)
@@ -69,6 +87,7 @@ def adapt(commands: Sequence[Command], words: Sequence[str], *, folder: Path) ->
         folder=target,
         variables=variables,
         recipe=recipe,
+        result=str(target / JUDGE / "index.html") if size.overfit else None,
     )
 
 

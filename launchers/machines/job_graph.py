@@ -96,6 +96,7 @@ def jobs_of(commands: Sequence[Command]) -> list[Job]:
         if not job.plain and any(other.name == job.name for other in jobs):
             job = replace(job, name=f"{job.name} (command {len(jobs) + 1})")
         named = {Path(text).absolute() for text in _texts(job.plain)}
+        named |= {path.parent for path in named if path.name in ("train", "held_out")}
         after = [
             number
             for number, other in enumerate(jobs)

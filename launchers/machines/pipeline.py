@@ -165,12 +165,13 @@ def _placed(place: str) -> Iterator[None]:
             os.environ[PLACE] = before
 
 
-def read_pipeline(path: Path, overrides: Sequence[str] = ()) -> Pipeline:
+def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool = False) -> Pipeline:
     """A pipeline's file.
 
     Args:
         path: the pipeline's YAML.
         overrides: ``name=value`` for its variables, its own keys and the keys of its stages.
+        on_slurm: whether it will be submitted, and not run on this machine.
 
     Raises:
         ConfigError: if the file cannot be read as a pipeline, or has words that no command has; or
@@ -215,7 +216,7 @@ def read_pipeline(path: Path, overrides: Sequence[str] = ()) -> Pipeline:
     )
     if others:
         stated = codec.apply_overrides({"slurm": {}}, own)["slurm"]
-        pipeline = _adapted(pipeline, others, sized=file.sized, slurm=stated)
+        pipeline = _adapted(pipeline, others, sized=file.sized, slurm=stated, on_slurm=on_slurm)
     return _tuned(pipeline) if file.tune else pipeline
 
 
@@ -233,16 +234,27 @@ def _tuned(pipeline: Pipeline) -> Pipeline:
 
 
 def _adapted(
-    pipeline: Pipeline, words: Sequence[str], *, sized: bool, slurm: Mapping[str, Any]
+    pipeline: Pipeline,
+    words: Sequence[str],
+    *,
+    sized: bool,
+    slurm: Mapping[str, Any],
+    on_slurm: bool,
 ) -> Pipeline:
     """The pipeline with the user's ``words``; the options in ``slurm`` win over those of a size."""
-    from launchers.machines import adaptation  # with torch, which most pipelines begin without
-    from launchers.recipe.sizes import MOST_GPUS
+    import torch  # which most pipelines begin without
+
+    from launchers.machines import adaptation
+    from launchers.machines.resources import asks_for_gpus
+    from launchers.recipe.sizes import MOST_GPUS, Size
+
+    def has_gpus(size: Size) -> bool:
+        return asks_for_gpus({**size.slurm, **slurm}) if on_slurm else torch.cuda.is_available()
 
     if not sized:
         commands = adaptation.with_words(pipeline.commands, words, variables=[*pipeline.variables])
         return replace(pipeline, commands=commands)
-    found = adaptation.adapt(pipeline.commands, words, folder=pipeline.folder)
+    found = adaptation.adapt(pipeline.commands, words, folder=pipeline.folder, has_gpus=has_gpus)
     options, recipe = pipeline.slurm, found.recipe
     if "size" in found.variables:
         kept = {name: value for name, value in options.items() if name not in adaptation.RESOURCES}
@@ -253,7 +265,7 @@ def _adapted(
         pipeline,
         commands=found.commands,
         folder=found.folder,
-        result=adaptation.moved(pipeline.result, pipeline.folder, found.folder),
+        result=found.result or adaptation.moved(pipeline.result, pipeline.folder, found.folder),
         slurm=options,
         variables={**pipeline.variables, **found.variables},
         gpu=recipe.gpu,

@@ -27,7 +27,7 @@ MEMORY = ("mem", "mem-per-cpu", "mem-per-gpu")
 """Options of which sbatch takes only one."""
 OF_PARTITION = ("constraint", "nodelist", "reservation")
 """Options that choose among the nodes of a partition, and do not hold in another."""
-CPU_STAGES = ("add_camera_motion",)
+CPU_STAGES = ("add_camera_motion", "pick_clips")
 TRAINING = ("image_pretrain", "predictive", "decoder_finetune", "latte")
 CPU_COMMANDS = ("data", "report", "export", "push", "status", "weights")
 ONE_GPU_COMMANDS = ("probe", "analyze", "sample", "reconstruct", "predict", "metrics", "compare")

@@ -91,7 +91,11 @@ def recipe_name(stages: Sequence[Stage], variables: Mapping[str, str]) -> str:
 
 
 def apply_recipe(
-    stages: Sequence[Stage], variables: Mapping[str, str], keys: Mapping[str, Any] | None = None
+    stages: Sequence[Stage],
+    variables: Mapping[str, str],
+    keys: Mapping[str, Any] | None = None,
+    *,
+    picked: str | None = None,
 ) -> Recipe:
     """Put the paper's stages on other data, at another size, or with another backbone.
 
@@ -103,6 +107,7 @@ def apply_recipe(
         variables: ``videos``, ``images``, ``size``, ``backbone``, ``text``, ``recipe``,
             ``optimizer`` and ``prepare.OPTION``.
         keys: values by ``key.path``, as :func:`with_keys` takes them.
+        picked: the folder of an overfitting test's clips, in place of ``videos``.
 
     Raises:
         ConfigError: for a wrong variable, key or value. Faults of the data are ``problems``.
@@ -112,6 +117,8 @@ def apply_recipe(
             raise ConfigError(f"{name}: needs a value; leave it out for the default")
     size_name = variables.get("size", "full")
     size = read_size(size_name)
+    if size.overfit and picked is None:
+        raise ConfigError(f"size: {size_name} is a test for pipelines; rehearse with size=tiny")
     sized = _sized(
         stages, size, variables.get("backbone"), file=None if size_name in LADDER else size_name
     )
@@ -152,7 +159,7 @@ def apply_recipe(
         name: [i for i, stage in enumerate(draft) if _source_of(stage, sources) == name]
         for name in sources
     }
-    folders, sizes = {}, {}
+    folders, sizes = {} if picked is None else {"videos": picked}, {}
     for name, source in sources.items():
         folders[name], sizes[name] = _prepare(recipe, source, [draft[i] for i in users[name]])
     recipe.stages = completed(folders)

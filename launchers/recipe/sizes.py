@@ -11,7 +11,8 @@ from pvvae.config.shipped import ROOT, find_config
 from pvvae.errors import ConfigError, quoted
 
 LADDER = ("tiny", "small", "base", "full")
-"""The shipped sizes, smallest first."""
+"""The sizes that train a model, smallest first."""
+SHIPPED = (*LADDER, "overfit")
 MOST_GPUS = "most_gpus"
 """Key of ``slurm:`` that limits the GPUs of stages that train, by their names."""
 
@@ -32,6 +33,10 @@ class Size:
     """By stage, its GPUs under ``recipe=fast``. Its slots are merged until each GPU has one."""
     keep_adamw: tuple[str, ...] = ()
     """Stages that ``optimizer=`` leaves with AdamW, because their steps are too short for Muon."""
+    overfit: bool = False
+    """Whether it is an overfitting test, which memorises a few clips and ends in a verdict."""
+    without_gpus: dict[str, Any] = field(default_factory=dict)
+    """Keys that an overfitting test changes when it runs on CPUs."""
     networks: dict[str, dict[str, Any]] = field(default_factory=dict)
     """By the name of a backbone, keys that apply only with it."""
     set: dict[str, Any] = field(default_factory=dict)
@@ -43,15 +48,15 @@ class Size:
 
 
 def read_size(name: str) -> Size:
-    """A size of the ladder, or the one in the YAML file ``name``.
+    """A shipped size, or the one in the YAML file ``name``.
 
     Raises:
         ConfigError: if there is no such size, or its file has a wrong key.
     """
-    path = ROOT / "sizes" / f"{name}.yaml" if name in LADDER else find_config(name)
+    path = ROOT / "sizes" / f"{name}.yaml" if name in SHIPPED else find_config(name)
     if not (path.suffix in (".yaml", ".yml") and path.is_file()):
         raise ConfigError(
-            f"size: must be one of {', '.join(LADDER)}, or a YAML file like those in "
+            f"size: must be one of {', '.join(SHIPPED)}, or a YAML file like those in "
             f"configs/sizes; got {quoted(name)}"
         )
     data = codec.read_yaml(path)

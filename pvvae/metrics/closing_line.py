@@ -52,6 +52,8 @@ def _result(lines: Sequence[Line], folder: Path) -> tuple[str, Path]:
             shown = folder / "samples"  # missing with `formats: []`
             where = shown if shown.exists() else folder / "clips"
             return f"generated {_count(last['clips'], 'video')}", where
+        case "verdict":
+            return str(last["verdict"]), folder / "index.html"
         case "shown":
             return f"reconstructed {_count(last['clips'], 'clip')}", folder / "clips"
     return _evaluation(last), folder / FILE

@@ -1,0 +1,2 @@
+# Last stage of size=overfit, which names the runs that it judges.
+stage: evaluate_overfit

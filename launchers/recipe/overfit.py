@@ -1,0 +1,90 @@
+"""``size=overfit``: the paper's stages between one that picks a few clips and one that judges."""
+
+import shlex
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from launchers.recipe.keys import Stage, dotted, with_keys
+from launchers.recipe.recipe import PREPARE, Recipe, apply_recipe
+from launchers.recipe.sizes import read_size
+from pvvae.config import read_overrides
+from pvvae.config.shipped import ROOT
+from pvvae.errors import ConfigError
+
+PICK, JUDGE = "pick_clips", "evaluate_overfit"
+JUDGED = {
+    "image_vae": "image_pretrain",
+    "predictor": "predictive",
+    "vae": "decoder_finetune",
+    "encoded": "extract_latents",
+    "latte": "latte",
+    "samples": "generate",
+}
+"""The judge's keys, and the stages whose run folders they name."""
+RATES = ("fps", "frame_stride", "data.fps", "data.frame_stride")
+"""Keys that only the first stage takes, since it stores the clips at their final rate."""
+
+
+def overfit_recipe(
+    stages: Sequence[Stage],
+    variables: Mapping[str, str],
+    keys: Mapping[str, Any],
+    *,
+    folder: Path,
+    has_gpus: bool,
+) -> Recipe:
+    """As ``apply_recipe``, with one more stage at each end, whose runs are in ``folder``.
+
+    Raises:
+        ConfigError: for a wrong variable, key or value, or one that the test has no use for.
+    """
+    if "images" in variables or variables.get("text", "false").lower() != "false":
+        name = "images" if "images" in variables else "text"
+        raise ConfigError(
+            f"{name}: the overfitting test takes only clips and classes; leave it out"
+        )
+    if absent := set(JUDGED.values()) - {stage.kind for stage in stages}:
+        raise ConfigError(f"size: the overfitting test needs stage {min(absent)}; add it")
+    size, picked = read_size(variables["size"]), str(folder / PICK)
+    of_source = {k: v for k, v in variables.items() if k == "videos" or k.startswith(PREPARE)}
+    of_pick = {k: v for k, v in keys.items() if k in RATES or k.startswith(f"{PICK}.")}
+    recipe = apply_recipe(
+        stages,
+        {k: v for k, v in variables.items() if k not in of_source},
+        ({} if has_gpus else dotted(size.without_gpus))
+        | {key: value for key, value in keys.items() if key not in of_pick},
+        picked=picked,
+    )
+    plains = {stage.kind: stage.plain for stage in recipe.stages}
+    shape = {key: plains["extract_latents"][key] for key in ("frames", "height", "width")}
+    first = _shared(PICK, {"run": picked} | shape | _source_keys(of_source))
+    (first,) = with_keys([first], {k.removeprefix("data."): v for k, v in of_pick.items()})
+    runs = {key: plains[kind]["run"] for key, kind in JUDGED.items()}
+    last = _shared(JUDGE, {"run": str(folder / JUDGE), "picked": picked} | runs)
+    return replace(
+        recipe, stages=[first, *recipe.stages, last], gpu=size.gpu if has_gpus else "cpu"
+    )
+
+
+def _shared(kind: str, sets: Mapping[str, Any]) -> Stage:
+    return Stage(ROOT / "shared" / f"{kind}.yaml", sets)
+
+
+def _source_keys(variables: Mapping[str, str]) -> dict[str, Any]:
+    """``videos=`` and ``prepare.OPTION=`` as keys of pick_clips."""
+    keys: dict[str, Any] = {}
+    for name, value in variables.items():
+        option = name.removeprefix(PREPARE).replace("-", "_")
+        if not value:
+            raise ConfigError(f"{name}: needs a value; leave it out for the default")
+        if option in ("videos", "files"):
+            keys["clips" if option == "videos" else option] = value
+        elif option == "columns":
+            keys[option] = dict(word.partition("=")[::2] for word in shlex.split(value))
+        elif option in ("fps", "stride", "frame_folders"):
+            keys |= read_overrides([f"{option.replace('stride', 'frame_stride')}={value}"])
+        else:
+            raise ConfigError(f"{name}: the overfitting test picks its own clips; leave it out")
+    return keys

@@ -1,0 +1,65 @@
+"""Last stage of the overfitting test: export the generator, and pass or fail the whole chain."""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from pvvae import distributed
+from pvvae.errors import ConfigError
+from pvvae.evaluation.overfit.outputs import Chain
+from pvvae.evaluation.overfit.verdict import first_loss, verdict
+from pvvae.files import write_text
+from pvvae.report.overfit_page import overfit_page
+from pvvae.run.run import Run, RunConfig
+
+PAGE = "index.html"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Config(RunConfig):
+    """Every stage's output is compared with frames that were decoded from the source files."""
+
+    picked: str
+    """Run folder of pick_clips."""
+    image_vae: str
+    """Run folder of image_pretrain."""
+    predictor: str
+    """Run folder of predictive."""
+    vae: str
+    """Run folder of decoder_finetune."""
+    encoded: str
+    """Run folder of extract_latents."""
+    latte: str
+    """Run folder of latte."""
+    samples: str
+    """Run folder of generate; the folder that holds it is exported."""
+
+
+def run(config: Config) -> None:
+    """Write RUN/export and RUN/index.html.
+
+    Raises:
+        ConfigError: with the verdict, if the test fails. The run then stays unfinished.
+    """
+    record = Run(config, stage="evaluate_overfit")
+    if record.finished:
+        return
+    chain = Chain(
+        clips=Path(config.picked),
+        image_vae=Path(config.image_vae),
+        predictor=Path(config.predictor),
+        vae=Path(config.vae),
+        latents=Path(config.encoded),
+        latte=Path(config.latte),
+        samples=Path(config.samples),
+        export=record.folder / "export",
+    )
+    outputs, controls = distributed.from_main(chain.outputs), chain.controls()
+    if distributed.is_main():
+        write_text(record.folder / PAGE, overfit_page(outputs, controls))
+    said = f"the overfitting test {verdict(outputs)}"
+    if first_loss(outputs) is not None:
+        record.close()
+        raise ConfigError(f"{said}; see {record.folder / PAGE}")
+    scores = {one.stage: one.worst._asdict() for one in outputs + controls if one.worst}
+    record.write_metrics([{"step": 0, "kind": "verdict", "verdict": said, "times": {}}])
+    record.finish({"verdict": said, "scores": scores})

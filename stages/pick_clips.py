@@ -1,0 +1,126 @@
+"""First stage of the overfitting test: choose a few moving clips, and store each as a class."""
+
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Annotated
+
+import numpy as np
+
+from arch.ranges import Count, Pixels, Positive, Range
+from pvvae import distributed
+from pvvae.data.packing.layouts.find import find_any
+from pvvae.data.packing.moving_clips import MOST_VIDEOS, MovingClip, moving_clips
+from pvvae.data.packing.pack import pack
+from pvvae.data.packing.sample_videos import sample_videos
+from pvvae.data.packing.settings import PackSettings
+from pvvae.data.packing.sources import Source
+from pvvae.data.picked_clips import PickedClips
+from pvvae.data.shards.index import PACKED_INDEX
+from pvvae.data.video.frames import crop_resize
+from pvvae.data.video.video import write_video
+from pvvae.errors import ConfigError
+from pvvae.run.run import Run, RunConfig
+
+FEWEST = 3
+"""Two clips to tell apart, and one for the stages to validate on."""
+HELD_OUT = 2
+LARGER = 2
+"""The excerpts' sides over the clips', so that packing resizes them as it does any video."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Config(RunConfig):
+    """The clips are cropped to the training size, so that every step sees the same pixels."""
+
+    clips: str | None = None
+    """Videos in any layout that ``pvvae data prepare`` reads; null takes the packaged ones."""
+    files: str | None = None
+    """Folder with the files of a table; null is beside it."""
+    columns: dict[str, str] = field(default_factory=dict)
+    """Names of a table's columns, as with ``--columns``."""
+    frame_folders: bool = False
+    """Whether every folder of images is one video."""
+    memorised: Annotated[int, Range(2, MOST_VIDEOS - HELD_OUT)] = 6
+    """Number of training clips; up to two more are held out."""
+    frames: Count = 17
+    """Frames per clip."""
+    height: Pixels = 64
+    """Frame height in pixels."""
+    width: Pixels = 64
+    """Frame width in pixels."""
+    frame_stride: Count = 1
+    """Keep every n-th frame."""
+    fps: Positive | None = None
+    """Highest frame rate; null takes all frames."""
+
+    def check(self, processes: int) -> None:
+        super().check(processes)
+        self.sources()
+
+    def sources(self) -> list[Source]:
+        """All videos; ConfigError if there are none."""
+        if self.clips is None:
+            return [Source(path=video.path(), name=video.name) for video in sample_videos()]
+        place = Path(self.clips)
+        if any((folder / PACKED_INDEX).is_file() for folder in (place, place / "train")):
+            raise ConfigError(
+                f"{place}: holds prepared clips, but the overfitting test compares with source "
+                "files; name the original videos"
+            )
+        files = None if self.files is None else Path(self.files)
+        found = find_any(place, files=files, columns=self.columns, frame_folders=self.frame_folders)
+        return list(found.sources)
+
+
+def run(config: Config) -> None:
+    """Write the shards RUN/train and RUN/held_out, and the source frames into RUN/clips."""
+    record = Run(config, stage="pick_clips")
+    if record.finished:
+        return
+    counts = distributed.from_main(lambda: _pick(config, record.folder))
+    lines = [{"split": name, "clips": count, "times": {}} for name, count in counts.items()]
+    record.write_metrics([{"step": 0, "kind": "crops"} | line for line in lines])
+    record.finish(dict(counts))
+
+
+def _pick(config: Config, folder: Path) -> dict[str, int]:
+    height, width = config.height, config.width
+    found = moving_clips(
+        config.sources(),
+        PackSettings(frames=config.frames, stride=config.frame_stride, fps=config.fps),
+        size=(LARGER * height, LARGER * width),
+        wanted=config.memorised + HELD_OUT,
+    )
+    if len(found) < FEWEST:
+        raise ConfigError(
+            f"{config.clips or 'the packaged videos'}: found {len(found)} clips of {config.frames} "
+            f"frames with motion, and the overfitting test needs {FEWEST}; name longer videos, or "
+            "ones in which more moves"
+        )
+    train = found[: min(config.memorised, len(found) - 1)]
+    names = [f"clip{number + 1}" for number in range(len(found))]
+    excerpts = [
+        Source(path=folder / "clips" / f"{name}.mp4", name=name, label=names[number % len(train)])
+        for number, name in enumerate(names)
+    ]
+    for excerpt, clip in zip(excerpts, found, strict=True):
+        write_video(excerpt.path, clip.frames, fps=found[0].fps)  # so that they have one rate
+    pack(
+        excerpts,
+        folder,
+        frames=config.frames,
+        short_side=min(height, width),
+        store="video",
+        held_out=names[len(train) :],
+        processes=1,
+    )
+    box = (0, 0, LARGER * width, LARGER * height)
+    frames = [crop_resize(clip.frames, box=box, height=height, width=width) for clip in train]
+    origins = {name: _origin(clip, config) for name, clip in zip(names, train, strict=False)}
+    PickedClips(origins, np.stack(frames)).write(folder)
+    return {"train": len(train), "held_out": len(found) - len(train)}
+
+
+def _origin(clip: MovingClip, config: Config) -> str:
+    credits = {} if config.clips else {one.name: f"; {one.licence}" for one in sample_videos()}
+    return f"{clip.source}, frames {clip.span[0]} to {clip.span[-1]}{credits.get(clip.source, '')}"

@@ -1,0 +1,134 @@
+"""The shipped overfitting test passes on the packaged videos, and fails on planted faults."""
+
+import json
+import shutil
+from contextlib import chdir
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from arch import vit
+from launchers import cli
+from launchers.machines.command import StageCommand
+from pvvae.data.packing.pack import pack
+from pvvae.data.picked_clips import PickedClips
+from pvvae.data.video.video import write_video
+from pvvae.denoiser import generator
+from pvvae.errors import ConfigError
+from tests.launchers.recipe.conftest import paper
+from tests.stages.flat_project import train
+
+pytestmark = [pytest.mark.matrix, pytest.mark.timeout(1500)]
+
+RUNS = Path("runs/vit_overfit")
+FAULTS = {
+    "reversed time": lambda clip: clip[::-1],
+    "frozen frame": lambda clip: clip[[8] * len(clip)],
+    "swapped colours": lambda clip: clip[..., ::-1],
+}
+
+
+def commands():
+    return paper("size=overfit", network="vit").commands
+
+
+def run(command, *words):
+    train(str(command.config.with_suffix("")), *command.overrides, *words)
+
+
+@pytest.fixture(scope="module")
+def passed(tmp_path_factory, group):
+    with chdir(folder := tmp_path_factory.mktemp("overfit")):
+        for command in commands():
+            if isinstance(command, StageCommand):
+                run(command)
+            else:
+                assert cli.main(command.words) == 0
+    return folder
+
+
+@pytest.fixture
+def fails_at(passed, tmp_path, monkeypatch):
+    """Works in a copy of the finished pipeline, and judges it again."""
+    monkeypatch.chdir(shutil.copytree(passed, tmp_path / "copy"))
+    shutil.rmtree(RUNS / "evaluate_overfit")
+
+    def judge(stage, why="", *words):
+        line = f"failed: {stage} is the first stage that lost the clips: .*{why}"
+        with pytest.raises(ConfigError, match=line):
+            run(commands()[-1], *words)
+        assert "test failed</h1>" in (RUNS / "evaluate_overfit/index.html").read_text()
+        assert not (RUNS / "evaluate_overfit/finished.json").exists()
+
+    return judge
+
+
+def edit(path, change):
+    data = json.loads((RUNS / path).read_text())
+    facts = data.get("latents", data)
+    facts.update(change(facts))
+    (RUNS / path).write_text(json.dumps(data))
+
+
+def test_it_passes_and_nothing_untrained_would(passed):
+    found = json.loads((passed / RUNS / "evaluate_overfit/finished.json").read_text())
+    assert "passed: the exported generator gives back all 6 clips" in found["verdict"]
+    for control in ("frozen", "VAE at step 0", "Latte at step 0"):
+        assert found["scores"][control]["motion"] < 0.01
+    page = (passed / RUNS / "evaluate_overfit/index.html").read_text()
+    assert "memorised on purpose" in page and "Blender Foundation" in page
+    assert [page.count(f">{head}<") for head in ("Source", "Reconstruction", "Sample")] == [6] * 3
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_a_fault_in_the_shards_is_found(fault, fails_at):
+    picked = PickedClips.read(RUNS / "pick_clips")
+    for name, clip in zip(picked.origins, picked.frames, strict=True):
+        write_video(f"wrong/{name}/0.mp4", FAULTS[fault](clip).copy(), fps=25)
+    shutil.rmtree(RUNS / "pick_clips/train")
+    pack("wrong", RUNS / "pick_clips/train", short_side=64, store="video", processes=1)
+    fails_at("pick_clips")
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_a_fault_in_the_samples_is_found(fault, fails_at):
+    for path in (RUNS / "samples/clips").iterdir():
+        np.save(path, FAULTS[fault](np.load(path)))
+    fails_at("generate", "in colour" if "colour" in fault else "in motion")
+
+
+@pytest.mark.parametrize(("axis", "stage"), [(1, "image_pretrain"), (2, "predictive")])
+def test_a_decoder_that_swaps_colours_or_reverses_time_is_found(axis, stage, fails_at, monkeypatch):
+    decode = vit.ViT.decode
+    monkeypatch.setattr(vit.ViT, "decode", lambda self, z: decode(self, z).flip(axis))
+    fails_at(stage)
+
+
+@pytest.mark.parametrize(
+    ("path", "stage"),
+    [("latents/train/stats.json", "extract_latents"), ("latte/generator.json", "latte")],
+)
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda facts: {"classes": ["clip2", "clip1", *facts["classes"][2:]]},
+        lambda facts: {"mean": [0.0] * len(facts["mean"]), "std": [1.0] * len(facts["std"])},
+    ],
+    ids=["swapped classes", "wrong statistics"],
+)
+def test_wrong_facts_about_the_latents_are_found(path, stage, change, fails_at):
+    edit(path, change)
+    fails_at(stage)
+
+
+def test_an_export_with_another_runs_decoder_is_found(fails_at, monkeypatch):
+    scored = replace(generator.scored_generator(RUNS), vae=RUNS / "predictive")
+    monkeypatch.setattr(generator, "scored_generator", lambda source: scored)
+    fails_at("export", "differ from the report's")
+
+
+def test_the_decoder_of_another_seed_is_found(fails_at):
+    run(commands()[2], "run=other", "init=null", "seed=1", "steps=2")
+    fails_at("decoder_finetune", "", "vae=other")
