@@ -27,8 +27,9 @@ LENGTH = 110
 NARROW = {
     "vit": ["backbone.width=32", "backbone.heads=1"],
     "cnn": [
-        *(f"backbone.{half}_channels=[4,4,8,8,16]" for half in ("encoder", "decoder")),
+        *(f"backbone.{half}_channels=[4,4,8,16,32]" for half in ("encoder", "decoder")),
         "backbone.head_dim=16",
+        "backbone.latent_channels=16",
     ],
 }
 REDUCED = [  # widths, pixels, batches and steps
