@@ -18,10 +18,10 @@ from tests.releases.record_captions import CAPTIONS, FOLDER, PACK
 EXPECTED = [(text,) if text else () for text in CAPTIONS.values()]
 
 
-@pytest.fixture(autouse=True, params=["ee0e482a"])
+@pytest.fixture(autouse=True, params=sorted(path.name for path in FOLDER.glob("*.tar.xz")))
 def stored(request, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    with tarfile.open(FOLDER / f"{request.param}.tar.xz") as archive:
+    with tarfile.open(FOLDER / request.param) as archive:
         archive.extractall(filter="data")
 
 
@@ -40,4 +40,4 @@ def test_latents_open_without_their_clips():
     found = latent_captions(LatentDataset(Path("runs/latents/train")))
     assert list(map(found.captions, range(6))) == EXPECTED * 2
     assert found.digest == LatentCaptions.of(EXPECTED * 2).digest
-    assert may_contradict_captions(Path("runs/latents"))
+    assert may_contradict_captions(Path("runs/latents"))  # they have no record of their mirroring

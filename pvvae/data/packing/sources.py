@@ -33,6 +33,8 @@ Check = Literal["frames", "headers"]
 """How a video is known to be whole: all of it is decoded, or its container is believed."""
 LOOSE = "clips have no classes: "
 """How the note begins that some files lie in no class's folder."""
+FEW = 6
+"""Annotation files of other formats that are named; more of them are one for each video."""
 
 
 class Member(NamedTuple):
@@ -214,6 +216,9 @@ def find_sources(
         for path in paths
     ]
     notes = [told(passed_over)] if passed_over else []
+    if len(tree.unread) <= FEW:
+        remedy = "if it describes the videos, save it as CSV with a column path"
+        notes += [f"{path}: this format is not read; {remedy}" for path in tree.unread]
     if 0 < inside < len(paths):
         notes.append(
             f"{LOOSE}{inside} of {len(paths)} files lie in {folder} itself, not in "

@@ -1,6 +1,7 @@
 """Walking a folder: the files to pack, and a count of those that are skipped."""
 
 import os
+import re
 from collections import Counter, deque
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -18,6 +19,11 @@ SPECIAL, BARE, OUTSIDE = "special files", "without a suffix", "images in no fold
 TABLE_SUFFIXES = frozenset(
     (".csv", ".tsv", ".jsonl", ".ndjson", ".json", ".parquet", ".txt", ".lst", ".list")
 )
+UNREAD = re.compile(
+    r"(caption|label|annot|split|metadata|train|val|test).*"
+    r"\.(xlsx?|ods|pkl|pickle|mat|xml|arrow|feather|(csv|tsv|jsonl?)\.gz)$|splits?\.ya?ml$",
+    re.IGNORECASE,
+)
 
 
 @dataclass(frozen=True)
@@ -30,6 +36,8 @@ class Tree:
     """What is not among them, by kind."""
     tables: tuple[Path, ...] = ()
     """Those of them that may be tables, which a file that is named after another is not."""
+    unread: tuple[Path, ...] = ()
+    """Those that seem to be annotations, in a format that is not read."""
 
 
 def tree_of(folder: Path, *, suffixes: frozenset[str]) -> Tree:
@@ -47,6 +55,7 @@ def tree_of(folder: Path, *, suffixes: frozenset[str]) -> Tree:
         raise ConfigError(f"{folder}: cannot be read; check its permissions")
     paths: list[Path] = []
     tables: list[Path] = []
+    unread: list[Path] = []
     passed_over: Counter[str] = Counter()
     for path in tracked(walk(folder, passed_over), "listing files"):
         reason = _passed_over(path, suffixes)
@@ -55,9 +64,10 @@ def tree_of(folder: Path, *, suffixes: frozenset[str]) -> Tree:
         else:
             passed_over[reason] += 1
             tables += [path] if reason in TABLE_SUFFIXES else []
+            unread += [path] if reason != HIDDEN and UNREAD.search(path.name) else []
     names = {str(p)[: -len(p.suffix)] for p in paths} | set(map(str, paths)) if tables else set()
     tables = [path for path in tables if str(path)[: -len(path.suffix)] not in names]
-    return Tree(tuple(sorted(paths)), +passed_over, tuple(sorted(tables)))
+    return Tree(tuple(sorted(paths)), +passed_over, tuple(sorted(tables)), tuple(sorted(unread)))
 
 
 def walk(folder: Path, passed_over: Counter[str] | None = None) -> Iterator[Path]:

@@ -80,6 +80,8 @@ def _list_in(text: str) -> list[str] | str:
 
 def _text(value: Any) -> str:
     if isinstance(value, dict):
-        return caption_in(value)
+        is_question = value.get("from", value.get("role")) in ("human", "user", "system")
+        said = None if is_question else value.get("content", value.get("value"))  # a chat's turn
+        return caption_in(value) or _text(said if isinstance(said, str) else None)
     is_empty = value is None or value != value  # parquet has NaN for an empty cell
     return "" if is_empty else tidied(str(value))

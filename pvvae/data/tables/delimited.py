@@ -4,6 +4,7 @@ import csv
 import os
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from itertools import chain, islice, zip_longest
 from pathlib import Path
@@ -12,6 +13,7 @@ from pvvae.data.tables.formulas import unguarded
 from pvvae.data.tables.names import KNOWN, folded, role_in
 from pvvae.data.tables.row import Row
 from pvvae.data.tables.splits import side
+from pvvae.data.tables.text import text_lines
 from pvvae.data.video.arrays import NPY
 from pvvae.data.video.images import IMAGE_SUFFIXES
 from pvvae.data.video.video import VIDEO_SUFFIXES
@@ -85,6 +87,14 @@ def delimited_rows(
                 cells[width - 1] = _last_cell(text, header) or cells[width - 1]
             named = dict(zip_longest(names, map(unguarded, cells[:width]), fillvalue=""))
             yield Row(path, number, named, decimal_comma=header.separator == ";")
+
+
+def first_cells(path: Path) -> Iterator[str]:
+    """What each line begins with, whatever follows it; nothing if the file is no text."""
+    with suppress(ConfigError):
+        for line in text_lines(path, lambda note: None, longest=LONGEST_CELL):
+            if cell := re.match(rf'\s*"?([^,;\t|"]*?{SUFFIX}\b|[^\s,;|"]+)', line[:4096]):
+                yield cell[1]
 
 
 def _find_header(path: Path, head: Sequence[str], known: set[str]) -> _Header | None:

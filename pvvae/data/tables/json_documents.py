@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 from pvvae.data.tables.names import KNOWN, matching
-from pvvae.data.tables.splits import side_in
+from pvvae.data.tables.splits import side, side_in
 
 SECTIONS = (
     *("clips", "videos", "images", "database", "data", "items", "samples", "rows", "splits"),
@@ -39,6 +39,8 @@ def document_rows(value: Any, *, column: str, wanted: Collection[str]) -> list[A
     names = matching(sections, SECTIONS)
     if len(sections) <= MOST_SECTIONS:
         splits = [name for name in sections if _is_split(name, sections[name])]
+        if column == "caption":  # {"test_drive": ["a car"]} lists no files
+            splits = [name for name in splits if side(name) is not None]
         if splits and not names:
             return [
                 {"split": name} | row

@@ -53,7 +53,7 @@ class TableReader:
                 is_kept[name] = folded(name) in known or bool(numbered([name], KNOWN["caption"]))
             cells = {name: value for name, value in row.cells.items() if is_kept[name]}
             for name, value in cells.items():
-                if isinstance(value, str | list) and (size := len(str(value))) > LONGEST:
+                if isinstance(value, str | list | dict) and (size := len(str(value))) > LONGEST:
                     raise ConfigError(
                         f"{self.path}: row {row.number}, column {name}: has {size:,} characters, "
                         f"and a cell may have {LONGEST:,}; shorten it or remove the row"

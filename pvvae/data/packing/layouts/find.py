@@ -1,24 +1,28 @@
 """Detecting the layout of what the user names, and listing its sources."""
 
-from collections.abc import Mapping
+import os
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
+from itertools import islice
 from pathlib import Path
 
 from pvvae.data.file_names import is_hidden, printable
 from pvvae.data.packing.layouts.caption_files import with_caption_files
 from pvvae.data.packing.layouts.caption_folders import with_caption_folders
 from pvvae.data.packing.layouts.columns import TABLES, read_rows
+from pvvae.data.packing.layouts.file_lookup import stem_of
 from pvvae.data.packing.layouts.lerobot import lerobot_roots, with_episodes
 from pvvae.data.packing.layouts.metadata import with_tables
 from pvvae.data.packing.layouts.numbered_frames import frame_folder_note
 from pvvae.data.packing.layouts.recordings import with_recordings
 from pvvae.data.packing.layouts.split_folders import side, split_folder
 from pvvae.data.packing.layouts.table import table_sources
-from pvvae.data.packing.layouts.table_search import prepare_command
+from pvvae.data.packing.layouts.table_search import HEAD_ROWS, prepare_command
 from pvvae.data.packing.layouts.tar_files import tar_sources
 from pvvae.data.packing.layouts.ucf101 import test_clips
 from pvvae.data.packing.sources import KINDS, FoundSources, Only, Source, find_sources
 from pvvae.data.packing.tree import tree_of, walk
+from pvvae.data.tables.delimited import first_cells
 from pvvae.data.tables.names import matching
 from pvvae.data.tables.splits import fold_in, side_in
 from pvvae.data.video.video import VIDEO_SUFFIXES
@@ -94,7 +98,20 @@ def find_any(
     if found.caption_files and "caption" in chosen:  # it named a folder
         chosen["caption"] = ""
     found = with_tables(found, place, chosen, split=split, files=apart)
+    found = replace(found, notes=(*found.notes, *_split_above(place, found)))
     return with_caption_files(with_recordings(found))
+
+
+def _split_above(place: Path, found: FoundSources) -> Iterator[str]:
+    """A line if a table beside the folder holds out videos that would be trained on."""
+    above = Path(os.path.normpath(place / ".."))
+    for path in () if found.held_out else sorted(above.glob("[!.]*.*")):
+        if path.suffix.lower() in TABLES and side_in(path.stem) and path.is_file():
+            listed = set(map(stem_of, islice(first_cells(path), HEAD_ROWS)))
+            if any(stem_of(source.name) in listed for source in found.sources):
+                command = prepare_command(above, None, {})
+                yield f"{path} is not read; to hold out its videos, run {command}"
+                return
 
 
 def _tables_alone(place: Path) -> tuple[Path, ...]:

@@ -21,6 +21,8 @@ WEBVID = {"videoid", "name"}
 """Columns of WebVid, where the name is the caption."""
 SOMETHING = ("template", "label")
 """Columns of Something-Something: the class, with brackets around its objects, and the caption."""
+SETS = ("set", "mode", "phase", "stage", "fold", "usage", "data_split", "split_name")
+"""Columns that are the split only if each of their cells names one."""
 LISTS, PROMPTS = ("videos.txt", "images.txt"), ("prompts.txt", "prompt.txt", "captions.txt")
 """Lists of files, and lists beside them that have the caption of each on the same line."""
 
@@ -120,7 +122,7 @@ def table_sources(
         ConfigError: if the table cannot be read, or lists nothing.
     """
     table = TableReader(path, [name for name in (chosen or {}).values() if name])
-    names, rows = table.load(also=(*WEBVID, *SOMETHING))
+    names, rows = table.load(also=(*WEBVID, *SOMETHING, *SETS))
     if not rows:
         raise ConfigError(f"{path}: lists nothing")
     if (prompts := prompt_list(path)) is not None:
@@ -129,6 +131,9 @@ def table_sources(
     columns = choose_columns(path, names, chosen or {})
     if "video" not in (chosen or {}):
         columns = replace(columns, video=_film_column(names, rows, columns))
+    if columns.split is None and "split" not in (chosen or {}):
+        sets = (n for n in matching(names, SETS) if None not in {side_in(r.text(n)) for r in rows})
+        columns = replace(columns, split=next(sets, None))
     texts = [columns.caption] if columns.caption else []
     if "caption" not in (chosen or {}):
         texts = list(dict.fromkeys((*texts, *numbered(names, texts))))

@@ -8,16 +8,18 @@ import re
 import shlex
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import cache
 from itertools import islice
 from pathlib import Path
 
-from pvvae.data.packing.layouts.file_lookup import FileLookup, stem_of
+from pvvae.data.packing.layouts.file_lookup import AmbiguousNameError, FileLookup, stem_of
 from pvvae.data.packing.layouts.table import Columns, choose_columns, prompt_list, table_sources
 from pvvae.data.packing.sources import FoundSources, Source
 from pvvae.data.shards.index import RECORDS
 from pvvae.data.slow_loops import tracked
+from pvvae.data.tables.delimited import first_cells
 from pvvae.data.tables.names import matching, role_in
 from pvvae.data.tables.reader import TableReader
 from pvvae.data.tables.row import Row
@@ -30,6 +32,7 @@ LARGEST_JSON = 2**28
 HEAD_ROWS, HEAD_BYTES = 200, 2**16
 """How much of a file is examined to tell what it is about."""
 SENTENCE = re.compile(r"[^\W\d],? [^\W\d]+,? \w")
+CLASSES = re.compile(r"label|class|categor|\baction|activity|gesture|genre", re.IGNORECASE)
 OUTPUTS = (RECORDS, "provenance.json")
 """Files that mark prepared clips and runs, whose tables name the videos too."""
 
@@ -40,12 +43,12 @@ class Table:
 
     path: Path
     columns: Columns
-    rows: Mapping[str, Sequence[Source]]
+    rows: Mapping[str, Sequence[Source]] = field(default_factory=dict)
     """Its clips, by the name that their file has in the folder."""
     held_out: frozenset[str]
-    """Those of these names that it keeps from training."""
-    has_split: bool
-    notes: tuple[str, ...]
+    """Names of the files that it keeps from training."""
+    has_split: bool = True
+    notes: tuple[str, ...] = ()
 
 
 def is_metadata(path: Path) -> bool:
@@ -71,6 +74,7 @@ class TableSearch:
         self._found, self._place, self._chosen, self._files = found, place, chosen, files
         self._names = {os.path.abspath(source.path): source.name for source in found.sources}
         self._stems = {stem_of(source.path.name) for source in found.sources}
+        self._films = {stem[:11] for stem in self._stems if stem[11:12] == "_"}  # YouTube's IDs
         inside: dict[Path, list[Path]] = defaultdict(list)
         for source in found.sources:
             inside[source.path.parent].append(source.path)
@@ -96,9 +100,30 @@ class TableSearch:
                 if table := self._read(path):
                     yield table
             except ConfigError as error:
-                if self._is_expected(path) or self._mentions_files(path):
+                if self._side(path) and (table := self._split_alone(path)):
+                    self.problems.append(f"{error} (only its split is used)")
+                    yield table
+                elif self._is_expected(path) or self._mentions_files(path):
                     what = "and its split are" if self._side(path) else "is"
                     self.problems.append(f"{error} (the table {what} not used)")
+
+    def _split_alone(self, path: Path) -> Table | None:
+        """The files that begin the lines of a held-out table which is otherwise not understood."""
+        lookup, cells = self._lookup(self._folder_of(path)), list(first_cells(path))
+        if cells[-1:] in ([str(len(cells) - n)] for n in range(3)):  # they number the rows
+            return None
+        lookup.expect(cells)
+        names = set()
+        for cell in cells:
+            with suppress(AmbiguousNameError):
+                file = lookup.find(cell, [path.stem])
+                names.add(self._names.get(os.path.abspath(file), "") if file else "")
+        held = frozenset(names - {""})
+        return Table(path=path, columns=Columns(file=""), held_out=held) if held else None
+
+    def _folder_of(self, table: Path) -> Path:
+        """The nearest folder above a table that has videos."""
+        return self._files or next(up for up in table.parents if up in self._below)
 
     def _candidates(self) -> list[Path]:
         found = self._found
@@ -150,14 +175,16 @@ class TableSearch:
                 text = lenient_text(file.read(HEAD_BYTES))
         except OSError:
             return True
-        return any(map(self._names_file, re.findall(r"[\w.-]*\d[\w.-]*|[\w-]+\.\w+", text)))
+        words = set(re.findall(r"[\w.-]+", text))
+        names = (word for word in words if not word.isalpha())
+        return any(map(self._names_file, names)) or not self._films.isdisjoint(words)
 
     def _names_file(self, text: str) -> bool:
         """Whether a text is a file's name; a small number is too often something else."""
         return not re.fullmatch(r"\d{0,2}", text) and stem_of(text) in self._stems
 
     def _read(self, path: Path) -> Table | None:
-        folder = self._files or next(up for up in path.parents if up in self._below)
+        folder = self._folder_of(path)
         alone = f"to read it, run {prepare_command(path, folder, {})}"
         is_json = path.suffix.lower() == ".json"
         if is_json and not is_metadata(path) and path.stat().st_size > LARGEST_JSON:
@@ -190,7 +217,7 @@ class TableSearch:
                 + self.command({"file": columns.file})
             )
             return None
-        notes = [*listed.notes, *self._unused_text(path, columns, names, head)]
+        notes = [*listed.notes, *self._unused_columns(path, columns, names, head)]
         notes += [f"{path}: {missing} of the files that it lists are missing"] if missing else []
         kept = (n for n, own in rows.items() if any(row.name in listed.held_out for row in own))
         return Table(
@@ -198,12 +225,16 @@ class TableSearch:
             columns=columns,
             rows=dict(rows),
             held_out=frozenset(kept),
-            has_split=held is not None or columns.split is not None,
+            has_split=held is not None or columns.split is not None or bool(listed.held_out),
             notes=tuple(notes),
         )
 
     def _without_files(self, path: Path, names: Sequence[str], head: Sequence[Row]) -> ConfigError:
         """What helps with a table in which no file was found."""
+        if self._names_file(next(first_cells(path), "")):
+            return ConfigError(
+                f"{path}: has no header; save it as CSV, with a first line such as path,label"
+            )
         hits = {name: sum(self._names_file(row.text(name)) for row in head) for name in names}
         best = max(names, key=hits.__getitem__, default="")
         if not hits.get(best):
@@ -211,14 +242,16 @@ class TableSearch:
                 f"{path}: lists none of the files in {self._files or self._place} in a known form; "
                 "name their column with --columns file=NAME, or save it as CSV with a column path"
             )
-        if self._names_file(best):
-            return ConfigError(f"{path}: has no header; add a first line such as path,label")
         command = self.command({"file": best})
         return ConfigError(f"{path}: its column {best} seems to name the files; run {command}")
 
-    def _unused_text(
+    def _unused_columns(
         self, path: Path, columns: Columns, names: Sequence[str], head: Sequence[Row]
     ) -> Iterator[str]:
+        if not (columns.label or "label" in self._chosen):
+            for name in [name for name in names if CLASSES.search(name)][:1]:
+                command = self.command({"label": name})
+                yield f"{path}: if its column {name} holds classes, run {command}"
         if columns.caption or "caption" in self._chosen:
             return
         for name in (name for name in names if name not in vars(columns).values()):

@@ -40,6 +40,9 @@ def said(found):
         {"splits.json": {"train": ["100"], "dev": ["101"]}},
         {"splits.json": {"100": "train", "101": "test"}},
         {"split.txt": "100.mp4 train\n101.mp4 test\n"},
+        {"a.csv": "file,set\n100,train\n101,test"},
+        {"val_list_rawframes.txt": "101 40 2"},
+        {"validationSet.csv": "videos/101.mp4,running,3,0"},
         {"test_ids.json": [101]},
         {"a.json": {"videos": [{"id": 100}, {"id": 101}], "splits": {"val": [101]}}},
         {"a.json": {"database": {"100": {"subset": "training"}, "101": {"subset": "testing"}}}},
@@ -178,6 +181,18 @@ def test_other_tables_are_not_taken_for_annotations(tmp_path):
     found = find_any(write(tmp_path, {"0.mp4": "", "1.mp4": ""} | others))
     assert said(found) == [(None, (), False)] * 2
     assert sum("`pvvae data prepare" in note for note in found.notes) == 2
+
+
+@pytest.mark.parametrize("source", ["videos", "train.csv"])
+def test_a_split_beside_the_source_is_named(source, tmp_path):
+    write(tmp_path, VIDEOS | {"train.csv": "path\n100.mp4", "val.csv": "path\n101.mp4"})
+    line = f"val.csv is not read; to hold out its videos, run `pvvae data prepare {tmp_path} OUT`"
+    assert find_any(tmp_path / source).notes[-1].endswith(line)
+
+
+def test_annotations_in_another_format_are_named(tmp_path):
+    found = find_any(write(tmp_path, VIDEOS | {"labels.xlsx": ""}))
+    assert "labels.xlsx: this format is not read" in found.notes[-1]
 
 
 def test_a_split_that_is_overruled_is_named(dataset, tmp_path):
