@@ -126,7 +126,8 @@ def drawn_caption(captions: Sequence[str], *, seed: int, position: int) -> str:
     """One of a clip's captions, chosen by the seed and the clip's position in the run."""
     if len(captions) <= 1:
         return captions[0] if captions else ""
-    return captions[seeding.numpy_generator(seed, "caption", position).integers(len(captions))]
+    generator = seeding.numpy_generator(seed, "caption", position)
+    return captions[int(generator.integers(len(captions)))]
 
 
 class TrainingClips:

@@ -137,6 +137,7 @@ def table_sources(
     texts = [columns.caption] if columns.caption else []
     if "caption" not in (chosen or {}):
         texts = list(dict.fromkeys((*texts, *numbered(names, texts))))
+    rows = _merged(rows, columns, texts)
     others = (name for name in names if name not in texts)
     table.note(describe(others, asdict(columns) | {"caption": ",".join(texts)}))
     places = lookup or FileLookup(files or path.parent, ())
@@ -154,14 +155,14 @@ def table_sources(
                 twice += not source.other_captions
                 relabelled += [row] if earlier.label not in (None, source.label) else []
             sources[source.name] = source
-            if side_in(split) if (split := row.text(columns.split)) else held:
+            if held if (said := side_in(row.text(columns.split))) is None else said:
                 held_out.add(source.name)
     if not sources:
         raise ConfigError(f"{path}: column {columns.file} is empty; use --columns file=NAME")
     is_guess = lookup is None and "file" not in (chosen or {}) and matching([columns.file], ["id"])
     if is_guess and not any(os.path.exists(source.path) for source in sources.values()):
         raise ConfigError(f"{_no_file_column(path, names)}, and their folder with --files")
-    notes = [*table.notes, *_doubts(rows, columns)]
+    notes = [*table.notes, *_doubts(rows, replace(columns, split=None) if held else columns)]
     notes += [f"listed more than once: {twice}"] if twice else []
     if relabelled:
         outcome = f"replaces the class that an earlier row gave this clip ({len(relabelled)} rows)"
@@ -177,6 +178,24 @@ def _film_column(names: Sequence[str], rows: Sequence[Row], columns: Columns) ->
     films = {n: len({row.text(n) or row.text(columns.file) for row in rows}) for n in usual}
     # One address in all rows is more likely that of the data set.
     return min([columns.video, *(n for n in usual if films[n] > 1)], key=films.__getitem__)
+
+
+def _merged(rows: list[Row], columns: Columns, texts: Sequence[str]) -> list[Row]:
+    """One row for those that differ only in their captions, so that each file is looked up once."""
+    if not texts or columns.times:
+        return rows
+    roles = [name for role, name in vars(columns).items() if name and role != "caption"]
+    groups: dict[tuple[str, ...], list[Row]] = {}
+    for row in tracked(rows, "collecting captions"):
+        groups.setdefault(tuple(map(row.text, roles)), []).append(row)
+    merged = []
+    for group in groups.values():
+        captions = [t for row in group for t in _captions(row, texts, 1)[0]] if group[1:] else []
+        if len(set(captions)) > 1 and group[0].text(columns.file):
+            merged.append(replace(group[0], cells={**group[0].cells, texts[0]: captions}))
+        else:
+            merged += group
+    return merged
 
 
 def _with_prompts(rows: Sequence[Row], path: Path, table: TableReader) -> list[Row]:

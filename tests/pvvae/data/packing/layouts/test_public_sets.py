@@ -43,6 +43,7 @@ def said(found):
         {"a.csv": "file,set\n100,train\n101,test"},
         {"val_list_rawframes.txt": "101 40 2"},
         {"validationSet.csv": "videos/101.mp4,running,3,0"},
+        {"val.csv": "file,split\n101,1"},
         {"test_ids.json": [101]},
         {"a.json": {"videos": [{"id": 100}, {"id": 101}], "splits": {"val": [101]}}},
         {"a.json": {"database": {"100": {"subset": "training"}, "101": {"subset": "testing"}}}},
