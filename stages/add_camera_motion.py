@@ -62,9 +62,15 @@ class Config(ClipShape, RunConfig):
 
     def _crops(self, name: str, folder: str, limit: int | None) -> HeldOutClips:
         def clips_of(height: int, width: int) -> HeldOutClips:
-            size = {"frames": self.frames, "height": height, "width": width}
             return held_out_clips(
-                folder, **size, limit=limit, fps=self.fps, partly=True, seed=self.seed
+                folder,
+                frames=self.frames,
+                height=height,
+                width=width,
+                limit=limit,
+                fps=self.fps,
+                partly=True,
+                seed=self.seed,
             )
 
         clips = clips_of(self.height, self.width)

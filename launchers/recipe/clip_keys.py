@@ -48,7 +48,7 @@ def shared_values(*layers: Mapping[str, Any]) -> dict[str, Any]:
     Raises:
         ConfigError: if one layer gives a rate twice.
     """
-    found = {}
+    found: dict[str, Any] = {}
     for keys in layers:
         for name in RATES:
             values = [keys[key] for key in (name, f"data.{name}") if key in keys]

@@ -138,6 +138,10 @@ def apply_recipe(
         found = {*stage.sets, *keys_for(stage, keys or {}, names=names)}
         if "frames" not in (keys or {}):
             found |= {"data.buckets"} & keys_for(stage, of_size, names=names).keys()
+        if any(
+            one.label and "data.buckets" in one.sets for one in stages if one.kind == stage.kind
+        ):
+            found |= {"data.buckets", "held_out.frames"}  # a study's rows may differ in them
         return found
 
     def completed(folders: Mapping[str, str]) -> list[Stage]:

@@ -223,7 +223,7 @@ def _at_rate(file: Source, *, frames: int, fps: float, choose: Choose) -> Iterat
     if times is None:
         times = np.arange(clip_length(file)) / (probe(file.path).fps or fps)
     wanted = timed_frames(times, frames=frames, fps=fps, choose=choose, where=str(file.path))
-    yield from read_frames(file.path, wanted)
+    yield from read_frames(file.path.read_bytes(), wanted, name=str(file.path))
 
 
 def _first(starts: int) -> int:

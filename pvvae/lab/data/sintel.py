@@ -80,7 +80,7 @@ class SintelClips(Candidates):
         self.classes, self.labels = (), [0] * len(found)
 
     def frames(
-        self, i: int, *, frames: int, stride: int, choose: Choose | None
+        self, i: int, *, frames: int, stride: int, choose: Choose | None, fps: float | None = None
     ) -> Iterator[Frames]:
         """See :class:`Candidates`; a clip has its own first frame."""
         folder = self._folder / self.ids[i].partition("@")[0]

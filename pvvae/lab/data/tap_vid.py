@@ -46,7 +46,7 @@ class TapVidClips(Candidates):
         self.resized, self.rounds = True, [0] * len(self.ids)
 
     def frames(
-        self, i: int, *, frames: int, stride: int, choose: Choose | None
+        self, i: int, *, frames: int, stride: int, choose: Choose | None, fps: float | None = None
     ) -> Iterator[Frames]:
         """See :class:`Candidates`; whole frames, squeezed to the size of the clips."""
         video = self._films[self.ids[i]]["video"][::stride]

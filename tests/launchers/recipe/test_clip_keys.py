@@ -7,6 +7,8 @@ import pytest
 import yaml
 
 from launchers.recipe.passes import data_use, memorising_warning
+from launchers.studies.request import read
+from pvvae.config.shipped import ROOT
 from pvvae.data.evaluation.clip_set import evaluation_clips
 from pvvae.errors import ConfigError
 from pvvae.planning.loader import StoredClips
@@ -31,6 +33,15 @@ def test_a_length_reaches_every_stage_and_keeps_the_pixels_of_a_batch():
     assert [(b.frames, b.batch) for b in configs["predictive"].data.buckets] == [(33, 8), (33, 2)]
     assert configs["decoder_finetune"].held_out.frames == configs["extract_latents"].frames == 33
     assert configs["image_pretrain"].held_out.frames == 1
+
+
+def test_a_study_of_lengths_keeps_the_lengths_of_its_rows():
+    write_numbered("videos", [60] * 3)
+    words = ["videos=videos", "size=tiny", "frames=13"]
+    study = read(ROOT / "studies/clip_length.yaml", words, seeds=[0], only=None)
+    for cell in study.expansion.cells:
+        assert cell.runs["vae"].plain["data"]["buckets"][0]["frames"] == int(cell.arm["frames"])
+        assert cell.runs["latents"].plain["frames"] == 13
 
 
 def test_a_rate_for_one_stage_is_prepared_for_and_pointed_out():
