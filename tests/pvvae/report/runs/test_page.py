@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from pvvae.errors import ConfigError
-from pvvae.report import VOID, build_report, without_times
+from pvvae.report import build_report, without_times
+from pvvae.report.timeless import VOID
 
 
 @pytest.fixture(scope="module")

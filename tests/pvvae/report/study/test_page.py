@@ -9,10 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from pvvae.report import VOID, without_times
+from pvvae.report import without_times
 from pvvae.report.study import plots
 from pvvae.report.study.page import write_study_page
 from pvvae.report.svg import svg_of
+from pvvae.report.timeless import VOID
 from pvvae.study.answers.analysis import analyse
 from pvvae.study.outcomes import Outcome
 from pvvae.study.spec.entries import Answer, MeasureEntry
