@@ -171,3 +171,34 @@ def clip_of(text: str) -> tuple[int, int, int]:
         in_range("--clip: height", parts[1], kind=Pixels),
         in_range("--clip: width", parts[2], kind=Pixels),
     )
+
+
+def add_no_check(parser: argparse.ArgumentParser) -> None:
+    """Declare ``--no-check`` for a command that starts a job graph."""
+    parser.add_argument(
+        "--no-check", action="store_true", help="start without checking data, disk and memory"
+    )
+
+
+def add_outdated_choice(parser: argparse.ArgumentParser) -> None:
+    """Declare ``--rerun`` and ``--accept`` for a pipeline or a table."""
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument(
+        "--rerun",
+        action="store_true",
+        help="train outdated runs anew; the old ones are moved aside",
+    )
+    choice.add_argument(
+        "--accept",
+        action="store_true",
+        help="keep outdated trainings, and what they were made from",
+    )
+
+
+def given_flags(arguments: argparse.Namespace, *names: str) -> list[str]:
+    """Those of these options that the user gave, as words for repeating the command."""
+    words = []
+    for name in names:
+        if value := vars(arguments)[name.replace("-", "_")]:
+            words += [f"--{name}", *([] if value is True else [str(value)])]
+    return words

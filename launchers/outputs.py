@@ -6,6 +6,7 @@ has a note of what made it, and that same command may write there again.
 """
 
 import argparse
+import re
 import shutil
 from collections.abc import Sequence
 from pathlib import Path
@@ -123,6 +124,7 @@ def discard_results(run: Path, *, stage: str) -> None:
     Raises:
         ConfigError: for a training run, a run of another stage, or one that is running.
     """
+    from pvvae.run.completeness import recorded_files
     from pvvae.run.folder import is_run, read_config
     from pvvae.run.process_lifetime import lock_folder
 
@@ -135,7 +137,8 @@ def discard_results(run: Path, *, stage: str) -> None:
     with lock_folder(run):
         # The record of the inputs goes last: until then, what is left is still refused as stale.
         last = ("inputs.json", "data_seen.json")
-        for name in ("finished.json", *sorted(OWN - {".lock", "config.yaml", *last}), *last):
+        own = OWN | ({path.name for path in run.iterdir()} & set(recorded_files(run)))
+        for name in ("finished.json", *sorted(own - {".lock", "config.yaml", *last}), *last):
             if (run / name).is_dir() and not (run / name).is_symlink():
                 shutil.rmtree(run / name)
             else:
@@ -168,7 +171,7 @@ def check_claim(
     """
     check_not_of_a_run(folder)
     note = folder / NOTE
-    if note.is_file() and note.read_text(errors="replace").strip() == made_by:
+    if note.is_file() and _is_same_maker(note, made_by):
         return
     there = sorted(path for name in names for path in folder.glob(name))
     if there and not (overwrite or ours):
@@ -176,6 +179,14 @@ def check_claim(
             f"{there[0]}: is there already, made by hand or by `{made_by.partition(' of ')[0]}` of "
             "something else; name another folder, or give --overwrite"
         )
+
+
+def _is_same_maker(note: Path, made_by: str) -> bool:
+    """Whether a note names this command, perhaps from before the working folder was moved."""
+    noted, here = note.read_text(errors="replace").strip(), f"{Path.cwd()}/"
+    moved = re.fullmatch("(/.*/)".join(map(re.escape, made_by.split(here))), noted)
+    is_inside = str(note.absolute()).startswith(here)
+    return noted == made_by or bool(moved and is_inside and here not in noted)
 
 
 def _same(one: Path, other: Path) -> bool:

@@ -18,6 +18,7 @@ from pvvae.files import find_below
 from pvvae.run.completeness import lost_file, lost_weights
 from pvvae.run.folder import is_finished, read_config, runs_below
 from pvvae.run.newest_metrics import NewestMetrics
+from pvvae.run.outdated import why_outdated
 from pvvae.run.progress_file import FILE, ItemProgress
 from pvvae.run.stage_order import stage_order
 
@@ -125,13 +126,16 @@ def describe(
     said = [f"{kind}: {_values(newest.lines[kind])}" for kind in kinds if kind != "rollback"]
     trouble = [f"{name} {count}" for name, count in newest.trouble.items()]
     metrics = "  ".join([*said, *trouble])
+    state = _state(run, job, queue or {})
+    if state == "finished" and (why := why_outdated(run)):
+        state, metrics = "outdated", one_line(why, MOST)
     if "steps" in plain:
         steps, pace = _steps(newest, plain["steps"])
     else:
         steps, pace = _clips(ItemProgress.read(run))
     return (
         plain["stage"],
-        _state(run, job, queue or {}),
+        state,
         steps,
         "" if is_finished(run) else pace,
         metrics,

@@ -1,13 +1,22 @@
 """``pvvae evaluate``: the paper's comparison tables, over any number of runs and peers."""
 
 import argparse
-from pathlib import Path
+import sys
 from typing import TYPE_CHECKING
 
 from arch.ranges import Count
-from launchers.arguments import GOES_ON, add_command, add_overrides, number
+from launchers.arguments import (
+    GOES_ON,
+    add_command,
+    add_no_check,
+    add_outdated_choice,
+    add_overrides,
+    given_flags,
+    number,
+)
 from launchers.machines.shipped_configs import config_named
-from launchers.outputs import add_overwrite, claim_folder, discard_results
+from launchers.outputs import add_overwrite, claim_folder
+from pvvae.errors import ConfigError
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
@@ -91,31 +100,17 @@ def add(commands: "Commands") -> None:
             help="processes per run, except for speed measurements",
         )
         add_overwrite(table)
+        add_no_check(table)
+        add_outdated_choice(table)
         table.add_argument("--slurm", action="store_true", help="submit every run as a job")
         table.add_argument(
             "--dry-run", action="store_true", help="print what would be done; do nothing"
         )
 
 
-def _discard_stale(plan: "TablePlan") -> None:
-    """Discard samples and scores whose inputs have changed, and those that were made of them."""
-    from launchers.machines.command import StageCommand
-    from pvvae.run.folder import is_run
-    from pvvae.run.inputs import changed_inputs, inputs_named
-    from stages import program
-
-    gone: set[Path] = set()
-    for command in plan.commands:
-        plain = program.resolved(command.load()) if isinstance(command, StageCommand) else None
-        if plain is None or "steps" in plain or not is_run(run := Path(plain["run"])):
-            continue
-        if changed_inputs(run, plain) or gone & set(map(Path, inputs_named(plain).values())):
-            discard_results(run, stage=plain["stage"])
-            gone.add(run)
-
-
 def _evaluate(arguments: argparse.Namespace) -> int:
-    from launchers.tables.make import FIGURE, as_pipeline, check_runs, make_table, read_table
+    from launchers.machines.job_launch import examine, launch_on_slurm
+    from launchers.tables.make import FIGURE, as_pipeline, make_table, read_table
 
     asked = read_table(
         arguments.kind,
@@ -124,22 +119,15 @@ def _evaluate(arguments: argparse.Namespace) -> int:
         processes=arguments.processes,
         whole=arguments.dry_run,
     )
-    if arguments.overwrite and not arguments.dry_run:
-        _discard_stale(asked.plan)
-    check_runs(asked)
+    flags = given_flags(arguments, "slurm", "no-check", "processes", "overwrite")
+    pipeline = as_pipeline(asked, flags=flags, rerun=arguments.rerun, accept=arguments.accept)
+    for problem in filter(None, (job.problem for job in pipeline.jobs)):
+        raise ConfigError(problem)
     arguments.folder = asked.plan.folder
     if arguments.slurm:
-        from launchers.machines import slurm
-
-        pipeline = as_pipeline(asked)
-        jobs = slurm.plan(pipeline)
-        if arguments.dry_run:
-            print("\n".join(slurm.script(jobs, pipeline)))
-            arguments.made = ""  # a script, and nothing else
-        else:
-            slurm.submit(jobs, pipeline)
-            arguments.made, arguments.then = "all jobs are submitted", ("pvvae status {folder}",)
+        launch_on_slurm(pipeline, arguments)
         return 0
+    examine(pipeline, arguments, file=sys.stderr if arguments.dry_run else None)
     show_plan(asked.plan, commands=arguments.dry_run)
     if arguments.dry_run:
         arguments.made = "nothing was run"
@@ -152,4 +140,4 @@ def _evaluate(arguments: argparse.Namespace) -> int:
         overwrite=arguments.overwrite,
         ours=any(run.is_dir() for row in asked.plan.rows for run in row.runs.values()),
     )
-    return make_table(asked)
+    return make_table(asked, pipeline)

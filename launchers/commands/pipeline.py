@@ -4,17 +4,16 @@ import argparse
 import sys
 from collections.abc import Mapping
 from contextlib import redirect_stdout
+from dataclasses import replace
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from launchers.arguments import GOES_ON, add_command
-from launchers.machines.shipped_configs import announce_successor, config_named
+from launchers.arguments import GOES_ON, add_command, add_no_check, add_outdated_choice, given_flags
+from launchers.machines.shipped_configs import announce_successor, config_named, typed_name
 from pvvae.errors import ConfigError, one_line
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
-    from launchers.machines.job_costs import JobCost
     from launchers.machines.pipeline import Pipeline
 
 EXAMPLE = """\
@@ -29,6 +28,9 @@ continue from there. key.path=value reaches every stage that has the key, and ST
 only that stage. Before anything starts, its data, metric weights, disk and memory are checked, and
 a table shows what each job takes. With tune=true, each stage that trains first runs `pvvae plan
 --measure`, once, and keeps the fastest options.
+
+If keys or videos have changed, outdated latents, samples and scores are made again. Outdated
+trainings stop the command until you choose --rerun or --accept.
 
 The paper's pipelines, in configs/cnn and configs/vit, also take these:
   videos=DIR      anything that `pvvae data prepare` reads, or a prepared folder
@@ -75,11 +77,10 @@ def add(commands: "Commands") -> None:
     pipeline.add_argument(
         "--dry-run",
         action="store_true",
-        help="print problems, the table of jobs and, with --slurm, the scripts; start nothing",
+        help="print problems, the table of jobs, and the commands or Slurm's script; start nothing",
     )
-    pipeline.add_argument(
-        "--no-check", action="store_true", help="start without checking data, disk and memory"
-    )
+    add_no_check(pipeline)
+    add_outdated_choice(pipeline)
     pipeline.add_argument(
         "--with-parent", action="store_true", help="end when the calling process does (for make)"
     )
@@ -92,51 +93,37 @@ def _pipeline(arguments: argparse.Namespace) -> int:
 
     _check_overrides(arguments, read_yaml(arguments.file))
     announce_successor(arguments.file)
-    if arguments.slurm:
-        return _submit(arguments)
-    if arguments.dry_run:
-        _begin(arguments, read_pipeline(arguments.file, arguments.overrides))
-        arguments.made = ""
-        return 0
     if arguments.with_parent:
         end_with_parent()
-    plain = read_yaml(arguments.file)
-    arguments.result, arguments.folder = plain.get("result"), Path(str(plain.get("folder")))
-    return run_pipeline(arguments.file, arguments.overrides, before=partial(_begin, arguments))
-
-
-def _begin(arguments: argparse.Namespace, pipeline: "Pipeline") -> "list[JobCost]":
-    """Print the table of jobs, and all problems.
-
-    Raises:
-        ConfigError: if a job would fail, unless this is a dry run.
-    """
+    flags = given_flags(arguments, "slurm", "no-check")
+    pipeline = replace(
+        read_pipeline(arguments.file, arguments.overrides, on_slurm=arguments.slurm),
+        again=("pipeline", typed_name(arguments.file), *arguments.overrides, *flags),
+        rerun=arguments.rerun,
+        accept=arguments.accept,
+    )
     arguments.result, arguments.folder = pipeline.result, pipeline.folder
+    if not (arguments.slurm or arguments.dry_run):
+        return run_pipeline(pipeline, before=partial(_begin, arguments))
+    _begin(arguments, pipeline)
+    return 0
+
+
+def _begin(arguments: argparse.Namespace, pipeline: "Pipeline") -> None:
+    """Print the table of jobs and all problems; then submit, or list the commands, if asked to."""
     for note in pipeline.notes:
         print(f"pvvae: {one_line(note)}", file=sys.stderr)
-    if arguments.no_check:
-        if pipeline.problems and not arguments.dry_run:  # its commands are no more than a guess
-            raise ConfigError("; ".join(pipeline.problems))
-        return []
-    with redirect_stdout(sys.stderr):  # DeepSpeed prints as it is imported, and checks may too
-        from launchers.machines.job_costs import job_costs, place_of
-        from launchers.machines.job_problems import problems_of
-        from launchers.machines.job_table import job_table
+    with redirect_stdout(sys.stderr):  # DeepSpeed prints as it is imported
+        from launchers.machines.command import typed
+        from launchers.machines.job_launch import examine, launch_on_slurm
+        from launchers.machines.model_commands import model_commands
 
-        place = place_of(pipeline, slurm=arguments.slurm, dry_run=arguments.dry_run)
-        jobs = job_costs(pipeline, place)
-        problems = problems_of(pipeline, jobs, place, fetch=not arguments.dry_run)
-    certain = [] if arguments.dry_run else [one.text for one in problems if one.is_certain]
-    if len(certain) == 1:
-        raise ConfigError(certain[0])
-    if not certain:
-        is_script = arguments.slurm and arguments.dry_run
-        print(*job_table(jobs, place), sep="\n", file=sys.stderr if is_script else None, flush=True)
-    for problem in problems:
-        print(f"{'problem' if problem.is_certain else 'warning'}: {problem.text}", file=sys.stderr)
-    if certain:
-        raise ConfigError(f"nothing was started, because of the {len(certain)} problems above")
-    return jobs
+    (launch_on_slurm if arguments.slurm else examine)(pipeline, arguments)
+    if arguments.dry_run and not arguments.slurm:
+        print("", *(typed(job.command) for job in pipeline.jobs if not job.done), sep="\n")
+        arguments.made = ""
+    elif arguments.slurm and not arguments.dry_run and (uses := model_commands(pipeline)):
+        print("To use the models once they are trained:", *uses, sep="\n  ")
 
 
 def _check_overrides(arguments: argparse.Namespace, plain: Mapping[str, Any]) -> None:
@@ -149,24 +136,3 @@ def _check_overrides(arguments: argparse.Namespace, plain: Mapping[str, Any]) ->
         name = word.partition("=")[0]
         if name in ("folder", "result", "commands", "sized") and name not in taken:
             raise ConfigError(f"{name}: this pipeline has its own; edit a copy of {arguments.file}")
-
-
-def _submit(arguments: argparse.Namespace) -> int:
-    from launchers.machines import slurm
-    from launchers.machines.pipeline import read_pipeline
-    from launchers.machines.queue import need_sbatch
-
-    pipeline = read_pipeline(arguments.file, arguments.overrides, on_slurm=True)
-    if not arguments.dry_run and not pipeline.problems:
-        need_sbatch()
-    slurm.check(pipeline)
-    costs = {one.job.name: one.cost for one in _begin(arguments, pipeline) if one.gpus}
-    jobs = slurm.plan(pipeline, costs=costs)
-    if arguments.dry_run:
-        print("\n".join(slurm.script(jobs, pipeline)))
-        arguments.made = ""  # a script, and nothing else
-    else:
-        slurm.submit(jobs, pipeline)
-        arguments.made, arguments.then = "all jobs are submitted", ("pvvae status {folder}",)
-        arguments.folder = pipeline.folder
-    return 0

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TextIO
 
 from arch.ranges import Count, Seed
-from launchers.arguments import GOES_ON, add_command, add_overrides, number
+from launchers.arguments import GOES_ON, add_command, add_no_check, add_overrides, number
 from launchers.machines.shipped_configs import announce_successor, config_named
 from launchers.outputs import add_overwrite, claim_folder
 from pvvae.errors import ConfigError
@@ -90,6 +90,7 @@ def add(commands: "Commands") -> None:
     stale.add_argument(
         "--accept", action="store_true", help="leave stale cells as they are, marked"
     )
+    add_no_check(study)
     add_overwrite(study)
 
 
@@ -131,11 +132,12 @@ def _study(arguments: argparse.Namespace) -> int:
             "report; check `folder`, or run the study without --report"
         )
     if arguments.slurm:
-        return _slurm(asked, arguments)
+        _examine(asked if arguments.dry_run else _fresh(asked, arguments), arguments)
+        return 0
     if arguments.dry_run or not arguments.report:
         print("\n".join(plan_lines(asked, commands=arguments.dry_run)), flush=True)
     if arguments.dry_run:
-        _say_cluster_estimate(asked)
+        _examine(asked, arguments)
         _warn(warnings, sys.stdout)  # last, since the plan may have hundreds of lines
         again = asked.again.replace("{", "{{").replace("}", "}}")  # it is used as a template
         arguments.made, arguments.then = "nothing was run", (again,)
@@ -153,7 +155,7 @@ def _study(arguments: argparse.Namespace) -> int:
     if arguments.report:
         return _report(asked, out=arguments.out)
     fresh = _fresh(asked, arguments)
-    asked.keep_counts()
+    _examine(fresh, arguments)
     return _run(fresh, asked, arguments)
 
 
@@ -162,15 +164,22 @@ def _warn(lines: list[str], file: TextIO) -> None:
         print(f"warning: {line}", file=file)
 
 
-def _say_cluster_estimate(asked: "StudyRequest") -> None:
-    """Print jobs and GPU-hours as a shell comment, if the study asks Slurm for GPUs."""
-    if any(key.startswith(("gpus", "gres")) for key in asked.study.slurm):
-        from launchers.machines.job_costs import job_costs, place_of
-        from launchers.machines.job_table import cluster_estimate
-        from launchers.studies.jobs import StudyGraph
+def _examine(asked: "StudyRequest", arguments: argparse.Namespace) -> None:
+    """Check the study's jobs; then submit them or get them ready, unless this is a dry run."""
+    from launchers.machines.job_costs import place_of
+    from launchers.machines.job_launch import examine, launch_on_slurm
+    from launchers.machines.job_table import cluster_estimate
+    from launchers.studies.jobs import StudyGraph
 
-        place = place_of(graph := StudyGraph.of(asked), slurm=True, dry_run=True)
-        print(f"# {cluster_estimate(job_costs(graph, place), place)}")
+    alone = 1 if asked.study.at_once > 1 and not arguments.dry_run else None
+    processes = None if arguments.slurm else arguments.processes or alone
+    graph = StudyGraph.of(asked, on_slurm=arguments.slurm, processes=processes)
+    jobs = (launch_on_slurm if arguments.slurm else examine)(graph, arguments)
+    place = place_of(graph, slurm=arguments.slurm, dry_run=True)
+    if arguments.dry_run and place.slurm and any(one.gpus for one in jobs):
+        print(f"# {cluster_estimate(jobs, place)}")
+    elif not (arguments.dry_run or arguments.slurm):
+        graph.get_ready()
 
 
 def _shortcomings(asked: "StudyRequest", *, pilot: bool) -> list[str]:
@@ -265,20 +274,4 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
 
         write_forecasts(study, asked.whole.cells, outcomes)
     print(write_study_page(asked.reported, outcomes, out or asked.folder, command=asked.again))
-    return 0
-
-
-def _slurm(asked: "StudyRequest", arguments: argparse.Namespace) -> int:
-    from launchers.machines import slurm
-    from launchers.studies.jobs import StudyGraph
-
-    graph = StudyGraph.of(asked if arguments.dry_run else _fresh(asked, arguments))
-    if arguments.dry_run:
-        print("\n".join(slurm.script(slurm.plan(graph), graph)), flush=True)
-        _say_cluster_estimate(asked)
-        arguments.made = ""  # a script, and nothing else
-    else:
-        slurm.submit(slurm.plan(graph), graph)
-        asked.keep_counts()
-        arguments.made, arguments.then = "all jobs are submitted", ("pvvae status {folder}",)
     return 0

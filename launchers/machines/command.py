@@ -23,7 +23,7 @@ from pvvae import config as codec
 from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
 from pvvae.launch import python_module
-from pvvae.run.resume import check_same_config, is_done
+from pvvae.run.resume import is_done
 from stages import program
 
 
@@ -57,15 +57,6 @@ class StageCommand:
             ConfigError: for anything wrong with the file or with a change.
         """
         return program.resume(self.config, self.sets).config
-
-    def check(self) -> None:
-        """Load the config and compare it with what its run folder was begun with.
-
-        Raises:
-            ConfigError: if the stage refuses it, or the folder holds another run.
-        """
-        config = self.load()
-        check_same_config(Path(config.run), program.resolved(config), config)
 
     @property
     def done(self) -> bool:
@@ -154,6 +145,11 @@ class ConsoleCommand:
     def arguments(self) -> argparse.Namespace:
         """Its options as typed values."""
         return cli.parse(self.words)
+
+    @property
+    def packs(self) -> bool:
+        """Whether it makes shards of the user's videos or images."""
+        return self.kind in ("data prepare", "data pack")
 
     @property
     def kind(self) -> str:

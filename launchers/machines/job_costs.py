@@ -109,17 +109,17 @@ def job_costs(graph: Graph, place: Place) -> list[JobCost]:
     costs: list[JobCost] = []
     alike: dict[str, JobCost] = {}  # planning takes seconds, and a study has hundreds of runs
     for job in graph.jobs:
-        if not job.array:
+        if job.done or not (job.array and job.plain):
             costs.append(job_cost(job, place, earlier))
-        elif job.plain.get("stage") not in resources.TRAINING:
-            costs.append(JobCost(job=job))
-        else:
-            if (key := _step_of(job.config)) not in alike:
-                alike[key] = job_cost(job, place, earlier)
-            first = alike[key]
-            share = _own_steps(job.config, earlier) / first.job.config.steps
-            cost = replace(first.cost, hours=first.cost.hours and first.cost.hours * share)
-            costs.append(replace(first, job=job, cost=cost))
+            continue
+        # The networks of latents and samples may differ, but the first one's stand for all.
+        numbers = [
+            value for key, value in job.plain.items() if type(value) is int and key != "seed"
+        ]
+        key = _step_of(job.config) if job.trains else repr((job.array, numbers))
+        if key not in alike:
+            alike[key] = job_cost(job, place, earlier)
+        costs.append(_scaled(alike[key], job, earlier))
     return [
         one if one.job.done else replace(one, use=data_use(one.job.config, earlier))
         for one in _with_tuning(costs)
@@ -173,12 +173,27 @@ def job_cost(job: Job, place: Place, earlier: Mapping[Path, Any]) -> JobCost:
         return replace(placed, note=f"it runs on the machines of {command.hostfile}")
     device = place.device or DEVICES[PAPER_GPU]
     machines = Machines(nodes=nodes, gpus=processes, device=device, fraction=FRACTION)
-    how = {"timed": uses_gpus, "is_known": place.is_known, "with_memory": not job.array}
     try:
-        cost = stage_cost(job.config, command.config, machines, earlier, **how)
+        cost = stage_cost(
+            job.config, command.config, machines, earlier, timed=uses_gpus, is_known=place.is_known
+        )
     except Exception as error:  # a network that only runs on real tensors may still train
         return replace(placed, note=one_line(error))
     return replace(placed, cost=cost)
+
+
+def _scaled(first: JobCost, job: Job, earlier: dict[Path, Any]) -> JobCost:
+    """The cost of a job, from that of one with the same work in each step."""
+    cost, config, other = first.cost, job.config, first.job.config
+    if job.trains:
+        share = _own_steps(config, earlier) / other.steps
+        keeps_as_much = share >= 1 and config.loop == other.loop
+        cost = replace(
+            cost,
+            hours=cost.hours and cost.hours * share,
+            least_disk=cost.least_disk * keeps_as_much,
+        )
+    return replace(first, job=job, cost=cost)
 
 
 def _own_steps(config: Any, configs: dict[Path, Any]) -> int:
@@ -214,7 +229,6 @@ def stage_cost(
     earlier: Mapping[Path, Any],
     *,
     timed: bool = True,
-    with_memory: bool = True,
     is_known: bool = True,
 ) -> Cost:
     """The cost of a stage; an empty one where ``pvvae plan`` has no model of it.
@@ -225,7 +239,6 @@ def stage_cost(
         machines: that run it.
         earlier: what is known of the folders that earlier commands make.
         timed: whether it runs on GPUs; on CPUs only measured steps give hours.
-        with_memory: as in ``training_cost``.
         is_known: as in ``measured_step``.
 
     Raises:
@@ -246,7 +259,6 @@ def stage_cost(
             machines,
             freeze_encoder=isinstance(config, decoder_finetune.Config),
             timed=timed,
-            with_memory=with_memory,
             measured=measured,
             encoder=clip_encoder(config, path, earlier),
             grid=grid,

@@ -4,21 +4,25 @@
 and ``slurm`` submits it. Folder names and the policy on failures belong to the producers.
 """
 
+import re
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 from launchers.machines.command import Command, ConsoleCommand, StageCommand, typed
 from pvvae.errors import ConfigError
-from pvvae.run.resume import is_done
 from stages import program
 
 if TYPE_CHECKING:
     from launchers.machines.preparation import Preparation
+
+
+State = Literal["new", "continues", "finished", "outdated", "kept", "repeats"]
+"""A job is ``kept`` though it is outdated; a command ``repeats`` if only it knows what is left."""
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -36,7 +40,10 @@ class Job:
     """Of a stage, unless ``problem`` says why it cannot be loaded."""
     problem: str = ""
     preparation: "Preparation | None" = None
-    done: bool = False
+    state: State = "new"
+    why: str = ""
+    changes: bool = False
+    """Whether running it outdates what was made from its folder."""
     array: str = ""
     """Jobs with the same name here form one Slurm array."""
     task: str = ""
@@ -50,9 +57,29 @@ class Job:
         return {} if self.config is None else program.resolved(self.config)
 
     @property
+    def done(self) -> bool:
+        """Whether it will not run."""
+        return self.state in ("finished", "kept")
+
+    @property
+    def trains(self) -> bool:
+        """Whether it is a stage that trains a network."""
+        return "steps" in self.plain
+
+    @property
+    def needs_consent(self) -> bool:
+        """Whether running it would replace trained weights."""
+        return self.state == "outdated" and self.trains and Path(self.name, "checkpoints").exists()
+
+    @property
     def batch(self) -> str:
         """The name of its array, or else its own."""
         return self.array or self.name
+
+    @property
+    def file_name(self) -> str:
+        """Its label as a part of a log's name."""
+        return re.sub(r"[^\w.-]+", "_", self.label)[:60]
 
     @property
     def label(self) -> str:
@@ -83,6 +110,18 @@ class Graph(ABC):
     def jobs(self) -> list[Job]:
         """Each comes after those that it waits for."""
 
+    def refusal(self) -> str:
+        """What the user has to decide before it may start, if anything."""
+        return ""
+
+    def get_ready(self) -> None:
+        """Write what must be on disk before the first job starts."""
+        from launchers.recipe.prepared import note_origin
+
+        for job in self.jobs:
+            if job.preparation and isinstance(job.command, ConsoleCommand):
+                note_origin(job.command.arguments, typed=job.command.words[2])
+
 
 def jobs_of(commands: Sequence[Command]) -> list[Job]:
     """The jobs of commands that were written to run in this order.
@@ -110,13 +149,12 @@ def stage_job(command: StageCommand) -> Job:
     """The job of a stage."""
     try:
         config = command.load()
-        done = is_done(Path(config.run), program.resolved(config))
     except ConfigError as error:
         folder = command.config
         with suppress(ConfigError):
             folder = program.run_folder(command.config, command.sets)
         return Job(name=str(folder), command=command, folder=folder, problem=str(error))
-    return Job(name=config.run, command=command, folder=Path(config.run), config=config, done=done)
+    return Job(name=config.run, command=command, folder=Path(config.run), config=config)
 
 
 def command_job(command: ConsoleCommand) -> Job:
@@ -125,7 +163,10 @@ def command_job(command: ConsoleCommand) -> Job:
 
     found, out = preparation_of(command), vars(command.arguments).get("out")
     job = Job(name=typed(command), command=command, folder=Path(out) if out else None)
-    return job if found is None else replace(job, preparation=found, done=found.done)
+    if found is None:
+        return replace(job, state="new" if out and not Path(out).exists() else "repeats")
+    changes = found.state == "outdated" and not found.has_new_captions
+    return replace(job, preparation=found, state=found.state, why=found.why, changes=changes)
 
 
 def _texts(value: Any) -> Iterator[str]:

@@ -2,7 +2,6 @@
 
 import os
 import re
-import shutil
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -18,6 +17,7 @@ from launchers.doctor.machine.weights import weights
 from launchers.machines.command import ConsoleCommand
 from launchers.machines.hub_models import hub_problems
 from launchers.machines.job_costs import JobCost, Place
+from launchers.machines.job_disks import has_locks, room_in
 from launchers.machines.job_graph import Graph, Job
 from launchers.machines.job_table import gib
 from launchers.recipe.passes import memorising_warning
@@ -32,7 +32,7 @@ from pvvae.pretrained.box import HUB, located
 from pvvae.run.data_seen import LATENTS, data_named
 from pvvae.run.folder import checkpoint_folders
 from pvvae.run.inputs import inputs_named
-from pvvae.run.resume import PASSING, check_same_config
+from pvvae.run.resume import PASSING, check_latents_current
 from pvvae.training.monitoring.flops import DEVICES, usable
 from pvvae.vae.config import VAETrainingConfig
 
@@ -56,12 +56,13 @@ def problems_of(
     """All problems, each once; with ``fetch``, missing pretrained weights are downloaded."""
     left = [one for one in jobs if not one.job.done]
     configs = [one.job.config for one in left if one.job.plain]
+    largest = {one.job.batch: one for one in sorted(left, key=lambda one: one.cost.memory or 0)}
     found = [
         *map(Problem, graph.problems),
         *_inputs(graph, jobs),
         *_weights(configs, fetch=fetch),
-        *_disk(left),
-        *(problem for job in left for problem in memory_problems(job, place)),
+        *_disk(left, probe=fetch),
+        *(problem for job in largest.values() for problem in memory_problems(job, place)),
     ]
     # Last, since a download may take an hour, and is of no use if nothing can start.
     starts = fetch and not any(one.is_certain for one in found)
@@ -80,24 +81,28 @@ def problems_of(
 
 def _inputs(graph: Graph, jobs: Sequence[JobCost]) -> Iterator[Problem]:
     """What an earlier command makes counts as present."""
-    coming: list[Path] = []
+    coming: set[str] = set()
+    checked: set[object] = set()  # the seeds of a study share their faults, and its cells mostly
     missing: dict[str, list[str]] = defaultdict(list)  # STAGE.KEY, by folder
     for placed in jobs:
         job = placed.job
         if job.problem:
             yield Problem(job.problem)
-        if (found := job.preparation) and found.problem:
+        if (found := job.preparation) and found.problem and not job.done:
             is_said = any(str(found.source) in said for said in graph.problems)
             if not is_said and not _is_coming(found.source, coming):
                 yield Problem(found.problem)
-        if job.config is not None:
+        kind = job.batch, repr(job.plain | {"run": None, "seed": None})
+        if job.plain and not (job.done or job.problem or {kind, job.array} & checked):
+            checked.add(kind)
             try:
                 _check_stage(job, placed.nodes * placed.processes, coming, missing)
             except ConfigError as error:
+                checked.add(job.batch)
                 named = str(error).startswith(f"{job.name}: ")
                 yield Problem(str(error) if named else f"{job.name}: {error}")
         if not job.done:
-            coming += _outputs(job)
+            coming |= {f"{path}/" for path in _outputs(job)}
     for name, users in missing.items():
         is_run = users[0].endswith((*MADE, LATENTS))
         remedy = "train it first" if is_run else "make it with `pvvae data prepare`"
@@ -105,32 +110,31 @@ def _inputs(graph: Graph, jobs: Sequence[JobCost]) -> Iterator[Problem]:
         yield Problem(f"{name}: no such folder; {remedy}, or change {keys}")
 
 
-def _is_coming(path: Path, coming: Sequence[Path]) -> bool:
-    path = path.resolve()
-    return any(path.is_relative_to(out) or out.is_relative_to(path) for out in coming)
+def _is_coming(path: Path, coming: set[str]) -> bool:
+    name = f"{path.resolve()}/"
+    return any(name.startswith(out) or out.startswith(name) for out in coming)
 
 
 def _outputs(job: Job) -> list[Path]:
     """Where a job writes; any path among its options, if it does not say."""
     named = [job.folder]
-    if job.folder is None and isinstance(job.command, ConsoleCommand):
-        named = list(vars(job.command.arguments).values())
+    if isinstance(job.command, ConsoleCommand):
+        given = vars(job.command.arguments)
+        named += [given["out"]] if given.get("out") else () if job.folder else given.values()
     return [Path(value).resolve() for value in named if isinstance(value, Path | str) and value]
 
 
-def _check_stage(
-    job: Job, processes: int, coming: Sequence[Path], missing: dict[str, list[str]]
-) -> None:
+def _check_stage(job: Job, processes: int, coming: set[str], missing: dict[str, list[str]]) -> None:
     """Add the folders that a stage lacks to ``missing``, and check what it has.
 
     Raises:
         ConfigError: as the stage would.
     """
     config, plain = job.config, job.plain
-    check_same_config(Path(config.run), plain, config)
-    if job.done:
-        return
-    absent = set()
+    later = ("subset", "validation", "branch", "manifest", "control")
+    absent = {
+        k for k in later if isinstance(plain.get(k), str) and _is_coming(Path(plain[k]), coming)
+    }
     for key, name in _needed(config, plain).items():
         if is_remote(name) or name.startswith(HUB):
             continue
@@ -140,9 +144,11 @@ def _check_stage(
         elif not path.exists():
             absent.add(key)
             missing[name].append(f"{plain['stage']}.{key}")
-    if not absent:
+    if job.state == "new" and LATENTS not in absent:
+        check_latents_current(plain)
+    if not absent and job.state != "outdated":  # a stage would look at what its folder holds
         config.check(processes)
-    elif isinstance(config, VAETrainingConfig) and absent == {"init"}:
+    elif isinstance(config, VAETrainingConfig) and absent <= {"init", "branch"}:
         config.check_processes(processes)
         config.check_shapes()
         config.open_data()
@@ -181,8 +187,8 @@ def _weights(configs: Sequence[Any], *, fetch: bool) -> Iterator[Problem]:
                 yield Problem(str(error))
 
 
-def _disk(jobs: Sequence[JobCost]) -> Iterator[Problem]:
-    """Room for all that the jobs write, on each file system."""
+def _disk(jobs: Sequence[JobCost], *, probe: bool) -> Iterator[Problem]:
+    """Room for all that the jobs write, on each file system; with ``probe``, its locks too."""
     sharing: dict[int, list[tuple[Path, JobCost]]] = defaultdict(list)
     for placed in jobs:
         job, out = placed.job, placed.job.folder
@@ -194,20 +200,25 @@ def _disk(jobs: Sequence[JobCost]) -> Iterator[Problem]:
         sharing[folder.stat().st_dev].append((folder, placed))
     for writers in sharing.values():
         folder, own = writers[0][0], [job for _, job in writers]
-        usage = shutil.disk_usage(folder)
+        if probe and any(one.job.plain for one in own) and not has_locks(folder):
+            yield Problem(
+                f"{folder}: has no file locks, so two jobs could write one run; start on another "
+                "disk, or mount it with them (Lustre: -o flock)"
+            )
         most = sum(max((job.cost.disk or 0) - _written(job), 0) for job in own)
         least = sum(max(job.cost.least_disk - _written(job), 0) for job in own)
-        if usage.total and most > usage.free:  # some file systems do not say how large they are
+        if (room := room_in(folder)) is not None and most > room:
             yield Problem(
-                f"{folder}: the pipeline writes up to {in_units(most)}, but only "
-                f"{in_units(usage.free)} are free; make room, or start on another disk",
-                is_certain=least > usage.free,
+                f"{folder}: the jobs write up to {in_units(most)}, but only "
+                f"{in_units(room)} are free; make room, or start on another disk",
+                is_certain=least > room,
             )
 
 
 def _written(placed: JobCost) -> int:
     """Bytes of the checkpoints that a run has already, which later ones replace."""
-    files = Path(placed.job.name, "checkpoints").rglob("*") if placed.job.plain else ()
+    continues = placed.job.trains and placed.job.state == "continues"
+    files = Path(placed.job.name, "checkpoints").rglob("*") if continues else ()
     with suppress(OSError):  # a running job removes old ones
         return sum(path.stat().st_size for path in files if path.is_file())
     return placed.cost.disk or 0

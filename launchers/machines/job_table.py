@@ -1,4 +1,4 @@
-"""The table of a pipeline's jobs: GPUs, ZeRO stage, memory, hours and disk, and their totals."""
+"""The table of a graph's jobs: state, GPUs, ZeRO stage, memory, hours and disk, and totals."""
 
 from collections.abc import Sequence
 
@@ -11,7 +11,7 @@ from pvvae.data.packing.forecast import in_units
 from pvvae.errors import one_line
 from pvvae.planning.table import GIB, columns
 
-HEADS = ("Job", "GPUs", "ZeRO", "memory", "hours", "GPU-hours", "disk", "clips", "passes")
+HEADS = ("Job", "state", "GPUs", "ZeRO", "memory", "hours", "GPU-hours", "disk", "clips", "passes")
 UNKNOWN = "-"
 
 
@@ -23,6 +23,7 @@ def job_table(jobs: Sequence[JobCost], place: Place) -> list[str]:
     is_timed = place.device is not None and any(job.gpus for job in timed)
     total = [
         "total",
+        "",
         str(max((job.gpus for job in left), default=0)),
         "",
         gib(max((job.cost.memory or 0 for job in left), default=0) or None),
@@ -32,7 +33,10 @@ def job_table(jobs: Sequence[JobCost], place: Place) -> list[str]:
         "",
         "",
     ]
-    lines = columns(HEADS, [*map(_row, jobs), total]).splitlines()
+    rows: dict[object, list[JobCost]] = {}  # the runs of a study's stage share one for each state
+    for one in jobs:
+        rows.setdefault((one.job.array or one.job, one.job.state), []).append(one)
+    lines = columns(HEADS, [*map(_row, rows.values()), total], least=0).splitlines()
     if place.device is None:
         lines.append("On CPUs, where only a preparation's hours are estimated.")
     else:
@@ -46,9 +50,13 @@ def job_table(jobs: Sequence[JobCost], place: Place) -> list[str]:
             f"Tuning {counted(len(searches), 'stage')} takes {sum(searches):,.1f} of these "
             "GPU-hours; what it saves is not counted."
         )
-    if short := dict.fromkeys(one.job.label for one in left if one.tuning == 0):
+    if short := dict.fromkeys(one.job.array or one.job.label for one in left if one.tuning == 0):
         lines.append(f"Too short for tuning to pay, and so not tuned: {', '.join(short)}.")
-    return lines + [f"{_name(one.job)}: not estimated: {one.note}" for one in left if one.note]
+    notes = {_name(one.job): one.note for one in left if one.note}
+    lines += [f"{name}: not estimated: {note}" for name, note in notes.items()]
+    for job in (one.job for one in jobs if one.job.why):
+        lines.append(one_line(f"{job.name if job.plain else _name(job)}: {job.state}: {job.why}"))
+    return lines
 
 
 def cluster_estimate(jobs: Sequence[JobCost], place: Place) -> str:
@@ -70,8 +78,8 @@ def cluster_estimate(jobs: Sequence[JobCost], place: Place) -> str:
 
 
 def _name(job: Job) -> str:
-    if isinstance(job.command, StageCommand):
-        return one_line(job.name)
+    if job.array or isinstance(job.command, StageCommand):
+        return one_line(job.batch)
     return one_line(f"{job.label} {job.folder}" if job.preparation else job.label)
 
 
@@ -80,19 +88,24 @@ def gib(size: int | None) -> str:
     return UNKNOWN if size is None else f"{size / GIB:,.{1 if size >= GIB else 2}f} GiB"
 
 
-def _row(job: JobCost) -> list[str]:
+def _row(alike: Sequence[JobCost]) -> list[str]:
+    """Hours and disk are sums; the rest is of the largest job."""
+    job = max(alike, key=lambda one: one.cost.memory or 0)
+    first = [_name(job.job), f"{len(alike)} {job.job.state}" if job.job.array else job.job.state]
     if job.job.done:
-        return [_name(job.job), "finished", *[""] * (len(HEADS) - 2)]
+        return [*first, *[""] * (len(HEADS) - 2)]
     cost = job.cost
+    hours = None if cost.hours is None else sum(one.cost.hours or 0.0 for one in alike)
+    use = max(filter(None, (one.use for one in alike)), key=lambda one: one.passes, default=None)
     return [
-        _name(job.job),
+        *first,
         f"{job.nodes} x {job.processes}" if job.gpus and job.nodes > 1 else str(job.gpus),
         "" if cost.zero_stage is None else str(cost.zero_stage),
         gib(cost.memory),
-        _hours(cost.hours) + "*" * cost.is_measured,
-        _hours(None if cost.hours is None else cost.hours * job.gpus) if job.gpus else "",
-        UNKNOWN if cost.disk is None else in_units(cost.disk),
-        *(job.use.cells if job.use else ("", "")),
+        _hours(hours) + "*" * cost.is_measured,
+        _hours(hours and hours * job.gpus) if job.gpus else "",
+        UNKNOWN if cost.disk is None else in_units(sum(one.cost.disk or 0 for one in alike)),
+        *(use.cells if use else ("", "")),
     ]
 
 

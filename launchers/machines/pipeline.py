@@ -22,16 +22,25 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from launchers.machines.command import Command, Give, StageCommand, give_status, read_command, typed
+from launchers.machines.command import (
+    Command,
+    ConsoleCommand,
+    Give,
+    StageCommand,
+    give_status,
+    read_command,
+    typed,
+)
 from launchers.machines.job_graph import Graph, Job, jobs_of
 from launchers.machines.job_runner import Runner
+from launchers.machines.job_states import clear_outdated, lacking, with_states
 from launchers.machines.model_commands import model_commands
 from pvvae import config as codec
-from pvvae.errors import ConfigError
+from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_json
-from pvvae.run.folder import is_run
-from pvvae.run.inputs import changed_inputs
-from pvvae.run.progress_bar import PLACE
+from pvvae.run.folder import is_finished
+from pvvae.run.outdated import why_outdated
+from pvvae.run.progress_bar import LOG, PLACE, log_line
 from stages import program
 
 
@@ -71,98 +80,155 @@ class Pipeline(Graph):
     variables: Mapping[str, str] = field(default_factory=dict)
     notes: tuple[str, ...] = ()
     """What was changed to suit the data, for the user."""
+    again: tuple[str, ...] = ()
+    """The user's command, without ``pvvae``, ``--rerun`` and ``--accept``."""
+    rerun: bool = False
+    accept: bool = False
+    have_run: int = 0
+    """How many of its jobs this process has dealt with."""
 
     @cached_property
     def jobs(self) -> list[Job]:
         """One for each command."""
-        return jobs_of(self.commands)
+        return with_states(jobs_of(self.commands), accept=self.accept, have_run=self.have_run)
+
+    def refusal(self) -> str:
+        """A line on outdated trainings, with the commands that replace and that keep them."""
+        again = shlex.join(["pvvae", *(self.again or ("pipeline", str(self.path)))])
+        anew = f"train anew with `{again} --rerun`"
+        for line in lacking(self.jobs):
+            return f"--accept: {line}; {anew}"
+        outdated = [job for job in self.jobs if job.needs_consent]
+        if self.rerun or not outdated:
+            return ""
+        first = next(job for job in self.jobs if job.state == "outdated")
+        first = first if first.preparation else outdated[0]
+        can_keep = not any(lacking(replace(self, accept=True).jobs))
+        return (
+            f"{first.folder}: {one_line(first.why, 200)}, which outdates the weights of "
+            f"{', '.join(job.label for job in outdated)}; {anew}"
+            + f", or keep what is trained with `{again} --accept`"
+            * can_keep
+        )
+
+    def get_ready(self) -> None:
+        """Clear what is outdated.
+
+        Raises:
+            ConfigError: if that has trained weights, and the user has not asked for it.
+        """
+        if line := self.refusal():
+            raise ConfigError(line)
+        clear_outdated(self.jobs)
+        super().get_ready()
 
 
 def run_pipeline(
-    path: Path,
-    overrides: Sequence[str] = (),
+    pipeline: Pipeline | Path,
     *,
     give: Give = give_status,
     before: Callable[[Pipeline], object] = lambda pipeline: None,
 ) -> int:
-    """Give all commands of the file; the first failing status, or 0.
+    """Run what is left of a pipeline; the first failing status, or 0.
 
     Args:
-        path: the pipeline's YAML.
-        overrides: as :func:`read_pipeline` takes them.
+        pipeline: or its YAML.
         give: runs a command and says how it ended.
         before: called before the first command, unless nothing is left to do.
 
     Raises:
-        ConfigError: if the file cannot be read as a pipeline; before the first command is given.
+        ConfigError: if the file is no pipeline, or as ``get_ready``.
     """
-    pipeline = read_pipeline(path, overrides)
-    commands, result = pipeline.commands, pipeline.result
-    done_file = pipeline.folder / "pipeline.json"
-    digest = _digest(path, commands)
+    pipeline = read_pipeline(pipeline) if isinstance(pipeline, Path) else pipeline
+    path, result, done_file = pipeline.path, pipeline.result, pipeline.folder / "pipeline.json"
+    digest = _digest(path, pipeline.commands)
     done = done_file.exists() and f'"{digest}"' in done_file.read_text() and Path(result).exists()
-    # A variable may name a folder that has new files; its commands find that out themselves.
-    if done and not pipeline.variables and not any(map(_has_changed_inputs, commands)):
+    # A variable may name a folder that has new files.
+    if done and not pipeline.variables and all(map(_stays_done, pipeline.commands)):
         print(f"Nothing left to do: every command of {path} is done. See {result}")
         return 0
     before(pipeline)
     began = time.monotonic()
-    status = InOrder([replace(job, done=False) for job in pipeline.jobs], give).run()
-    if status:
+    pipeline.get_ready()
+    done_file.unlink(missing_ok=True)
+    if status := InOrder(pipeline, give).run():
         return status
-    write_json(done_file, {"digest": digest})
+    if not pipeline.accept:
+        write_json(done_file, {"digest": digest})
     if uses := model_commands(pipeline):
         print("To use the trained models:", *uses, sep="\n  ")
     print(f"Done in {(time.monotonic() - began) / 60:.1f} min. See {result}")
     return 0
 
 
-def _has_changed_inputs(command: Command) -> bool:
-    """Whether a command's run was made of other weights or clips than there are now."""
-    if not isinstance(command, StageCommand) or not command.config.is_file():
-        return False
+def _stays_done(command: Command) -> bool:
+    """Whether a command that has succeeded needs no second look; found without importing torch."""
+    if isinstance(command, ConsoleCommand):
+        return not command.packs
+    if not command.config.is_file():
+        return True
     folder = program.run_folder(command.config, command.sets)
-    return is_run(folder) and bool(changed_inputs(folder))
+    return is_finished(folder) and not why_outdated(folder)
 
 
 class InOrder(Runner[int]):
-    """Runs jobs one after another in this terminal, until one fails."""
+    """Runs a pipeline's jobs one after another in this terminal, until one fails."""
 
-    def __init__(self, jobs: Sequence[Job], give: Give) -> None:
-        super().__init__(jobs)
-        self._give, self._began, self._all = give, time.monotonic(), list(self.order.left)
+    def __init__(self, pipeline: Pipeline, give: Give) -> None:
+        # A job that is finished now may be outdated by its turn.
+        super().__init__([replace(job, state="new") for job in pipeline.jobs])
+        self._pipeline, self._give, self._began = pipeline, give, time.monotonic()
+        self._is_in_doubt = False
 
-    def begin(self, number: int) -> None:
-        """Print a heading."""
-        self._place = f"{self._all.index(number) + 1}/{len(self._all)}"
-        minutes = (time.monotonic() - self._began) / 60
-        print(f"[{self._place}, {minutes:.1f} min] {typed(self.jobs[number].command)}", flush=True)
+    def begin(self, number: int) -> int | None:
+        """Skip what is finished. Runs whose inputs were made again are examined first."""
+        job = self._pipeline.jobs[number]
+        if self._is_in_doubt and job.plain and job.state not in ("new", "outdated"):
+            self._pipeline, self._is_in_doubt = replace(self._pipeline, have_run=number), False
+            self._pipeline.get_ready()
+            job = self._pipeline.jobs[number]
+        # Only a recipe's folder shows by its name that the options of packing are the same.
+        packs_again = job.preparation and job.state == "finished" and self._pipeline.gpu is None
+        return 0 if job.done and not packs_again else None
 
     def attempt(self, number: int, environment: dict[str, str]) -> int:
-        """Run the command."""
-        with _placed(self._place):
-            return self._give(self.jobs[number].command)
+        """Show the job's name and progress; its command and its steps go to its log."""
+        job, place = self._pipeline.jobs[number], f"{number + 1}/{len(self.jobs)}"
+        minutes = (time.monotonic() - self._began) / 60
+        name = job.name.removeprefix(f"{self._pipeline.folder}/") if job.plain else job.label
+        print(f"[{place}, {minutes:.1f} min] {one_line(name)}", flush=True)
+        self._is_in_doubt |= not job.changes
+        with _exported({PLACE: place, LOG: str(self._log(number).absolute())}):
+            log_line(typed(job.command))
+            return self._give(job.command)
 
     def end(self, number: int, result: int) -> int:
         """Stop at a failure."""
         self.order.end(number, failed=bool(result))
-        if result:
-            place = self._all.index(number) + 1
-            print(f"Stopped at command {place}. Run the pipeline again to continue.", flush=True)
+        job, page = self.jobs[number], Path(self._pipeline.result)
+        if result and job.plain and page.is_relative_to(job.name) and page.is_file():
+            print(f"See {page}", flush=True)
+        elif result:
+            where = f"Stopped at {one_line(job.label)}, whose log is {self._log(number)}."
+            print(f"{where} Run the pipeline again to continue.", flush=True)
         return result
+
+    def _log(self, number: int) -> Path:
+        return (
+            self._pipeline.folder / "logs" / f"{number + 1:02d}_{self.jobs[number].file_name}.log"
+        )
 
 
 @contextmanager
-def _placed(place: str) -> Iterator[None]:
-    """Let progress bars, of other processes too, say which command of how many they belong to."""
-    before = os.environ.get(PLACE)
-    os.environ[PLACE] = place
+def _exported(variables: Mapping[str, str]) -> Iterator[None]:
+    before = {name: os.environ[name] for name in variables if name in os.environ}
+    os.environ.update(variables)
     try:
         yield
     finally:
-        os.environ.pop(PLACE)
-        if before is not None:
-            os.environ[PLACE] = before
+        for name in variables:
+            del os.environ[name]
+        os.environ.update(before)
 
 
 def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool = False) -> Pipeline:

@@ -2,25 +2,24 @@
 
 import argparse
 import math
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
-from dataclasses import asdict, dataclass, replace
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Literal
 
 from launchers.machines.command import ConsoleCommand
 from launchers.outputs import check_data_folder
-from launchers.packing_settings import AN_HOUR, chosen_clips
-from launchers.recipe.own_data import sources_of
-from pvvae.config import differences
+from launchers.packing_settings import AN_HOUR
+from launchers.recipe import prepared
+from launchers.recipe.listing import SourceList, list_sources
 from pvvae.data.packing.folder import UNFINISHED
 from pvvae.data.packing.forecast import VIDEO_MARGIN, Forecast
 from pvvae.data.packing.headers import Header, read_headers
-from pvvae.data.packing.records import RECORDS, read_units
+from pvvae.data.packing.records import RECORDS
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.storing import LONGEST
-from pvvae.data.shards.captions import has_captions
 from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
-from pvvae.data.shards.samples import read_index
+from pvvae.data.shards.samples import lost_side_files
 from pvvae.errors import ConfigError
 from pvvae.planning.loader import StoredClips
 
@@ -38,7 +37,10 @@ class Preparation:
     out: Path
     divisible: bool
     """Whether tasks of an array can share it."""
-    done: bool = False
+    state: Literal["new", "continues", "finished", "outdated"] = "new"
+    why: str = ""
+    has_new_captions: bool = False
+    """Whether it is outdated, although its clips stay the same."""
     problem: str = ""
     """Why the command would fail."""
     sources: int = 0
@@ -53,7 +55,7 @@ class Preparation:
 
 def preparation_of(command: ConsoleCommand) -> Preparation | None:
     """Look at the sources and the output of a command that packs; None for any other."""
-    if command.kind not in ("data prepare", "data pack"):
+    if not command.packs:
         return None
     arguments = command.arguments
     divisible = command.kind == "data prepare" and arguments.part is None
@@ -67,19 +69,14 @@ def preparation_of(command: ConsoleCommand) -> Preparation | None:
 def _surveyed(arguments: argparse.Namespace, found: Preparation) -> Preparation:
     out = found.out
     check_data_folder(out, sources=[arguments.source])
-    if arguments.check == "headers":
-        arguments.usual = {}
-    settings = chosen_clips(arguments).settings
-    sources = sources_of(arguments)
+    settings, listed = prepared.settings_of(arguments), list_sources(arguments)
     sides = [side for side in (out, out / "train", out / "held_out") if _is_begun(side)]
-    known = {r.name for side in sides for unit in read_units(side / RECORDS) for r in unit.sources}
-    new = [source for source in sources if source.name not in known]
+    folder = prepared.PreparedFolder(out)
+    if sides:
+        found = _compared(found, folder, listed, arguments, sides)
+    new = [source for source in listed.sources if source.name not in folder.names]
     if not new:
-        same = known == {source.name for source in sources}
-        changed = max((s.path.stat().st_mtime for s in sources if s.path.exists()), default=0.0)
-        captions = {source.name: source.captions for source in sources}
-        done = same and all(_is_whole(side, settings, captions, since=changed) for side in sides)
-        return replace(found, done=done)
+        return found
     sample = new[:: -(-len(new) // SAMPLE)]
     headers = read_headers(sample, settings, processes=0)
     if not sides and len(sample) == len(new) and not any(header.clips for header in headers):
@@ -130,23 +127,40 @@ def _clips(header: Header, settings: PackSettings) -> int:
 
 
 def _is_begun(side: Path) -> bool:
-    return (side / PACKED_INDEX).is_file() or (side / UNFINISHED).is_dir()
+    return any((side / name).exists() for name in (PACKED_INDEX, RECORDS, UNFINISHED))
 
 
-def _is_whole(
-    side: Path, settings: PackSettings, captions: Mapping[str, tuple[str, ...]], *, since: float
-) -> bool:
-    """Whether a folder has all its shards, made with these settings and not before ``since``,
-    and the captions that its sources have now."""
-    with suppress(ConfigError):
-        index = read_index(side / PACKED_INDEX)
-        if index is not None and not (side / UNFINISHED).exists():
-            if (side / PACKED_INDEX).stat().st_mtime < since:
-                return False
+def _compared(
+    found: Preparation,
+    folder: prepared.PreparedFolder,
+    listed: SourceList,
+    arguments: argparse.Namespace,
+    sides: Sequence[Path],
+) -> Preparation:
+    """With the state of a folder that was begun. Where only packing can tell, it continues."""
+    found = replace(found, state="continues")
+    lacks_side = (
+        len(sides) == 1 and sides != [found.out] and len(listed.sources) > len(folder.names)
+    )
+    if lacks_side or folder.indexes.keys() != set(sides):
+        return replace(found, why="it is not complete")
+    if not folder.has_settings(prepared.settings_of(arguments)):
+        return replace(found, why="it was made with other settings")
+    touched = folder.touched(listed.sources)
+    own_split = arguments.held_out_fraction is None and not arguments.held_out
+    if why := ", ".join(folder.changes(listed, touched, own_split=own_split)):
+        return replace(found, state="outdated", why=why)
+    if not folder.has_captions_of(listed.sources):
+        return replace(found, state="outdated", why="captions changed", has_new_captions=True)
+    if any((side / UNFINISHED).exists() for side in sides):
+        return replace(found, why="it was interrupted")
+    try:
+        for side, index in folder.indexes.items():
             ShardIndex.open(side)
-            records = (record for unit in read_units(side / RECORDS) for record in unit.sources)
-            if not has_captions(index, ((captions[r.name], len(r.used)) for r in records)):
-                return False
-            stored, asked = index["settings"], asdict(settings)
-            return not differences({name: stored.get(name, asked[name]) for name in asked}, asked)
-    return False
+            if lost_side_files(side, index):
+                return replace(found, why="a file is missing")
+    except ConfigError:
+        return replace(found, why="a shard is missing")
+    if len(touched) > prepared.SAMPLE or not all(map(folder.holds, touched)):
+        return replace(found, why="files are newer than their clips, so they are compared")
+    return replace(found, state="finished")

@@ -29,6 +29,11 @@ def short_name(path: Path) -> str:
     return name if config_named(name) == path else as_typed(path)
 
 
+def typed_name(path: Path) -> str:
+    """Any config as one would type it for a command of ``pvvae``."""
+    return short_name(path) if path.is_relative_to(ROOT) else str(path)
+
+
 def successor(path: Path) -> str | None:
     """The config that supersedes a shipped one; None for current configs and the user's own."""
     if not path.is_file() or not path.resolve().is_relative_to(ROOT.resolve()):

@@ -30,7 +30,6 @@ from launchers.recipe.sizes import MOST_GPUS
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_text
 from pvvae.planning.cost import Cost
-from pvvae.run.resume import check_same_config
 
 SCRIPT = Path(__file__).parents[1] / "slurm.sbatch"
 DOCTOR = "doctor"
@@ -129,9 +128,8 @@ def _check_jobs(graph: Graph) -> None:
                 f"{graph.path}: commands {first} and {number} write one run folder, "
                 f"{job.name}; give one of them another run=..."
             )
-        if not job.array:
-            check_same_config(Path(job.name), job.plain, job.config)
-        check_nodes(job.config, graph.slurm, job.command.processes)
+        if not job.done:
+            check_nodes(job.config, graph.slurm, job.command.processes)
 
 
 def _batch(jobs: Sequence[Job], graph: Graph, costs: Mapping[str, Cost]) -> Batch:
@@ -139,8 +137,7 @@ def _batch(jobs: Sequence[Job], graph: Graph, costs: Mapping[str, Cost]) -> Batc
     cost = max((costs.get(one.name, Cost()) for one in jobs), key=lambda one: one.host_memory)
     own, processes = resources.for_job(graph.slurm, job, hours=None if job.array else cost.hours)
     desk, name, tasks = (graph.folder / JOBS).parent, job.name, ""
-    label = re.sub(r"[^\w.-]+", "_", job.label)[:60]
-    log = desk / f"{graph.jobs.index(job) + 1:02d}_{label}-%j.log"
+    log = desk / f"{graph.jobs.index(job) + 1:02d}_{job.file_name}-%j.log"
     cores = cores_option((one.plain for one in jobs), own, processes)
     own = with_memory(graph.slurm, own, processes=processes, offloaded=cost.host_memory)
     asked, restart = options(own), restart_options(own, processes=processes)
@@ -156,7 +153,7 @@ def _batch(jobs: Sequence[Job], graph: Graph, costs: Mapping[str, Cost]) -> Batc
         words = [str(SCRIPT), as_typed(job.command.config), *job.command.overrides]
         asked += cores
     else:
-        if graph.survives_failures:  # a study's report
+        if graph.survives_failures and not job.preparation:  # a study's report
             name, log = f"{graph.folder.name}/{name}", desk / f"{name}-%j.log"
         # With exec, Slurm sees the signal that kills the command, and not the shell's status.
         words = [f"--wrap=exec {shlex.join(job.command.line)}"]
@@ -166,7 +163,7 @@ def _batch(jobs: Sequence[Job], graph: Graph, costs: Mapping[str, Cost]) -> Batc
         **_fallbacks(graph.slurm, own),
         "when": "afterany" if graph.survives_failures else "afterok",
     }
-    if found := job.preparation:
+    if (found := job.preparation) and not job.array:
         shared = found.out.absolute().with_name(f".{found.out.absolute().name}.jobs")
         common |= {"parts": parts_of(found, own), "shared": str(shared)}
     records = [_record(one, graph, index) | common for index, one in enumerate(jobs)]
@@ -202,6 +199,8 @@ def script(batches: Sequence[Batch], graph: Graph) -> Iterator[str]:
     yield "#!/usr/bin/env bash"
     yield from (f"# {line}".rstrip() for line in [f"{SCRIPT}:", *SCRIPT.read_text().splitlines()])
     yield "set -e"
+    if outdated := [job.name for job in graph.jobs if job.state == "outdated" and job.plain]:
+        yield f"# First move these outdated runs away: {one_line(shlex.join(outdated))}"
     yield shlex.join(["mkdir", "-p", str((graph.folder / JOBS).parent)])
     variables: dict[str, str] = {}  # by batch
     tasks: dict[str, dict[str, str]] = {}  # ids, by batch and name
@@ -216,7 +215,7 @@ def script(batches: Sequence[Batch], graph: Graph) -> Iterator[str]:
         if record.get("parts"):
             yield f"parts{number}=$({_line(parts_command(record), waits)})"
             waits = dependency(record["when"], after, parts=f"$parts{number}")
-        is_last = graph.survives_failures and not batch.tasks
+        is_last = graph.survives_failures and batch is batches[-1]
         yield _line(record, waits) if is_last else f"job{number}=$({_line(record, waits)})"
         variables[batch.name] = f"$job{number}"
         if batch.tasks:

@@ -256,9 +256,7 @@ class _Submission:
     def _submit_shared(self, record: Record, *, most_parts: int) -> None:
         """A preparation after its parts, unless another pipeline or study has queued it."""
         path, name = Path(record["shared"]), record["name"]
-        key = hashlib.sha256(os.fsencode(f"{Path.cwd()} {record.get('key', name)}")).hexdigest()[
-            :16
-        ]
+        key = hashlib.sha256(os.fsencode(f"{Path.cwd()} {name}")).hexdigest()[:16]
         with locked(path):
             known = read_object(path) if path.is_file() else {}
             if found := queued_jobs().get(job := known.get(key, "")):

@@ -1,10 +1,10 @@
 """A user's videos or images: how large they are, and how they become prepared clips."""
 
-import argparse
 import hashlib
 import re
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -13,11 +13,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from launchers import cli
+from launchers.recipe.listing import list_sources
+from launchers.recipe.prepared import prepared_elsewhere
 from pvvae.addresses import is_remote
 from pvvae.data.packing.headers import read_headers
-from pvvae.data.packing.layouts.find import find_any
 from pvvae.data.packing.settings import PackSettings
-from pvvae.data.packing.sources import Source
 from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
 from pvvae.errors import ConfigError
 
@@ -25,6 +25,8 @@ SAMPLE = 256
 """Sources whose headers are read. Ours: a second or two, and a share of them within 6 points."""
 FEWEST_CLIPS = 3
 """One clip is held out, and FVD needs two training clips."""
+SPLITTING = ("held-out", "split", "keep-copies")
+"""How the options of ``pvvae data prepare`` begin that change its split."""
 LISTS = ("columns", "held-out")
 """Options of ``pvvae data prepare`` that take several words."""
 
@@ -56,7 +58,7 @@ class OwnData:
         return None
 
     def folder(self, short_side: int) -> str:
-        """Where its clips are or will be: the same folder for the same source and settings."""
+        """Where its clips are or will be: one folder for the same settings and videos, anywhere."""
         if self.prepared is not None:
             return self.prepared
         whole = Path(self.source).resolve()
@@ -64,14 +66,23 @@ class OwnData:
         options.pop("processes", None)
         digest = hashlib.sha256(repr((str(whole), sorted(options.items()))).encode()).hexdigest()
         name = re.sub(r"[^A-Za-z0-9]+", "_", whole.stem).strip("_")[:40] or self.variable
-        return f"data/{name}_{digest[:8]}"
+        folder = f"data/{name}_{digest[:8]}"
+        if not Path(folder).exists():
+            with suppress(ConfigError, ValueError):  # ``frame_sizes`` says what is wrong
+                arguments = cli.parse(self._command(short_side, folder))
+                has_choices = any(name.startswith(SPLITTING) for name in options)
+                return str(prepared_elsewhere(arguments, has_choices=has_choices) or folder)
+        return folder
 
     def preparation(self, short_side: int) -> tuple[str, ...] | None:
         """The command that prepares it, without ``pvvae``; None if it is prepared."""
         if self.prepared is not None:
             return None
+        return self._command(short_side, self.folder(short_side))
+
+    def _command(self, short_side: int, folder: str) -> tuple[str, ...]:
         source = f"./{self.source}" if self.source.startswith("-") else self.source
-        words = ["data", "prepare", source, self.folder(short_side)]
+        words = ["data", "prepare", source, folder]
         for name, value in self._options(short_side).items():
             if value != "false":
                 values = shlex.split(value) if name in LISTS else [value]
@@ -100,8 +111,8 @@ class OwnData:
             raise ConfigError(f"{self.source}: no such folder or file")
         if (Path(self.source) / PACKED_INDEX).is_file():
             raise ConfigError(_no_held_out(self.source))
-        arguments = cli.parse(self.preparation(PackSettings.short_side) or ())
-        sources = sources_of(arguments)
+        arguments = cli.parse(self._command(PackSettings.short_side, "data"))
+        sources = list_sources(arguments).sources
         if self.needs_captions and not any(source.caption for source in sources):
             raise ConfigError(
                 f"{self.source} has no captions; put NAME.txt beside each video or name a table's "
@@ -150,22 +161,6 @@ class OwnData:
                 f"--frames {self.frames}, or name the original videos"
             )
         return np.stack([index.column("height")[long], index.column("width")[long]], axis=1)
-
-
-def sources_of(arguments: argparse.Namespace) -> Sequence[Source]:
-    """The videos and images that the ``arguments`` of ``pvvae data prepare`` name.
-
-    Raises:
-        ConfigError: if there are none.
-    """
-    return find_any(
-        arguments.source,
-        files=arguments.files,
-        columns=dict(word.partition("=")[::2] for word in arguments.columns),
-        split=arguments.split,
-        frame_folders=arguments.frame_folders,
-        only=arguments.only,
-    ).sources
 
 
 def _no_held_out(folder: str) -> str:

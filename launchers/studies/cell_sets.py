@@ -10,6 +10,7 @@ from typing import Any
 
 from launchers.studies.flops import TRAINING
 from launchers.studies.resolver import Resolver
+from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, quoted
 from pvvae.study.outcomes import Arm, arm_name
@@ -43,7 +44,8 @@ class CellSets:
         self._known: dict[tuple[str, ...], Sets] = {}
         self._open: set[tuple[str, ...]] = set()
         path = Path(study.folder, BUDGETS)
-        self.counts: dict[str, float] = read_object(path) if path.is_file() else {}
+        stored = read_object(path) if path.is_file() else {}
+        self.counts: dict[str, float] = formats.check(stored, path)
         """What :data:`BUDGETS` should hold."""
 
     def __call__(self, arm: Arm, stage: str) -> Sets:

@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
@@ -18,7 +19,8 @@ class TrainingFlops:
 
     def __init__(self, folder: Path) -> None:
         self._path = folder / FILE
-        self._known: dict[str, float] = read_object(self._path) if self._path.is_file() else {}
+        stored = read_object(self._path) if self._path.is_file() else {}
+        self._known: dict[str, float] = formats.check(stored, self._path)
 
     def of(self, cell: Trial) -> float | None:
         """FLOPs of a cell's training in all stages; its runs are complete.
@@ -35,7 +37,7 @@ class TrainingFlops:
                     return None
         if found:
             self._known |= found
-            write_json(self._path, self._known, shared=True)
+            write_json(self._path, self._known | formats.stamp(), shared=True)
         return sum(self._known[task.address] for task in tasks)
 
 

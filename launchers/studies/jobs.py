@@ -1,11 +1,16 @@
 """A study as a job graph: an array for each stage, and last the job that writes its page."""
 
+import itertools
 from dataclasses import dataclass, replace
 from functools import cached_property
+from pathlib import Path
 
-from launchers.machines.job_graph import Graph, Job
+from launchers.machines.command import ConsoleCommand, StageCommand, typed
+from launchers.machines.job_graph import Graph, Job, command_job
+from launchers.machines.job_states import by_progress
 from launchers.studies.array_task import array_task
 from launchers.studies.request import StudyRequest
+from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
 from pvvae.study.runs.gathering import is_done
 from pvvae.study.spec.expansion import Task
@@ -14,41 +19,82 @@ from stages import program
 
 @dataclass(frozen=True, kw_only=True)
 class StudyGraph(Graph):
-    """Its jobs are in the order of the study's tasks."""
+    """A changed config has another address, so no job is outdated; its cells are stale instead."""
 
     asked: StudyRequest
     survives_failures: bool = True
+    on_slurm: bool = False
+    processes: int | None = None
+    """Of each run on this machine."""
 
     @classmethod
-    def of(cls, asked: StudyRequest) -> "StudyGraph":
+    def of(
+        cls, asked: StudyRequest, *, on_slurm: bool = False, processes: int | None = None
+    ) -> "StudyGraph":
         """The graph of the cells that were asked for."""
-        slurm = asked.study.slurm
-        return cls(path=asked.path, folder=asked.folder, slurm=slurm, gpu=asked.gpu, asked=asked)
+        return cls(
+            path=asked.path,
+            folder=asked.folder,
+            slurm=asked.study.slurm,
+            gpu=asked.gpu,
+            asked=asked,
+            on_slurm=on_slurm,
+            processes=processes,
+        )
 
     @cached_property
     def jobs(self) -> list[Job]:
-        """One for each run, and the report."""
-        tasks = self.asked.expansion.tasks
-        numbers = {address: number for number, address in enumerate(tasks)}
-        jobs = [self._job(t, tuple(numbers[a] for a in t.waits_for)) for t in tasks.values()]
-        report = self.asked.asking(self.asked.seeds, "--report")
-        return [*jobs, Job(name="report", command=report, after=tuple(numbers.values()))]
+        """One for each task, in their order, and the report."""
+        jobs: list[Job] = []
+        numbers: dict[str, int] = {}
+        for address, task in self.asked.expansion.tasks.items():
+            job = self._job(task, tuple(numbers[other] for other in task.waits_for))
+            if self.on_slurm and job.preparation and job.preparation.sources and not job.done:
+                # As in a pipeline, an array does the work; the task then finds it done.
+                jobs.append(replace(job, name=typed(job.command), array="", task=""))
+                job = replace(job, preparation=None, after=(len(jobs) - 1,))
+            numbers[address] = len(jobs)
+            jobs.append(job)
+        report, after = self.asked.asking(self.asked.seeds, "--report"), tuple(numbers.values())
+        return [*jobs, Job(name="report", command=report, after=after, state="repeats")]
+
+    def get_ready(self) -> None:
+        """Fix the steps of its budgets."""
+        self.asked.keep_counts()
+        super().get_ready()
+
+    def _anew(self) -> str:
+        """The command that repeats the study without any of the runs that there are."""
+        names = (f"{self.folder}_{number}" for number in itertools.count(2))
+        folder = write_override("folder", next(n for n in names if not Path(n).exists()))
+        asked = replace(
+            self.asked, overrides=(*self.asked.overrides, folder, "shares=[]", "pipelines=[]")
+        )
+        return typed(asked.asking(asked.seeds, "--pilot", *["--slurm"] * self.on_slurm))
 
     def _job(self, task: Task, after: tuple[int, ...]) -> Job:
-        line = array_task(self.asked, task)
+        line, command = array_task(self.asked, task), self.asked.command(task)
+        if isinstance(command, StageCommand):
+            command = replace(command, processes=self.processes)
         job = Job(
             name=str(task.folder),
-            command=self.asked.command(task),
+            command=command,
             after=after,
             folder=task.folder,
-            done=is_done(task),
+            state="finished" if is_done(task) else "new",
             array=task.stage,
             task=line.line,
             alone=self.asked.study.stages[task.stage].alone,
         )
-        if job.done or line.config is None:
+        if isinstance(command, ConsoleCommand) and task.stage in self.asked.preparations:
+            found = command_job(command)
+            job = replace(job, preparation=found.preparation, folder=found.folder)
+            if job.done and found.state == "outdated":
+                anew = f"the study keeps its clips, and `{self._anew()}` trains on the new ones"
+                return replace(job, state="kept", why=f"{found.why}; {anew}")
+        if line.config is None or (job.done and task.plain["stage"] != "extract_latents"):
             return job
         try:
-            return replace(job, config=program.decode(line.config, task.folder)[1])
+            return by_progress(replace(job, config=program.decode(line.config, task.folder)[1]))
         except ConfigError as error:
-            return replace(job, problem=str(error))
+            return job if job.done else replace(job, problem=str(error))

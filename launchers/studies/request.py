@@ -11,6 +11,7 @@ from launchers.studies.pipeline_runs import PipelineRuns
 from launchers.studies.resolver import Resolver, command_words, config_path
 from launchers.studies.words import has_variables
 from pvvae import config as codec
+from pvvae import formats
 from pvvae.data.first_windows import comparable_sets
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
@@ -54,11 +55,13 @@ class StudyRequest:
     """The GPU that its size is made for, as ``pvvae plan`` names it, or ``cpu``, if known."""
     counts: Mapping[str, float] = field(default_factory=dict)
     """The FLOPs from which the steps of its budgets follow."""
+    preparations: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """By stage, the commands that prepare ``videos=`` and ``images=`` from where they are now."""
 
     def keep_counts(self) -> None:
         """Store ``counts``, so that the steps stay what they are once runs begin."""
         if self.counts:
-            write_json(self.folder / BUDGETS, self.counts, shared=True)
+            write_json(self.folder / BUDGETS, {**self.counts, **formats.stamp()}, shared=True)
 
     @property
     def folder(self) -> Path:
@@ -111,7 +114,7 @@ class StudyRequest:
         entry = self.study.stages[task.stage]
         if entry.command is not None:
             words = command_words(entry, task.sets, run=str(task.folder), seed=task.seed)
-            return ConsoleCommand(words=words)
+            return ConsoleCommand(words=self.preparations.get(task.stage, words))
         seed = {} if task.seed is None else {"seed": task.seed}
         sets = {key: value for key, value in task.sets.items() if key != CONFIG}
         if task.sweep is not None:
@@ -120,12 +123,15 @@ class StudyRequest:
             sets[RATE] = UNCHOSEN if choice is None else choice.rate
         if self.study.plugins:
             sets["plugins"] = list(task.plain["plugins"])
-        peers = (
-            cell.runs[task.stage].folder for cell in self.whole.cells if task.stage in cell.runs
-        )
-        sets = comparable_sets(str(task.plain.get("stage")), task.folder, among=peers) | sets
+        sets = self.comparable(task) | sets
         sets = {"run": str(task.folder), **sets, **seed, **self.tuning(task)}
         return StageCommand(config=config_path(entry, task.sets), sets=sets)
+
+    def comparable(self, task: Task) -> dict[str, Any]:
+        """The overrides with which a run reads the clips that an earlier release's runs did."""
+        peers = (c.runs[task.stage].folder for c in self.whole.cells if task.stage in c.runs)
+        sets = comparable_sets(str(task.plain.get("stage")), task.folder, among=peers)
+        return {key: value for key, value in sets.items() if key not in task.sets}
 
     def tuning(self, task: Task) -> dict[str, Any]:
         """The overrides that ``tune`` adds to a run; all runs of a stage keep the same keys."""
@@ -161,11 +167,12 @@ def read(
     Raises:
         ConfigError: for anything wrong with the file or with the configs that it names.
     """
-    stated, recipe = None, None
+    stated, recipe, preparations = None, None, {}
     if has_variables(codec.read_yaml(path), overrides):
-        from launchers.studies.variables import read_with_variables
+        from launchers.studies.variables import preparations_of, read_with_variables
 
         study, stated, recipe = read_with_variables(path, overrides)
+        preparations = preparations_of(recipe)
     else:
         study = read_study(path, overrides)
     chosen = tuple(dict.fromkeys(study.seeds if seeds is None else seeds))
@@ -207,6 +214,7 @@ def read(
         problems=tuple(problems),
         gpu=recipe.gpu if recipe else None,
         counts=sets_of.counts,
+        preparations=preparations,
     )
 
 

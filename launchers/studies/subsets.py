@@ -8,7 +8,7 @@ import numpy as np
 
 from launchers import cli
 from launchers.recipe import Recipe
-from launchers.recipe.own_data import sources_of
+from launchers.recipe.listing import list_sources
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.subset import parse_fraction
 from pvvae.errors import ConfigError
@@ -57,6 +57,6 @@ def training_videos(recipe: Recipe) -> int:
     for words in recipe.preparations:
         if recipe.train == f"{words[3]}/train":
             arguments = cli.parse(words)
-            count = len(sources_of(arguments))
+            count = len(list_sources(arguments).sources)
             return count - math.ceil(count * (arguments.held_out_fraction or HELD_OUT))
     return len(np.unique(ShardIndex.open(str(recipe.train), cut=True).column("source")))

@@ -11,6 +11,7 @@ from launchers.machines.shipped_configs import config_named
 from launchers.recipe import Recipe, Stage, apply_recipe, is_variable
 from launchers.recipe.clip_keys import with_frames
 from launchers.recipe.keys import keys_for
+from launchers.recipe.prepared import origin_of
 from launchers.recipe.request import RecipeRequest
 from launchers.recipe.resolutions import buckets
 from launchers.recipe.sizes import size_label
@@ -207,17 +208,25 @@ def _stages(
     study: Study, sets: Mapping[str, Mapping[str, Any]], recipe: Recipe
 ) -> dict[str, StageEntry]:
     """The study's stages with their overrides, after those that prepare the data."""
-    first = {
-        f"{PREPARATION}{number or ''}": StageEntry(
-            command=shlex.join(["pvvae", *words]).replace("{", "{{").replace("}", "}}"),
-            set={OUT: words[3]},
-        )
-        for number, words in enumerate(recipe.preparations)
-    }
+    first = {name: _preparing(words) for name, words in preparations_of(recipe).items()}
     return first | {
         name: replace(entry, set=_on_clips(sets[name], recipe), after=(*first, *entry.after))
         for name, entry in study.stages.items()
     }
+
+
+def preparations_of(recipe: Recipe) -> dict[str, tuple[str, ...]]:
+    """The commands that prepare its data, by the names of their stages."""
+    return {f"{PREPARATION}{n or ''}": words for n, words in enumerate(recipe.preparations)}
+
+
+def _preparing(words: Sequence[str]) -> StageEntry:
+    """All addresses follow from this stage, so it names moved videos by their former path."""
+    data, prepare, source, out, *options = words
+    former = origin_of(Path(out)).get("source", source)
+    source = source if Path(former).exists() else former
+    command = shlex.join(["pvvae", data, prepare, source, out, *options])
+    return StageEntry(command=command.replace("{", "{{").replace("}", "}}"), set={OUT: out})
 
 
 def _on_clips(sets: Mapping[str, Any], recipe: Recipe) -> dict[str, Any]:

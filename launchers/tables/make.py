@@ -3,11 +3,11 @@
 import base64
 import json
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from launchers.machines.command import ConsoleCommand, Give, StageCommand, give_status
+from launchers.machines.command import ConsoleCommand, Give, give_status
 from launchers.machines.pipeline import InOrder, Pipeline
 from launchers.tables import generation, reconstruction
 from launchers.tables.generation import GenerationTable
@@ -71,38 +71,35 @@ def read_table(
         raise ConfigError(f"{path}: {error}") from None
 
 
-def check_runs(asked: TableRequest) -> None:
-    """Load the config of every run before the first one starts.
-
-    Raises:
-        ConfigError: for one that its stage refuses, or whose folder holds another run.
-    """
-    for command in asked.plan.commands:
-        if isinstance(command, StageCommand):
-            command.check()
-
-
-def make_table(asked: TableRequest, *, give: Give = give_status) -> int:
-    """Give the commands that are not done, then write the table; the first failing status, or 0."""
-    *jobs, _ = as_pipeline(asked).jobs
-    if done := sum(job.done for job in jobs):
-        print(f"{done} of {len(jobs)} runs are finished already", flush=True)
-    status = InOrder(jobs, give).run()
+def make_table(
+    asked: TableRequest, pipeline: Pipeline | None = None, *, give: Give = give_status
+) -> int:
+    """Run what is left of the table's ``pipeline`` and write it; the first failing status, or 0."""
+    pipeline = replace(pipeline or as_pipeline(asked), commands=list(asked.plan.commands))
+    pipeline.get_ready()
+    if done := sum(job.done for job in pipeline.jobs):
+        print(f"{done} of {len(pipeline.jobs)} runs are finished already", flush=True)
+    status = InOrder(pipeline, give).run()
     if status == 0:
         print(write_table(asked))
     return status
 
 
-def as_pipeline(asked: TableRequest) -> Pipeline:
-    """The table as a pipeline, for Slurm; its last command writes what all the others found."""
+def as_pipeline(
+    asked: TableRequest, *, flags: Sequence[str] = (), rerun: bool = False, accept: bool = False
+) -> Pipeline:
+    """The table as a pipeline, whose last command writes it; ``flags`` are the user's."""
     plan = asked.plan
     words = ("evaluate", plan.kind, str(asked.path), *asked.overrides)
     return Pipeline(
         path=asked.path,
-        commands=[*plan.commands, ConsoleCommand(words=words)],
+        commands=[*plan.commands, ConsoleCommand(words=(*words, *["--accept"] * accept))],
         folder=plan.folder,
         result=str(plan.page),
         slurm=plan.slurm,
+        again=(*words, *flags),
+        rerun=rerun,
+        accept=accept,
     )
 
 

@@ -219,14 +219,14 @@ def _gib(size: int) -> str:
     return f"{size / GIB:,.2f}"
 
 
-def columns(heads: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
-    """First column to the left, the others to the right."""
+def columns(heads: Sequence[str], rows: Sequence[Sequence[str]], *, least: int = 9) -> str:
+    """First column to the left, the others to the right and at ``least`` so wide."""
     lines = [heads, *rows]
     widths = [max(len(line[i]) for line in lines) for i in range(len(heads))]
     first, *others = widths
 
     def line(cells: Sequence[str]) -> str:
-        right = (f"{cell:>{max(w, 9)}}" for cell, w in zip(cells[1:], others, strict=True))
+        right = (f"{cell:>{max(w, least)}}" for cell, w in zip(cells[1:], others, strict=True))
         return f"{cells[0]:<{max(first, 18)}}  {'  '.join(right)}".rstrip()
 
     return "\n".join(map(line, lines))

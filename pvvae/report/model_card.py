@@ -10,7 +10,7 @@ from pvvae.report.formats.markdown import code, code_block, escaped
 from pvvae.report.runs.provenance import commands_of
 from pvvae.report.runs.run_records import RunRecord
 from pvvae.run.folder import runs_below
-from pvvae.run.inputs import changed_inputs
+from pvvae.run.outdated import why_outdated
 
 CARD = """\
 ---
@@ -138,7 +138,7 @@ def _evaluations(run: Path) -> list[RunRecord]:
         record
         for record in beside
         if record.results
-        and not changed_inputs(record.folder)  # of other weights or clips
+        and not why_outdated(record.folder)  # of other weights or clips
         and isinstance(vae := record.config.get("vae"), str)
         and Path(vae).resolve() == run.resolve()
     ]

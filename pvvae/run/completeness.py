@@ -12,6 +12,7 @@ from contextlib import suppress
 from pathlib import Path, PurePosixPath
 from typing import Any
 
+from pvvae import formats
 from pvvae.config.reading import read_object, read_yaml_text
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_json
@@ -42,7 +43,17 @@ def record_results(run: Path, facts: dict[str, Any]) -> None:
 
 def missing_file(folder: Path) -> str | None:
     """The first recorded file that is gone, relative to ``folder``; None without a record."""
-    return _first_missing(folder, _object(folder / FILES).get("files", ()))
+    return _first_missing(folder, recorded_files(folder))
+
+
+def recorded_files(folder: Path) -> list[str]:
+    """The files that a folder had when it was finished.
+
+    Raises:
+        NewerFormatError: if a later release has noted them.
+    """
+    names = formats.check(_object(folder / FILES), folder / FILES).get("files")
+    return list(map(str, names)) if isinstance(names, list) else []
 
 
 def missing_part(checkpoint: Path) -> str | None:
@@ -104,7 +115,7 @@ def _files(folder: Path, patterns: Iterable[str]) -> set[str]:
 
 
 def _record(folder: Path, names: set[str]) -> None:
-    write_json(folder / FILES, {"files": sorted(names)})
+    write_json(folder / FILES, {"files": sorted(names)} | formats.stamp())
 
 
 def _first_missing(folder: Path, names: Any) -> str | None:

@@ -17,7 +17,7 @@ from pvvae.config.reading import read_object, read_yaml_text
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.run.completeness import lost_file
-from pvvae.run.data_seen import LATENTS, data_named, data_seen, index_digest
+from pvvae.run.data_seen import INDEXES, LATENTS, data_named, data_seen, index_digest
 from pvvae.run.fingerprints import INPUTS, Fingerprint, fingerprint, recorded
 from pvvae.run.places import found_at, path_in_run
 
@@ -48,6 +48,8 @@ KEYS = (
     "validation",
 )
 """Keys that name an input, at any depth of a config; so do those of ``data_seen.DATA``."""
+CAPTIONS = "captions"
+"""Recorded like an input by a denoiser with text, though no key names them."""
 MADE = (LATENTS, "samples")
 """Inputs that are another run's results, and so can be out of date themselves."""
 
@@ -70,8 +72,9 @@ class Change:
         if self.key.rpartition(".")[2].partition("[")[0] in WEIGHTS:
             what = "the encoder of {} has" if self.encoder else "the weights of {} have"
         else:
-            what = f"the {self.key if self.key in MADE else 'clips'} in {{}} have"
-        return f"{what.format(self.name)} changed{steps}"
+            what = f"the {self.key if self.key in (*MADE, CAPTIONS) else 'clips'} in {{}} have"
+        name = self.name.removeprefix(f"{Path.cwd()}/")
+        return f"{what.format(name)} changed{steps}"
 
 
 class OutOfDateError(ConfigError):
@@ -95,7 +98,7 @@ def inputs_named(plain: Mapping[str, Any], *, run: Path | None = None) -> dict[s
     found = dict(_named(plain, "")) | data_named(plain)
     if run is not None:
         local = [key for key, name in found.items() if not is_remote(name)]
-        found |= {key: str(path_in_run(run, found[key])) for key in local}
+        found |= {key: str(path_in_run(run, found[key], plain)) for key in local}
     if "latte" in found and plain.get("vae") is None:  # the generator's own VAE decodes
         latte = Path(found["latte"])
         with suppress(ConfigError, KeyError, IndexError, TypeError):
@@ -111,6 +114,8 @@ def keep_inputs(folder: Path, plain: Mapping[str, Any], *, only_new: bool = Fals
             continue
         if not is_remote(name) and (now := _fingerprint(key, name, plain)) is not None:
             known[key] = now
+    if not only_new and (captions := _captions(plain)):
+        known[CAPTIONS] = captions[1]
     if known != recorded(folder):
         inputs = {key: asdict(one) for key, one in known.items()}
         write_json(folder / INPUTS, {"inputs": inputs} | formats.stamp())
@@ -139,15 +144,39 @@ def changed_inputs(folder: Path, plain: Mapping[str, Any] | None = None) -> list
         elif key in seen and (digest := index_digest(name)):  # all that earlier releases recorded
             then, now = Fingerprint(seen[key]), Fingerprint(digest)
         if then is not None and now is not None and now.digest != then.digest:
-            encoder = _only_encodes(key, plain)
+            encoder = only_encodes(key, plain)
             found.append(Change(key=key, name=name, then=then, now=now, encoder=encoder))
     return found
+
+
+def changed_captions(folder: Path, plain: Mapping[str, Any] | None = None) -> list[Change]:
+    """As :func:`changed_inputs`, for the captions that a denoiser has learned from."""
+    if (then := recorded(folder).get(CAPTIONS)) is None:
+        return []
+    found = _captions(plain) if plain else _captions(read_yaml_text(folder / "config.yaml"), folder)
+    if found is None or found[1] == then:
+        return []
+    return [Change(key=CAPTIONS, name=found[0], then=then, now=found[1])]
+
+
+def _captions(plain: Mapping[str, Any], run: Path | None = None) -> tuple[str, Fingerprint] | None:
+    """The training clips of a denoiser with text, and the fingerprint of their captions."""
+    if not plain.get("text"):
+        return None
+    with suppress(ConfigError, OSError, LookupError, TypeError):
+        named = inputs_named(plain, run=run)
+        if (clips := named.get("latents.train")) is None:
+            latents = Path(named[LATENTS])
+            clips = str(path_in_run(latents, read_yaml_text(latents / "config.yaml")["train"]))
+        for index in filter(Path.is_file, (Path(clips, name) for name in INDEXES)):
+            return clips, Fingerprint(read_object(index)["details"][CAPTIONS]["sha256"])
+    return None
 
 
 def notes_on_inputs(folder: Path, plain: Mapping[str, Any]) -> list[str]:
     """Lines about changes that do not stop a run."""
     lines = []
-    if found := changed_inputs(folder, plain):
+    if found := [*changed_inputs(folder, plain), *changed_captions(folder, plain)]:
         lines.append(f"{folder}: since it began, {in_words(found)}; a new run=... starts afresh")
     for key, name in inputs_named(plain).items():
         if key == LATENTS and (lost := lost_file(Path(name))):
@@ -177,7 +206,8 @@ def _named(part: Any, where: str) -> Iterator[tuple[str, str]]:
             yield from _named(value, path)
 
 
-def _only_encodes(key: str, plain: Mapping[str, Any]) -> bool:
+def only_encodes(key: str, plain: Mapping[str, Any]) -> bool:
+    """Whether a key names a VAE of which only the encoder is used."""
     return key == "latents.vae" or (key, plain.get("stage")) == ("vae", "extract_latents")
 
 
@@ -185,7 +215,7 @@ def _fingerprint(
     key: str, name: str, plain: Mapping[str, Any], *, then: Fingerprint | None = None
 ) -> Fingerprint | None:
     """The input's fingerprint now; ``then`` if that is how an earlier release recorded the same."""
-    encoder = _only_encodes(key, plain)
+    encoder = only_encodes(key, plain)
     now = fingerprint(name, encoder=encoder)
     if None not in (then, now) and now != then:
         return then if fingerprint(name, encoder=encoder, former=True) == then else now

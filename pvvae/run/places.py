@@ -10,9 +10,9 @@ NAMED = ("box:", "hub:")
 """Prefixes of names that are not paths."""
 
 
-def path_in_run(run: Path, name: str) -> Path:
+def path_in_run(run: Path, name: str, plain: object = None) -> Path:
     """A path from a run's config, which is relative to the folder that the run was started in."""
-    plain = read_yaml_text(run / "config.yaml")
+    plain = plain or read_yaml_text(run / "config.yaml")
     own = Path(str(plain.get("run", "") if isinstance(plain, dict) else ""))
     for whole in (run.absolute(), run.resolve()):
         if not own.is_absolute() and own.parts and whole.parts[-len(own.parts) :] == own.parts:

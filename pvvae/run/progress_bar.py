@@ -3,6 +3,8 @@
 import os
 import sys
 from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
 from typing import TextIO
 
 from tqdm import tqdm
@@ -12,6 +14,8 @@ from pvvae.distributed import life
 
 PLACE = "PVVAE_PLACE"
 """Variable that says which command of how many this is, such as 3/21, for the bar to say it too."""
+LOG = "PVVAE_LOG"
+"""Variable that names a file for all messages; the lines of steps then go only there."""
 
 
 class Bar(tqdm):  # type: ignore[misc]  # its types are not known
@@ -83,6 +87,24 @@ def say(text: str) -> None:
 
 def say_here(text: str) -> None:
     """One line to the user about what this process alone has met, without tearing a bar."""
+    log_line(text)
     # The bar is the main process's; another process cannot take it away, and begins a new line.
     tears = sys.stderr.isatty() and not distributed.is_main()
     tqdm.write(f"\n{text}" if tears else text, file=sys.stderr)
+
+
+def say_step(text: str) -> None:
+    """A line on a step of training; to the user only if there is no log."""
+    if distributed.is_main() and not log_line(text):
+        say_here(text)
+
+
+def log_line(text: str) -> bool:
+    """Append a line to the log; whether there is one that can be written."""
+    with suppress(KeyError, OSError):
+        path = Path(os.environ[LOG])
+        path.parent.mkdir(parents=True, exist_ok=True)
+        with path.open("a", errors="backslashreplace") as file:
+            file.write(f"{text}\n")
+        return True
+    return False

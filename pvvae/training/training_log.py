@@ -10,7 +10,7 @@ from tqdm import tqdm
 
 from pvvae import distributed
 from pvvae.run import checkpoints
-from pvvae.run.progress_bar import say
+from pvvae.run.progress_bar import say, say_step
 from pvvae.run.run import Run
 from pvvae.training.monitoring.data_wait import DataWait
 from pvvae.training.monitoring.dead_networks import DeadNetworks, end_if
@@ -75,7 +75,7 @@ class TrainingLog:
         rates = {} if values is None else trainer.rates(done - 1)
         times = interval.times | memory() | note_ranks(run.folder, done, interval.own)
         run.log(done, "train", means | rates, times=times)
-        say(summary(done, self._steps, means, times))
+        say_step(summary(done, self._steps, means, times))
         for adviser in self._advisers:
             if advice := adviser.advice(times, steps=self.every):
                 say(advice)

@@ -43,9 +43,14 @@ def _state(group: RunGroup, stage: str) -> str:
 
 
 def incomplete(groups: Sequence[RunGroup]) -> str:
-    """Notices where a run is unfinished or damaged, or its results are not understood."""
+    """Notices where a run is unfinished, outdated or damaged, or its results are unclear."""
     records = [record for group in groups for record in group.records]
     wrong = [record.damage or record.misunderstood for record in records]
+    outdated: dict[str, list[str]] = {}
+    for record in (r for group in groups for r in (*group.records, *group.left_out) if r.outdated):
+        heading = "Outdated and left out" if record.is_left_out else "Outdated"
+        outdated.setdefault(f"{heading}, since {record.outdated}", []).append(record.name)
+    wrong += [f"{why}: {', '.join(names)}" for why, names in outdated.items()]
     notices = [f'<p class="notice">{escape(one_line(line))}.</p>' for line in wrong if line]
     return _unfinished(groups) + "".join(notices)
 

@@ -17,6 +17,7 @@ from pvvae.report.tables.result_files import read_results
 from pvvae.run.completeness import lost_file
 from pvvae.run.device_hours import device_hours
 from pvvae.run.folder import is_finished, read_config, read_metrics, runs_below
+from pvvae.run.outdated import why_outdated
 from pvvae.run.stage_order import STAGES, stage_order
 
 VAE_STAGES = STAGES[:3]
@@ -40,6 +41,17 @@ class RunRecord:
         return damage_of(self.folder)
 
     @cached_property
+    def outdated(self) -> str:
+        """Which of its inputs have changed since it was made; empty if none has."""
+        return why_outdated(self.folder)
+
+    @property
+    def is_left_out(self) -> bool:
+        """Whether it holds samples or scores of other weights or clips than there are now."""
+        is_result = self.stage == "generate" or self.stage.startswith(("evaluate_", "show_"))
+        return is_result and bool(self.outdated)
+
+    @cached_property
     def config(self) -> dict[str, Any]:
         """The resolved config."""
         return {} if self.damage else read_config(self.folder)
@@ -52,7 +64,7 @@ class RunRecord:
     @cached_property
     def results(self) -> dict[str, Any]:
         """results.json of an evaluation; empty where there is none, or none that is understood."""
-        if self.damage or self.misunderstood or not self._results.exists():
+        if self.damage or self.misunderstood or self.is_left_out or not self._results.exists():
             return {}
         return read_results(self._results)
 
@@ -143,6 +155,8 @@ class RunGroup:
     records: tuple[RunRecord, ...]
     divided: bool = False
     """Whether its folder has other groups too. It then lacks no stage that they have."""
+    left_out: tuple[RunRecord, ...] = ()
+    """Outdated samples and evaluations, which are not among ``records``."""
 
     def of(self, stage: str) -> RunRecord | None:
         """The run of a stage; of several the first finished one."""
@@ -226,7 +240,13 @@ def find_groups(folder: Path) -> list[RunGroup]:
     full = [_in_full(name, _backbone(part[1])) for name, part in zip(names, parts, strict=True)]
     names = full if len(set(full)) == len(full) else names
     return [
-        RunGroup(name=name, colour=i % NUM_COLOURS, records=tuple(records), divided=several)
+        RunGroup(
+            name=name,
+            colour=i % NUM_COLOURS,
+            records=tuple(r for r in records if not r.is_left_out),
+            divided=several,
+            left_out=tuple(r for r in records if r.is_left_out),
+        )
         for i, (name, (_, records, several)) in enumerate(zip(names, parts, strict=True))
     ]
 

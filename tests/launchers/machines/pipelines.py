@@ -1,4 +1,4 @@
-"""Small pipelines for Slurm."""
+"""Small pipelines, submitted to Slurm or run in the process of the test."""
 
 import shlex
 from pathlib import Path
@@ -6,7 +6,11 @@ from pathlib import Path
 import yaml
 
 from launchers.machines import slurm
+from launchers.machines.command import StageCommand
 from launchers.machines.pipeline import read_pipeline
+from pvvae.config import read_overrides
+from pvvae.run.request import recording
+from stages import program
 
 
 def pipeline_of(*commands, folder="runs"):
@@ -23,3 +27,20 @@ def submit(*commands, folder="runs"):
 
 def prepare(source):
     return f"pvvae data prepare {shlex.quote(str(source))} data/mine --short-side 32 --processes 1"
+
+
+def run_stages_here(monkeypatch):
+    """Returns a list that gets the name of each run that starts."""
+    started = []
+
+    def run(command):
+        stage = program.resume(command.config, read_overrides(command.overrides))
+        if not stage.already_finished():
+            started.append(Path(stage.config.run).name)
+            stage.config.check(1)
+            with recording(stage.request):
+                stage.run(stage.config)
+        return 0
+
+    monkeypatch.setattr(StageCommand, "run", run)
+    return started

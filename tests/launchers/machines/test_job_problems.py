@@ -1,5 +1,8 @@
 """The check before a pipeline starts, and its table."""
 
+import errno
+import fcntl
+import os
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -116,7 +119,7 @@ def test_what_earlier_commands_make_is_present_and_what_is_finished_needs_nothin
         f"pvvae train {config} run=runs/b init=runs/a",
     )
     assert cli.main(["pipeline", path]) == 0
-    assert len(started) == 4
+    assert len(started) == 3
 
 
 def test_the_papers_pipeline_passes_its_check_on_prepared_videos(shards, started):
@@ -130,7 +133,7 @@ def test_a_full_disk_is_refused_and_a_tight_one_is_a_warning(config, monkeypatch
     (job,) = job_costs(read_pipeline(Path(path)), Place(device=None))
     usage = SimpleNamespace(total=10**12, free=job.cost.least_disk - 1)
     monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
-    assert "the pipeline writes up to" in told("pipeline", path)
+    assert "the jobs write up to" in told("pipeline", path)
     usage.free = job.cost.disk - 1
     assert cli.main(["pipeline", path]) == 0
     assert capsys.readouterr().err.startswith("warning: ")
@@ -180,3 +183,32 @@ def test_stages_are_planned_from_the_networks_that_earlier_ones_will_train(video
     # Four clips and their mirror images; two moments of 16 channels in float16.
     cells = 5 * (latents.height // 16) * (latents.width // 16)
     assert jobs["latents"].cost.disk == 8 * 2 * 16 * 2 * cells
+
+
+@pytest.mark.parametrize("fault", ["data", "weights", "quota", "locks"])
+def test_a_study_refuses_what_a_pipeline_refuses(fault, config, monkeypatch, told):
+    def failing(error):
+        def fail(*_):
+            raise error
+
+        return fail
+
+    used = 100 if fault == "quota" else 0
+    for name, body in {
+        "sbatch": "exit 1",
+        "lfs": f"echo ' /scratch {used}* 0 {used} - 5 0 0'",
+    }.items():
+        Path(name).write_text(f"#!/bin/sh\n{body}\n")
+        Path(name).chmod(0o755)
+    monkeypatch.setenv("PATH", os.getcwd())
+    monkeypatch.setattr(job_problems, "load", failing(ConfigError("cannot be downloaded")))
+    if fault == "locks":
+        monkeypatch.setattr(fcntl, "flock", failing(OSError(errno.ENOLCK, "No locks")))
+    keys = {"data": {"data": {"train": "gone"}}, "weights": {"objective": {"weight_lpips": 1}}}
+    Path("a.yaml").write_text(yaml.safe_dump({"extends": str(config), **keys.get(fault, {})}))
+    Path("study.yaml").write_text(
+        "{title: A, folder: study, seeds: [0], stages: {vae: {config: a.yaml}}, "
+        "factors: {a: {b: {}}}, measures: {psnr: {stage: vae, of: held_out, value: psnr}}}"
+    )
+    line = told("pipeline", written("pvvae train a.yaml"), "--slurm")
+    assert told("study", "study.yaml", "--slurm") == line and not line.startswith("sbatch")

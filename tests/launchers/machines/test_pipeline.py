@@ -63,7 +63,9 @@ def test_all_commands_are_given_in_order(
     assert run_pipeline(pipeline, give=commands) == 0
     assert commands.given == ALL
     printed = capsys.readouterr().out
-    assert "[2/3, 0.0 min] pvvae train configs/two.yaml 'run=a b'" in printed
+    assert " min] two.yaml\n" in printed and "pvvae train" not in printed
+    log = pipeline.parents[1] / "runs/logs/02_two.yaml.log"
+    assert log.read_text() == "pvvae train configs/two.yaml 'run=a b'\n"
     assert f"See {commands.result}" in printed
 
 
@@ -73,7 +75,7 @@ def test_a_failing_command_stops_the_pipeline_which_then_goes_on(
     commands.fail_at = {2: 2}
     assert run_pipeline(pipeline, give=commands) == 2
     assert commands.given == ALL[:2]
-    assert "Stopped at command 2. Run the pipeline again to continue." in capsys.readouterr().out
+    assert "Stopped at two.yaml, whose log is " in capsys.readouterr().out
     assert run_pipeline(pipeline, give=commands) == 0
     assert commands.given[2:] == ALL
 

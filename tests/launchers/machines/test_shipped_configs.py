@@ -65,6 +65,6 @@ def test_a_superseded_config_names_its_successor_and_still_starts(
     monkeypatch.chdir(tmp_path)
     Path("copy.yaml").write_text((ROOT / "own/cpu.yaml").read_text())
     monkeypatch.setattr(StageCommand, "run", lambda command: 7)
-    monkeypatch.setattr(pipeline, "run_pipeline", lambda path, overrides, before: 7)
+    monkeypatch.setattr(pipeline, "run_pipeline", lambda read, before: 7)
     assert cli.main(words) == 7
     assert re.findall(r"superseded by (\S+)", capsys.readouterr().err) == ([named] if named else [])

@@ -6,6 +6,7 @@ import pytest
 
 from launchers.studies.cell_sets import BUDGETS
 from pvvae.errors import ConfigError
+from pvvae.formats import unstamped
 from pvvae.planning.compute import total_flops
 
 
@@ -41,7 +42,7 @@ def test_a_begun_study_keeps_the_counts_that_its_steps_came_from(ask):
     asked = ask("stages.vae.flops=baseline")
     assert not asked.folder.exists()
     asked.keep_counts()
-    counts = json.loads((asked.folder / BUDGETS).read_text())
+    counts = unstamped(json.loads((asked.folder / BUDGETS).read_text()))
     (asked.folder / BUDGETS).write_text(json.dumps(dict.fromkeys(counts, 1e9)))
     assert configs(ask("stages.vae.flops=baseline"))[1].steps == 1000
 

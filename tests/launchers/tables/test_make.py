@@ -8,8 +8,7 @@ import pytest
 from PIL import Image
 
 from launchers import cli
-from launchers.tables.make import as_pipeline, check_runs, make_table, read_table
-from pvvae.errors import ConfigError
+from launchers.tables.make import as_pipeline, make_table, read_table
 from tests.launchers.tables.conftest import GENERATION, RECONSTRUCTION, finish
 
 SUBJECTS = [{"name": "A", "vae": "cnn"}, {"name": "B", "vae": "cnn"}]
@@ -75,20 +74,20 @@ def test_subjects_of_different_protocols_are_marked_with_what_differs(table, hom
     assert "17x32x32 against 17x48x48" in (home / "out/table.md").read_text()
 
 
-def test_every_config_is_loaded_before_the_first_run(table):
+def test_every_config_is_loaded_before_the_first_run(table, told):
     path = table(RECONSTRUCTION, sizes=[32], evaluation={"fvd_frame": "all"})
-    asked = read_table("reconstruction", path, [], processes=None)
-    with pytest.raises(ConfigError, match="fvd_frame: stage evaluate_reconstruction has no such"):
-        check_runs(asked)
+    said = told("evaluate", "reconstruction", path)
+    assert "fvd_frame: stage evaluate_reconstruction has no such" in said
 
 
-def test_a_folder_with_another_table_s_run_is_refused(table, home):
+def test_a_score_of_other_settings_is_made_again(table, home):
     path = table(RECONSTRUCTION, subjects=SUBJECTS, sizes=[32])
     run = home / "out/a/17x32x32"
     finish(run)
     (run / "config.yaml").write_text("stage: evaluate_reconstruction\nnum: 4\n")
-    with pytest.raises(ConfigError, match=r"17x32x32: this run folder was made with another"):
-        check_runs(read_table("reconstruction", path, [], processes=None))
+    stages = Stages()
+    assert make_table(read_table("reconstruction", path, [], processes=None), give=stages) == 0
+    assert "out/a/17x32x32" in stages.given
 
 
 def test_the_figure_shows_what_every_subject_rebuilt(table, home):

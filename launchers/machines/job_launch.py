@@ -1,0 +1,62 @@
+"""What every job graph goes through before it starts: the check, the table and the submission."""
+
+import argparse
+import sys
+from contextlib import redirect_stdout
+from typing import TextIO
+
+from launchers.machines import slurm
+from launchers.machines.job_costs import JobCost, job_costs, place_of
+from launchers.machines.job_graph import Graph
+from launchers.machines.job_problems import Problem, problems_of
+from launchers.machines.job_table import job_table
+from launchers.machines.queue import need_sbatch
+from pvvae.errors import ConfigError
+
+
+def examine(
+    graph: Graph, arguments: argparse.Namespace, *, file: TextIO | None = None
+) -> list[JobCost]:
+    """Print the table of jobs and all problems, unless ``--no-check`` is given.
+
+    Raises:
+        ConfigError: if a job would fail, unless this is a dry run.
+    """
+    dry_run = arguments.dry_run
+    if arguments.no_check:
+        if graph.problems and not dry_run:  # its commands are no more than a guess
+            raise ConfigError("; ".join(graph.problems))
+        return []
+    with redirect_stdout(sys.stderr):  # checks may print
+        refusal = graph.refusal()
+        place = place_of(graph, slurm=arguments.slurm, dry_run=dry_run)
+        jobs = job_costs(graph, place)
+        problems = problems_of(graph, jobs, place, fetch=not (dry_run or refusal))
+    certain = [] if dry_run else [one.text for one in problems if one.is_certain]
+    if len(certain) == 1:
+        raise ConfigError(certain[0])
+    if not certain:
+        is_script = arguments.slurm and dry_run
+        print(*job_table(jobs, place), sep="\n", file=sys.stderr if is_script else file, flush=True)
+    for problem in [*problems, *([Problem(refusal)] if refusal and dry_run else [])]:
+        print(f"{'problem' if problem.is_certain else 'warning'}: {problem.text}", file=sys.stderr)
+    if certain:
+        raise ConfigError(f"nothing was started, because of the {len(certain)} problems above")
+    return jobs
+
+
+def launch_on_slurm(graph: Graph, arguments: argparse.Namespace) -> list[JobCost]:
+    """Check a graph and submit it, or print the script that would."""
+    if not arguments.dry_run and not graph.problems:
+        need_sbatch()
+    slurm.check(graph)
+    jobs = examine(graph, arguments)
+    batches = slurm.plan(graph, costs={one.job.name: one.cost for one in jobs if one.gpus})
+    if arguments.dry_run:
+        print("\n".join(slurm.script(batches, graph)), flush=True)
+        arguments.made = ""  # a script, and nothing else
+    else:
+        graph.get_ready()
+        slurm.submit(batches, graph)
+        arguments.made, arguments.then = "the jobs are submitted", ("pvvae status {folder}",)
+    return jobs

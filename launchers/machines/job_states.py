@@ -1,0 +1,226 @@
+"""What repeating a command means for each job: it is finished, continues, is new or is outdated.
+
+A run is outdated if its config or its inputs have changed, or if an earlier job is about to change
+them. Latents, samples and scores are then made again. Trained weights need the user's word.
+"""
+
+import itertools
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from launchers.machines.command import StageCommand
+from launchers.machines.job_graph import Job, stage_job
+from launchers.machines.queue import check_free
+from launchers.outputs import discard_results
+from pvvae.errors import ConfigError
+from pvvae.run.completeness import lost_file, lost_weights
+from pvvae.run.data_seen import DIGITS, data_named, index_digest
+from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_config, step_of_folder
+from pvvae.run.inputs import OutOfDateError, changed_captions, in_words, inputs_named, only_encodes
+from pvvae.run.outdated import matters, outdating
+from pvvae.run.process_lifetime import lock_folder
+from pvvae.run.resume import check_inputs, forbidden_changes, is_done, other_data
+
+REPLACED = ".replaced"
+"""Beside the runs: trainings that were begun anew. It is hidden, so that reports leave it out."""
+
+
+def with_states(jobs: Sequence[Job], *, accept: bool = False, have_run: int = 0) -> list[Job]:
+    """The jobs with their states; so many of them ``have_run`` just now.
+
+    With ``accept``, no trained network stays outdated: a job that would change its inputs is held
+    back, and what has changed already is accepted.
+    """
+    own = [replace(job, state="finished", changes=False) for job in jobs[:have_run]]
+    own += map(_by_itself, jobs[have_run:])
+    while True:
+        found, causes = _in_context(own)
+        number = next((n for n, job in enumerate(found) if job.needs_consent), None)
+        if number is None or not accept:
+            return found
+        root = number
+        while root in causes:
+            root = causes[root]
+        own[root] = _accepted(found[root]) if root == number else _kept(found[root])
+
+
+def lacking(jobs: Sequence[Job]) -> Iterator[str]:
+    """Lines on jobs that cannot run, because they read a run that is kept unfinished."""
+    for number, job in enumerate(jobs):
+        for key, maker in _makers(job, jobs[:number]):
+            if not _opens(job, key):
+                continue
+            other, run = jobs[maker], Path(jobs[maker].name)
+            if (
+                other.state == "kept"
+                and other.plain
+                and (not is_finished(run) or lost_weights(run))
+            ):
+                yield f"{job.name} needs {other.name}, which is not complete"
+
+
+def clear_outdated(jobs: Sequence[Job]) -> None:
+    """Empty the folders of outdated runs; those that train are only moved aside.
+
+    Raises:
+        ConfigError: if one is being written.
+    """
+    outdated = [job for job in jobs if job.state == "outdated" and job.plain]
+    for job in outdated:
+        check_free(Path(job.name))
+    for job in reversed(outdated):  # so that what a kill leaves is still found outdated
+        run = Path(job.name)
+        if job.trains:
+            names = (run.parent / REPLACED / f"{run.name}-{n}" for n in itertools.count(1))
+            aside = next(name for name in names if not name.exists())
+            aside.parent.mkdir(exist_ok=True)
+            with lock_folder(run):
+                run.rename(aside)
+            print(f"{run}: begins anew; the earlier run is now {aside}")
+        else:
+            discard_results(run, stage=job.plain["stage"])
+            (run / "config.yaml").unlink(missing_ok=True)
+
+
+def by_progress(job: Job) -> Job:
+    """A stage's job with the state that its folder shows, if nothing has changed."""
+    run = Path(job.name)
+    if is_done(run, job.plain):
+        return replace(job, state="finished")
+    if lost := lost_file(run):
+        return replace(job, state="continues", why=f"{lost} is missing")
+    # Latents and crops that were deleted come out as before, unless their inputs change too.
+    changes = job.trains or job.plain["stage"] == "generate"
+    if not is_begun(run):
+        return replace(job, state="new", changes=changes)
+    why = "it was interrupted"
+    if job.trains:
+        step = max(map(step_of_folder, checkpoint_folders(run / "checkpoints")), default=0)
+        why = f"at step {step:,} of {job.plain['steps']:,}"
+    return replace(job, state="continues", why=why, changes=changes)
+
+
+def _by_itself(job: Job) -> Job:
+    if not job.plain:
+        return job
+    run = Path(job.name)
+    try:
+        job = by_progress(job)
+        if not is_begun(run):
+            return job
+        if (stage := read_config(run).get("stage")) != job.plain["stage"]:
+            raise ConfigError(f"{run}: holds a run of stage {stage}; move it elsewhere")
+        if found := forbidden_changes(run, job.plain, job.config):
+            more = f", and {len(found) - 1} more" * (len(found) > 1)
+            why = found[0].replace(": ", " was ", 1).replace(" != ", " and is now ", 1) + more
+        else:
+            why = (
+                "" if _is_accepted(job) else in_words(outdating(run, job.plain, finished=job.done))
+            )
+    except ConfigError as error:
+        return replace(job, state="continues", problem=str(error))
+    return _outdated(job, why) if why else job
+
+
+def _is_accepted(job: Job) -> bool:
+    """Whether the user's ``accept_data`` covers what has changed."""
+    if not job.plain.get("accept_data"):
+        return False
+    try:
+        check_inputs(Path(job.name), job.plain, done=job.done)
+        if job.trains:
+            other_data(Path(job.name), job.plain)
+    except ConfigError:
+        return False
+    return True
+
+
+def _in_context(own: Sequence[Job]) -> tuple[list[Job], dict[int, int]]:
+    """The jobs once those before them have run, and for some the job that changes them."""
+    jobs: list[Job] = []
+    causes: dict[int, int] = {}
+    captions: dict[int, int] = {}  # jobs that pass on new captions, and where those come from
+    for number, job in enumerate(own):
+        if job.preparation and job.preparation.has_new_captions and not job.done:
+            captions[number] = number
+        if job.state == "repeats" and any(jobs[k].changes for k in job.after):
+            job = replace(job, state="outdated", why="runs before it will change")
+        for key, maker in () if job.state == "kept" else _makers(job, jobs):
+            other, why = jobs[maker], ""
+            keeps_encoder = (other.plain.get("stage"), other.state) == (
+                "decoder_finetune",
+                "continues",
+            )
+            if other.changes and not (keeps_encoder and only_encodes(key, job.plain)):
+                causes[number], why = maker, f"{other.folder} will change"
+            elif maker in captions and job.plain.get("text"):
+                causes[number], why = captions[maker], "its captions will change"
+            elif maker in captions and not job.trains:
+                captions[number] = captions[maker]
+            elif other.state == "new" and job.done:
+                job = replace(job, why=f"unless {other.folder} comes out differently this time")
+            if why:
+                job = replace(job, changes=True) if job.state == "new" else _outdated(job, why)
+                break
+            has_trained = other.trains and other.state == "finished"
+            if _opens(job, key) and has_trained and (lost := lost_weights(Path(other.name))):
+                gone = _outdated(other, f"{lost} is missing, and {job.name} needs its weights")
+                return _in_context([*own[:maker], gone, *own[maker + 1 :]])
+        jobs.append(job)
+    return jobs, causes
+
+
+def _makers(job: Job, earlier: Sequence[Job]) -> Iterator[tuple[str, int]]:
+    """The keys of a stage's inputs, each with the position of the job that writes it."""
+    for key, name in inputs_named(job.plain).items():
+        path = Path(name).resolve()
+        for number, other in enumerate(earlier):
+            is_maker = other.folder is not None and path.is_relative_to(other.folder.resolve())
+            if is_maker and matters(key, job.plain, finished=job.done):
+                yield key, number
+
+
+def _opens(job: Job, key: str) -> bool:
+    """Whether a job will read an input; initial weights are needed only at the start."""
+    resumes = job.state == "continues" and checkpoint_folders(Path(job.name, "checkpoints"))
+    return not (job.done or (key == "init" and resumes))
+
+
+def _outdated(job: Job, why: str) -> Job:
+    return job if job.state == "outdated" else replace(job, state="outdated", why=why, changes=True)
+
+
+def _kept(job: Job) -> Job:
+    return replace(job, state="kept", why=job.why or "it is gone", changes=False)
+
+
+def _accepted(job: Job) -> Job:
+    """An outdated training that goes on with its own settings, and with its inputs as they are."""
+    run, why, command = Path(job.name), job.why, job.command
+    assert isinstance(command, StageCommand)
+    if forbidden_changes(run, job.plain, job.config):
+        command = replace(command, config=run / "config.yaml", sets={"run": job.name})
+    job = replace(stage_job(command), after=job.after, why=why)
+    if job.problem or is_done(run, job.plain) or lost_weights(run):
+        return _kept(job)
+    digests = ",".join(dict.fromkeys(one[:DIGITS] for one in _digests(job) if one))
+    command = replace(command, sets={**command.sets, "accept_data": digests or None})
+    job = by_progress(replace(job, command=command))
+    return replace(job, why=f"{job.why}, although {why}")
+
+
+def _digests(job: Job) -> Iterator[str | None]:
+    """All that a stage may ask its user to accept."""
+    run, latents = Path(job.name), job.plain.get("latents")
+    yield from map(index_digest, data_named(job.plain).values())
+    try:
+        check_inputs(run, job.plain, done=False)
+    except OutOfDateError as error:
+        yield error.digest
+    yield from (change.now.digest for change in changed_captions(run, job.plain))
+    if job.plain.get("text") and isinstance(latents, str) and is_finished(Path(latents)):
+        from pvvae.data.latent_captions import latent_captions  # these import torch
+        from pvvae.data.latent_shards import LatentDataset
+
+        yield latent_captions(LatentDataset(Path(latents, "train"))).digest

@@ -1,0 +1,209 @@
+"""What a prepared folder holds, beside the sources as they are now, without decoding any."""
+
+import argparse
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import asdict, replace
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from launchers.closing import counted
+from launchers.packing_settings import chosen_clips
+from launchers.recipe.listing import SourceList, list_sources
+from pvvae import formats
+from pvvae.config import differences
+from pvvae.config.reading import read_object
+from pvvae.data.packing.content import content_key
+from pvvae.data.packing.headers import read_headers
+from pvvae.data.packing.records import RECORDS, plain_key
+from pvvae.data.packing.settings import PackSettings
+from pvvae.data.packing.sources import Source
+from pvvae.data.shards.captions import has_captions
+from pvvae.data.shards.index import PACKED_INDEX
+from pvvae.data.shards.samples import load_contents, read_index
+from pvvae.errors import ConfigError
+from pvvae.files import write_json
+
+SAMPLE = 256
+"""Files whose contents are compared, at most. Ours: 32 MB of reading."""
+NAMED = re.compile(r"data/\w+_[0-9a-f]{8}")
+"""A folder that a recipe has named after its source and options."""
+CHOICES = (
+    "held_out",
+    "held_out_fraction",
+    "columns",
+    "split",
+    "frame_folders",
+    "only",
+    "check",
+    "drop_copies",
+)
+"""Options of ``pvvae data prepare`` that decide on the clips, and that no index records."""
+
+
+class Packed(NamedTuple):
+    """A source that has given clips."""
+
+    content: str
+    label: str | None
+    is_held_out: bool
+
+
+class PreparedFolder:
+    """The finished sides of a folder."""
+
+    def __init__(self, out: Path) -> None:
+        self.used: dict[str, Packed] = {}
+        self.names: set[str] = set()
+        """Of all its sources, also those that gave no clip."""
+        self.indexes: dict[Path, dict[str, Any]] = {}
+        self._clips: dict[Path, list[tuple[str, int]]] = {}
+        self._divided: dict[str, int] = {}
+        for side in (out, out / "train", out / "held_out"):
+            with suppress(ConfigError):  # the command repairs it, or says what is wrong
+                self._read(side, is_held_out=side == out / "held_out")
+
+    def _read(self, side: Path, *, is_held_out: bool) -> None:
+        index, contents = read_index(side / PACKED_INDEX), load_contents(side / PACKED_INDEX)
+        if index is None or contents is None or not (side / RECORDS).is_file():
+            return
+        self.indexes[side], self._clips[side], columns = index, [], contents.columns
+        sources = columns["source"]
+        starts = np.flatnonzero(np.r_[True, sources[1:] != sources[:-1]][: len(sources)])
+        firsts = (columns[name][starts].tolist() for name in ("source", "key", "label"))
+        counts = np.diff(starts, append=len(sources)).tolist()
+        for source, key, label, count in zip(*firsts, counts, strict=True):
+            name, content = self._whole(source.decode()), plain_key(key.decode().partition("-")[0])
+            named = contents.classes[label] if label >= 0 else None
+            self.used.setdefault(name, Packed(content, named, is_held_out))
+            self._clips[side].append((name, count))
+        self.names |= self.used.keys() | {self._whole(one.source) for one in contents.rejects}
+
+    def _whole(self, name: str) -> str:
+        """The name of a single video for its end, which was held out."""
+        whole, _, cut = name.rpartition(" from frame ")
+        if not (cut.isdecimal() and whole in self.used):
+            return name
+        self._divided[whole] = int(cut)
+        return whole
+
+    def has_settings(self, settings: PackSettings) -> bool:
+        """Whether its clips were made with these."""
+        asked, stored = asdict(settings), (index["settings"] for index in self.indexes.values())
+        return not any(
+            differences({k: one.get(k, asked[k]) for k in asked}, asked) for one in stored
+        )
+
+    def has_captions_of(self, sources: Sequence[Source]) -> bool:
+        """Whether it has the captions that the same sources have now."""
+        captions = {source.name: source.captions for source in sources}
+        return all(
+            has_captions(index, ((captions[name], count) for name, count in self._clips[side]))
+            for side, index in self.indexes.items()
+        )
+
+    def touched(self, sources: Sequence[Source]) -> list[Source]:
+        """The sources whose files were written or replaced after the last packing, latest first."""
+        since, times = max((side / PACKED_INDEX).stat().st_mtime for side in self.indexes), {}
+        for source in sources:
+            with suppress(OSError):
+                times[source.name] = source.path.stat().st_ctime
+        later = (source for source in sources if times.get(source.name, 0) >= since)
+        return sorted(later, key=lambda source: -times[source.name])
+
+    def holds(self, source: Source) -> bool:
+        """Whether a source gave clips, and still has the same content."""
+        if source.seconds or source.may_be_cut:  # its key is made of frame numbers
+            source = read_headers([source], PackSettings(), processes=0)[0].source
+        source = replace(source, stop=self._divided.get(source.name, source.stop))
+        then = self.used.get(source.name)
+        return then is not None and content_key(source).startswith(then.content)
+
+    def changes(
+        self, listed: SourceList, touched: Sequence[Source], *, own_split: bool
+    ) -> Iterator[str]:
+        """Why packing again would give other clips; ``own_split`` if the data set's is used."""
+        names = {source.name for source in listed.sources}
+        pairs = [(one, self.used[one.name]) for one in listed.sources if one.name in self.used]
+        has_classes = all(one.label is not None for one in listed.sources)
+        held = {then.content for one, then in pairs if one.name in listed.held_out}
+        # Packing keeps the parts of a file that has only grown.
+        whole = (one for one in touched[:SAMPLE] if not one.seconds and one.stop is None)
+        found = {
+            "added": names - self.names,
+            "removed": self.names - names,
+            "changed": {one.name for one in whole if one.name in self.used and not self.holds(one)},
+            "in another class": {
+                one.name
+                for one, then in pairs
+                if one.label != then.label and (has_classes or then.label)
+            },
+            "on the other side of the split": {
+                one.name
+                for one, then in pairs
+                if own_split and held and then.is_held_out != (then.content in held)
+            },
+        }
+        for what, which in found.items():
+            if which:
+                example = min(which) + ", ..." * (len(which) > 1)
+                yield f"{counted(len(which), 'file')} {what} ({example})"
+
+
+def settings_of(arguments: argparse.Namespace) -> PackSettings:
+    """The settings that ``pvvae data prepare`` or ``pack`` takes from its ``arguments``."""
+    if arguments.check == "headers":
+        arguments.usual = {}
+    return chosen_clips(arguments).settings
+
+
+def origin_of(out: Path) -> dict[str, Any]:
+    """The ``source`` of a folder as it was first typed, and its ``choices``; empty if unknown."""
+    path = _origin_file(out)
+    return formats.check(read_object(path), path) if path.is_file() else {}
+
+
+def note_origin(arguments: argparse.Namespace, *, typed: str) -> None:
+    """Record where a recipe's folder comes from, so that it is found again after a move."""
+    out = arguments.out
+    if NAMED.fullmatch(str(out)) and not origin_of(out):
+        with suppress(ConfigError, OSError):  # prepared data may be another user's
+            origin = {"source": typed, "choices": _choices(arguments)}
+            write_json(_origin_file(out), origin | formats.stamp(), shared=True)
+
+
+def prepared_elsewhere(arguments: argparse.Namespace, *, has_choices: bool) -> Path | None:
+    """A recipe's folder of the same videos and options, from when they had another path.
+
+    Release 0.4 recorded no origin, so its folders serve only if nothing ``has_choices``.
+    """
+    for out in sorted(out for out in Path("data").glob("*") if NAMED.fullmatch(str(out))):
+        origin = origin_of(out)
+        if origin["choices"] != _choices(arguments) if origin else has_choices:
+            continue
+        folder = PreparedFolder(out)
+        if not (folder.used and folder.has_settings(settings_of(arguments))):
+            continue
+        if origin and Path(origin["source"]).resolve() == arguments.source.resolve():
+            return out
+        listed = list_sources(arguments)
+        known = [one for one in listed.sources if one.name in folder.used]
+        sample = known[:: len(known) // SAMPLE + 1]
+        same = sum(map(folder.holds, sample))
+        if origin and not Path(origin["source"]).exists():  # moved, and perhaps edited since
+            if 2 * same > len(sample) and 2 * len(known) > len(folder.used):
+                return out
+        elif same == len(sample) and not any(folder.changes(listed, (), own_split=not has_choices)):
+            return out
+    return None
+
+
+def _choices(arguments: argparse.Namespace) -> dict[str, Any]:
+    return {name: value for name in CHOICES if (value := vars(arguments)[name])}
+
+
+def _origin_file(out: Path) -> Path:
+    return out.with_name(f".{out.name}.origin.json")

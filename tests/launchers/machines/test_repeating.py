@@ -1,0 +1,231 @@
+"""A pipeline of real stages is repeated after changes, moves, deletions and kills."""
+
+import os
+import random
+import re
+import shlex
+import shutil
+from contextlib import chdir
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from launchers import cli
+from launchers.machines.pipeline import read_pipeline
+from launchers.recipe.prepared import PreparedFolder
+from pvvae.data.video.video import write_video
+from pvvae.run.folder import read_metrics
+from pvvae.run.run import Run
+from tests.launchers.machines.pipelines import run_stages_here
+from tests.releases.record_graphs import GRAPHS
+from tests.stages.flat_project import clips
+
+PIPELINE = """
+folder: runs/cnn
+result: runs/cnn/samples
+sized: true
+commands:
+  - pvvae train configs/cnn/predictive.yaml init=null data.held_out=null
+  - pvvae train configs/cnn/decoder_finetune.yaml data.held_out=null
+  - pvvae train configs/cnn/extract_latents.yaml vae=runs/cnn/predictive
+  - pvvae train configs/cnn/latte.yaml
+  - pvvae train configs/cnn/generate.yaml
+"""
+WORDS = ["pipeline.yaml", "videos=videos", "size=least.yaml", "prepare.processes=1"]
+RUNS = Path("runs/cnn_least")
+SEEDS = int(os.environ.get("PVVAE_TEST_SEEDS", 2))
+
+
+def add_video(name, seed):
+    picture = np.random.default_rng(seed).integers(256, size=(4, 7, 3), dtype=np.uint8)
+    picture = picture.repeat(8, 0).repeat(8, 1)
+    write_video(Path(name), np.stack([picture[:, t : t + 32] for t in range(17)]), fps=25)
+
+
+def run(*words):
+    return cli.main(["pipeline", *WORDS, *words])
+
+
+def states(*words):
+    jobs = read_pipeline(Path(WORDS[0]), [*WORDS[1:], *words]).jobs
+    return {job.label: job.state for job in jobs if not job.done}
+
+
+def remedies(capsys):
+    """The commands that the last line advises, by their last word."""
+    found = re.findall(r"`pvvae (.*?)`", capsys.readouterr().err.splitlines()[-1])
+    return {line.split()[-1]: shlex.split(line) for line in found}
+
+
+def weights():
+    """The last checkpoint of every finished training."""
+    runs = (path.parent for path in RUNS.glob("*/finished.json"))
+    last = (sorted(run.glob("checkpoints/step_*/manifest.json"))[-1:] for run in runs)
+    return {path: path.read_bytes() for paths in last for path in paths}
+
+
+@pytest.fixture(scope="module")
+def finished(tmp_path_factory):
+    return tmp_path_factory.mktemp("finished")
+
+
+@pytest.fixture(autouse=True)
+def started(finished, group, tmp_path, monkeypatch):
+    """The runs that start in a copy of the finished pipeline."""
+    found = run_stages_here(monkeypatch)
+    with chdir(finished):
+        if not RUNS.exists():
+            Path("pipeline.yaml").write_text(PIPELINE)
+            shutil.copy(GRAPHS / "least.yaml", ".")
+            for number in range(6):
+                add_video(f"videos/{'ab'[number % 2]}/{number}.mp4", number)
+            assert run() == 0
+    monkeypatch.chdir(shutil.copytree(finished, tmp_path / "work"))
+    found.clear()
+    return found
+
+
+def test_longer_training_makes_the_samples_again_and_the_terminal_stays_short(started, capsys):
+    assert states("latte.steps=6") == {"latte": "continues", "samples": "outdated"}
+    capsys.readouterr()
+    assert run("latte.steps=6") == 0 and started == ["latte", "samples"]
+    said, log = "".join(capsys.readouterr()), (RUNS / "logs/05_latte.log").read_text()
+    assert f"{RUNS}/samples: outdated: {RUNS}/latte will change" in said
+    assert "min] latte\n" in said and f"pvvae sample --run {RUNS}" in said
+    assert all(text in log and text not in said for text in ("pvvae train ", "step 5"))
+
+
+def test_status_and_report_do_not_show_samples_of_earlier_weights(capsys):
+    def page():
+        assert cli.main(["report", str(RUNS), "--out", "page"]) == 0
+        return Path("page/index.html").read_text()
+
+    assert "Generated videos" in page()
+    os.chdir(Path.cwd().rename(Path.cwd().with_name("moved")))
+    assert cli.main(["train", f"{RUNS}/latte/config.yaml", "steps=6"]) == 0
+    assert cli.main(["status", "runs"]) == 0
+    assert re.search(r"generate +outdated .* step 4 to that of 6", capsys.readouterr().out)
+    assert "Generated videos" not in (text := page()) and "Outdated and left out" in text
+
+
+def test_new_videos_change_nothing_until_the_user_has_chosen(started, capsys):
+    add_video("videos/a/new.mp4", 99)
+    assert run("--slurm", "--dry-run") == 0
+    assert "finished already" not in capsys.readouterr().out
+    before = weights()
+    assert run() == 2
+    advised = remedies(capsys)
+    assert cli.main(advised["--accept"]) == 0 and not started
+    assert states()["data prepare"] == "outdated"
+    assert cli.main(advised["--rerun"]) == 0 and len(started) == 5 and not states()
+    aside = {path.read_bytes() for path in RUNS.glob(".replaced/*/checkpoints/*/manifest.json")}
+    assert set(before.values()) <= aside and weights() != before
+
+
+def test_a_deleted_training_outdates_all_that_was_made_from_it():
+    shutil.rmtree(RUNS / "predictive")
+    assert list(states("predictive.optimizer.lr=3e-4").values()) == ["new", *["outdated"] * 4]
+
+
+def test_moved_videos_continue_and_other_videos_or_options_do_not():
+    Path("videos").rename("elsewhere")
+    assert not states("videos=elsewhere")
+    assert states("videos=elsewhere", "prepare.held_out_fraction=0.5")["data prepare"] == "new"
+    for number, path in enumerate(Path("elsewhere").glob("*/*")):
+        add_video(path, 50 + number)
+    assert states("videos=elsewhere")["data prepare"] == "new"
+
+
+@pytest.mark.parametrize(
+    ("column", "value", "outdated"),
+    [("label", "lion", 6), ("split", "test", 6), ("caption", "x", 1)],
+)
+def test_edited_annotations_outdate_the_preparation(column, value, outdated):
+    usual = {"label": "cat", "split": "train", "caption": "y"}[column]
+    rows = (f"{'ab'[n % 2]}/{n}.mp4,{value if n < 3 else usual}\n" for n in range(6))
+    Path("videos/metadata.csv").write_text(f"file_name,{column}\n{''.join(rows)}")
+    assert list(states().values()) == ["outdated"] * outdated
+
+
+class Killed(BaseException):
+    pass
+
+
+def disturb(chance, words, monkeypatch):
+    """One random event; ``words`` are the user's keys."""
+    number, videos = chance.randrange(100, 10**6), Path(words["videos"])
+    video, kind = chance.choice(sorted(videos.glob("*/*.mp4"))), chance.randrange(10)
+    print("event", kind)
+    if kind == 0:
+        words["latte.steps"] = chance.choice([2, 6, 8])
+    elif kind == 1:
+        words[f"{chance.choice(['predictive', 'decoder', 'latte'])}.optimizer.lr"] = 0.1 / number
+    elif kind == 2:
+        words |= chance.choice([{"generate.seed": number}, {"extract_latents.flips": "false"}])
+    elif kind == 3:
+        add_video(chance.choice([video, videos / chance.choice("ac") / f"{number}.mp4"]), number)
+    elif kind == 4 and len(list(videos.glob("*/*.mp4"))) > 4:
+        video.unlink()
+    elif kind == 5:
+        words["videos"] = videos.rename(f"videos {number}")
+    elif kind == 6:
+        os.chdir(Path.cwd().rename(Path.cwd().with_name(f"disk{number}")))
+    elif kind == 7:
+        shutil.rmtree(chance.choice(sorted([*RUNS.glob("[!.]*/"), *Path("data").glob("[!.]*/")])))
+    elif kind == 8:
+        files = ("*/checkpoints/*/*.safetensors", "latents/train/0*", "samples/clips/*")
+        chance.choice(
+            sorted(
+                [*RUNS.glob(chance.choice(files)), *Path().glob("data/*/train/*.tar")] or [video]
+            )
+        ).unlink()
+    elif kind == 9:
+        words["predictive.seed"], left, finish = number, [chance.randrange(5)], Run.finish
+
+        def dying(record, facts):
+            left[0] -= 1
+            if left[0] < 0:
+                record.close()
+                raise Killed
+            finish(record, facts)
+
+        with monkeypatch.context() as patch:
+            patch.setattr(Run, "finish", dying)
+            with pytest.raises(Killed):
+                run(*typed(words), "--rerun")
+
+
+def typed(words):
+    return ["--no-check", *(f"{key}={value}" for key, value in words.items())]
+
+
+@pytest.mark.parametrize("seed", range(SEEDS))
+def test_any_history_ends_as_a_fresh_run_or_in_a_remedy_that_does(seed, monkeypatch, capsys):
+    chance, words = random.Random(seed), {"videos": "videos"}
+    for turn in range(3):
+        for _ in range(2):
+            disturb(chance, words, monkeypatch)
+        trained = weights()
+        if run(*typed(words)):
+            advised = remedies(capsys)
+            assert "--accept" not in advised or cli.main(advised["--accept"]) == 0
+            assert all(path.parents[1].is_dir() for path in trained)
+            assert not (RUNS / ".replaced").exists() or "predictive.seed" in words
+            assert cli.main(advised["--rerun"]) == 0
+            shutil.rmtree(RUNS / ".replaced", ignore_errors=True)
+        assert not states(*typed(words)[1:])
+        # The fresh run shares the clips, since videos that came later are packed in another order.
+        data = read_pipeline(Path(WORDS[0]), [*WORDS[1:], *typed(words)[1:]]).jobs[0].folder
+        videos = Path(words["videos"])
+        assert PreparedFolder(data).names == {
+            str(p.relative_to(videos)) for p in videos.glob("*/*")
+        }
+        assert run(*typed(words), f"folder=fresh{turn}") == 0
+        assert np.array_equal(clips(RUNS / "samples"), clips(Path(f"fresh{turn}/samples")))
+        for name in ("predictive", "decoder_finetune", "latte"):
+            assert losses(RUNS / name) == losses(Path(f"fresh{turn}", name))
+
+
+def losses(folder):
+    return [line.get("mse", line.get("flow")) for line in read_metrics(folder, "train")]
