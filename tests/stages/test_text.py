@@ -2,6 +2,7 @@
 
 import json
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -22,6 +23,7 @@ from pvvae.denoiser.prompts import read_prompts
 from pvvae.denoiser.text_training import shuffled
 from pvvae.errors import ConfigError
 from pvvae.evaluation.generation_controls import Controls
+from pvvae.files import write_json
 from pvvae.launch import python_module
 from pvvae.planning.flops import slot_counter
 from pvvae.planning.stage import stage_of
@@ -30,6 +32,7 @@ from pvvae.report.runs.page import report_page
 from pvvae.run.folder import read_metrics
 from pvvae.training.monitoring.flops import SlotWork
 from stages import program
+from tests.launchers.machines.pipelines import run_stages_here
 from tests.processes import run_group
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.releases.record import interrupt
@@ -177,6 +180,18 @@ def test_a_run_resumes_exactly_and_refuses_other_captions():
     caption("a red video")
     with pytest.raises(ConfigError, match="the captions have changed since it began"):
         train("latte", *words, "label_dropout=0.5")
+
+
+def test_edited_captions_outdate_a_finished_run_which_goes_on_if_accepted(monkeypatch, capsys):
+    train("latte", *TEXT, "run=runs/edited")
+    caption("a red video")
+    train("latte", *TEXT, "run=runs/edited")
+    assert "the captions in data have changed" in capsys.readouterr().out
+    line = shlex.join(["pvvae", "train", "latte.yaml", *TEXT, "run=runs/edited", "steps=3"])
+    write_json(Path("all.yaml"), {"folder": "runs", "result": "runs", "commands": [line]})
+    started = run_stages_here(monkeypatch)
+    assert cli.main(["pipeline", "all.yaml", "--no-check"]) == 2
+    assert cli.main(["pipeline", "all.yaml", "--accept"]) == 0 and started == ["edited"]
 
 
 def test_clips_that_are_encoded_during_training_bring_their_captions():
