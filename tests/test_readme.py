@@ -72,7 +72,7 @@ IN_PIPELINE = {
 """The same for the commands of ``PIPELINE``, which is run; the tutorial then uses its models."""
 DRY = {
     ("study",): ["--dry-run"],  # hours
-    ("evaluate",): ["--dry-run"],  # minutes, and one for a cluster: its scripts
+    ("evaluate",): ["--dry-run", "--no-check"],  # minutes, and one for a cluster: its scripts
     ("pipeline",): ["--slurm", "--dry-run"],  # a cluster: its scripts
 }
 """Commands that print every run that they would start."""

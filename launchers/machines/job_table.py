@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 
 from launchers.closing import counted
-from launchers.machines.command import StageCommand
 from launchers.machines.job_costs import JobCost, Place
 from launchers.machines.job_graph import Job
 from launchers.machines.resources import TRAINING
@@ -78,7 +77,7 @@ def cluster_estimate(jobs: Sequence[JobCost], place: Place) -> str:
 
 
 def _name(job: Job) -> str:
-    if job.array or isinstance(job.command, StageCommand):
+    if job.array or not job.name.startswith("pvvae "):
         return one_line(job.batch)
     return one_line(f"{job.label} {job.folder}" if job.preparation else job.label)
 

@@ -232,7 +232,7 @@ class _Submission:
 
     def _submit(self, record: Record) -> None:
         _, after = self._inputs([record])
-        parts = record["first"] if record.get("first") in map(_array_of, self.queue) else ""
+        parts = record["first"] if record.get("first") in set(map(_array_of, self.queue)) else ""
         job = self._sbatch(record, dependency(record["when"], after, parts=parts))
         self._note(record, job, after)
         waits = ", ".join(filter(None, [*after, parts]))

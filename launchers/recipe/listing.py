@@ -20,7 +20,7 @@ from pvvae.data.packing.layouts.find import find_any
 from pvvae.data.packing.sources import Member, Source
 from pvvae.data.shards.tars import Extent
 from pvvae.errors import ConfigError
-from pvvae.files import write_atomic
+from pvvae.files import write_text
 from pvvae.metrics.weight_catalog import default_cache
 
 MANY = 2000
@@ -67,7 +67,7 @@ def list_sources(arguments: argparse.Namespace) -> SourceList:
         # A robot's episodes may be described above the folder that was named.
         if not found.are_episodes:
             with suppress(ConfigError, OSError):  # a cache that cannot be written only costs time
-                write_atomic(path, lambda partial: partial.write_text(text), shared=True)
+                write_text(path, text)
     return listed
 
 

@@ -52,7 +52,7 @@ class StudyGraph(Graph):
             if self.on_slurm and job.preparation and job.preparation.sources and not job.done:
                 # As in a pipeline, an array does the work; the task then finds it done.
                 jobs.append(replace(job, name=typed(job.command), array="", task=""))
-                job = replace(job, preparation=None, after=(len(jobs) - 1,))
+                job = replace(job, preparation=None, why="", after=(len(jobs) - 1,))
             numbers[address] = len(jobs)
             jobs.append(job)
         report, after = self.asked.asking(self.asked.seeds, "--report"), tuple(numbers.values())
@@ -92,6 +92,8 @@ class StudyGraph(Graph):
             if job.done and found.state == "outdated":
                 anew = f"the study keeps its clips, and `{self._anew()}` trains on the new ones"
                 return replace(job, state="kept", why=f"{found.why}; {anew}")
+            if not job.done and not found.done:
+                job = replace(job, state=found.state, why=found.why)
         if line.config is None or (job.done and task.plain["stage"] != "extract_latents"):
             return job
         try:

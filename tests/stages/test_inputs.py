@@ -3,15 +3,15 @@
 import re
 import shutil
 from pathlib import Path
-from types import SimpleNamespace
 
 import numpy as np
 import pytest
 from PIL import Image
 
 from launchers import cli
-from launchers.commands import evaluate
 from launchers.machines.command import StageCommand
+from launchers.machines.job_graph import jobs_of
+from launchers.machines.job_states import clear_outdated, with_states
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.errors import ConfigError
 from pvvae.run.folder import is_finished
@@ -150,19 +150,19 @@ def test_a_finished_pipeline_notices_too(in_process, capsys):
         assert cli.main(["pipeline", "all.yaml"]) == 0
     assert "Nothing left to do" in capsys.readouterr().out
     pack("blue")
-    assert "runs/latents: is out of date" in refused(capsys, "pipeline all.yaml")
+    assert cli.main(["pipeline", "all.yaml"]) == 0
+    assert "runs/latents: outdated: the clips in data have changed" in capsys.readouterr().out
+    assert "blue" in Path("runs/latents/train/stats.json").read_text()
 
 
-def test_a_table_discards_stale_runs_and_those_made_of_them():
+def test_a_graph_discards_stale_runs_and_those_made_of_them():
     train("generate")
     Path("shapes.yaml").write_text("{stage: evaluate_shapes, run: runs/scores, samples: runs/made}")
     scores = Run(program.load(Path("shapes.yaml"), [])[1], stage="evaluate_shapes")
     scores.finish({})
     names = ("latents", "latte", "generate", "shapes")
-    plan = SimpleNamespace(
-        commands=[StageCommand(config=Path(f"{n}.yaml"), sets={}) for n in names]
-    )
+    commands = [StageCommand(config=Path(f"{n}.yaml")) for n in names if n != "latte"]
     train("latte", "steps=3")
-    evaluate._discard_stale(plan)
+    clear_outdated(with_states(jobs_of(commands)))
     left = [is_finished(Path("runs", name)) for name in ("latents", "latte", "made", "scores")]
     assert left == [True, True, False, False]

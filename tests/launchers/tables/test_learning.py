@@ -165,7 +165,8 @@ def test_the_dry_run_of_table_1_lists_every_run_where_nothing_is_here(
     """Eight rows, two data sets; VAE to number."""
     (tmp_path / "configs").symlink_to(ROOT)
     monkeypatch.chdir(tmp_path)
-    assert cli.main(["evaluate", "generation", "configs/tables/table1.yaml", "--dry-run"]) == 0
+    words = ["configs/tables/table1.yaml", "--dry-run", "--no-check"]
+    assert cli.main(["evaluate", "generation", *words]) == 0
     printed = capsys.readouterr().out
     assert printed.count("; all its runs are listed nevertheless") == 7
     lines = [line.split() for line in printed.splitlines() if line.startswith("pvvae train ")]

@@ -13,8 +13,7 @@ from arch.interface import PeerConfig
 from arch.peers.diffusers import Peer
 from arch.registry import lookup
 from launchers.machines.command import Command, StageCommand
-from launchers.machines.job_graph import jobs_of
-from launchers.tables.make import make_table, read_table
+from launchers.tables.make import as_pipeline, make_table, read_table
 from pvvae import config as codec
 from pvvae.metrics import fvd
 from stages import program
@@ -90,5 +89,5 @@ def test_a_diffusers_peer_of_random_weights_goes_from_clips_to_the_table(
         if not row["reference"]
     ]
     assert row["name"] == "Peer"
-    assert all(job.done for job in jobs_of(asked.plan.commands))
+    assert all(job.done for job in as_pipeline(asked).jobs[:-1])
     assert Path("out/index.html").is_file()
