@@ -68,9 +68,10 @@ def problems_of(
     starts = fetch and not any(one.is_certain for one in found)
     found += map(Problem, hub_problems([one.job.plain for one in left], fetch=starts))
     latents = (Path(job.config.run) for job in graph.jobs if "windows" in job.plain)
+    overfits = any(job.plain.get("stage") == "pick_clips" for job in graph.jobs)  # on purpose
     warnings = [
         first_windows_note(latents, remember=starts),
-        memorising_warning({one.job.name: one.use for one in left}),
+        "" if overfits else memorising_warning({one.job.name: one.use for one in left}),
     ]
     found += [Problem(text, is_certain=False) for text in warnings if text]
     if place.device is None and graph.gpu in DEVICES and configs:

@@ -67,7 +67,7 @@ def list_sources(arguments: argparse.Namespace) -> SourceList:
         # A robot's episodes may be described above the folder that was named.
         if not found.are_episodes:
             with suppress(ConfigError, OSError):  # a cache that cannot be written only costs time
-                write_text(path, text)
+                write_text(path, text, shared=True)
     return listed
 
 
