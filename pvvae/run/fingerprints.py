@@ -15,10 +15,11 @@ from typing import Any
 
 from pvvae import formats
 from pvvae.addresses import is_remote
-from pvvae.config.reading import expected_form, read_object, read_yaml_text
+from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
 from pvvae.run.completeness import FINISHED, lost_file
 from pvvae.run.data_seen import digest_of_index, index_digest
+from pvvae.run.places import peek_config
 
 INPUTS = "inputs.json"
 """In a run folder: the fingerprint of each input, by the key that names it."""
@@ -109,7 +110,7 @@ def _local(name: str) -> Path | None:
 
 
 def _of_run(run: Path, *, encoder: bool, former: bool) -> Fingerprint | None:
-    plain = read_yaml_text(run / "config.yaml")
+    plain = peek_config(run)
     stage = plain.get("stage") if isinstance(plain, dict) else None
     if stage == "extract_latents":
         return _known(index_digest(run))

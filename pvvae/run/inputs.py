@@ -13,13 +13,13 @@ from typing import Any
 
 from pvvae import formats
 from pvvae.addresses import is_remote
-from pvvae.config.reading import read_object, read_yaml_text
+from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.run.completeness import lost_file
 from pvvae.run.data_seen import INDEXES, LATENTS, data_named, data_seen, index_digest
 from pvvae.run.fingerprints import INPUTS, Fingerprint, fingerprint, recorded
-from pvvae.run.places import found_at, path_in_run
+from pvvae.run.places import found_at, path_in_run, peek_config
 
 GENERATOR = "generator.json"
 """In a run of stage latte: the latents that it learns, and where their VAE is."""
@@ -98,7 +98,7 @@ def inputs_named(plain: Mapping[str, Any], *, run: Path | None = None) -> dict[s
     found = dict(_named(plain, "")) | data_named(plain)
     if run is not None:
         local = [key for key, name in found.items() if not is_remote(name)]
-        found |= {key: str(path_in_run(run, found[key], plain)) for key in local}
+        found |= {key: str(path_in_run(run, found[key])) for key in local}
     if "latte" in found and plain.get("vae") is None:  # the generator's own VAE decodes
         latte = Path(found["latte"])
         with suppress(ConfigError, KeyError, IndexError, TypeError):
@@ -132,7 +132,7 @@ def changed_inputs(folder: Path, plain: Mapping[str, Any] | None = None) -> list
     """The inputs that differ from a run's record; ``plain`` defaults to its stored config."""
     run = None
     if plain is None:
-        run, stored = folder, read_yaml_text(folder / "config.yaml")
+        run, stored = folder, peek_config(folder)
         plain = stored if isinstance(stored, dict) else {}
     known, seen, found = recorded(folder), data_seen(folder), []
     for key, name in inputs_named(plain, run=run).items():
@@ -153,7 +153,7 @@ def changed_captions(folder: Path, plain: Mapping[str, Any] | None = None) -> li
     """As :func:`changed_inputs`, for the captions that a denoiser has learned from."""
     if (then := recorded(folder).get(CAPTIONS)) is None:
         return []
-    found = _captions(plain) if plain else _captions(read_yaml_text(folder / "config.yaml"), folder)
+    found = _captions(plain) if plain else _captions(peek_config(folder), folder)
     if found is None or found[1] == then:
         return []
     return [Change(key=CAPTIONS, name=found[0], then=then, now=found[1])]
@@ -167,7 +167,7 @@ def _captions(plain: Mapping[str, Any], run: Path | None = None) -> tuple[str, F
         named = inputs_named(plain, run=run)
         if (clips := named.get("latents.train")) is None:
             latents = Path(named[LATENTS])
-            clips = str(path_in_run(latents, read_yaml_text(latents / "config.yaml")["train"]))
+            clips = str(path_in_run(latents, peek_config(latents)["train"]))
         for index in filter(Path.is_file, (Path(clips, name) for name in INDEXES)):
             return clips, Fingerprint(read_object(index)["details"][CAPTIONS]["sha256"])
     return None

@@ -1,18 +1,29 @@
 """Finding what a run refers to, from any working folder."""
 
+import functools
 import os
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
-from pvvae.config.reading import read_yaml_text
+from pvvae.config.reading import parse_yaml, read_text
 
 NAMED = ("box:", "hub:")
 """Prefixes of names that are not paths."""
 
 
-def path_in_run(run: Path, name: str, plain: object = None) -> Path:
+_parsed = functools.lru_cache(maxsize=1024)(parse_yaml)
+
+
+def peek_config(run: Path) -> Any:
+    """A run's stored config, parsed once for all the runs that refer to it; do not change it."""
+    path = run.absolute() / "config.yaml"
+    return _parsed(read_text(path), str(path))
+
+
+def path_in_run(run: Path, name: str) -> Path:
     """A path from a run's config, which is relative to the folder that the run was started in."""
-    plain = plain or read_yaml_text(run / "config.yaml")
+    plain = peek_config(run)
     own = Path(str(plain.get("run", "") if isinstance(plain, dict) else ""))
     for whole in (run.absolute(), run.resolve()):
         if not own.is_absolute() and own.parts and whole.parts[-len(own.parts) :] == own.parts:

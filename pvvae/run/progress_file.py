@@ -4,10 +4,10 @@ A run with steps has ``metrics.jsonl`` for that. Nothing but ``pvvae status`` re
 it counts as no result: a killed run looks at what it has kept, not at what it has noted.
 """
 
+import math
 from dataclasses import dataclass
 from pathlib import Path
 
-from pvvae import config as codec
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 
@@ -36,6 +36,9 @@ class ItemProgress:
     def read(cls, run: Path) -> "ItemProgress | None":
         """What a run has noted; None if it has not, or not in a way that can be read."""
         try:
-            return codec.decode(cls, read_object(run / FILE))
-        except ConfigError:
+            found = cls(**read_object(run / FILE))  # the codec would import torch
+        except (ConfigError, TypeError):
             return None
+        counts = (found.done, found.total, found.begun)
+        is_time = type(found.seconds) in (int, float) and 0 <= found.seconds < math.inf
+        return found if is_time and all(type(count) is int for count in counts) else None
