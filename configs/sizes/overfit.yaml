@@ -10,13 +10,20 @@ without_gpus:
   engine: {precision: fp32}
   discriminator_engine: {precision: fp32}
 networks:
-  cnn:
+  cnn:                         # on 32 pixels, since its steps cost more and it memorises more slowly
     backbone:
       encoder_channels: [8, 16, 32, 64, 64]
       decoder_channels: [8, 16, 32, 64, 64]
       encoder_blocks: [0, 0, 0, 1, 1]
       decoder_blocks: [0, 0, 1, 1, 1]
       head_dim: 64
+    height: 32
+    width: 32
+    held_out: {height: 32, width: 32}
+    data: {buckets: [{frames: 17, height: 32, width: 32, batch: 6}]}
+    image_pretrain: {optimizer: {lr: 4e-3}, data: {buckets: [{frames: 1, height: 32, width: 32, batch: 6}]}}
+    predictive: {optimizer: {lr: 4e-3}}
+    decoder_finetune: {steps: 300, optimizer: {lr: 1e-2}, objective: {gan_start: 297}}
   vit:
     backbone: {width: 192, heads: 3, encoder_blocks: 1, decoder_blocks: 1, mlp_ratio: 2}
 set:                           # keys as on the command line: for every stage that has them, or for the one named
