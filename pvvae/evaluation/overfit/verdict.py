@@ -47,12 +47,15 @@ class Output:
         if self.fault:
             return self.fault
         misses = [
-            (score - least, f"{name} scores {score:.2f} in {kind}, and needs {least}")
+            (score - least, name, f"{score:.2f} in {kind} (needs {least})")
             for (name, _), scores in zip(self.clips, self.scores, strict=True)
             for kind, score, least in zip(Recall._fields, scores, self.needed, strict=True)
             if score < least
         ]
-        return min(misses)[1] if misses else ""
+        if not misses:
+            return ""
+        worst = min(misses)[1]
+        return f"{worst} scores {', '.join(text for _, name, text in misses if name == worst)}"
 
 
 def first_loss(outputs: Sequence[Output]) -> Output | None:
