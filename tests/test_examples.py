@@ -132,8 +132,9 @@ def test_examples_name_only_current_configs_models_and_folders_that_are_made() -
     boxes = [open_box(folder) for folder in shipped_folders()]
     (lapped,) = [box for box in boxes if "lapped_cnn" in box.vaes]
     wrong = []
+    sized = read_pipeline(ROOT / "configs/vit/pipeline.yaml", ["size=base"])  # the README's
     for prog in PARSERS:
-        made = set(ways)
+        made = {*ways, sized.folder}
         for words in examples(prog):
             # --after is an option of the demo for the superseded quickstart alone.
             if "--after" in words or parse_error(words):
