@@ -12,8 +12,8 @@ from pathlib import Path
 
 HOME = Path(__file__).absolute().parents[1]
 SIBLINGS = ("arch", "stages", "launchers")
-PINNING = ("pvvae.launch", "launchers.__main__")
-"""Modules that call :func:`pin` before they import anything else of ours."""
+PINNING = ("pvvae.launch", "launchers.__main__", "pvvae.utf8")
+"""Modules that are imported before :func:`pin` is called, and do not need ``arch`` until then."""
 
 
 class _Pinned:
