@@ -27,6 +27,7 @@ WEIGHTS = (
     "vae",
     "weights",
     "predictor",
+    "image_vae",
     "latte",
     "teacher",
     "init",
@@ -46,6 +47,8 @@ KEYS = (
     "nearest",
     "subset",
     "validation",
+    "picked",
+    "encoded",
 )
 """Keys that name an input, at any depth of a config; so do those of ``data_seen.DATA``."""
 CAPTIONS = "captions"

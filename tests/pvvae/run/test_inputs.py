@@ -9,6 +9,7 @@ from stages import program
 NOT_INPUTS = {"prompts", "negative_prompt"}
 NOT_INPUTS |= {"run", "plugins", "accept_data", "real_features", "classes"}
 NOT_INPUTS |= {"branch"}  # checked as a resumed run is, and not needed once the branch has started
+NOT_INPUTS |= {"files", "columns"}  # how to read the table that is the input
 
 
 def holds_text(hint):
