@@ -63,6 +63,7 @@ def training_cost(
     *,
     freeze_encoder: bool,
     timed: bool = True,
+    with_memory: bool = True,
     measured: float | None = None,
     encoder: Backbone | None = None,
     grid: tuple[int, int, int] | None = None,
@@ -75,6 +76,7 @@ def training_cost(
         machines: that run it.
         freeze_encoder: whether a VAE's decoder is trained alone.
         timed: false leaves out the hours, which take longest to count, and mean nothing on a CPU.
+        with_memory: false leaves out the memory, which takes almost as long to count.
         measured: as in ``make_plan``; with it there are always hours.
         encoder: as in ``stage_of``.
         grid: as in ``stage_of``.
@@ -94,7 +96,7 @@ def training_cost(
         plain["data"] |= {"train": None, "held_out": None}
     plugins = [_written(Path(name)) for name in plain.get("plugins") or ()]
     asked = [plain, machines, freeze_encoder, timed, measured, encoder, shapes, plugins]
-    asked += [_source_state()]
+    asked += [with_memory, _source_state()]
     digest = hashlib.sha256(json.dumps(asked, sort_keys=True, default=repr).encode())
     path = default_cache() / "plans" / f"{digest.hexdigest()[:32]}.json"
     with suppress(ConfigError, OSError, TypeError):  # absent or damaged
@@ -108,7 +110,7 @@ def training_cost(
         grid=grid,
         stored=stored,
     )
-    memory, host = configured_memory(stage, processes=processes)
+    memory, host = configured_memory(stage, processes=processes) if with_memory else (None, 0)
     one, loop = checkpoint_bytes(stage), stage.loop
     due = stage.steps // loop.checkpoint_every
     cost = Cost(
