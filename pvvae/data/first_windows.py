@@ -56,10 +56,14 @@ def comparable_sets(stage: str, run: Path, *, among: Iterable[Path]) -> dict[str
     if is_begun(run):
         is_first = read_config(run).get("windows") == "first"
     elif stage == "extract_latents":
-        is_first = any(map(missed_clips, among))
+        is_first = any(missed_clips(other) or _limited_to_first(other) for other in among)
     else:
         is_first = any(_windows(other, stage) == "first" for other in among)
     return {"windows": "first"} if is_first else {}
+
+
+def _limited_to_first(run: Path) -> bool:
+    return _windows(run, "extract_latents") == "first" and bool(read_config(run).get("num"))
 
 
 def _windows(run: Path, stage: str) -> str | None:

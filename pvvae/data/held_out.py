@@ -200,7 +200,7 @@ def held_out_clips(
         partly: whether those that do not fit are left out, and shards may be gone or cut, since who
             asks can do without some.
         seed: draws which clip of a video is among the ``limit``; None takes its first.
-        windows: whether a long sample gives all its consecutive clips. If one does, the clips
+        windows: whether a long sample gives all its consecutive clips. With ``all``, the clips
             among the ``limit`` are always drawn.
 
     Raises:
@@ -218,7 +218,7 @@ def held_out_clips(
     chosen, numbers = np.repeat(usable, counts[usable]), numbered(counts[usable])
     if limit is not None:
         videos = np.unique(index.column("source"), return_inverse=True)[1]
-        kept = _spread(videos[chosen], limit, seed=(seed or 0) if numbers.any() else seed)
+        kept = _spread(videos[chosen], limit, seed=(seed or 0) if windows == "all" else seed)
         chosen, numbers = chosen[kept], numbers[kept]
     return HeldOutClips(
         index,

@@ -45,8 +45,9 @@ def test_every_store_gives_the_same_clips(store, stride):
     ]
 
 
-def test_a_limit_and_random_crops_take_clips_from_anywhere():
-    pack("video")
+@pytest.mark.parametrize("store", ["frames", "video"])
+def test_a_limit_and_random_crops_take_clips_from_anywhere(store):
+    pack(store)
     few = [numbers_in(c.frames) for c in held_out_clips("data", **SHAPE, windows="all", limit=3)]
     assert {video for video, _ in few} == {0, 1, 2} and any(frames[0] for _, frames in few)
     clips = held_out_clips("data", **SHAPE, windows="all")
