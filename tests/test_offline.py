@@ -1,5 +1,6 @@
 """With PVVAE_OFFLINE=1, nothing that loads weights asks the hub; its cache still works."""
 
+from arch.peers.image_vae import ImageVAEConfig
 from launchers.lab.gpu_checks.shipped_networks import shipped_backbone
 from pvvae.autoencoder import Autoencoder
 from pvvae.data.packing.forecast import in_units
@@ -34,18 +35,21 @@ if sys.argv[1:]:
 CHECK_THEN_RUN = """
 import os, urllib.request
 from contextlib import suppress
+from arch.peers.image_vae import ImageVAEConfig
 from launchers.machines.hub_models import hub_problems
 from pvvae.pretrained.box import located
 from pvvae.pretrained.text_encoder import TextConfig, TextEncoder, encoder_size
 
 texts = [{"text": {"model": f"someone/{name}"}} for name in ("t5", "mute")]
-(problem,) = hub_problems([*texts, {"init": "hub:someone/vae"}], fetch=True)
+peer = {"vae": {"name": "sd-vae", "weights": "someone/peer"}}
+(problem,) = hub_problems([*texts, {"init": "hub:someone/vae"}, peer], fetch=True)
 assert "someone/mute cannot be loaded" in problem and "tokenizer" in problem, problem
 with suppress(OSError):
     urllib.request.urlopen(os.environ["HF_ENDPOINT"] + "/submitted")
 os.environ["SLURM_JOB_ID"] = "1"
 assert TextEncoder.open(TextConfig(model="someone/t5")).channels == encoder_size("someone/t5")[0]
 assert (located("hub:someone/vae") / "config.json").is_file()
+assert ImageVAEConfig(weights="someone/peer").build().trained
 """
 
 
@@ -67,12 +71,15 @@ def client_of(hub, home):
 
 def test_after_the_check_a_job_sends_no_request_though_it_is_not_told_to_be_offline(tmp_path):
     write_encoder(tmp_path / "t5")
+    narrow = {"block_out_channels": [4] * 4, "norm_num_groups": 2, "layers_per_block": 1}
+    ImageVAEConfig(sizes=narrow).build().network.save_pretrained(tmp_path / "peer")
     t5 = files_in(tmp_path / "t5")
     mute = {name: content for name, content in t5.items() if "token" not in name}
     with Hub() as hub:
         hub.files = {
             "someone/t5": t5,
             "someone/mute": mute,
+            "someone/peer": files_in(tmp_path / "peer"),
             "someone/vae": vae_files(tmp_path / "vae"),
         }
         done = run_python(["-c", CHECK_THEN_RUN], env=client_of(hub, tmp_path))
