@@ -311,7 +311,7 @@ def _adapted(
     import torch  # which most pipelines begin without
 
     from launchers.machines import adaptation
-    from launchers.machines.resources import asks_for_gpus
+    from launchers.machines.resources import asks_for_gpus, over_defaults
     from launchers.recipe.sizes import MOST_GPUS, Size
 
     def has_gpus(size: Size) -> bool:
@@ -324,7 +324,7 @@ def _adapted(
     options, recipe = pipeline.slurm, found.recipe
     if "size" in found.variables:
         kept = {name: value for name, value in options.items() if name not in adaptation.RESOURCES}
-        options = codec.merge(kept | recipe.slurm, slurm)
+        options = over_defaults(kept | recipe.slurm, slurm)
     elif MOST_GPUS in recipe.slurm:
         options = codec.merge({MOST_GPUS: recipe.slurm[MOST_GPUS]}, options)
     return replace(

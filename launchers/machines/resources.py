@@ -14,6 +14,7 @@ from launchers.machines.command import ConsoleCommand
 from launchers.machines.job_graph import Job
 from launchers.machines.nodes import COUNT, gpus_per_node
 from launchers.recipe.sizes import MOST_GPUS
+from pvvae import config as codec
 from pvvae.errors import ConfigError
 
 Options = Mapping[str, Any]
@@ -43,6 +44,14 @@ EVALUATION_HOURS = 4.0
 def asks_for_gpus(slurm: Options) -> bool:
     """Whether the options request a GPU."""
     return bool(_gpu_requests(slurm))
+
+
+def over_defaults(defaults: Options, given: Options) -> dict[str, Any]:
+    """A size's options under the user's, whose request for GPUs in any form replaces its own."""
+    replaced = GPU_REQUESTS if asks_for_gpus(given) else ()
+    return codec.merge(
+        {k: v for k, v in defaults.items() if k not in replaced or k in given}, given
+    )
 
 
 def gpu_words(slurm: Options) -> str:

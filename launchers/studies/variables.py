@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from launchers.machines.resources import over_defaults
 from launchers.machines.shipped_configs import config_named
 from launchers.recipe import Recipe, Stage, apply_recipe, is_variable
 from launchers.recipe.clip_keys import with_frames
@@ -83,7 +84,7 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
         stages=_stages(
             study, stated | {n: s for (n, shape), s in sets.items() if shape == PLAIN}, recipe
         ),
-        slurm=codec.merge(recipe.slurm, study.slurm),
+        slurm=over_defaults(recipe.slurm, study.slurm),
         variables=study.variables | typed,
         **places,
     )

@@ -5,6 +5,7 @@ import pytest
 from launchers.machines import resources
 from launchers.machines.command import ConsoleCommand
 from launchers.machines.job_memory import with_memory
+from launchers.machines.resources import over_defaults
 
 PAPER = {"nodes": 2, "gpus-per-node": 8, "cpus-per-task": 40, "time": "1-00:00:00", "account": "a"}
 
@@ -112,3 +113,11 @@ def test_training_an_evaluation_and_a_report_get_their_shares_of_memory(stated, 
     jobs = [resources.for_stage(slurm, plain, processes=None)[0] for plain in plains]
     jobs.append(for_command(slurm, ["report"]))
     assert [with_memory(slurm, own).get("mem") for own in jobs] == wanted
+
+
+@pytest.mark.parametrize(
+    ("given", "kept"),
+    [({"gres": "gpu:a100:4"}, {}), ({"gpus": 2}, {}), ({"gres": "tmp:9"}, {"gpus-per-node": 8})],
+)
+def test_the_users_request_for_gpus_replaces_that_of_the_size(given, kept):
+    assert over_defaults({"nodes": 2, "gpus-per-node": 8}, given) == {"nodes": 2} | kept | given
