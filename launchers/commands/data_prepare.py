@@ -158,6 +158,7 @@ def _run(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out, sources=[arguments.source])
 
     from launchers.packing_settings import chosen_clips
+    from launchers.recipe.listing import list_sources
     from pvvae.data.packing.pack import pack
     from pvvae.distributed import visible_cores
     from pvvae.run.progress_bar import PLACE, say
@@ -206,6 +207,7 @@ def _run(arguments: argparse.Namespace) -> int:
             check=arguments.check,
             processes=processes,
             part=arguments.part,
+            listed=list_sources(arguments) if arguments.part else None,
             on_headers=check,
             on_forecast=announce,
             on_progress=on_progress,

@@ -11,12 +11,13 @@ from launchers.machines.command import ConsoleCommand
 from launchers.outputs import check_data_folder
 from launchers.packing_settings import AN_HOUR
 from launchers.recipe import prepared
-from launchers.recipe.listing import SourceList, list_sources
+from launchers.recipe.listing import list_sources
 from pvvae.data.packing.folder import UNFINISHED
 from pvvae.data.packing.forecast import VIDEO_MARGIN, Forecast
 from pvvae.data.packing.headers import Header, read_headers
 from pvvae.data.packing.records import RECORDS
 from pvvae.data.packing.settings import PackSettings
+from pvvae.data.packing.sources import FoundSources
 from pvvae.data.packing.storing import LONGEST
 from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
 from pvvae.data.shards.samples import lost_side_files
@@ -133,7 +134,7 @@ def _is_begun(side: Path) -> bool:
 def _compared(
     found: Preparation,
     folder: prepared.PreparedFolder,
-    listed: SourceList,
+    listed: FoundSources,
     arguments: argparse.Namespace,
     sides: Sequence[Path],
 ) -> Preparation:

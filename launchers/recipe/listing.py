@@ -9,15 +9,14 @@ import hashlib
 import json
 import os
 import stat
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from pvvae import __version__
 from pvvae.data.packing.layouts.find import find_any
-from pvvae.data.packing.sources import Member, Source
+from pvvae.data.packing.sources import FoundSources, Member, Source
 from pvvae.data.shards.tars import Extent
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
@@ -25,19 +24,11 @@ from pvvae.metrics.weight_catalog import default_cache
 
 MANY = 2000
 """Sources from which on a list is kept. Ours: fewer take a second."""
-LISTED: dict[Path, "SourceList"] = {}
+LISTED: dict[Path, FoundSources] = {}
 """The long lists of this process, by their files."""
 
 
-@dataclass(frozen=True)
-class SourceList:
-    """Videos and images, and the names of those that their data set holds out."""
-
-    sources: Sequence[Source]
-    held_out: frozenset[str]
-
-
-def list_sources(arguments: argparse.Namespace) -> SourceList:
+def list_sources(arguments: argparse.Namespace) -> FoundSources:
     """What the ``arguments`` of ``pvvae data prepare`` name.
 
     Raises:
@@ -52,15 +43,15 @@ def list_sources(arguments: argparse.Namespace) -> SourceList:
         return LISTED.setdefault(path, listed)
     tree = _state(place, ())  # first, so that a file that arrives meanwhile counts as a change
     found = find_any(place, **options)
-    listed = SourceList(found.sources, found.held_out)
     if len(found.sources) >= MANY:
-        LISTED[path] = listed
+        LISTED[path] = found
         is_table = place.is_file() or arguments.files
         folders = sorted({str(one.path.parent) for one in found.sources}) if is_table else []
         data = {
             "folders": folders,
             "state": _state(place, folders) if folders else tree,
             "sources": [{k: v for k, v in vars(one).items() if v} for one in found.sources],
+            "notes": found.notes,
             "held_out": list(found.held_out),
         }
         text = json.dumps(data, default=os.fspath)
@@ -68,14 +59,15 @@ def list_sources(arguments: argparse.Namespace) -> SourceList:
         if not found.are_episodes:
             with suppress(ConfigError, OSError):  # a cache that cannot be written only costs time
                 write_text(path, text, shared=True)
-    return listed
+    return found
 
 
-def _stored(path: Path, place: Path) -> SourceList | None:
+def _stored(path: Path, place: Path) -> FoundSources | None:
     with suppress(OSError, ValueError, LookupError, TypeError):  # absent or damaged
         data = json.loads(path.read_bytes())
         if data["state"] == _state(place, data["folders"]):
-            return SourceList(list(map(_source, data["sources"])), frozenset(data["held_out"]))
+            sources = tuple(map(_source, data["sources"]))
+            return FoundSources(sources, tuple(data["notes"]), frozenset(data["held_out"]))
     return None
 
 

@@ -12,7 +12,7 @@ import numpy as np
 
 from launchers.closing import counted
 from launchers.packing_settings import chosen_clips
-from launchers.recipe.listing import SourceList, list_sources
+from launchers.recipe.listing import list_sources
 from pvvae import formats
 from pvvae.config import differences
 from pvvae.config.reading import read_object
@@ -20,7 +20,7 @@ from pvvae.data.packing.content import content_key
 from pvvae.data.packing.headers import read_headers
 from pvvae.data.packing.records import RECORDS, plain_key
 from pvvae.data.packing.settings import PackSettings
-from pvvae.data.packing.sources import Source
+from pvvae.data.packing.sources import FoundSources, Source
 from pvvae.data.shards.captions import has_captions
 from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.shards.samples import load_contents, read_index
@@ -123,7 +123,7 @@ class PreparedFolder:
         return then is not None and content_key(source).startswith(then.content)
 
     def changes(
-        self, listed: SourceList, touched: Sequence[Source], *, own_split: bool
+        self, listed: FoundSources, touched: Sequence[Source], *, own_split: bool
     ) -> Iterator[str]:
         """Why packing again would give other clips; ``own_split`` if the data set's is used."""
         names = {source.name for source in listed.sources}

@@ -68,6 +68,7 @@ def pack(
     check: Check = "frames",
     processes: int = 0,
     part: tuple[int, int] | None = None,
+    listed: FoundSources | None = None,
     on_headers: Callable[[Sequence[Header]], None] = lambda headers: None,
     on_forecast: Callable[[Forecast], None] = lambda forecast: None,
     on_progress: Callable[[int, int], None] = lambda done, total: None,
@@ -96,6 +97,7 @@ def pack(
         part: (k, n) for the k-th of n calls, counted from 1, that share the work, maybe on machines
             of their own; whichever ends last puts all in place. How the work is divided follows
             from the headers of all sources, which they read together.
+        listed: what ``source`` is known to hold, which saves listing it again.
         on_headers: called with what is known of all sources before any is decoded or a clip
             written; what it raises ends the call.
         on_forecast: called with what is left to write, once it is known to fit on the disk.
@@ -129,7 +131,7 @@ def pack(
     if begun:
         with folder_lock(out):
             return _complete(begun, settings, processes=processes, on_progress=on_progress)
-    found = (
+    found = listed or (
         find_any(
             Path(source),
             files=files,

@@ -4,6 +4,8 @@ import pytest
 
 from launchers import cli
 from launchers.recipe import listing
+from pvvae.data.packing import pack
+from pvvae.data.shards.index import ShardIndex
 from tests.launchers.recipe.conftest import paper, write_videos
 
 
@@ -25,3 +27,12 @@ def test_many_videos_are_listed_once_until_a_file_changes(source, monkeypatch):
     assert in_a_new_process() == in_a_new_process() and len(calls) == 1
     Path("videos/a/64_0.txt").write_text("green")
     assert in_a_new_process()[0].caption == "green" and len(calls) == 2
+
+    monkeypatch.setattr(pack, "find_any", None)  # nor do the tasks of an array list them
+    for part in ("1/2", "2/2"):
+        monkeypatch.setattr(listing, "LISTED", {})
+        options = ["--short-side", "32", "--processes", "1", "--keep-copies", "--part", part]
+        assert cli.main(["data", "prepare", source, "out", *options]) == 0
+    sides = [ShardIndex.open(f"out/{side}") for side in ("train", "held_out")]
+    assert {side.caption(i) for side in sides for i in range(len(side))} == {"green", ""}
+    assert len(calls) == 2
