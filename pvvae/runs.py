@@ -8,6 +8,7 @@ Both are frames of polars: ``load("runs").write_parquet("runs.parquet")`` keeps 
 import difflib
 import json
 import math
+import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -67,7 +68,8 @@ def fit_scaling_law(table: Any, *, size: str, data: str, loss: str) -> "JointLaw
 
     Returns:
         The law, with ``alpha``, ``beta``, ``floor``, their 90% ``intervals``, whether it is
-        ``identified``, and ``predict(size, data)``.
+        ``identified``, and ``predict(size, data)``. Rows far above the law are left out, with
+        a warning, and listed in ``diverged``.
 
     Raises:
         ConfigError: for a missing column, a value that is not a positive number, or too few runs.
@@ -92,7 +94,15 @@ def fit_scaling_law(table: Any, *, size: str, data: str, loss: str) -> "JointLaw
             f"table: a law needs {PARAMETERS + 1} different pairs of size and data, and there are "
             f"{count}; add runs"
         )
-    return fit_joint_law(*map(np.array, columns.values()))
+    law = fit_joint_law(*map(np.array, columns.values()))
+    for row in law.diverged:
+        n, d, value = (values[row] for values in columns.values())
+        warnings.warn(
+            f"row {row} ({size} {n:g}, {data} {d:g}) is left out as diverged: its {loss} is "
+            f"{value:.4g}, where the other runs give {law.predict(n, d):.4g}; check that run",
+            stacklevel=2,
+        )
+    return law
 
 
 def _positive(table: Any, name: str, *, key: str) -> list[float]:

@@ -4,26 +4,22 @@ It is fitted by a Huber loss on the logarithm of L, as in Hoffmann et al. (arXiv
 replication by Besiroglu et al. (arXiv 2404.10102).
 """
 
-import itertools
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
-from numpy.typing import ArrayLike, NDArray
-from scipy.optimize import least_squares, nnls
+from numpy.typing import ArrayLike
 from scipy.special import ndtr, stdtrit
 
-Floats = NDArray[np.float64]
+from pvvae.metrics.power_sums import Floats, PowerSum
 
 HUBER = 1e-3
 """Residual of the logarithm beyond which the loss is linear, as in both papers."""
 LEVEL = 0.9
-LARGEST_EXPONENT = 3.0
-"""Ours: published exponents are below 1."""
-GRID, STARTS = np.geomspace(0.03, 2.0, 12), 3
-"""Exponents that are tried for a start, and how many of the best pairs are refined. Ours."""
+GRID = np.geomspace(0.03, 2.0, 12)
+"""Exponents that are tried for a start. Ours."""
 PARAMETERS = 5
 WEAKEST = 1e-7
 """Singular value, relative to the largest, below which the runs do not determine a direction."""
@@ -41,6 +37,8 @@ class JointLaw:
     intervals: Mapping[str, tuple[float, float]]
     """90% intervals of ``floor``, ``alpha`` and ``beta``, for independent runs; infinite where the
     runs do not determine them."""
+    diverged: tuple[int, ...] = ()
+    """Rows, counted from 0, whose loss is so far above the law that they were left out."""
 
     @property
     def identified(self) -> bool:
@@ -60,36 +58,11 @@ def fit_joint_law(sizes: Floats, amounts: Floats, losses: Floats) -> JointLaw:
     logs = np.log([sizes, amounts, losses])
     units = logs.mean(axis=1)
     n, d, target = logs - units[:, None]
-
-    def terms(p: Floats) -> Floats:
-        return np.stack([np.ones_like(n), np.exp(-p[3] * n), np.exp(-p[4] * d)], axis=1)
-
-    def residuals(p: Floats) -> Floats:
-        found: Floats = np.log(terms(p) @ p[:3]) - target
-        return found
-
-    def jacobian(p: Floats) -> Floats:
-        t = terms(p)
-        slopes = np.column_stack([t, -p[1] * n * t[:, 1], -p[2] * d * t[:, 2]])
-        found: Floats = slopes / (t @ p[:3])[:, None]
-        return found
-
-    def start(exponents: tuple[float, float]) -> tuple[float, Floats]:
-        """With fixed exponents the law is linear; its relative error, and all parameters."""
-        relative = terms(np.array([0, 0, 0, *exponents])) / np.exp(target)[:, None]
-        scales, error = nnls(relative, np.ones_like(n))
-        return error, np.array([*np.maximum(scales, 1e-6), *exponents])
-
-    starts = sorted(map(start, itertools.product(GRID, GRID)), key=lambda found: found[0])
-    bounds = (0, [np.inf] * 3 + [LARGEST_EXPONENT] * 2)
-
-    def refined(p: Floats) -> Any:
-        # Plain least squares first: far from the optimum, the Huber loss converges slowly.
-        p = least_squares(residuals, p, jacobian, bounds).x
-        return least_squares(residuals, p, jacobian, bounds, loss="huber", f_scale=HUBER)
-
-    p = min((refined(p) for _, p in starts[:STARTS]), key=lambda fit: fit.cost).x
-    reach, unit = _reach(jacobian(p), residuals(p)), math.exp(units[2])
+    powers = np.zeros((len(n), 3, 2))
+    powers[:, 1, 0], powers[:, 2, 1] = -n, -d
+    problem = PowerSum(logs=powers, losses=np.exp(target), penalty="huber", knee=HUBER)
+    p, kept = problem.fit([GRID, GRID])
+    reach, unit = _reach(problem.jacobian(p)[kept], problem.residuals(p)[kept]), math.exp(units[2])
     named = {"floor": (0, unit), "alpha": (3, 1.0), "beta": (4, 1.0)}
     return JointLaw(
         floor=float(unit * p[0]),
@@ -101,6 +74,7 @@ def fit_joint_law(sizes: Floats, amounts: Floats, losses: Floats) -> JointLaw:
             name: (float(scale * max(p[i] - reach[i], 0)), float(scale * (p[i] + reach[i])))
             for name, (i, scale) in named.items()
         },
+        diverged=tuple(np.flatnonzero(~kept).tolist()),
     )
 
 

@@ -1,16 +1,15 @@
 """The scaling law L(D) = E + A (D / D0)^-β, fitted by variable projection.
 
-For a given exponent the law is linear in floor E and scale A, neither of which may be negative: a
-problem of least squares with a solution in closed form. What is left is a search over one number,
-over a grid and then ever closer around its best point, so that there is nothing to start from and
-no local minimum to end in (Golub and Pereyra, 1973; for scaling laws arXiv 2603.22339). Residuals
-are relative: a loss is weighted by one over its mean.
+The one exponent is searched over a grid and then ever closer around its best point, for a thousand
+redrawn samples at once. Residuals are relative: a loss is weighted by one over its mean.
 """
 
 from dataclasses import dataclass
 
 import numpy as np
 from numpy.typing import NDArray
+
+from pvvae.metrics.power_sums import best_scales
 
 Floats = NDArray[np.float64]
 
@@ -75,22 +74,7 @@ def fit(
 def _project(
     losses: Floats, weights: Floats, powers: Floats, *, floor: bool
 ) -> tuple[Floats, Floats, Floats]:
-    """The best E, A and weighted sum of squares, each (B, K), for powers (B or 1, K, n).
-
-    Two unknowns that may not be negative: where the free solution has a negative one, that one is
-    zero, as the way from there to any allowed point crosses its axis downhill.
-    """
-    weighted = weights * powers
-    whole, line, square = weights.sum(), weighted.sum(-1), (weighted * powers).sum(-1)
-    total = (losses @ weights)[:, None]
-    product = (weighted @ losses[..., None])[..., 0]
-    without = product / square
-    if floor:
-        slope = (product - line * total / whole) / (square - line**2 / whole)
-        free = (total - slope * line) / whole
-        floors = np.where(slope < 0, total / whole, np.maximum(free, 0.0))
-        scales = np.where(slope < 0, 0.0, np.where(free < 0, without, slope))
-    else:
-        floors, scales = np.zeros_like(without), without
-    left = losses[:, None] - floors[..., None] - scales[..., None] * powers  # (B, K, n)
-    return floors, scales, left**2 @ weights
+    """The best E, A and weighted sum of squares, each (B, K), for powers (B or 1, K, n)."""
+    terms = np.stack([np.ones_like(powers), powers] if floor else [powers], axis=-2)
+    scales, costs = best_scales(terms * np.sqrt(weights), losses[:, None] * np.sqrt(weights))
+    return scales[..., 0] * floor, scales[..., -1], costs

@@ -7,25 +7,23 @@ of Hoffmann et al. (arXiv 2203.15556), for data that never repeats. The last one
 between held-out and training loss, which more videos close, and more parameters and steps open.
 """
 
-import itertools
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from itertools import compress
 from typing import Any
 
 import numpy as np
-from numpy.typing import ArrayLike, NDArray
-from scipy.optimize import least_squares, nnls
+from numpy.typing import ArrayLike
 from scipy.special import stdtrit
 
-from pvvae.metrics.joint_law import LARGEST_EXPONENT, LEVEL
+from pvvae.metrics.joint_law import LEVEL
+from pvvae.metrics.power_sums import Floats, PowerSum
 
-Floats = NDArray[np.float64]
 SCALES = ("E", "A", "B", "C")
 EXPONENTS = ("alpha", "beta", "gamma", "delta", "kappa")
 GRID = (*[(0.1, 0.3, 0.6, 1.2)] * 3, (0.05, 0.3, 0.8), (0.05, 0.4))
 """Values of each exponent that are tried for a start. Ours."""
-STARTS = 4
 OUTLIER = 0.03
 """Relative error beyond which a run's influence stops growing. Ours: twice that between seeds."""
 
@@ -39,6 +37,8 @@ class LawPoint:
     videos: float
     seed: int
     loss: float
+    steps: int = 0
+    """Its length, if known; the tokens of one length may differ between seeds."""
 
 
 @dataclass(frozen=True)
@@ -63,7 +63,7 @@ class TrainingLaw:
 
     def loss(self, parameters: ArrayLike, tokens: ArrayLike, videos: ArrayLike) -> Any:
         """The loss, for numbers or arrays that broadcast."""
-        terms = _terms(np.array(self.values[4:]), self._logs(parameters, tokens, videos))
+        terms = np.exp(_powers(self._logs(parameters, tokens, videos)) @ self.values[4:])
         return terms @ self.values[:4]
 
     def best_tokens(self, parameters: ArrayLike, videos: ArrayLike) -> Any:
@@ -73,6 +73,12 @@ class TrainingLaw:
         gap = math.log(delta * self["C"] + tiny) + self["kappa"] * n - self["gamma"] * v
         t = (math.log(beta * self["B"] + tiny) - gap) / (beta + delta + tiny)
         return self.largest[1] * np.exp(np.clip(t, -50, 50))
+
+    def variances(self, runs: Floats) -> dict[str, float]:
+        """Relative variances of the values, if they were fitted to runs with (n, 3) amounts."""
+        jacobian = _problem(self._logs(*runs.T), np.ones(len(runs))).jacobian(np.array(self.values))
+        information = jacobian.T @ jacobian + 1e-9 * np.eye(len(self.values))
+        return dict(zip((*SCALES, *EXPONENTS), np.diag(np.linalg.inv(information)), strict=True))
 
     def _logs(self, *amounts: ArrayLike) -> Floats:
         logs = [np.log(np.divide(x, unit)) for x, unit in zip(amounts, self.largest, strict=True)]
@@ -87,6 +93,8 @@ class FittedLaw:
     points: tuple[LawPoint, ...]
     left_out: tuple[tuple[TrainingLaw, ...], ...]
     """For each way of grouping the runs, the law without each group. Empty with one seed."""
+    diverged: tuple[LawPoint, ...] = ()
+    """Runs so far above the law that they are not among ``points``."""
 
     @property
     def error(self) -> float:
@@ -128,53 +136,28 @@ def fit_training_law(points: Sequence[LawPoint]) -> FittedLaw:
         scaled = np.concatenate([unit * values[:4], values[4:]])
         return TrainingLaw(tuple(scaled.tolist()), (parameters, tokens, videos))
 
-    starts = sorted(
-        (_start(np.array(e), logs, losses) for e in itertools.product(*GRID)), key=_cost
-    )
-    best = min((_refined(start, logs, losses) for _, start in starts[:STARTS]), key=_cost)[1]
+    best, sound = _problem(logs, losses).fit(GRID)
+    problem = _problem(logs, losses).of(sound)
+    diverged, points = tuple(compress(points, ~sound)), tuple(compress(points, sound))
 
     def without_each(groups: Sequence[object]) -> tuple[TrainingLaw, ...]:
         kept = (np.array([g != group for g in groups]) for group in dict.fromkeys(groups))
-        return tuple(law(_refined(best, logs[:, rows], losses[rows])[1]) for rows in kept)
+        return tuple(law(problem.of(rows).refined(best)[1]) for rows in kept)
 
     groupings = ([(p.seed, p.videos) for p in points], [(p.seed, p.parameters) for p in points])
     repeated = len({p.seed for p in points}) > 1
     left_out = tuple(map(without_each, groupings)) if repeated else ()
-    return FittedLaw(law=law(best), points=tuple(points), left_out=left_out)
+    return FittedLaw(law=law(best), points=points, left_out=left_out, diverged=diverged)
 
 
-def _cost(fit: tuple[float, Floats]) -> float:
-    return fit[0]
+def _problem(logs: Floats, losses: Floats) -> PowerSum:
+    return PowerSum(logs=_powers(logs), losses=losses, penalty="soft_l1", knee=OUTLIER)
 
 
-def _terms(exponents: Floats, logs: Floats) -> Floats:
-    """(..., 4) terms of the law without their scales, at (3, ...) logarithms of n, t and v."""
-    (alpha, beta, gamma, delta, kappa), (n, t, v) = exponents, logs
-    powers = [0 * n, -alpha * n, -beta * t, kappa * n + delta * t - gamma * v]
-    terms: Floats = np.exp(np.stack(powers, axis=-1))
-    return terms
-
-
-def _start(exponents: Floats, logs: Floats, losses: Floats) -> tuple[float, Floats]:
-    """With fixed exponents the law is linear: its relative error, and all its values."""
-    scales, error = nnls(_terms(exponents, logs) / losses[:, None], np.ones_like(losses))
-    return error, np.concatenate([np.maximum(scales, 1e-4), exponents])
-
-
-def _refined(start: Floats, logs: Floats, losses: Floats) -> tuple[float, Floats]:
+def _powers(logs: Floats) -> Floats:
+    """(..., 4, 5) factors of the exponents in each term, at (3, ...) logarithms of n, t and v."""
     n, t, v = logs
-
-    def residuals(values: Floats) -> Floats:
-        found: Floats = np.log(_terms(values[4:], logs) @ values[:4] / losses)
-        return found
-
-    def jacobian(values: Floats) -> Floats:
-        terms = _terms(values[4:], logs)
-        _, size, length, gap = (terms * values[:4]).T
-        slopes = np.column_stack([terms, -n * size, -t * length, -v * gap, t * gap, n * gap])
-        found: Floats = slopes / (terms @ values[:4])[:, None]
-        return found
-
-    bounds = (0, [np.inf] * len(SCALES) + [LARGEST_EXPONENT] * len(EXPONENTS))
-    fit = least_squares(residuals, start, jacobian, bounds, loss="soft_l1", f_scale=OUTLIER)
-    return fit.cost, fit.x
+    found = np.zeros((*n.shape, len(SCALES), len(EXPONENTS)))
+    found[..., 1, 0], found[..., 2, 1] = -n, -t
+    found[..., 3, 2:] = np.stack([-v, t, n], axis=-1)
+    return found

@@ -37,11 +37,20 @@ def test_an_exact_law_is_found_and_forecasts_larger_runs(form):
     assert found.predict([1e5, 1e6], 24) == pytest.approx(law(np.array([1e5, 1e6]), 24), rel=1e-4)
 
 
-def test_one_diverged_run_hardly_moves_the_law():
-    table = study()
-    table["flow"][7] *= 2
-    found = fit_scaling_law(table, **NAMES)
-    assert (found.alpha, found.beta) == pytest.approx((0.5, 0.35), abs=0.01)
+@pytest.mark.parametrize(("row", "times"), [(0, 2), (4, 1.2), (7, 2), (10, 30), (14, 4)])
+def test_a_diverged_run_is_named_and_leaves_the_intervals_as_without_it(row, times):
+    table = study(0.005)
+    without = fit_scaling_law({k: np.delete(v, row) for k, v in table.items()}, **NAMES)
+    table["flow"][row] *= times
+    with pytest.warns(UserWarning, match=f"^row {row} .* is left out as diverged"):
+        found = fit_scaling_law(table, **NAMES)
+    assert (found.diverged, without.diverged) == ((row,), ()) and found.identified
+    for name in TRUTH:
+        assert found.intervals[name] == pytest.approx(without.intervals[name], abs=0.005)
+
+
+def test_noisy_runs_are_not_taken_for_diverged():
+    assert not any(fit_scaling_law(study(0.08, seed), **NAMES).diverged for seed in range(3))
 
 
 @pytest.mark.matrix
