@@ -49,7 +49,7 @@ def test_a_page_is_made_from_the_committed_outcomes(
     assert int(finished) == len(outcomes)
     said = capsys.readouterr().out
     assert f"{finished} of {planned} runs" in said and "left" not in said.partition("\n")[0]
-    assert ("This study cannot tell" in page) == (study in ("latents", "scaling", "backbones"))
+    assert ("This study cannot tell" in page) == (study in ("latents", "scaling"))
     if finished != planned:
         assert study == "real_video"  # its last rows are optional; all others are stored whole
     assert changes("".join(row for row, name, _ in ROWS if name == study)) <= changes(page)

@@ -20,6 +20,7 @@ def plain_analysis(analysis: Analysis) -> dict[str, Any]:
         "standing": analysis.standing,
         "sentences": analysis.sentences,
         "doubts": analysis.doubts,
+        "withheld": dict(analysis.withheld),
         "command": analysis.command,
         "question": _plain_study(analysis),
         "claims": [

@@ -86,7 +86,8 @@ def remarks(analysis: Analysis) -> list[str]:
             "bootstrap, in study.json, is narrower and covers less than it says."
         )
     judged = [claim for claim in analysis.claims if claim.verdict != "open"]
-    relation = None if analysis.doubts or not analysis.related else analysis.related.found
+    related = analysis.related if analysis.concludes(analysis.study.answer.y) else None
+    relation = related and related.found
     if any(claim.verdict == "no effect" for claim in judged) or (
         relation and not is_seen(relation)
     ):
@@ -144,7 +145,7 @@ def _page(analysis: Analysis, plots: dict[str, list[Plot]]) -> str:
     changes, first = changes_grid(analysis), _first_plot(analysis, plots)
     plots = {key: [plot for plot in row if plot not in first] for key, row in plots.items()}
     sweeps = sweeps_grid(analysis)
-    ranks = study.answer.kind == "benchmark" and not analysis.doubts
+    ranks = study.answer.kind == "benchmark" and analysis.concludes(study.answer.y)
     sections = [
         Section(
             key="table",

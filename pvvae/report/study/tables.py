@@ -95,7 +95,7 @@ def changes_grid(analysis: Analysis) -> Grid | None:
         Line(
             slots=(
                 Slot(text=cell.name, colour=analysis.colour(cell)),
-                *(_changed(m, cell, baseline, bold=not analysis.doubts) for m in columns),
+                *(_changed(m, cell, baseline, bold=analysis.concludes(m.name)) for m in columns),
             )
         )
         for cell in others

@@ -10,7 +10,7 @@ from pvvae.errors import ConfigError
 from pvvae.study.answers.claims import Answered, answer_claims
 from pvvae.study.answers.convergence import Sooner, convergence
 from pvvae.study.answers.cost_comparison import Compared, compare_at_equal_costs
-from pvvae.study.answers.doubts import curve_doubt, qualified, study_doubts
+from pvvae.study.answers.doubts import curve_doubt, qualified, study_doubts, withheld_measures
 from pvvae.study.answers.learning_rates import Swept, shared_rate_sentences, sweeps_of
 from pvvae.study.answers.relations import Related, relate
 from pvvae.study.answers.scaling_sentences import (
@@ -70,18 +70,29 @@ class Analysis:
     """None for a study that asks for no correlation."""
     doubts: tuple[str, ...]
     """Why the study cannot tell. With any, they are its whole answer."""
+    withheld: Mapping[str, str]
+    """By name, why a measure gets no verdict. The others keep theirs."""
+
+    def concludes(self, measure: str) -> bool:
+        """Whether conclusions may be drawn from a measure."""
+        return not self.doubts and measure not in self.withheld
 
     @property
     def sentences(self) -> list[str]:
         """The answer, in order."""
+        drawn = [
+            *(compared.sentence for compared in self.compared),
+            *([self.related.sentence] if self.related else []),
+        ]
+        labels = {measure.name: measure.label for measure in self.study.columns}
         return list(self.doubts) or [
             *(self.laws.doubts.values() if self.laws else ()),
             *(claim.sentence for claim in self.claims),
+            *(f"No verdict on {labels[name]}: {why}." for name, why in self.withheld.items()),
             *shared_rate_sentences(self.study, self.cells, self.claims),
             *(self.laws.sentences if self.laws else ()),
-            *(sooner.sentence for sooner in self.sooner),
-            *(compared.sentence for compared in self.compared),
-            *([self.related.sentence] if self.related else []),
+            *(sooner.sentence for sooner in self.sooner if self.concludes(sooner.measure.name)),
+            *(drawn if self.concludes(self.study.answer.y) else ()),
         ]
 
     @property
@@ -146,7 +157,7 @@ class Analysis:
     @property
     def ranked(self) -> list[Condition]:
         """Rows of the table: the study's order, or in a conclusive benchmark the best first."""
-        if self.study.answer.kind != "benchmark" or self.doubts:
+        if self.study.answer.kind != "benchmark" or not self.concludes(self.study.answer.y):
             return list(self.cells)
         measure = self.study.drawn
         sign = -1 if measure.higher_is_better else 1
@@ -174,20 +185,22 @@ def analyse(study: Study, outcomes: Sequence[Outcome], *, command: str = "") -> 
     kind = study.answer.kind
     full = [cell for cell in cells if not study.answer.is_smaller(cell.arm)]
     claims = answer_claims(study, cells)
-    doubts = study_doubts(study, cells, claims)
+    withheld = withheld_measures(study, cells, claims)
+    claims = qualified(claims, study, cells, withheld)
     return Analysis(
         study=study,
         command=command,
         cells=tuple(cells),
         foreign=tuple(foreign(study, outcomes)),
-        claims=tuple(qualified(one, study, cells, doubted=bool(doubts)) for one in claims),
+        claims=tuple(claims),
         laws=_laws(study, cells) if kind == "scaling" or study.answer.curves else None,
         sooner=tuple(convergence(study, full)) if kind in ("curves", "benchmark") else (),
         compared=tuple(compare_at_equal_costs(study, cells))
         if kind in ("pareto", "curves")
         else (),
         related=relate(study, cells) if kind == "correlation" else None,
-        doubts=doubts,
+        doubts=study_doubts(study, withheld, claims),
+        withheld=withheld,
     )
 
 

@@ -1,7 +1,7 @@
 """Reasons why a study's outcomes cannot answer its question, and the conclusions they withhold."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from statistics import fmean
 
@@ -19,21 +19,32 @@ BUILT_IN = 0.5
 """Share of a curve's fall, in logarithms, above which its step 0 is taken to explain it. Ours."""
 
 
-def study_doubts(
+def withheld_measures(
     study: Study, cells: Sequence[Condition], claims: Sequence[Answered]
-) -> tuple[str, ...]:
-    """Sentences of which any one forbids all conclusions."""
-    reasons = [study.inconclusive.strip().removesuffix(".")] if study.inconclusive else []
+) -> dict[str, str]:
+    """By name, the measures that fail a control, and why."""
     rows = [cell for cell in judged_cells(study, cells) if not study.answer.is_smaller(cell.arm)]
-    for measure in deciding_measures(study):
-        if names := [cell.name for cell in rows if is_unlearned(cell, measure)]:
-            reasons.append(_unlearned(measure, names))
-    reasons += [
-        f"its positive control is not separated. It should have come out {one.claim.expected}, "
-        f"but the result is: {one.sentence.removesuffix('.')}"
+    found = {
+        one.measure.name: f"its positive control is not separated. It should have come out "
+        f"{one.claim.expected}, but the result is: {one.sentence.removesuffix('.')}"
         for one in claims
         if one.claim.expected not in (None, one.verdict)
-    ]
+    }
+    for measure in deciding_measures(study):
+        if names := [cell.name for cell in rows if is_unlearned(cell, measure)]:
+            found[measure.name] = _unlearned(measure, names)
+    return found
+
+
+def study_doubts(
+    study: Study, withheld: Mapping[str, str], claims: Sequence[Answered]
+) -> tuple[str, ...]:
+    """Why nothing can be concluded: a flaw of the design, or no measure has kept a verdict."""
+    reasons = [study.inconclusive.strip().removesuffix(".")] if study.inconclusive else []
+    left = {measure.name for measure in deciding_measures(study)} - withheld.keys()
+    decided = any(one.verdict != "open" and one.claim.expected is None for one in claims)
+    if reasons or not (left or decided):
+        reasons += withheld.values()
     return tuple(f"{CANNOT_TELL}: {reason}." for reason in reasons)
 
 
@@ -59,20 +70,30 @@ def judged_cells(study: Study, cells: Sequence[Condition]) -> list[Condition]:
 
 
 def qualified(
-    answered: Answered, study: Study, cells: Sequence[Condition], *, doubted: bool
-) -> Answered:
-    """The claim, left open if the study is ``doubted`` or one of its rows has not learned."""
-    claim, measure = answered.claim, answered.measure
-    if claim.expected is not None:
-        return replace(answered, sentence=f"Positive control: {answered.sentence}")
-    rows = [cell for pair in compared_cells(study, claim, cells) for cell in pair]
-    if names := [cell.name for cell in rows if is_unlearned(cell, measure)]:
-        reason = f"since {_unlearned(measure, names)}"
-    elif doubted:
-        reason = f"about {measure.label}"
-    else:
-        return answered
-    return replace(answered, verdict="open", sentence=f"{claim.subject}: no conclusion {reason}.")
+    claims: Sequence[Answered], study: Study, cells: Sequence[Condition], withheld: Collection[str]
+) -> list[Answered]:
+    """The claims, each left open if its measure is ``withheld`` or one of its rows has not learned.
+
+    A null result is also left open where the positive control of its stage has failed.
+    """
+    blind = {one.measure.stage for one in claims if one.claim.expected not in (None, one.verdict)}
+
+    def judged(answered: Answered) -> Answered:
+        claim, measure = answered.claim, answered.measure
+        if claim.expected is not None:
+            return replace(answered, sentence=f"Positive control: {answered.sentence}")
+        rows = [cell for pair in compared_cells(study, claim, cells) for cell in pair]
+        is_blind = answered.verdict == "no effect" and measure.stage in blind
+        if names := [cell.name for cell in rows if is_unlearned(cell, measure)]:
+            reason = f"since {_unlearned(measure, names)}"
+        elif study.inconclusive or measure.name in withheld or is_blind:
+            reason = f"about {measure.label}"
+        else:
+            return answered
+        sentence = f"{claim.subject}: no conclusion {reason}."
+        return replace(answered, verdict="open", sentence=sentence)
+
+    return list(map(judged, claims))
 
 
 def _unlearned(measure: Measure, names: Sequence[str]) -> str:

@@ -25,7 +25,7 @@ from pvvae.study.runs.rate_choice import DIVERGED, stored_choice
 from pvvae.study.runs.staleness import why_another, why_stale
 from pvvae.study.spec.entries import MeasureEntry, ValueReference
 from pvvae.study.spec.expansion import DIGITS, Task, Trial
-from pvvae.study.spec.implied_controls import implied_controls
+from pvvae.study.spec.implied_controls import UNTRAINED, implied_controls
 from pvvae.study.spec.study import Study
 
 RESULTS = "results.json"
@@ -188,7 +188,19 @@ def _controls(study: Study, cell: Trial) -> dict[str, float]:
                 found[name] = _number(name, control, cell)
         elif 0 in (curve := dict(_curve(control, cell))):
             found[name] = curve[0]
+    for name, measure in study.measures.items():
+        first = _first_training(cell, measure.stage)
+        if measure.of is not None and measure.untrained is None and first != measure.stage:
+            start = dict(_curve(replace(measure, stage=first), cell)).get(0)
+            found |= {} if start is None else {name + UNTRAINED: start}
     return found
+
+
+def _first_training(cell: Trial, stage: str) -> str:
+    """The stage at whose step 0 the network of ``stage`` was still untrained."""
+    init = cell.runs[stage].sets.get("init")
+    earlier = (name for name, task in cell.runs.items() if str(task.folder) == init)
+    return next((_first_training(cell, name) for name in earlier), stage)
 
 
 def _runs(cell: Trial) -> dict[str, str]:

@@ -8,6 +8,7 @@ from pvvae.files import write_json
 from pvvae.report.study.tables import means_grid
 from pvvae.study.answers.analysis import analyse
 from pvvae.study.answers.controls import control_warnings
+from pvvae.study.answers.step_zero import step_zero
 from pvvae.study.runs.gathering import settle
 from pvvae.study.runs.journal import Journal
 from pvvae.study.spec.entries import MeasureEntry, StageEntry
@@ -61,3 +62,27 @@ def test_runs_without_controls_get_a_warning_and_no_empty_columns(of, tmp_path):
     assert len(means_grid(analysis).head.slots) == 2
     (warning,) = control_warnings(analysis)
     assert "has no untrained denoiser" in warning
+
+
+def test_step_0_of_a_pretrained_vae_is_its_random_start(tmp_path):
+    study = Study(
+        title="Toy",
+        folder=str(tmp_path),
+        stages={
+            "images": StageEntry(config="images.yaml"),
+            "vae": StageEntry(config="vae.yaml", set={"init": "$images"}),
+        },
+        factors={"arm": {"pretrained": {}, "plain": {"vae": {"init": None}}}},
+        measures={"psnr": MeasureEntry(stage="vae", value="psnr", of="held_out")},
+        seeds=(0,),
+    )
+    cells = expand(study, study.seeds, lambda stage, sets: {"stage": stage, **sets}).cells
+    for cell, start in zip(cells, (19, 10), strict=True):
+        for stage, task in cell.runs.items():
+            curve = (9, 20) if stage == "images" else (start, 18)
+            lines = ({"step": i, "kind": "held_out", "psnr": v} for i, v in enumerate(curve))
+            write_json(task.folder / "finished.json", {})
+            (task.folder / "metrics.jsonl").write_text("".join(f"{json.dumps(x)}\n" for x in lines))
+    analysis = analyse(study, [settle(study, cell, Journal(tmp_path)) for cell in cells])
+    assert [step_zero(cell, study.columns[0]) for cell in analysis.cells] == [{0: 9}, {0: 10}]
+    assert not analysis.withheld

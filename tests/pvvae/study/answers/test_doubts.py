@@ -62,7 +62,11 @@ def test_rows_that_learn_and_a_separated_control_allow_conclusions():
         (STUDY, outcomes(defect=0.2), "its positive control is not separated"),
         (STUDY, outcomes(defect=0.4), "its positive control is not separated"),
         (STUDY, outcomes()[:6], "its positive control is not separated"),
-        (STUDY, outcomes(start=0.2), "motion explained is not clearly better than at step 0 for"),
+        (
+            STUDY,
+            outcomes(start=0.2, gfvd_start=300.0),
+            "motion explained is not clearly better than at step 0 for",
+        ),
         (replace(STUDY, inconclusive="the <warp> decides"), outcomes(), "the "),
     ],
 )
@@ -118,3 +122,11 @@ def test_a_changed_vae_that_hardly_predicts_motion_gets_a_warning(motion, warned
         for row, values in (("plain", (0.0, 0.0)), ("changed", (1.0, motion)))
     ]
     assert [line.split()[4] for line in weak_row_warnings(analyse(study, found))] == warned
+
+
+def test_a_main_measure_that_was_not_learned_withholds_only_itself(tmp_path):
+    analysis = analyse(STUDY, outcomes(start=0.2))
+    assert [claim.verdict for claim in analysis.claims] == ["open", "no effect", "worse"]
+    page = write_study_page(STUDY, outcomes(start=0.2), tmp_path).read_text()
+    assert "No verdict on motion explained" in page and "no effect on" in page
+    assert "This study cannot tell" not in page and "the change raises" not in page
