@@ -45,6 +45,8 @@ sizes:
     latents: {num: 4096, height: 32, width: 32}
     latte: {steps: 2400, denoiser.width: 256, loop.evaluate_every: 400, early.num: 64, early.fvd_side: 64, early.sampler.steps: 10}
     continued: {num: 256, height: 32, width: 32, fvd_side: 64, sampler.steps: 10}
+  cnn_tiny:                      # room for 64 latent channels, and 8 channels for the last norm, which over 4 costs 0.8 dB
+    vae: {backbone.encoder_channels: [4, 16, 32, 64, 128], backbone.decoder_channels: [8, 16, 32, 64, 64]}
 factors:
   optimizer:
     AdamW: {}

@@ -1,4 +1,4 @@
-# How does the loss fall with parameters, tokens seen and distinct videos? One law for the paper's Transformer, and one for Latte.
+# How does the loss fall with parameters, tokens seen and distinct videos? One law for the paper's Transformer (or backbone=cnn), and one for Latte.
 # Run: pvvae study configs/studies/scaling_law.yaml videos=DIR size=small hours=[100]
 # It needs 243 training videos. It ends by writing forecasts; commit them, and repeat the command with withheld=true to test them.
 title: "Which size, for how many steps, on how many videos?"

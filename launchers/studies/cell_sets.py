@@ -18,9 +18,12 @@ from pvvae.study.spec.entries import BASELINE, FLOPS, RATE_OF, Sets, budget_of
 from pvvae.study.spec.lengths import at_length, validation_interval
 from pvvae.study.spec.references import references
 from pvvae.study.spec.study import Study
+from pvvae.study.spec.widths import near_width, width_of
 
 RELATIVE = re.compile(r"\{(?:(?P<times>\d*\.?\d+) *\* *|(?=\w+\.))(?P<key>[A-Za-z_][\w.]*)\}")
 """A value such as ``{0.5 * backbone.width}``, ``{0.2 * vae.steps}`` or ``{samples.num}``."""
+WIDTH = "backbone.width"
+"""In a relative value, a CNN has this key too, which scales all its levels."""
 BUDGETS = "budgets.json"
 """In a study's folder: the FLOPs that its budgets were counted with. Counting takes seconds, and a
 later release may count otherwise, which would change the steps of a study that has begun."""
@@ -81,7 +84,10 @@ class CellSets:
         filled = {
             k: self._value(k, v, arm, stage, fixed) for k, v in sets.items() if k not in fixed
         }
-        return sets | filled, budget
+        sets = sets | filled
+        if WIDTH in filled and (cnn := _cnn_of(self._resolver.whole(stage, fixed))):
+            sets |= {f"backbone.{k}": v for k, v in near_width(cnn, sets.pop(WIDTH)).items()}
+        return sets, budget
 
     def _value(self, key: str, text: str, arm: Arm, stage: str, fixed: Sets) -> Any:
         found = RELATIVE.fullmatch(text)
@@ -92,6 +98,8 @@ class CellSets:
         value: Any = fixed if other == stage else self(arm, other)
         if self._study.stages[other].config is not None:
             value = self._resolver.whole(other, value)
+            if ".".join(path) == WIDTH and (cnn := _cnn_of(value)):
+                value = {"backbone": {"width": width_of(cnn)}}
         for part in path:
             if not isinstance(value, Mapping) or part not in value:
                 there = list(value) if isinstance(value, Mapping) else []
@@ -159,6 +167,11 @@ class CellSets:
                 found[Path(f"${stage}").absolute()] = plain
                 found |= self._encoders(arm, plain.get("vae"))
         return found
+
+
+def _cnn_of(plain: Mapping[str, Any]) -> Mapping[str, Any]:
+    backbone = plain.get("backbone") or {}
+    return backbone if backbone.get("name") == "cnn" else {}
 
 
 def _counted(plain: Mapping[str, Any]) -> dict[str, Any]:

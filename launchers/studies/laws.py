@@ -31,11 +31,10 @@ from pvvae.study.spec.law_study import (
     LawDesign,
     LawStudy,
     ModelSize,
+    network_key,
 )
 from pvvae.study.spec.study import Study
-
-HEAD_MULTIPLE = 8
-"""Channels that a head's width is a multiple of, as attention kernels need."""
+from pvvae.study.spec.widths import built_width, near_width, width_of
 
 
 def _measure(value: str, label: str, fallback: str | None = None) -> MeasureEntry:
@@ -120,23 +119,22 @@ def too_few_videos(study: LawStudy, recipe: Recipe) -> list[str]:
 
 
 def _design(name: str, entry: LawEntry, plain: Mapping[str, Any]) -> LawDesign:
-    network = _network_key(plain)
+    network = network_key(plain)
     if not isinstance(plain.get(network), Mapping) or "optimizer" not in plain:
         raise ConfigError(f"stage: {entry.stage} trains no network; name one that does")
-    if "width" not in plain[network]:
+    if (own := width_of(plain[network])) is None:
         raise ConfigError(
-            f"scales {network}.width, which {plain[network]['name']} does not have; choose a "
-            "Transformer"
+            f"scales {network}.width, which {plain[network]['name']} does not have; choose "
+            "backbone=cnn or a Transformer"
         )
     if plain["optimizer"]["schedule"] != "cooldown" or plain["validation"] is None:
         raise ConfigError(
             f"stage {entry.stage} needs optimizer.schedule: cooldown, for its branches, and "
             "`validation`, to choose among them; see configs/studies/scaling_law.yaml"
         )
-    unit = HEAD_MULTIPLE * int(plain[network].get("heads", 1))
 
     def width(times: Fraction) -> int:
-        return unit * max(1, round(times * int(plain[network]["width"]) / unit))
+        return built_width(plain[network], float(times * own))
 
     widths = sorted({width(times) for times in fractions("widths", entry.widths)})
     widths.append(width(*fractions("withheld_width", (entry.withheld_width,))))
@@ -155,17 +153,14 @@ def _design(name: str, entry: LawEntry, plain: Mapping[str, Any]) -> LawDesign:
         },
         videos=tuple(videos),
         lengths=tuple(sorted(lengths)),
+        plain=plain,
     )
 
 
-def _network_key(plain: Mapping[str, Any]) -> str:
-    return "denoiser" if "denoiser" in plain else "backbone"
-
-
 def _parameters(plain: Mapping[str, Any], width: int) -> int:
-    key = _network_key(plain)
+    key = network_key(plain)
     family: Any = DenoiserConfig if key == "denoiser" else BackboneConfig
-    config = codec.decode(family, {**plain[key], "width": width}, key)
+    config = codec.decode(family, {**plain[key], **near_width(plain[key], width)}, key)
     with torch.device("meta"), said_of(key):
         return sum(math.prod(p.shape) for p in config.build().parameters())
 
@@ -180,5 +175,5 @@ def _models(
     kept = [*(max(1, optimizer.cooldown_start(steps) or 0) for steps in shorter), longest - 1]
     for label, size in design.models.items():
         own = {k: v for k, v in sets.items() if k != "steps"}
-        own[f"{_network_key(plain)}.width"] = size.width
+        own |= {f"{design.part}.{k}": v for k, v in near_width(design.network, size.width).items()}
         yield label, {TRUNK: own | {"steps": longest, "loop.keep_steps": kept}, BRANCH: own}

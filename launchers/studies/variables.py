@@ -66,9 +66,11 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
         name: keys.pop(name, value) for name, value in study.variables.items() if name not in chosen
     }
     variables = chosen | typed
-    sized = study.sizes.get(size_label(variables.get("size", "full")), {})
+    size = size_label(variables.get("size", "full"))
+    sized, network = (study.sizes.get(n, {}) for n in (size, f"{variables.get('backbone')}_{size}"))
     stated = {
-        name: _filled(one.set, slots) | sized.get(name, {}) for name, one in study.stages.items()
+        name: _filled(one.set, slots) | sized.get(name, {}) | network.get(name, {})
+        for name, one in study.stages.items()
     }
     try:
         sets, recipe = _recipe(study, stated, variables, keys)

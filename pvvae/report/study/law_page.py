@@ -13,16 +13,19 @@ from pvvae.report.formats.markdown import code_block, escaped, markdown_table, p
 from pvvae.report.html_shell import Section, shell
 from pvvae.report.study.data_files import without_nan
 from pvvae.report.study.law_plots import law_plots
+from pvvae.report.study.law_sizes import write_sizes
 from pvvae.report.study.law_tables import law_grids, laws_csv
 from pvvae.report.study.palette import added_style, plot_file
 from pvvae.report.study.plots import Plot
 from pvvae.study.answers.law_analysis import LawAnalysis, analyse_law
+from pvvae.study.answers.law_misfit import measured_falls
 from pvvae.study.answers.law_sentences import law_sentences
 from pvvae.study.answers.learning_rates import law_edge_warnings
 from pvvae.study.cells import cells_of, standing
 from pvvae.study.outcomes import Outcome, arm_name, plain_name
 from pvvae.study.spec.law_study import LawStudy
 
+ADVISED = "Train the advised size"
 LEAD = (
     "Dots are runs, and lines are the law. Bands and brackets are 90% intervals, which take the "
     "law's form and the held-out clips as given. Hours are those of training steps, at the pace "
@@ -42,13 +45,16 @@ def write_law_page(
     plots = {law.design.name: law_plots(law) for law in laws}
     for plot in (plot for row in plots.values() for plot in row):
         write_text(folder / "plots" / f"{plot.name}.svg", plot_file(plot.svg))
+    advised = write_sizes(study, laws, folder)
     plain = {"title": study.title, "command": command, "laws": [_plain(law) for law in laws]}
-    write_json(folder / "study.json", without_nan(plain) | formats.stamp())
+    write_json(folder / "study.json", without_nan(plain) | {"pipelines": advised} | formats.stamp())
     write_text(folder / "runs.csv", laws_csv(laws))
-    write_text(folder / "study.md", _markdown(study, laws, [*notes, *problems], command))
+    write_text(folder / "study.md", _markdown(study, laws, [*notes, *problems], advised, command))
+    train = "".join(f"<pre>{escape(line)}</pre>" for line in advised)
     again = f"<pre>{escape(command)}</pre>" if command else ""
     sections = [
         *(_section(law, plots[law.design.name]) for law in laws),
+        Section(key="advised", head=ADVISED, body=train),
         Section(key="problems", head="Failed or stale", body=_list(problems) if problems else ""),
         Section(key="again", head="Make it again", body=again),
     ]
@@ -84,12 +90,18 @@ def _list(sentences: Sequence[str]) -> str:
 
 
 def _markdown(
-    study: LawStudy, laws: Sequence[LawAnalysis], notes: Sequence[str], command: str
+    study: LawStudy,
+    laws: Sequence[LawAnalysis],
+    notes: Sequence[str],
+    advised: Sequence[str],
+    command: str,
 ) -> str:
     parts = [f"# {escaped(study.title)}", paragraph(study.note), *map(paragraph, notes)]
     for law in laws:
         answers = "\n".join(f"- {paragraph(sentence)}" for sentence in law_sentences(law))
         parts += [f"## {escaped(law.design.name)}", answers, *map(markdown_table, law_grids(law))]
+    if advised:
+        parts += [f"## {ADVISED}", code_block("\n".join(advised), "sh"), "## Make it again"]
     parts.append(code_block(command, "sh") if command else "")
     return "\n\n".join(part.strip("\n") for part in parts if part) + "\n"
 
@@ -102,6 +114,10 @@ def _plain(law: LawAnalysis) -> dict[str, Any]:
         "units": None if law.fitted is None else law.fitted.law.largest,
         "values": {name: asdict(one) for name, one in law.values.items()},
         "falls": {name: asdict(one) for name, one in law.falls.items()},
+        "measured_falls": measured_falls(law.sound),
+        "misfit": law.misfit and asdict(law.misfit),
+        "diverged": [asdict(one) for one in law.fitted.diverged] if law.fitted else [],
+        "next_runs": law.next_runs and asdict(law.next_runs),
         "advice": [asdict(one) for one in law.advice],
         "forecast": None if law.forecast is None else asdict(law.forecast),
     }

@@ -3,12 +3,14 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cache
+from typing import Any
 
 import numpy as np
 from scipy.optimize import nnls
 
 from pvvae.study.answers.law_runs import LawRun
-from pvvae.study.spec.law_study import LOSS, ModelSize
+from pvvae.study.spec.law_study import LOSS, TRUNK, LawDesign
+from pvvae.study.spec.widths import built_width
 from pvvae.study.statistics.training_law import Estimate, FittedLaw, TrainingLaw
 
 SIZES = np.geomspace(1e-2, 1e4, 1500)
@@ -33,8 +35,13 @@ class Advice:
     hours: float
     videos: float
     parameters: Estimate
-    width: int
     steps: Estimate
+    width: int
+    """Of the nearest network that can be built."""
+    built_steps: int
+    """The best length of that network within the budget."""
+    rate: float
+    """Its learning rate."""
     used: float
     """Hours that it takes: less than the budget if it would overfit."""
     loss: Estimate
@@ -64,16 +71,25 @@ def pace_of(runs: Sequence[LawRun]) -> Pace | None:
 
 
 def advise(
-    fitted: FittedLaw, pace: Pace, sizes: Sequence[ModelSize], *, hours: float, videos: float
+    fitted: FittedLaw,
+    pace: Pace,
+    design: LawDesign,
+    runs: Sequence[LawRun],
+    *,
+    hours: float,
+    videos: float,
 ) -> Advice:
-    """The size and length with the lowest loss; ``sizes`` tell which width that is."""
+    """The size and length with the lowest loss."""
+
+    def tokens_for(law: TrainingLaw, parameters: Any, videos: float) -> Any:
+        affordable = hours / (pace.fixed + pace.per_parameter * parameters)
+        return np.minimum(affordable, law.best_tokens(parameters, videos))
 
     @cache
     def best(law: TrainingLaw, videos: float) -> tuple[float, float, float]:
         """Parameters, tokens and loss."""
         parameters = SIZES * law.largest[0]
-        affordable = hours / (pace.fixed + pace.per_parameter * parameters)
-        tokens = np.minimum(affordable, law.best_tokens(parameters, videos))
+        tokens = tokens_for(law, parameters, videos)
         losses = law.loss(parameters, tokens, videos)
         at = int(np.argmin(losses))
         return float(parameters[at]), float(tokens[at]), float(losses[at])
@@ -82,11 +98,15 @@ def advise(
     amounts = np.array([(p.parameters, p.tokens, p.videos) for p in fitted.points])
     wanted = np.array([parameters, tokens, videos])
     beyond = wanted / np.clip(wanted, amounts.min(axis=0), amounts.max(axis=0))
+    width = built_width(design.network, design.width_near(parameters))
+    built = tokens_for(fitted.law, design.parameters_near(width), videos) / pace.tokens_per_step
     return Advice(
         hours=hours,
         videos=videos,
         parameters=fitted.positive(lambda law: best(law, videos)[0]),
-        width=_width(parameters, sizes),
+        width=width,
+        built_steps=max(1, int(built)),
+        rate=_rate(design, runs, width),
         steps=fitted.positive(lambda law: best(law, videos)[1] / pace.tokens_per_step),
         used=tokens * (pace.fixed + pace.per_parameter * parameters),
         loss=fitted.positive(lambda law: best(law, videos)[2]),
@@ -95,9 +115,11 @@ def advise(
     )
 
 
-def _width(parameters: float, sizes: Sequence[ModelSize]) -> int:
-    """A Transformer has about a w^2 + b w parameters at width w."""
-    widths = np.array([size.width for size in sizes], float)
-    per_width = np.array([size.parameters for size in sizes]) / widths
-    a, b = nnls(np.column_stack([widths, np.ones_like(widths)]), per_width)[0]
-    return max(1, round(float(2 * parameters / (b + np.sqrt(b * b + 4 * a * parameters)))))
+def _rate(design: LawDesign, runs: Sequence[LawRun], width: int) -> float:
+    """A power of the width through the swept rates; it never rises, nor falls faster than 1 / w."""
+    swept = {run.size.width: one.rate for run in runs if (one := run.chosen.sweeps.get(TRUNK))}
+    if len(swept) < 2:
+        return float(design.plain["optimizer"]["lr"])
+    widths, rates = np.log(list(swept.items())).T
+    slope = np.clip(np.polyfit(widths, rates, 1)[0], -1, 0)
+    return float(f"{np.exp(rates.mean() + slope * (np.log(width) - widths.mean())):.2g}")

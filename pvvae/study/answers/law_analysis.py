@@ -6,6 +6,8 @@ from pathlib import Path
 
 from pvvae.study.answers.law_advice import Advice, advise, pace_of
 from pvvae.study.answers.law_forecast import Forecast, forecast_path, read_forecast
+from pvvae.study.answers.law_misfit import Misfit, misfit_of
+from pvvae.study.answers.law_next_runs import NextRuns, next_runs
 from pvvae.study.answers.law_runs import LawRun, law_runs
 from pvvae.study.outcomes import Outcome
 from pvvae.study.spec.law_study import ALL_VIDEOS, FEWEST, LawDesign, LawStudy
@@ -42,7 +44,17 @@ class LawAnalysis:
     """The law's scales and exponents."""
     falls: dict[str, Estimate]
     """For each of ``AXES``, the share by which the loss falls over its fitted range."""
+    misfit: Misfit | None = None
     advice: Sequence[Advice] = ()
+    """Only of a law that is identified."""
+    next_runs: NextRuns | None = None
+    """Only of one that is not, although all its runs have finished."""
+
+    @property
+    def sound(self) -> list[LawRun]:
+        """The runs that have not diverged at their chosen length."""
+        diverged = self.fitted.diverged if self.fitted else ()
+        return [run for run in self.runs if run.point(run.chosen) not in diverged]
 
     @property
     def flat(self) -> list[str]:
@@ -103,14 +115,18 @@ def analyse_law(study: LawStudy, design: LawDesign, outcomes: Sequence[Outcome])
     found = replace(
         found,
         fitted=fitted,
+        misfit=misfit_of(fitted),
         values={name: _value(fitted, name) for name in (*SCALES, *EXPONENTS)},
         falls={axis: _fall(fitted, number) for number, axis in enumerate(AXES)},
     )
-    if found.flat or (pace := pace_of(runs)) is None:
+    weak = {axis: name for axis, name in AXES.items() if axis in found.flat + found.loose}
+    if weak and fitted.left_out and len(runs) >= found.planned:
+        return replace(found, next_runs=next_runs(study, design, runs, fitted, weak))
+    if weak or (pace := pace_of(runs)) is None:
         return found
     budgets = study.hours or [float(f"{times * pace.longest:.2g}") for times in BUDGETS]
-    videos, sizes = runs[0].chosen.data[ALL_VIDEOS], list(design.models.values())
-    advice = [advise(fitted, pace, sizes, hours=hours, videos=videos) for hours in budgets]
+    videos = runs[0].chosen.data[ALL_VIDEOS]
+    advice = [advise(fitted, pace, design, runs, hours=hours, videos=videos) for hours in budgets]
     return replace(found, advice=advice)
 
 

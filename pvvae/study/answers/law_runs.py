@@ -48,6 +48,7 @@ class LawRun:
             videos=outcome.data["videos"],
             seed=outcome.seed,
             loss=outcome.values[LOSS],
+            steps=int(outcome.arm[STEPS]),
         )
 
 

@@ -1,22 +1,19 @@
 """A joint law in words: whether it is identified, what it advises, and how its forecast fared."""
 
 import math
+import shlex
 from collections.abc import Callable, Sequence
 from statistics import fmean
 
 from pvvae.study.answers.law_advice import Advice
 from pvvae.study.answers.law_analysis import AXES, LawAnalysis
 from pvvae.study.answers.law_forecast import runs_digest
+from pvvae.study.answers.law_misfit import measured_falls
 from pvvae.study.spec.law_study import LOSS, STEPS
 from pvvae.study.statistics.training_law import Estimate
 
-AIM = 0.03
-"""Error that a forecast should stay within. Ours."""
-REMEDIES = {
-    "parameters": "widths that lie further apart",
-    "steps": "a wider range of lengths",
-    "videos": "smaller shares of the videos",
-}
+AIM = 0.5
+"""Error that a forecast should stay within, as a share of the trivial forecast's. Ours."""
 
 
 def law_sentences(law: LawAnalysis) -> list[str]:
@@ -26,39 +23,77 @@ def law_sentences(law: LawAnalysis) -> list[str]:
             f"No law yet: {len(law.runs)} of {law.planned} runs have all their lengths, and a fit "
             "needs two widths, two numbers of videos and two lengths."
         ]
-    found = [_identification(law)]
+    found = [*_identification(law), *_fit(law)]
     if len(law.runs) < law.planned:
         found.append(f"This is provisional: {len(law.runs)} of {law.planned} runs are in the fit.")
     found += [_advice(law, advice) for advice in law.advice]
-    if not law.advice and not law.flat:
+    if law.identified and not law.advice:
         found.append("The runs' steps were not timed, so there is no advice for a budget.")
     return [*found, *_forecast(law)]
 
 
-def _identification(law: LawAnalysis) -> str:
+def _identification(law: LawAnalysis) -> list[str]:
     assert law.fitted is not None
+    if law.identified:
+        return []
+    opening = "The runs do not identify the law, so it gives no advice"
     if not law.fitted.left_out:
-        return "The runs do not identify the law: one seed gives no intervals. Add a second."
-    falls = {axis: f"{ranged(fall, percent)} with {axis}" for axis, fall in law.falls.items()}
+        return [f"{opening}: one seed gives no intervals. Add a second."]
     if law.flat:
-        return (
-            f"The runs do not identify the law, so it gives no advice: the held-out "
-            f"{law.design.loss} does not clearly fall with {listed(law.flat)}. Over the fitted "
-            f"range it falls by {listed(list(falls.values()))}. Try "
-            f"{listed([REMEDIES[axis] for axis in law.flat])}."
+        why = f"the held-out {law.design.loss} does not clearly fall with {listed(law.flat)}"
+    else:
+        names = listed([f"{axis} ({AXES[axis]})" for axis in law.loose])
+        why = f"they do not determine the exponent of {names}"
+    if (more := law.next_runs) is None:
+        return [f"{opening}: {why}. Finish its runs first."]
+    outlook = (
+        "should identify it, if the fitted exponents are right"
+        if more.suffices and not law.flat
+        else "may identify it, but the effect is so small that it may need a larger size"
+    )
+    adding = f"add {shlex.join(more.words)} to the command"
+    return [f"{opening}: {why}.", f"{more.runs} further runs {outlook}: {adding}."]
+
+
+def _fit(law: LawAnalysis) -> list[str]:
+    """What was measured beside what the law gives, and where they part."""
+    assert law.fitted is not None
+    measured = measured_falls(law.sound)
+    falls = [
+        f"{ranged(fall, percent)} with {axis} "
+        f"(measured: {', '.join(map(percent, measured[axis])) or 'not yet'})"
+        for axis, fall in law.falls.items()
+    ]
+    misses = f"The law misses a run by {percent(law.fitted.error)} (root mean square)."
+    if (misfit := law.misfit) is not None:
+        verdict = (
+            "its form is wrong, so distrust it" if misfit.is_seen else "this test shows no misfit"
         )
-    seen = (
-        f"Over the fitted range, the held-out {law.design.loss} falls by "
-        f"{listed(list(falls.values()))}. The law misses a run by {percent(law.fitted.error)} "
-        "(root mean square)."
-    )
-    if not law.loose:
-        return seen
-    return (
-        f"The runs do not identify the law's exponent of {listed(law.loose)} "
-        f"({', '.join(AXES[axis] for axis in law.loose)}), so do not trust it beyond them. Try "
-        f"{listed([*(REMEDIES[axis] for axis in law.loose), 'more seeds'])}. {seen}"
-    )
+        misses += (
+            f" Its errors are {misfit.ratio:.1f} times what the seeds' scatter explains "
+            f"(p = {misfit.p:.1g}): {verdict}."
+        )
+    outside = [
+        axis
+        for axis, fall in law.falls.items()
+        if measured[axis] and (min(measured[axis]) > fall.high or max(measured[axis]) < fall.low)
+    ]
+    if outside:
+        misses += f" It misses every seed's fall with {listed(outside)} by more than its interval."
+    labels = {float(size.parameters): label for label, size in law.design.models.items()}
+    steps: dict[str, list[str]] = {}
+    for point in law.fitted.diverged:
+        name = f"{labels[point.parameters]} on {point.videos:,.0f} videos, seed {point.seed}"
+        steps.setdefault(name, []).append(f"{point.steps:,}")
+    return [
+        f"Over the fitted range, the law's held-out {law.design.loss} falls by {listed(falls)}.",
+        misses,
+        *(
+            f"{name}, is left out at {listed(lengths)} steps: its loss is far above the law, as "
+            "after a divergence."
+            for name, lengths in steps.items()
+        ),
+    ]
 
 
 def _advice(law: LawAnalysis, advice: Advice) -> str:
@@ -67,10 +102,11 @@ def _advice(law: LawAnalysis, advice: Advice) -> str:
     stops = f" That takes only {advice.used:.2g} of the hours; more steps would overfit."
     return (
         f"With these {advice.videos:,.0f} videos and {advice.hours:,g} {unit}, train "
-        f"{ranged(advice.parameters, count)} parameters (a width of about {advice.width:,}) for "
+        f"{ranged(advice.parameters, count)} parameters for "
         f"{ranged(advice.steps, count)} steps, to a loss of "
         f"{ranged(advice.loss, digits)}.{stops if early else ''} Twice the videos would lower that "
-        f"by {ranged(advice.gain, percent)}. {_reach(advice)}"
+        f"by {ranged(advice.gain, percent)}. {_reach(advice)} The nearest network that can "
+        f"be built has width {advice.width:,}, and gets {advice.built_steps:,} steps."
     )
 
 
@@ -106,24 +142,24 @@ def _forecast(law: LawAnalysis) -> list[str]:
         return [f"{said} Commit it, then repeat the command with withheld=true.", *notes]
     result = fmean(run.chosen.values[LOSS] for run in runs)
     error, trivial = forecast.loss.value / result - 1, _largest_loss(law)
+    aim = "meets" if abs(error) <= AIM * abs(trivial / result - 1) else "misses"
     steps = sorted({int(run.chosen.arm[STEPS]) for run in runs})
     inside = "inside" if forecast.loss.low <= result <= forecast.loss.high else "outside"
     within = f", and the result is {inside} its interval" if forecast.loss.high < math.inf else ""
     return [
         f"{said} Result of {len(runs)} of {law.seeds} seeds: {digits(result)} at "
-        f"{listed([f'{one:,}' for one in steps])} steps. The forecast is {_off(error)}, "
-        f"which {'meets' if abs(error) <= AIM else 'misses'} the aim of {AIM:.0%}{within}. "
+        f"{listed([f'{one:,}' for one in steps])} steps. The forecast is {_off(error)}{within}. "
         f"The trivial forecast, the largest fitted run's {digits(trivial)}, is "
-        f"{_off(trivial / result - 1)}.",
+        f"{_off(trivial / result - 1)}, so the law {aim} the aim of half that error.",
         *notes,
     ]
 
 
 def _largest_loss(law: LawAnalysis) -> float:
     """The loss of the widest fitted network on the most videos, over its seeds."""
-    largest = max((run.size.parameters, run.videos) for run in law.runs)
+    largest = max((run.size.parameters, run.videos) for run in law.sound)
     return fmean(
-        run.chosen.values[LOSS] for run in law.runs if (run.size.parameters, run.videos) == largest
+        run.chosen.values[LOSS] for run in law.sound if (run.size.parameters, run.videos) == largest
     )
 
 

@@ -50,7 +50,8 @@ class DeclaredStudy:
     key; null removes a stage, a factor's value, a measure or an option of Slurm. It lets a study on
     the paper's data run on other videos, or at another size."""
     sizes: dict[str, dict[str, Sets]] = field(default_factory=dict)
-    """Further overrides at a size, nested by size and stage."""
+    """Further overrides at a size, nested by size and stage. Those under a name such as
+    ``cnn_tiny`` apply in addition, with that ``backbone=``."""
     seeds: tuple[Seed, ...] = (0, 1, 2)
     """Random seeds; each cell runs once per seed."""
     baseline: dict[str, str] = field(default_factory=dict)

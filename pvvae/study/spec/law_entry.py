@@ -19,7 +19,7 @@ class LawEntry:
     subset: str = "subset"
     """The stage that takes a ``fraction`` of the videos."""
     widths: tuple[Part, ...]
-    """Widths to fit, as multiples of the stage's. They are rounded to 8 channels for each head."""
+    """Widths to fit, as multiples of the stage's. Each is rounded to one that can be built."""
     videos: tuple[Part, ...]
     """Shares of the training videos to fit."""
     lengths: tuple[Part, ...] = ("1/8", "1/4", "1/2", "1")

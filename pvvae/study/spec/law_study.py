@@ -1,8 +1,10 @@
 """A study whose ``laws`` have become stages, factors and cells."""
 
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass
 from fractions import Fraction
+from typing import Any
 
 from pvvae.study.outcomes import Arm
 from pvvae.study.spec.study import Study
@@ -19,6 +21,11 @@ FEWEST = {"widths": 3, "videos": 5, "lengths": 3}
 """Values that a law needs of each key. Ours: an exponent and a floor take three."""
 BEYOND = 2
 """How many times the parameters and the videos of any fitted run the withheld one should have."""
+
+
+def network_key(plain: Mapping[str, Any]) -> str:
+    """The section of a training stage's config that holds its network."""
+    return "denoiser" if "denoiser" in plain else "backbone"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -41,6 +48,35 @@ class LawDesign:
     videos: tuple[Fraction, ...]
     """Shares of the videos, rising; the last one is withheld."""
     lengths: tuple[int, ...]
+    plain: Mapping[str, Any]
+    """The resolved config of its stage."""
+
+    @property
+    def part(self) -> str:
+        """The key of the network in ``plain``."""
+        return network_key(self.plain)
+
+    @property
+    def network(self) -> Mapping[str, Any]:
+        """The network at the stage's own width."""
+        return dict(self.plain[self.part])
+
+    def parameters_near(self, width: float) -> float:
+        """About how many parameters a width has: a w^2 + b w, fitted to ``models``."""
+        a, b = self._growth()
+        return (a * width + b) * width
+
+    def width_near(self, parameters: float) -> float:
+        """The inverse of :meth:`parameters_near`."""
+        a, b = self._growth()
+        return 2 * parameters / (b + math.sqrt(b * b + 4 * a * parameters))
+
+    def _growth(self) -> list[float]:
+        from scipy.optimize import nnls  # slow to import, and needed only for advice
+
+        sizes = self.models.values()
+        found = nnls([[size.width, 1] for size in sizes], [s.parameters / s.width for s in sizes])
+        return list(map(float, found[0]))
 
     @property
     def withheld(self) -> str:

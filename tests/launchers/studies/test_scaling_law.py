@@ -1,6 +1,7 @@
 """configs/studies/scaling_law.yaml: on outcomes of a known law, and through its real stages."""
 
 import json
+import shlex
 from dataclasses import replace
 from fractions import Fraction
 from pathlib import Path
@@ -8,16 +9,24 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from arch.interface import BackboneConfig
 from launchers import cli
+from launchers.machines.command import StageCommand
+from launchers.machines.pipeline import read_pipeline
+from launchers.recipe.sizes import LADDER, read_size
 from launchers.studies.request import read
 from launchers.studies.withheld import missing_forecasts, write_forecasts
+from pvvae import config as codec
 from pvvae.errors import ConfigError
+from pvvae.report.study.law_sizes import write_sizes
 from pvvae.report.study.page import write_study_page
 from pvvae.run.folder import read_config, read_metrics
 from pvvae.study.answers.answerable import shortcomings
 from pvvae.study.answers.law_analysis import analyse_law
+from pvvae.study.answers.law_misfit import measured_falls
 from pvvae.study.answers.law_sentences import law_sentences
 from pvvae.study.outcomes import Outcome, RateChoice, read_outcomes
+from pvvae.study.spec.widths import near_width, width_of
 from pvvae.study.statistics.training_law import TrainingLaw
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.waves import write_waves
@@ -130,6 +139,76 @@ def test_a_loss_that_ignores_one_quantity_gets_no_advice(study, scale, axis):
     assert words.startswith("The runs do not identify the law, so it gives no advice")
 
 
+@pytest.mark.parametrize("words", [["backbone=vit"], ["backbone=cnn", "optimizer=muon"]])
+def test_the_advice_is_a_size_that_the_pipeline_runs(words, tmp_path):
+    study, laws = replace(ask(*words).study, hours=(2.0,)), []
+    for design in study.designs:
+        one, largest = replace(study, designs=(design,)), list(design.models.values())[-2]
+        outcomes = simulated(one, replace(TRUTH, largest=(largest.parameters, *UNITS[1:])))
+        for i, outcome in enumerate(outcomes):
+            rate = 0.02 / design.models[outcome.arm["model"]].width ** 0.5
+            choice = RateChoice(rate=rate, measure="psnr", steps=9, rates=(rate,), scores=(1.0,))
+            outcomes[i] = replace(outcome, sweeps={"trunk": choice})
+        laws.append(analysed(one, outcomes)[0])
+    (command,) = write_sizes(study, laws, tmp_path / "a folder")
+    _, _, file, *overrides = shlex.split(command)
+    commands = read_pipeline(CONFIGS.parent / file, overrides).commands
+    configs = {c.config.stem: c.load() for c in commands if isinstance(c, StageCommand)}
+    assert configs["image_pretrain"].backbone == configs["predictive"].backbone
+    for law, stage in zip(laws, ("predictive", "latte"), strict=True):
+        (advice,), config = law.advice, configs[stage]
+        assert width_of(codec.encode(config)[law.design.part]) == advice.width
+        assert config.optimizer.lr == pytest.approx(0.02 / advice.width**0.5, rel=0.05)
+        assert config.optimizer.name == law.design.plain["optimizer"]["name"]
+        parameters = law.design.parameters_near(advice.width)
+        assert hours_of(parameters, config.steps * PER_STEP) == pytest.approx(2, rel=0.01)
+
+
+@pytest.mark.parametrize("size", LADDER)
+@pytest.mark.parametrize("name", ["cnn", "vit"])
+def test_both_networks_can_be_built_near_any_width(name, size):
+    plain = codec.read_yaml(CONFIGS / name / "backbone.yaml")
+    plain = codec.apply_values(plain, read_size(size).keys(name))
+    network = {"name": name} | codec.encode(codec.decode(BackboneConfig, plain["backbone"]))
+    for times in np.geomspace(0.2, 10, 25):
+        scaled = network | near_width(network, times * width_of(network))
+        codec.decode(BackboneConfig, scaled)
+        assert width_of(scaled) == pytest.approx(times * width_of(network), rel=0.25)
+        assert (scaled.get("head_dim") or scaled["width"] / scaled["heads"]) in range(8, 257, 8)
+
+
+def test_an_unidentified_law_names_the_runs_that_identify_it(shipped, study):
+    law, words = analysed(study, simulated(study, noise=0.03))
+    assert law.loose and not (law.flat or law.advice) and "runs should identify it" in words
+    added = shlex.split(words.partition(": add ")[2].partition(" to the command")[0])
+    more = ask(*added)
+    assert more.expansion.tasks.keys() > shipped.expansion.tasks.keys()
+    larger = replace(more.study, designs=more.study.designs[:1])
+    after = analysed(larger, simulated(larger, noise=0.03))[0]
+    assert after.identified and len(after.runs) == len(law.runs) + law.next_runs.runs
+
+
+def test_a_law_of_the_wrong_form_is_told_from_the_right_one(study):
+    law, words = analysed(study, outcomes := simulated(study))
+    assert "shows no misfit" in words
+    for axis, falls in measured_falls(law.runs).items():
+        assert falls == pytest.approx([law.falls[axis].value] * 2, abs=0.01)
+    for one in outcomes:
+        if one.arm["model"] == "VAE 160" and one.arm["steps"] == "500":
+            one.values["loss"] *= 0.9
+    assert "its form is wrong" in analysed(study, outcomes)[1]
+
+
+def test_a_diverged_run_is_named_and_left_out(study):
+    clean = analysed(study, outcomes := simulated(study))[0]
+    for one in outcomes[-4:]:
+        one.values["loss"] = 0.4
+    law, words = analysed(study, outcomes)
+    assert "VAE 160 on 275 videos, seed 1, is left out at 250, 500, 1,000 and 2,000 steps" in words
+    assert vars(law.values["alpha"]) == pytest.approx(vars(clean.values["alpha"]), abs=0.03)
+    assert law.identified and len(measured_falls(law.sound)["videos"]) == 1
+
+
 def test_one_seed_and_an_unfinished_study_say_so(study):
     outcomes = simulated(study)
     words = analysed(study, [one for one in outcomes if one.seed == 0])[1]
@@ -172,13 +251,14 @@ def test_the_forecast_is_written_before_the_withheld_run_and_then_stays(shipped,
     assert json.loads(path.read_text()) == written
     law, words = analysed(study, missed)
     assert max(point.videos for point in law.fitted.points) == 275
-    assert "too low, which misses the aim of 3%, and the result is outside its interval" in words
+    assert "too low, and the result is outside its interval" in words
+    assert "misses the aim of half that error" in words
     trivial = float(words.partition("the largest fitted run's ")[2].partition(",")[0])
     assert trivial == pytest.approx(TRUTH.loss(*UNITS), rel=0.01)
 
     page = write_study_page(study, simulated(study, withheld=1.0), tmp_path).read_text()
-    assert "meets the aim of 3%" in page and page.count("<svg") == 3 and "step 0" in page
-    assert "meets the aim of 3%" in (tmp_path / "study.md").read_text()
+    assert "meets the aim" in page and page.count("<svg") == 3 and "step 0" in page
+    assert "meets the aim" in (tmp_path / "study.md").read_text()
     assert len((tmp_path / "runs.csv").read_text().splitlines()) == 1 + 32 * 4
 
 

@@ -3,6 +3,7 @@ import itertools
 import numpy as np
 import pytest
 
+from pvvae.study.answers.law_misfit import misfit_of
 from pvvae.study.statistics.training_law import LawPoint, TrainingLaw, fit_training_law
 
 SIZES, TOKENS, VIDEOS = (7e5, 1.2e6, 2.8e6), (1e5, 2e5, 4e5, 8e5), (3, 10, 30, 90, 270)
@@ -50,3 +51,5 @@ def test_intervals_hold_the_truth_when_runs_share_their_luck():
         for name, of in asked.items()
     }
     assert all(0.85 <= share <= 0.95 for share in held.values()), held
+    assert np.mean([misfit_of(fit).is_seen for fit in fits]) <= 0.05
+    assert not any(fit.diverged for fit in fits)
