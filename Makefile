@@ -7,7 +7,7 @@
 # make check                   formatting, lint, types and import order
 # make test                    the short tests, in two processes (WORKERS=N)
 # make test-all                every test
-# make fake-gpu                the CUDA builds of torch and its kernels, on a pretended H800
+# make fake-gpu                the CUDA builds of torch and its kernels, on a simulated H800
 # make docs                    build the manual into site/
 # CONTRIBUTING.md describes the other targets.
 PYTHON ?= python3

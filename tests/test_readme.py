@@ -30,7 +30,16 @@ from tests.processes import run_python
 from tests.pvvae.report.conftest import write_run
 
 COMMANDS = commands()
-GUIDES = ("tutorial", "data", "training", "cluster", "using", "evaluation", "studies")
+GUIDES = (
+    "tutorial",
+    "data",
+    "small-models",
+    "training",
+    "cluster",
+    "using",
+    "evaluation",
+    "studies",
+)
 FOLLOWED = ("README.md", *(f"docs/{name}.md" for name in GUIDES))
 """Pages that a newcomer types from, top to bottom."""
 SHOWN_SMALLER = ("metrics", "evaluate", "analyze", "probe")

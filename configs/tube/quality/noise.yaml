@@ -1,4 +1,4 @@
-# From noise: a tube denoiser memorises the 64-pixel clips of 40 videos, in five minutes of one core (docs/results.md).
+# From noise: a tube denoiser memorises the 64-pixel clips of 40 videos, in five minutes of one core (docs/small-models.md).
 extends: ../cpu.yaml
 run: runs/quality/noise
 latents: runs/quality/latents
