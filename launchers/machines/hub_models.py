@@ -45,7 +45,7 @@ def _files(key: str, name: str, plain: Mapping[str, Any]) -> Sequence[str]:
     if key.endswith(".model") or (key.startswith("judges[") and name != MOTION):
         return hub_cache.FILES
     section, _, last = key.rpartition(".")
-    peer = value_at(plain, f"{section}.name") if last == "weights" else None
+    peer = str(value_at(plain, f"{section}.name")) if last == "weights" else ""
     is_peer = peer in registry.names(PeerConfig) and name.count("/") == 1
     return (
         PEER_FILES

@@ -35,11 +35,16 @@ def auto_rate(plain: Mapping[str, Any]) -> float:
 
 
 def network_width(plain: Mapping[str, Any]) -> int | None:
-    """The width of the network that a stage trains: of a CNN, its decoder's most channels."""
+    """The width of the network that a stage trains.
+
+    A CNN counts as twice its decoder's most channels, as the paper's two networks have 1,024 and
+    2,048.
+    """
     network = plain.get("denoiser", plain.get("backbone"))
     if not isinstance(network, Mapping):
         return None
     widths = network.get("decoder_channels", [network.get("width")])
     if not isinstance(widths, list | tuple):
         return None
-    return max((one for one in widths if isinstance(one, int) and one > 0), default=None)
+    times = 2 if "decoder_channels" in network else 1
+    return max((times * one for one in widths if isinstance(one, int) and one > 0), default=None)

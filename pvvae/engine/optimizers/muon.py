@@ -31,7 +31,7 @@ ITERATIONS = 5
 """Jordan's Newton-Schulz iteration, which takes singular values to between about 0.7 and 1.2."""
 ADAMW_RMS = 0.2
 """Typical root mean square of AdamW's update at a rate of 1 (Liu et al.)."""
-RATE_AT_WIDTH_ONE = 0.032
+RATE_AT_WIDTH_ONE = 0.512
 """Ours: see the sweeps over widths in docs/results.md."""
 
 
@@ -50,8 +50,8 @@ class MuonConfig(OptimizerConfig):
 
     @classmethod
     def rate_at_width(cls, width: int) -> float:
-        """The rate that keeps an update's spectral norm equal at all widths."""
-        return RATE_AT_WIDTH_ONE / math.sqrt(width)
+        """The best rates fell faster than the square root, which would keep the spectral norm."""
+        return RATE_AT_WIDTH_ONE / width
 
     def build(self, network: nn.Module, sharding: Sharding, engine: EngineConfig) -> "Muon":
         return Muon(self, network, sharding, engine)

@@ -29,12 +29,12 @@ def test_muon_changes_only_the_optimizer_and_the_folder(network, size):
         ] * changes
 
 
-def test_four_times_the_width_halves_the_rate_and_a_given_rate_wins():
+def test_twice_the_width_halves_the_rate_and_a_given_rate_wins():
     def rate(*words):
         pipeline = paper("size=tiny", "optimizer=muon", *words, network="vit")
         return configs_of(pipeline)["predictive"].optimizer.lr
 
-    assert rate("backbone.width=1024") == pytest.approx(rate("backbone.width=256") / 2, rel=0.01)
+    assert rate("backbone.width=512") == pytest.approx(rate("backbone.width=256") / 2, rel=0.01)
     assert rate("optimizer.lr=0.007") == 0.007
 
 

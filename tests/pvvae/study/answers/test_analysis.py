@@ -92,6 +92,16 @@ def test_the_front_is_of_means_over_seeds(cost: str, best: list[str]) -> None:
     assert [name for name, first in front.items() if first] == best
 
 
+def test_hours_stand_beside_the_steps_that_are_saved() -> None:
+    def timed(outcome):
+        pace = 0.02 if "large" in outcome.arm.values() else 0.01
+        hours = {n: tuple((pace * x, y) for x, y in c) for n, c in outcome.curves.items()}
+        return replace(outcome, hours=hours, machine="1 x NVIDIA H800")
+
+    first, *_ = analyse(curve_question(), list(map(timed, sooner_outcomes()))).sooner
+    assert "3.77 GPU-hours, against 7." in first.sentence  # 188.3 steps on average, and 700
+
+
 def test_an_arm_that_is_as_good_sooner_says_so() -> None:
     first, *_ = analyse(curve_question(), sooner_outcomes()).sooner
     assert (first.arm, first.never) == ("cnn, large", ())
