@@ -189,7 +189,12 @@ def _words(arguments: argparse.Namespace, clip: tuple[int, int, int], folder: Pa
         "data.buckets": [bucket],
     } | ({"objective.max_drop_ratio": 0.0} if arguments.peer else {})
     fixed = [f"{key}={json.dumps(value)}" for key, value in settings.items()]
-    return [str(arguments.steps), str(path), *fixed, *arguments.overrides]
+    # Keys of the discriminator, which a size sets, would bring back a part of its section.
+    has_own = any(
+        w.startswith(("discriminator=", "discriminator.name=")) for w in arguments.overrides
+    )
+    own = [w for w in arguments.overrides if has_own or not w.startswith("discriminator.")]
+    return [str(arguments.steps), str(path), *fixed, *own]
 
 
 @contextmanager
