@@ -228,6 +228,8 @@ def _is_held(run: Path) -> bool:
 
 
 def _values(line: Mapping[str, Any]) -> str:
+    if line["kind"] == "verdict":
+        return str(line["verdict"]).partition(":")[0]
     numbers = {k: v for k, v in line.items() if isinstance(v, int | float) and k != "step"}
     names = [name for name in SHOWN.get(line["kind"], ()) if name in numbers]
     return " ".join(f"{name} {numbers[name]:.4g}" for name in (names or list(numbers))[:ROOM])

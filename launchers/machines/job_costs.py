@@ -80,7 +80,7 @@ def place_of(graph: Graph, *, slurm: bool, dry_run: bool) -> Place:
         kind = device_in(own.name) or meant or DEVICES[PAPER_GPU]
         return Place(device=replace(kind, memory=own.total_memory), gpus=torch.cuda.device_count())
     asks = resources.asks_for_gpus(graph.slurm)
-    if not slurm and not (dry_run and asks):
+    if not slurm and not (dry_run and asks and graph.gpu != "cpu"):
         return Place(device=None)
     if not asks and meant is None:
         return Place(device=None, slurm=graph.slurm)

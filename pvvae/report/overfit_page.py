@@ -16,6 +16,7 @@ header { padding: 2rem 0 0; } #clips { padding-top: 1rem; }
 .triples .screens { grid-template-columns: repeat(3, minmax(0, 1fr)); gap: .4rem; }
 .triples .card { padding: .7rem; margin: 0; } .triples .player { content-visibility: visible; }
 .triples .caption { margin-top: .4rem; overflow-wrap: anywhere; }
+.triples .film.real, #controls label:has(#real) { display: none !important; }
 #stages th, #stages td { padding: .45rem .3rem; } #stages small { display: block; margin: 0; }
 </style>"""
 PURPOSE = (

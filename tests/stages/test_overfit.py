@@ -72,7 +72,9 @@ def edit(path, change):
     (RUNS / path).write_text(json.dumps(data))
 
 
-def test_it_passes_and_nothing_untrained_would(passed):
+def test_it_passes_and_nothing_untrained_would(passed, capsys):
+    assert cli.main(["status", str(passed / RUNS)]) == 0
+    assert "verdict: the overfitting test passed" in capsys.readouterr().out
     found = json.loads((passed / RUNS / "evaluate_overfit/finished.json").read_text())
     assert "passed: the exported generator gives back all 6 clips" in found["verdict"]
     for control in ("frozen", "VAE at step 0", "Latte at step 0"):

@@ -74,6 +74,6 @@ def verdict(outputs: Sequence[Output]) -> str:
     last = outputs[-1]
     assert last.worst is not None
     return (
-        f"passed: the exported generator gives back all {len(last.clips)} clips, with at least "
+        f"passed: the exported generator gives back all {len(last.clips)} clips, the worst with "
         f"{last.worst.picture:.0%} of the picture and {last.worst.motion:.0%} of the motion"
     )
