@@ -6,7 +6,7 @@ folder: runs/studies/backbones
 note: >-
   Both VAEs train from random weights, on images and then on videos. In each stage the Transformer gets the CNN's FLOPs, and each gets the
   best rate of its own sweep. The same Latte then learns their latents. No decoder is fine-tuned, so read gFVD beside the FVD of
-  reconstructions. The curves are of the video stage, and begin where image pretraining ends.
+  reconstructions. The curves are of the video stage, whose step 0 is the end of image pretraining.
 variables: {videos: data/mine, size: full}
 seeds: [0, 1, 2]
 stages:
