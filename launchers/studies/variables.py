@@ -175,6 +175,9 @@ def _stage(study: Study, variant: Variant, stated: Sets, variables: Mapping[str,
     sets = {key: value for key, value in stated.items() if not _is_late(key, value)}
     sets |= {key: value for key, value in shape.items() if key == BUCKETS}
     stage = Stage(config_named(str(shape.get(CONFIG, study.stages[name].config))), label=name)
+    if CONFIG in shape and (network := stage.plain.get("backbone")):  # a factor chose the network
+        size = size_label(variables.get("size", "full"))
+        sets |= study.sizes.get(f"{network.get('name')}_{size}", {}).get(name, {})
     if "images" in variables and stage.kind == "image_pretrain":
         sets.pop("data.train", None)  # it names a part of the videos
     return stage.with_sets({"run": name} | sets)

@@ -6,9 +6,11 @@ from pathlib import Path
 import pytest
 
 from launchers import cli
+from launchers.studies.request import read
 from pvvae.run.folder import read_config
 from pvvae.study.outcomes import read_outcomes
 from tests.launchers.studies.in_process import run_in_this_process
+from tests.launchers.studies.shipped import cells
 from tests.launchers.studies.waves import write_waves
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.tiny import CONFIGS
@@ -44,3 +46,19 @@ def test_both_backbones_spend_equal_flops_each_at_both_rates(tmp_path, monkeypat
     assert len(json.loads(Path("study/study.json").read_text())["runs"]) == 8
     plots = {path.stem for path in Path("study/plots").iterdir()}
     assert {"sweep-vae", "curves-heldout-flops", "curves-heldout-process-hours"} <= plots
+
+
+def test_the_comparison_under_muon_has_the_networks_of_the_optimizers_study(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    write_waves("videos", count=12, side=32)
+
+    def vaes(study, *words):
+        words = ["videos=videos", "size=tiny", *words]
+        asked = read(CONFIGS / f"studies/{study}.yaml", words, seeds=[0], only=None)
+        return {name: cell.runs["vae"] for name, cell in cells(asked).items()}
+
+    compared = vaes("backbones_muon")
+    assert compared["Transformer"].address == vaes("optimizers")["Muon"].address
+    cnn = compared["CNN"].plain["backbone"]
+    assert cnn == vaes("optimizers", "backbone=cnn")["Muon"].plain["backbone"]
+    assert (cnn["latent_channels"], cnn["decoder_channels"][0]) == (64, 8)
