@@ -78,7 +78,7 @@ def with_laws(study: Study) -> LawStudy:
     templates = {e.stage: replace(study.stages[e.stage], sweep=None) for e in study.laws.values()}
     subsets = dict.fromkeys(entry.subset for entry in study.laws.values())
     shares = sorted({share for design in designs for share in design.videos})
-    lengths = sorted({steps for design in designs for steps in design.lengths})
+    lengths = sorted({int(arm[STEPS]) for design in designs for arm in design.arms})
     added = {
         TRUNK: replace(trained, sweep=sweep),
         BRANCH: replace(trained, set={"branch": f"${TRUNK}"}),
@@ -154,6 +154,7 @@ def _design(name: str, entry: LawEntry, plain: Mapping[str, Any]) -> LawDesign:
         videos=tuple(videos),
         lengths=tuple(sorted(lengths)),
         plain=plain,
+        withheld_length=entry.withheld_length,
     )
 
 
@@ -170,10 +171,10 @@ def _models(
 ) -> Iterator[tuple[str, dict[str, Sets]]]:
     """Each value of the factor ``MODEL``."""
     optimizer = codec.decode(OptimizerConfig, plain["optimizer"])
-    *shorter, longest = design.lengths
-    # The trunk is the longest run, so the branch of that length only repeats the last step.
-    kept = [*(max(1, optimizer.cooldown_start(steps) or 0) for steps in shorter), longest - 1]
     for label, size in design.models.items():
+        *shorter, longest = design.lengths_of(label)
+        # The trunk is the longest run, so the branch of that length only repeats the last step.
+        kept = [*(max(1, optimizer.cooldown_start(steps) or 0) for steps in shorter), longest - 1]
         own = {k: v for k, v in sets.items() if k != "steps"}
         own |= {f"{design.part}.{k}": v for k, v in near_width(design.network, size.width).items()}
         yield label, {TRUNK: own | {"steps": longest, "loop.keep_steps": kept}, BRANCH: own}

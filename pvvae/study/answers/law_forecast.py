@@ -45,10 +45,12 @@ def make_forecast(
     """The forecast from the fitted ``runs``. Its interval also covers the scatter of runs."""
     parameters = design.models[design.withheld].parameters
     videos = int(design.videos[-1] * int(runs[0].chosen.data[ALL_VIDEOS]))
+    lengths = design.lengths_of(design.withheld)
     tokens = [
-        fmean(run.lengths[i].data["tokens"] for run in runs) for i in range(len(design.lengths))
+        design.withheld_length * fmean(run.lengths[i].data["tokens"] for run in runs)
+        for i in range(len(lengths))
     ]
-    losses = dict(zip(design.lengths, fitted.law.loss(parameters, tokens, videos), strict=True))
+    losses = dict(zip(lengths, fitted.law.loss(parameters, tokens, videos), strict=True))
     noise = fitted.error / math.sqrt(len({point.seed for point in fitted.points}))
     return Forecast(
         model=design.withheld,

@@ -64,7 +64,7 @@ def law_runs(
     return [
         LawRun(size=design.models[model], lengths=tuple(lengths))
         for (model, _, _), lengths in found.items()
-        if tuple(int(one.arm[STEPS]) for one in lengths) == design.lengths
+        if tuple(int(one.arm[STEPS]) for one in lengths) == design.lengths_of(model)
     ]
 
 

@@ -130,10 +130,12 @@ def _forecast(law: LawAnalysis) -> list[str]:
             return ["No forecast was written before the withheld run, so that run tests nothing."]
         return ["The forecast is written once all fitted runs have finished."]
     parameters, _, videos = law.fitted.law.largest
+    times = law.design.withheld_length
+    longer = f", {times} times the steps" if times > 1 else ""
     said = (
         f"Forecast for the withheld {forecast.model}, with {forecast.parameters / parameters:.1f} "
-        f"times the parameters and {forecast.videos / videos:.1f} times the videos of any fitted "
-        f"run: {ranged(forecast.loss, digits)} at {forecast.steps:,} steps"
+        f"times the parameters{longer} and {forecast.videos / videos:.1f} times the videos of any "
+        f"fitted run: {ranged(forecast.loss, digits)} at {forecast.steps:,} steps"
         f"{'' if forecast.identified else ', by a law that was not identified'}."
     )
     other = forecast.fitted_runs != runs_digest(law.runs)

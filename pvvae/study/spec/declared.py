@@ -36,7 +36,7 @@ class DeclaredStudy:
     """Config overrides, nested by factor, value and stage."""
     measures: dict[str, MeasureEntry] = field(default_factory=dict)
     laws: dict[str, LawEntry] = field(default_factory=dict)
-    """Joint scaling laws by name, in place of ``factors`` and ``measures``."""
+    """Joint scaling laws by name, in place of ``factors`` and ``measures``; null removes one."""
     hours: tuple[Positive, ...] = ()
     """Budgets in GPU-hours that the laws advise on; by default multiples of their costliest run."""
     withheld: bool = False

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from fractions import Fraction
 
-from arch.ranges import Positive
+from arch.ranges import Count, Positive
 from pvvae.errors import ConfigError, quoted
 
 Part = str | Positive
@@ -28,6 +28,8 @@ class LawEntry:
     """Width of the run that the law forecasts."""
     withheld_videos: Part = "1"
     """Share of the videos of that run."""
+    withheld_length: Count = 1
+    """How many times as long each of that run's lengths is."""
 
     def __post_init__(self) -> None:
         fractions("withheld_width", (self.withheld_width,))

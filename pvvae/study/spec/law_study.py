@@ -50,6 +50,8 @@ class LawDesign:
     lengths: tuple[int, ...]
     plain: Mapping[str, Any]
     """The resolved config of its stage."""
+    withheld_length: int = 1
+    """How many times as long the withheld model trains."""
 
     @property
     def part(self) -> str:
@@ -83,6 +85,11 @@ class LawDesign:
         """The label of the withheld model."""
         return list(self.models)[-1]
 
+    def lengths_of(self, model: str) -> tuple[int, ...]:
+        """The steps of a model's branches, rising."""
+        times = self.withheld_length if model == self.withheld else 1
+        return tuple(times * steps for steps in self.lengths)
+
     @property
     def arms(self) -> list[Arm]:
         """Its cells: the fitted ones, then the withheld ones."""
@@ -91,7 +98,7 @@ class LawDesign:
         return [
             {MODEL: model, VIDEOS: str(share), STEPS: str(steps)}
             for model, share in (*runs, (withheld, self.videos[-1]))
-            for steps in self.lengths
+            for steps in self.lengths_of(model)
         ]
 
     def shortcomings(self) -> list[str]:

@@ -46,6 +46,7 @@ def read_study(path: Path, overrides: Sequence[str] = (), *, adapted: bool = Fal
     """
     data = codec.read_yaml(path)
     data = codec.apply_overrides(_adapted(data) if adapted else data, overrides)
+    data["laws"] = _without_nulls(data.get("laws"), 1)
     if data.get("laws") and any(data.get(key) for key in MADE_BY_LAWS):
         raise ConfigError(f"{path}: laws: make their own {', '.join(MADE_BY_LAWS)}; remove those")
     if "factors" not in data and not data.get("laws"):
