@@ -18,6 +18,7 @@ from launchers.studies.request import read
 from launchers.studies.withheld import missing_forecasts, write_forecasts
 from pvvae import config as codec
 from pvvae.errors import ConfigError
+from pvvae.planning.compute import total_flops
 from pvvae.report.study.law_sizes import write_sizes
 from pvvae.report.study.page import write_study_page
 from pvvae.run.folder import read_config, read_metrics
@@ -28,6 +29,7 @@ from pvvae.study.answers.law_sentences import law_sentences
 from pvvae.study.outcomes import Outcome, RateChoice, read_outcomes
 from pvvae.study.spec.widths import near_width, width_of
 from pvvae.study.statistics.training_law import TrainingLaw
+from stages import program
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.waves import write_waves
 from tests.tiny import CONFIGS
@@ -262,6 +264,35 @@ def test_the_forecast_is_written_before_the_withheld_run_and_then_stays(shipped,
     assert len((tmp_path / "runs.csv").read_text().splitlines()) == 1 + 32 * 4
 
 
+def test_a_longer_withheld_run_is_forecast_at_its_own_lengths(shipped, tmp_path):
+    asked = ask("laws.VAE.withheld_length=5")
+    assert asked.expansion.tasks.keys() == shipped.expansion.tasks.keys()
+    study = replace(asked.study, folder=str(tmp_path), designs=asked.study.designs[:1])
+    withheld = [cell.runs for cell in asked.whole.cells if cell.arm["model"] == "VAE 256"]
+    assert {runs["trunk"].plain["steps"] for runs in withheld} == {10_000}
+    assert {runs["branch"].plain["steps"] for runs in withheld} == {1250, 2500, 5000, 10_000}
+    write_forecasts(study, asked.whole.cells, simulated(study))
+    law, words = analysed(study, outcomes := simulated(study, withheld=1.0))
+    truth = TRUTH.loss(law.forecast.parameters, 10_000 * PER_STEP, ALL)
+    assert law.forecast.by_steps["10000"] == pytest.approx(truth, rel=0.02)
+    assert "5 times the steps" in words and "Result of 2 of 2 seeds" in words
+    assert "meets the aim" in write_study_page(study, outcomes, tmp_path).read_text()
+
+
+def test_the_tiny_forecast_is_of_a_run_with_ten_times_the_flops():
+    asked = read(CONFIGS / "studies/tiny/forecast.yaml", ["videos=absent"], seeds=None, only=None)
+    assert list(asked.study.laws) == ["VAE"] and shortcomings(asked.study, asked.seeds) == []
+    trunks = {cell.arm["model"]: cell.runs["trunk"] for cell in asked.whole.cells}
+    assert {trunk.plain["optimizer"]["name"] for trunk in trunks.values()} == {"muon"}
+    fitted, withheld = (
+        total_flops(
+            program.decode({**trunks[model].plain, "run": "run"}, FILE)[1], freeze_encoder=False
+        )
+        for model in ("VAE 160", "VAE 256")
+    )
+    assert withheld >= 10 * fitted > 0
+
+
 @pytest.mark.parametrize(
     ("word", "line"),
     [
@@ -269,6 +300,7 @@ def test_the_forecast_is_written_before_the_withheld_run_and_then_stays(shipped,
         ("laws.VAE.videos=[2]", "a share of the videos is at most 1"),
         ("laws.VAE.stage=vea", "laws.VAE.stage: no stage is called 'vea'"),
         ("laws.VAE.withheld_width=1/2", "withheld_width: gives 128, and must exceed 160"),
+        ("laws.VAE.withheld_length=0", "laws.VAE.withheld_length"),
         ("vae.optimizer.schedule=cosine", "needs optimizer.schedule: cooldown"),
     ],
 )
@@ -295,6 +327,7 @@ SHORT = [
     *("vae.steps=10", "latte.steps=10", "latte.batch=4", "optimizer.warmup=2", "seeds=[0]"),
     *(f"stages.{stage}.sweep={{times: [0.5, 2]}}" for stage in ("vae", "latte")),
     *(f"laws.{name}.{key}" for name in ("VAE", "Latte") for key in GRID),
+    "laws.Latte.withheld_length=2",
 ]
 
 
@@ -321,7 +354,7 @@ def test_both_laws_forecast_and_then_run_their_withheld_runs(tmp_path, monkeypat
         branch, trunk = Path(one.runs["branch"]), Path(one.runs["trunk"])
         assert read_config(branch)["optimizer"]["lr"] == one.sweeps["trunk"].rate
         assert one.data["tokens"] == one.data["steps"] * 20 * (2 if "pca" in one.values else 4)
-        if one.arm["steps"] == "10":
+        if one.arm["steps"] == ("20" if one.arm["model"] == "Latte 256" else "10"):
             last = (read_metrics(run, "held_out")[-1]["score"] for run in (branch, trunk))
             assert next(last) == next(last)
         if "256" in one.arm["model"]:
