@@ -45,11 +45,12 @@ def main() -> None:
         print(json.dumps(report), file=answers, flush=True)
 
 
-def _ours(trainer_of: Callable[[Any], Any], config: Any) -> Any:
+def _ours(trainer_of: Callable[..., Any], config: Any) -> Any:
     from pvvae.engine import start
+    from stages import decoder_finetune
 
     start()
-    trainer = trainer_of(config)
+    trainer = trainer_of(config, freeze_encoder=isinstance(config, decoder_finetune.Config))
     trainer.start(0, rollbacks=0)
     return trainer.step
 

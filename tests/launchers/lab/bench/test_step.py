@@ -1,8 +1,10 @@
+from unittest.mock import Mock
+
 import pytest
 import torch
 
 from launchers.arguments import Parser
-from launchers.lab.bench import step
+from launchers.lab.bench import step, step_worker
 from launchers.lab.bench.plain_loop import PlainLoop
 from launchers.lab.bench.toy_data import make_shards
 from launchers.machines.shipped_configs import ROOT
@@ -31,6 +33,18 @@ def test_the_plain_loop_trains_the_peer(tmp_path):
     before = [p.detach().clone() for p in loop._vae.encoder.conv_in.parameters()]
     assert loop.step(0) > 0
     assert not any(map(torch.equal, before, loop._vae.encoder.conv_in.parameters()))
+
+
+@pytest.mark.usefixtures("group")
+@pytest.mark.parametrize(("stage", "frozen"), [("predictive", False), ("decoder_finetune", True)])
+def test_the_step_has_no_gan_and_freezes_what_its_stage_does(stage, frozen, tmp_path):
+    parser, path, trainer_of = Parser(), ROOT / f"tiny/vit/{stage}.yaml", Mock()
+    step.declare(parser)
+    arguments = parser.parse_args([str(path), "init=run", "discriminator.channels=8", "--busy"])
+    config = program.load(path, step._words(arguments, (5, 32, 32), tmp_path)[2:])[1]
+    assert config.discriminator is None
+    step_worker._ours(trainer_of, config)
+    trainer_of.assert_called_once_with(config, freeze_encoder=frozen)
 
 
 @pytest.mark.matrix
