@@ -351,3 +351,11 @@ def test_runs_of_one_row_alone_are_not_named_after_a_row_that_shares_their_data(
                 assert cell.runs[stage].folder.name.startswith("pv-vae-1-of-4-seed")
             return
     pytest.fail("the benchmark has no such row")
+
+
+def test_the_longer_rows_of_adamw_multiply_the_steps_of_the_size():
+    words = ["videos=absent", "size=tiny"]
+    asked = read(ROOT / "studies/optimizers.yaml", words, seeds=[0], only=None)
+    vaes = [cell.runs["vae"].plain for cell in cells(asked).values()]
+    assert [vae["steps"] for vae in vaes] == [400, 400, 400, 800, 1600]
+    assert (vaes[-1]["objective"]["gan_start"], vaes[-1]["loop"]["evaluate_every"]) == (1440, 160)
