@@ -81,11 +81,10 @@ class CellSets:
             sets = {key: value for key, value in stated.items() if key not in (FLOPS, RATE_OF)}
             budget = budget_of(stated.get(FLOPS, entry.flops))
         fixed = {key: value for key, value in sets.items() if not is_relative(value)}
-        filled = {}
-        for key in (key for key in sets if key not in fixed):
-            # A factor's multiple of its own key starts from what the stage or its size has set.
-            own = {k: v for k, v in entry.set.items() if k == key and not is_relative(v)}
-            filled[key] = self._value(key, sets[key], arm, stage, fixed | own)
+        relative = {key: value for key, value in sets.items() if key not in fixed}
+        # A factor's multiples start from what the stage or its size has set for the same keys.
+        fixed |= {k: v for k, v in entry.set.items() if k in relative and not is_relative(v)}
+        filled = {k: self._value(k, v, arm, stage, fixed) for k, v in relative.items()}
         sets = sets | filled
         if WIDTH in filled and (cnn := _cnn_of(self._resolver.whole(stage, fixed))):
             sets |= {f"backbone.{k}": v for k, v in near_width(cnn, sets.pop(WIDTH)).items()}

@@ -66,6 +66,17 @@ def test_every_study_expands_at_every_size_with_text_and_own_data(ask, name, siz
         assert task.plain.get("stage") != "latte" or task.plain["text"]["model"]
 
 
+@pytest.mark.parametrize(("size", "width", "heads"), [("tiny", 256, 4), ("base", 768, 6)])
+def test_model_sizes_are_multiples_of_the_chosen_size(ask, size, width, heads, monkeypatch):
+    monkeypatch.setattr(cell_sets.CellSets, "_flops", lambda *_: 1e15)
+    cells = ask("model_size", f"size={size}").expansion.cells
+    for stage in ("images", "vae", "decoder"):
+        networks = [cell.runs[stage].plain["backbone"] for cell in cells]
+        assert [(one["width"], one["heads"]) for one in networks] == [
+            (width * times, heads * times) for times in (0.5, 1, 1.5)
+        ]
+
+
 @pytest.mark.parametrize("more", [[], ["text=true", "latte.steps=50", "data.slots=2"]])
 def test_table_7_takes_every_run_of_both_pipelines_with_the_same_variables(ask, waves, more):
     made = set()
