@@ -20,7 +20,7 @@ from pvvae.study.answers.scaling_sentences import (
 )
 from pvvae.study.answers.scaling_summary import summary_lines
 from pvvae.study.cells import Condition, cells_of, foreign, standing
-from pvvae.study.outcomes import Outcome
+from pvvae.study.outcomes import Outcome, arm_name
 from pvvae.study.spec.study import Study
 from pvvae.study.statistics.observations import Repetition, grouped, repetitions, size_name
 from pvvae.study.statistics.scaling import (
@@ -115,7 +115,23 @@ class Analysis:
         ranked = [lines[0] for lines in curves] + [line for lines in curves for line in lines[1:]]
         kept = set(ranked[:SUMMARY_LINES])
         lines = [line for lines in curves for line in lines if line in kept]
-        return lines or self.sentences[:SUMMARY_LINES]
+        if not lines:
+            lines = list(dict.fromkeys([*self.sentences[:1], *self._savings, *self.sentences]))
+        return lines[:SUMMARY_LINES]
+
+    @property
+    def _savings(self) -> list[str]:
+        """In a study of curves, the steps and hours that the first claim's arm saves."""
+        if self.study.answer.kind != "curves":
+            return []
+        return [
+            sooner.sentence
+            for first in self.claims[:1]
+            for sooner in self.sooner
+            if first.verdict == "better"
+            and sooner.measure == first.measure
+            and sooner.arm == arm_name(self.study.arm(first.claim.arm))
+        ]
 
     @property
     def details(self) -> list[str]:

@@ -7,6 +7,7 @@ import pytest
 from pvvae.study.answers.analysis import analyse
 from pvvae.study.answers.cost_comparison import pareto_front
 from pvvae.study.answers.scaling_sentences import scales
+from pvvae.study.spec.entries import Answer, ClaimEntry
 from tests.pvvae.study.made_up import (
     GFVD,
     GFVD_ENTRY,
@@ -107,6 +108,20 @@ def test_an_arm_that_is_as_good_sooner_says_so() -> None:
     assert (first.arm, first.never) == ("cnn, large", ())
     assert first.effect is not None
     assert first.effect.changes[0] == pytest.approx(100 * 3.5**0.5 / 700 - 1)
+
+
+def test_a_summary_of_curves_says_what_the_better_arm_saves() -> None:
+    question = curve_question()
+    claims = tuple(ClaimEntry(subject=s, measure="gfvd", arm=question.arms[1]) for s in "ABCDEF")
+    answer = Answer(kind="curves", y="gfvd", summary=True)
+    question = replace(question, claims=claims, answer=answer)
+    worse = analyse(question, sooner_outcomes())
+    assert worse.opening == [claim.sentence for claim in worse.claims[:5]]
+    better = [replace(o, values={"gfvd": o.curves["gfvd"][-1][1]}) for o in sooner_outcomes()]
+    analysis = analyse(question, better)
+    first, *others = (claim.sentence for claim in analysis.claims)
+    assert analysis.opening == [first, analysis.sooner[0].sentence, *others[:3]]
+    assert analysis.details[:2] == others[3:]
 
 
 def test_arms_that_share_a_curve_are_not_compared_on_it() -> None:
