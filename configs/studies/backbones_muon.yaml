@@ -47,5 +47,5 @@ measures:
   pca: {stage: vae, of: held_out, value: pca_psnr, better: higher, optional: true}
   lpips: {stage: vae, of: held_out, value: lpips}
 claims:
-  - {subject: the CNN, measure: psnr, arm: CNN}
-  - {subject: the CNN, measure: lpips, arm: CNN}
+  - {subject: The CNN, measure: psnr, arm: CNN}
+  - {subject: The CNN, measure: lpips, arm: CNN}

@@ -6,7 +6,8 @@ folder: runs/studies/optimizers
 note: >-
   Each VAE trains with the paper's objective from random weights, in one stage, so that its curve holds all of its training. Each optimizer
   gets the best rate of its own sweep, and Muon its default weight decay. One Latte recipe, with AdamW, then learns to continue clips from
-  5 frames; the third row trains it with Muon instead. No decoder is fine-tuned, so read gFVD beside the FVD of reconstructions.
+  5 frames; the third row trains it with Muon instead. The positive control has Muon's latents, recoded losslessly but nonlinearly.
+  No decoder is fine-tuned, so read gFVD beside the FVD of reconstructions.
 variables: {videos: data/mine, size: full, backbone: vit, camera_motion: 0}
 seeds: [0, 1, 2]
 stages:
@@ -62,6 +63,9 @@ factors:
     AdamW four times as long:
       vae: {steps: "{4 * steps}", objective.gan_start: "{4 * objective.gan_start}", loop.evaluate_every: "{4 * loop.evaluate_every}"}
       latte: *same
+    Recoded control:
+      vae: *muon
+      latte: {<<: *same, recoding: 2.0}
 answer: {kind: curves, y: psnr, summary: true}
 measures:
   psnr: {stage: vae, of: held_out, value: psnr}
@@ -76,10 +80,12 @@ measures:
 claims:
   - {subject: Muon, measure: psnr, arm: Muon}
   - {subject: Muon in a quarter of the steps, measure: psnr, arm: Muon, against: AdamW four times as long}
+  - {subject: A VAE trained with Muon, measure: motion, arm: Muon}
+  - {subject: A VAE trained with Muon, measure: gfvd, arm: Muon}
   - {subject: Muon in a quarter of the steps, measure: lpips, arm: Muon, against: AdamW four times as long}
-  - {subject: a VAE trained with Muon, measure: motion, arm: Muon}
-  - {subject: a VAE trained with Muon, measure: gfvd, arm: Muon}
   - {subject: Muon in half the steps, measure: psnr, arm: Muon, against: AdamW twice as long}
   - {subject: Muon in half the steps, measure: lpips, arm: Muon, against: AdamW twice as long}
   - {subject: Muon for Latte, measure: motion, arm: Muon for Latte too, against: Muon}
   - {subject: Muon for Latte, measure: gfvd, arm: Muon for Latte too, against: Muon}
+  - {subject: recoding the latents, measure: motion, arm: Recoded control, against: Muon, expected: worse}
+  - {subject: Recoding the latents, measure: gfvd, arm: Recoded control, against: Muon}

@@ -357,5 +357,5 @@ def test_the_longer_rows_of_adamw_multiply_the_steps_of_the_size():
     words = ["videos=absent", "size=tiny"]
     asked = read(ROOT / "studies/optimizers.yaml", words, seeds=[0], only=None)
     vaes = [cell.runs["vae"].plain for cell in cells(asked).values()]
-    assert [vae["steps"] for vae in vaes] == [400, 400, 400, 800, 1600]
-    assert (vaes[-1]["objective"]["gan_start"], vaes[-1]["loop"]["evaluate_every"]) == (1440, 160)
+    assert [vae["steps"] for vae in vaes] == [400, 400, 400, 800, 1600, 400]
+    assert (vaes[4]["objective"]["gan_start"], vaes[4]["loop"]["evaluate_every"]) == (1440, 160)
