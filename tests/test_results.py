@@ -10,7 +10,7 @@ from pvvae.study.outcomes import read_outcomes
 from tests.processes import ROOT
 
 RESULTS = ROOT / "docs" / "results"
-STUDIES = sorted(path.parent for path in RESULTS.glob("*/outcomes"))
+STUDIES = sorted(path.parent for path in RESULTS.rglob("outcomes"))
 PAGES = ("performance.md", "results.md", "results/README.md")
 PAGE = "\n## ".join((ROOT / "docs" / name).read_text() for name in PAGES)
 PASSAGES = [
@@ -50,6 +50,8 @@ def test_a_page_is_made_from_the_committed_outcomes(
     said = capsys.readouterr().out
     assert f"{finished} of {planned} runs" in said and "left" not in said.partition("\n")[0]
     assert ("This study cannot tell" in page) == (study in ("latents", "scaling"))
-    if finished != planned:
+    if folder.parent.name == "ongoing":
+        assert finished != planned
+    elif finished != planned:
         assert study == "real_video"  # its last rows are optional; all others are stored whole
     assert changes("".join(row for row, name, _ in ROWS if name == study)) <= changes(page)
