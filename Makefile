@@ -16,7 +16,7 @@ READY := .venv/.ready
 WORKERS ?= 2
 
 .PHONY: demo train quickstart test test-slow test-all matrix matrix-core remote slurm slurm-core browser browser-core
-.PHONY: fake-gpu fake-gpu-setup fake-gpu-compiled fake-gpu-kernels
+.PHONY: fake-gpu fake-gpu-core fake-gpu-setup fake-gpu-compiled fake-gpu-kernels
 .PHONY: soak fuzz check docs format setup clean
 .DELETE_ON_ERROR:
 
@@ -97,8 +97,12 @@ ON_FAKE_GPU := env -u PYTHONDONTWRITEBYTECODE OMP_NUM_THREADS=1 $(BIN)/python -m
 fake-gpu: fake-gpu-setup
 	@$(MAKE) --no-print-directory --output-sync -j $(WORKERS) fake-gpu-compiled fake-gpu-kernels
 
+# CI leaves out compiling the blocks of the lapped networks and the tube.
+fake-gpu-core:
+	@$(MAKE) --no-print-directory fake-gpu BLOCKS="-k 'not lapped/ and not tube/'"
+
 fake-gpu-compiled:
-	@$(ON_FAKE_GPU) flash4 tests/fake_gpu/check_compiled.py
+	@$(ON_FAKE_GPU) flash4 --timeout 900 $(BLOCKS) tests/fake_gpu/check_compiled.py
 	@$(ON_FAKE_GPU) flash2 tests/fake_gpu/check_attention.py tests/fake_gpu/check_compiled.py
 
 fake-gpu-kernels:

@@ -60,6 +60,7 @@ def give(folder: Path, *words: str | Path) -> str:
 
 
 @pytest.mark.matrix
+@pytest.mark.timeout(900)
 def test_the_installed_package_is_imported_and_has_the_configs(elsewhere: Path) -> None:
     python, pvvae = "fresh/bin/python", "fresh/bin/pvvae"
     where = give(elsewhere, python, "-c", "import launchers, pvvae; print(launchers.__file__)")

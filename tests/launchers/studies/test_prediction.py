@@ -96,6 +96,7 @@ def test_a_wrong_word_is_refused(word, message):
 
 
 @pytest.mark.matrix
+@pytest.mark.timeout(1500)
 @pytest.mark.usefixtures("group")
 def test_a_study_finds_a_planted_effect_and_none_between_identical_rows(monkeypatch):
     run_in_this_process(monkeypatch)
