@@ -102,7 +102,7 @@ fake-gpu-core:
 	@$(MAKE) --no-print-directory fake-gpu BLOCKS="-k 'not lapped/ and not tube/'"
 
 fake-gpu-compiled:
-	@$(ON_FAKE_GPU) flash4 --timeout 900 $(BLOCKS) tests/fake_gpu/check_compiled.py
+	@$(ON_FAKE_GPU) flash4 $(BLOCKS) tests/fake_gpu/check_compiled.py
 	@$(ON_FAKE_GPU) flash2 tests/fake_gpu/check_attention.py tests/fake_gpu/check_compiled.py
 
 fake-gpu-kernels:
