@@ -25,8 +25,7 @@ def withheld_measures(
     """By name, the measures that fail a control, and why."""
     rows = [cell for cell in judged_cells(study, cells) if not study.answer.is_smaller(cell.arm)]
     found = {
-        one.measure.name: f"its positive control is not separated. It should have come out "
-        f"{one.claim.expected}, but the result is: {one.sentence.removesuffix('.')}"
+        one.measure.name: _unconfirmed(one)
         for one in claims
         if one.claim.expected not in (None, one.verdict)
     }
@@ -94,6 +93,15 @@ def qualified(
         return replace(answered, verdict="open", sentence=sentence)
 
     return list(map(judged, claims))
+
+
+def _unconfirmed(control: Answered) -> str:
+    if control.verdict == "open" and control.gaps:
+        return f"its positive control has not finished ({'; '.join(control.gaps)})"
+    return (
+        f"its positive control is not separated. It should have come out "
+        f"{control.claim.expected}, but the result is: {control.sentence.removesuffix('.')}"
+    )
 
 
 def _unlearned(measure: Measure, names: Sequence[str]) -> str:

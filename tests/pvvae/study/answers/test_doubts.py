@@ -61,7 +61,8 @@ def test_rows_that_learn_and_a_separated_control_allow_conclusions():
     [
         (STUDY, outcomes(defect=0.2), "its positive control is not separated"),
         (STUDY, outcomes(defect=0.4), "its positive control is not separated"),
-        (STUDY, outcomes()[:6], "its positive control is not separated"),
+        (STUDY, outcomes()[:6], "its positive control has not finished"),
+        (STUDY, outcomes()[:7], "its positive control has not finished"),
         (
             STUDY,
             outcomes(start=0.2, gfvd_start=300.0),
