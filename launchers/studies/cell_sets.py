@@ -24,6 +24,8 @@ RELATIVE = re.compile(r"\{(?:(?P<times>\d*\.?\d+) *\* *|(?=\w+\.))(?P<key>[A-Za-
 """A value such as ``{0.5 * backbone.width}``, ``{0.2 * vae.steps}`` or ``{samples.num}``."""
 WIDTH = "backbone.width"
 """In a relative value, a CNN has this key too, which scales all its levels."""
+HEADS = "backbone.heads"
+"""A CNN has none, so it ignores a relative value that accompanies a relative width."""
 BUDGETS = "budgets.json"
 """In a study's folder: the FLOPs that its budgets were counted with. Counting takes seconds, and a
 later release may count otherwise, which would change the steps of a study that has begun."""
@@ -84,9 +86,11 @@ class CellSets:
         relative = {key: value for key, value in sets.items() if key not in fixed}
         # A factor's multiples start from what the stage or its size has set for the same keys.
         fixed |= {k: v for k, v in entry.set.items() if k in relative and not is_relative(v)}
-        filled = {k: self._value(k, v, arm, stage, fixed) for k, v in relative.items()}
-        sets = sets | filled
-        if WIDTH in filled and (cnn := _cnn_of(self._resolver.whole(stage, fixed))):
+        cnn = _cnn_of(self._resolver.whole(stage, fixed)) if WIDTH in relative else {}
+        if cnn and HEADS in relative:
+            del relative[HEADS], sets[HEADS]
+        sets = sets | {k: self._value(k, v, arm, stage, fixed) for k, v in relative.items()}
+        if cnn:
             sets |= {f"backbone.{k}": v for k, v in near_width(cnn, sets.pop(WIDTH)).items()}
         return sets, budget
 

@@ -77,6 +77,16 @@ def test_model_sizes_are_multiples_of_the_chosen_size(ask, size, width, heads, m
         ]
 
 
+def test_model_sizes_scale_the_channels_of_a_cnn(ask, monkeypatch):
+    monkeypatch.setattr(cell_sets.CellSets, "_flops", lambda *_: 1e15)
+    cells = ask("model_size", "size=base", "backbone=cnn").expansion.cells
+    for stage in ("images", "vae", "decoder"):
+        for key in ("encoder_channels", "decoder_channels"):
+            narrow, usual, wide = (cell.runs[stage].plain["backbone"][key] for cell in cells)
+            assert narrow == [0.5 * channels for channels in usual]
+            assert wide == [1.5 * channels for channels in usual]
+
+
 @pytest.mark.parametrize("more", [[], ["text=true", "latte.steps=50", "data.slots=2"]])
 def test_table_7_takes_every_run_of_both_pipelines_with_the_same_variables(ask, waves, more):
     made = set()
