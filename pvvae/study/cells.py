@@ -120,6 +120,17 @@ def looks(outcome: Outcome, measure: str, *, over_hours: bool = False) -> list[P
     return sorted((at, value) for at, value in points if at > 0 and math.isfinite(value))
 
 
+def without_repeated_curves(cells: Sequence[Condition], measure: Measure) -> list[Condition]:
+    """Drop cells whose curves an earlier one has too, since they differ only in a later stage."""
+    kept, seen = [], set[tuple[int | Point, ...]]()
+    for cell in cells:
+        curves = {(seed, *curve) for seed, curve in cell.looks(measure.name).items()}
+        if not curves or curves - seen:
+            kept.append(cell)
+        seen |= curves
+    return kept
+
+
 def left_out(cells: Sequence[Condition], measure: Measure) -> str:
     """Which seeds gave what is no number, after a sentence; nothing if none did."""
     seeds = {cell.name: cell.broken(measure.name) for cell in cells}

@@ -131,6 +131,7 @@ class Analysis:
             if first.verdict == "better"
             and sooner.measure == first.measure
             and sooner.arm == arm_name(self.study.arm(first.claim.arm))
+            and sooner.against == arm_name(self.study.arm(first.claim.against))
         ]
 
     @property

@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from statistics import fmean
 
-from pvvae.study.answers.claims import sentence_of
+from pvvae.study.answers.claims import compared_cells, sentence_of
 from pvvae.study.answers.cost_comparison import named
-from pvvae.study.cells import Condition, cell_of, left_out, looks
+from pvvae.study.cells import Condition, cell_of, left_out, looks, without_repeated_curves
 from pvvae.study.spec.entries import Measure
 from pvvae.study.spec.study import Study
 from pvvae.study.statistics.effects import Effect, paired_effect
@@ -20,9 +20,10 @@ from pvvae.study.statistics.equal_cost import HOURS, cost_of_reaching, time_of_c
 
 @dataclass(frozen=True, kw_only=True)
 class Sooner:
-    """How many steps an arm takes to the value that the baseline ends with."""
+    """How many steps an arm takes to the value that another ends with."""
 
     arm: str
+    against: str = ""
     measure: Measure
     effect: Effect | None
     """Relative difference of the steps; None unless every seed reaches the value."""
@@ -32,20 +33,26 @@ class Sooner:
 
 
 def convergence(study: Study, cells: Sequence[Condition]) -> list[Sooner]:
-    """Every arm that has curves against the baseline's, for every measure with curves."""
+    """For every measure with curves: each arm against the baseline, then the claims' pairs."""
     baseline = cell_of(cells, study.arm({}))
     if baseline is None:
         return []
+    claimed = [pair for claim in study.comparisons for pair in compared_cells(study, claim, cells)]
+    pairs = [*((cell, baseline) for cell in cells), *claimed]
     found = []
     for measure in study.columns:
-        for cell in cells:
-            if cell is baseline:
-                continue
-            own, theirs = cell.looks(measure.name), baseline.looks(measure.name)
-            if own == theirs:  # the arms share the run that this curve is of
-                continue
-            if own and theirs and not _is_constant(baseline, measure):
-                found.append(_sooner(measure, cell, baseline))
+        own = {cell.name for cell in without_repeated_curves([baseline, *cells], measure)}
+        curves = {cell.name: cell.looks(measure.name) for cell in cells}
+        distinct = {
+            (cell.name, other.name): (cell, other)
+            for cell, other in pairs
+            if cell.name in own and curves[cell.name] != curves[other.name]
+        }
+        found += [
+            _sooner(measure, cell, other)
+            for cell, other in distinct.values()
+            if curves[cell.name] and curves[other.name] and not _is_constant(other, measure)
+        ]
     return found
 
 
@@ -72,6 +79,7 @@ def _sooner(measure: Measure, cell: Condition, baseline: Condition) -> Sooner:
     effect = None if never else paired_effect(taken, needed, relative=True)
     return Sooner(
         arm=cell.name,
+        against=baseline.name,
         measure=measure,
         effect=effect,
         never=tuple(never),

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from pvvae.metrics.score_catalog import SCORES
 from pvvae.study.answers.claims import effect_of, sentence_of
-from pvvae.study.cells import Condition, left_out, looks
+from pvvae.study.cells import Condition, left_out, looks, without_repeated_curves
 from pvvae.study.spec.entries import Measure
 from pvvae.study.spec.study import Study
 from pvvae.study.statistics.effects import Effect
@@ -111,6 +111,7 @@ def compare_at_equal_costs(study: Study, cells: Sequence[Condition]) -> list[Com
     keys = [key for key, cost in COSTS.items() if cost.equal]
     if study.answer.kind == "curves":  # parameters do not grow on the way
         keys = ["flops", time_of_curves(cells, measure)]
+        cells = without_repeated_curves(cells, measure)
     for key in keys:
         curves = curves_of(cells, measure, key, by=study.answer.by)
         if len(curves) > 1:

@@ -130,6 +130,26 @@ def test_arms_that_share_a_curve_are_not_compared_on_it() -> None:
     assert not analyse(curve_question(), shared).sooner
 
 
+@pytest.mark.parametrize("finished", [2, 3])
+def test_an_arm_gets_no_credit_for_the_curve_of_an_earlier_one(finished) -> None:
+    question, found = curve_question(), sooner_outcomes()
+    twins = [replace(outcome, arm=question.arms[2]) for outcome in found[3:][:finished]]
+    assert analyse(question, found + twins).sentences == analyse(question, found).sentences
+
+
+def test_steps_are_also_counted_against_the_arm_that_a_claim_names() -> None:
+    question, found = curve_question(), sooner_outcomes()
+    _, slow, fast, *_ = question.arms
+    halved = [
+        replace(o, arm=fast, curves={"gfvd": tuple((x / 2, y) for x, y in o.curves["gfvd"])})
+        for o in found[3:]
+    ]
+    claims = tuple(ClaimEntry(subject=s, measure="gfvd", arm=fast, against=slow) for s in "AB")
+    sooner = analyse(replace(question, claims=claims), found + halved).sooner
+    assert [one.against for one in sooner] == ["cnn, small", "cnn, small", "cnn, large"]
+    assert sooner[-1].effect.change == pytest.approx(-0.5)
+
+
 def test_a_look_that_is_no_number_takes_no_part_and_is_named() -> None:
     question, found = replace(curve_question(), seeds=(0, 1)), broken_outcomes()
     analysis = analyse(question, found)
