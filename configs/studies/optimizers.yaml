@@ -80,13 +80,13 @@ measures:
 claims:
   - {subject: Muon, measure: psnr, arm: Muon}
   - {subject: Muon in a quarter of the steps, measure: psnr, arm: Muon, against: AdamW four times as long}
-  - {subject: A VAE trained with Muon, measure: motion, arm: Muon}
-  - {subject: A VAE trained with Muon, measure: gfvd, arm: Muon}
+  - {subject: A VAE trained with Muon in a quarter of the steps, measure: motion, arm: Muon, against: AdamW four times as long}
+  - {subject: A VAE trained with Muon in a quarter of the steps, measure: gfvd, arm: Muon, against: AdamW four times as long}
   - {subject: Muon in a quarter of the steps, measure: lpips, arm: Muon, against: AdamW four times as long}
   - {subject: Muon in half the steps, measure: psnr, arm: Muon, against: AdamW twice as long}
   - {subject: Muon in half the steps, measure: lpips, arm: Muon, against: AdamW twice as long}
-  - {subject: A VAE trained with Muon in a quarter of the steps, measure: motion, arm: Muon, against: AdamW four times as long}
-  - {subject: A VAE trained with Muon in a quarter of the steps, measure: gfvd, arm: Muon, against: AdamW four times as long}
+  - {subject: A VAE trained with Muon, measure: motion, arm: Muon}
+  - {subject: A VAE trained with Muon, measure: gfvd, arm: Muon}
   - {subject: Muon for Latte, measure: motion, arm: Muon for Latte too, against: Muon}
   - {subject: Muon for Latte, measure: gfvd, arm: Muon for Latte too, against: Muon}
   - {subject: recoding the latents, measure: motion, arm: Recoded control, against: Muon, expected: worse}
