@@ -1,7 +1,6 @@
 # size=small: the paper's pipeline in a night on one GPU of 24 GB. Every number is ours, and none is tuned on a GPU.
 gpu: "4090"
 slurm: {nodes: 1, gpus-per-node: 1, cpus-per-task: 10, time: 0-12:00:00}
-keep_adamw: [latte]            # under optimizer=muon, which would add a third to its step
 store: video
 text: {model: google/flan-t5-base, tokens: 64}
 networks:                      # about equal training FLOPs

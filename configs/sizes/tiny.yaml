@@ -2,7 +2,7 @@
 # Networks this small, trained this briefly, lose to a PCA of patches.
 gpu: cpu
 slurm: {nodes: 1, cpus-per-task: 2, time: 0-02:00:00}
-keep_adamw: [latte]            # under optimizer=muon, from which so small a Latte gains little
+keep_adamw: [latte]            # under optimizer=muon, which saves it steps but no time on a CPU
 store: frames
 text: {model: google/flan-t5-small, tokens: 32}
 networks:                      # about equal training FLOPs

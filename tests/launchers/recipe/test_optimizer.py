@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from launchers.machines.shipped_configs import ROOT
-from launchers.recipe.sizes import LADDER, read_size
+from launchers.recipe.sizes import LADDER
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from stages import program
@@ -23,7 +23,7 @@ def test_muon_changes_only_the_optimizer_and_the_folder(network, size):
     for name, config in configs_of(pipeline).items():
         lines = codec.differences(codec.encode(usual[name]), codec.encode(config))
         keys = ("name", "lr", "weight_decay")
-        changes = name in TRAINING - set(read_size(size).keep_adamw)
+        changes = name in TRAINING and (name, size) != ("latte", "tiny")
         assert [line.partition(":")[0] for line in lines] == [
             f"optimizer.{k}" for k in keys
         ] * changes
