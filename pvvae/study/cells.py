@@ -122,9 +122,9 @@ def looks(outcome: Outcome, measure: str, *, over_hours: bool = False) -> list[P
 
 def without_repeated_curves(cells: Sequence[Condition], measure: Measure) -> list[Condition]:
     """Drop cells whose curves an earlier one has too, since they differ only in a later stage."""
-    kept, seen = [], set[tuple[int | Point, ...]]()
+    kept, seen = [], set[tuple[int, tuple[Point, ...]]]()
     for cell in cells:
-        curves = {(seed, *curve) for seed, curve in cell.looks(measure.name).items()}
+        curves = {(seed, tuple(curve)) for seed, curve in cell.looks(measure.name).items()}
         if not curves or curves - seen:
             kept.append(cell)
         seen |= curves
