@@ -138,7 +138,9 @@ def _known_paths(plain: Mapping[str, Any], stage: Stage) -> set[str]:
     if stage.kind not in program.names():
         stage.load()  # raises, and lists the stages
     codec.load_plugins(plain)
-    return set(_paths(program.config_class(stage.kind), program.spelled_out(plain), ""))
+    # `lr: auto` cannot be resolved yet: ``plain`` may hold other stages' keys, or lack its own.
+    networks = program.spelled_out({k: v for k, v in plain.items() if k != "optimizer"})
+    return set(_paths(program.config_class(stage.kind), {**plain, **networks}, ""))
 
 
 def _paths(target: Any, plain: Any, prefix: str) -> Iterator[str]:
