@@ -65,7 +65,7 @@ matrix-core: $(READY)
 		tests/stages/test_shipped_training.py tests/stages/test_rollback.py \
 		tests/stages/test_elastic.py::test_two_processes_finish_what_one_began_also_with_offloading_or_recomputation \
 		tests/stages/test_branches.py tests/launchers/studies/test_variables.py \
-		tests/launchers/studies/test_scaling_law.py::test_both_laws_forecast_and_then_run_their_withheld_runs \
+		'tests/launchers/studies/test_scaling_law.py::test_both_laws_forecast_and_then_run_their_withheld_runs[vit]' \
 		tests/launchers/tuning/test_search.py::test_two_processes_reject_a_wrong_option_and_survive_a_crash_and_a_hang \
 		tests/launchers/studies/test_prediction.py::test_a_study_finds_a_planted_effect_and_none_between_identical_rows \
 		tests/pvvae/engine/test_gradient_order.py::test_processes_may_compute_in_another_order \

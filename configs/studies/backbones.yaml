@@ -36,6 +36,7 @@ stages:
     set: {samples: $samples, controls: true, real_features: runs/studies/features}
 sizes:
   tiny: {vae: {held_out.clips: 32, optimizer.lr: 2.5e-4}, rebuilt: {num: 64}, samples: {num: 64}, generated: {num: 64}}
+  tiny_muon: {vae: {optimizer.lr: auto}}   # the rate above is AdamW's
 factors:
   backbone:
     CNN: {}

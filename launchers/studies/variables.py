@@ -67,11 +67,11 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
     }
     variables = chosen | typed
     size = size_label(variables.get("size", "full"))
-    sized, network = (study.sizes.get(n, {}) for n in (size, f"{variables.get('backbone')}_{size}"))
-    stated = {
-        name: _filled(one.set, slots) | sized.get(name, {}) | network.get(name, {})
-        for name, one in study.stages.items()
-    }
+    labels = (size, f"{variables.get('backbone')}_{size}", f"{size}_{variables.get('optimizer')}")
+    stated = {name: _filled(one.set, slots) for name, one in study.stages.items()}
+    for label in labels:
+        for name, overrides in stated.items():
+            overrides.update(study.sizes.get(label, {}).get(name, {}))
     try:
         sets, recipe = _recipe(study, stated, variables, keys)
         study = without_empty_subsets(study, recipe)

@@ -15,7 +15,6 @@ sizes:
     clips: {num_held_out: 256, height: 32, width: 32}
     vae:
       steps: 1000
-      optimizer.lr: auto
       backbone.latent_channels: 64
       data.buckets: [{frames: 17, height: 32, width: 32, batch: 16}]
       held_out.height: 32

@@ -51,7 +51,8 @@ class DeclaredStudy:
     the paper's data run on other videos, or at another size."""
     sizes: dict[str, dict[str, Sets]] = field(default_factory=dict)
     """Further overrides at a size, nested by size and stage. Those under a name such as
-    ``cnn_tiny`` apply in addition, where ``backbone=`` or a factor chooses that network."""
+    ``cnn_tiny`` apply in addition, where ``backbone=`` or a factor chooses that network,
+    and those under ``tiny_muon`` where ``optimizer=`` chooses that optimizer."""
     seeds: tuple[Seed, ...] = (0, 1, 2)
     """Random seeds; each cell runs once per seed."""
     baseline: dict[str, str] = field(default_factory=dict)

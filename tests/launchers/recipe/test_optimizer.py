@@ -6,6 +6,7 @@ import pytest
 
 from launchers.machines.shipped_configs import ROOT
 from launchers.recipe.sizes import LADDER
+from launchers.studies.variables import read_with_variables
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from stages import program
@@ -36,6 +37,31 @@ def test_twice_the_width_halves_the_rate_and_a_given_rate_wins():
 
     assert rate("backbone.width=512") == pytest.approx(rate("backbone.width=256") / 2, rel=0.01)
     assert rate("optimizer.lr=0.007") == 0.007
+
+
+@pytest.mark.parametrize(
+    ("name", "size"),
+    [
+        (path.name, size)
+        for path in sorted(ROOT.glob("studies/*.yaml"))
+        for size in codec.read_yaml(path).get("sizes", ())
+        if size in LADDER
+    ],
+)
+def test_no_study_gives_muon_a_rate_that_was_chosen_for_adamw(name, size):
+    words = ["videos=absent", f"size={size}", "optimizer=muon", "optimizer.warmup=2"]
+    _, _, recipe = read_with_variables(ROOT / "studies" / name, words)
+    sections = [stage.plain.get("optimizer", {}) for stage in recipe.stages]
+    assert {one["lr"] for one in sections if one.get("name") == "muon"} == {"auto"}
+
+
+@pytest.mark.parametrize("muon", ["optimizer=muon", "optimizer.name=muon optimizer.lr=auto"])
+def test_each_stage_takes_its_rate_from_its_own_network(muon):
+    words = ("size=small", *muon.split(), "denoiser.depth=2", "backbone.width=256")
+    configs = configs_of(paper(*words, network="vit"))
+    latte = configs["latte"]
+    assert configs["predictive"].optimizer.lr == 0.002 and latte.denoiser.depth == 2
+    assert latte.optimizer.lr == pytest.approx(0.512 / latte.denoiser.width, rel=0.01)
 
 
 def test_adamw_is_the_default_and_a_mapping_is_still_a_key():

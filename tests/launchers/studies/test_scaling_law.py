@@ -14,7 +14,9 @@ from launchers import cli
 from launchers.machines.command import StageCommand
 from launchers.machines.pipeline import read_pipeline
 from launchers.recipe.sizes import LADDER, read_size
+from launchers.studies.laws import with_laws
 from launchers.studies.request import read
+from launchers.studies.variables import read_with_variables
 from launchers.studies.withheld import missing_forecasts, write_forecasts
 from pvvae import config as codec
 from pvvae.errors import ConfigError
@@ -179,6 +181,17 @@ def test_both_networks_can_be_built_near_any_width(name, size):
         assert (scaled.get("head_dim") or scaled["width"] / scaled["heads"]) in range(8, 257, 8)
 
 
+@pytest.mark.parametrize("size", LADDER)
+def test_a_wider_cnn_has_no_fewer_channels_at_any_level(size):
+    study, _, _ = read_with_variables(FILE, ["videos=absent", f"size={size}", "backbone=cnn"])
+    design = with_laws(study).designs[0]
+    networks = [
+        design.network | near_width(design.network, m.width) for m in design.models.values()
+    ]
+    channels = [[*one["encoder_channels"], *one["decoder_channels"]] for one in networks]
+    assert len(channels) == 4 and (np.diff(channels, axis=0) >= 0).all()
+
+
 def test_an_unidentified_law_names_the_runs_that_identify_it(shipped, study):
     law, words = analysed(study, simulated(study, noise=0.03))
     assert law.loose and not (law.flat or law.advice) and "runs should identify it" in words
@@ -323,7 +336,7 @@ GRID = ("widths=[1/4, 1/2]", "videos=[1/8, 1/3]", "lengths=[1/2, 1]")
 SHORT = [
     *("height=32", "width=32", "held_out.height=32", "held_out.width=32", "clips.num_held_out=8"),
     *("data.buckets=[{frames: 17, height: 32, width: 32, batch: 2}]", "objective.weight_lpips=0"),
-    *("backbone.encoder_blocks=1", "backbone.decoder_blocks=1", "denoiser.depth=2"),
+    "denoiser.depth=2",
     *("vae.steps=10", "latte.steps=10", "latte.batch=4", "optimizer.warmup=2", "seeds=[0]"),
     *(f"stages.{stage}.sweep={{times: [0.5, 2]}}" for stage in ("vae", "latte")),
     *(f"laws.{name}.{key}" for name in ("VAE", "Latte") for key in GRID),
@@ -334,11 +347,19 @@ SHORT = [
 @pytest.mark.matrix
 @pytest.mark.timeout(900)
 @pytest.mark.usefixtures("group")
-def test_both_laws_forecast_and_then_run_their_withheld_runs(tmp_path, monkeypatch, capsys):
+@pytest.mark.parametrize(
+    "words",
+    [
+        ["backbone.encoder_blocks=1", "backbone.decoder_blocks=1"],
+        ["backbone=cnn", "optimizer=muon"],
+    ],
+    ids=["vit", "cnn"],
+)
+def test_both_laws_forecast_and_then_run_their_withheld_runs(words, tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     run_in_this_process(monkeypatch)
     write_waves("videos", count=48, side=32)
-    command = ["study", str(FILE), "videos=videos", "size=tiny", "folder=study", *SHORT]
+    command = ["study", str(FILE), "videos=videos", "size=tiny", "folder=study", *SHORT, *words]
     assert cli.main(command) == 2  # too few sizes
     assert cli.main([*command, "withheld=true", "--pilot"]) == 2
     assert "forecast-vae.json is not there yet" in capsys.readouterr().err
@@ -357,7 +378,7 @@ def test_both_laws_forecast_and_then_run_their_withheld_runs(tmp_path, monkeypat
         if one.arm["steps"] == ("20" if one.arm["model"] == "Latte 256" else "10"):
             last = (read_metrics(run, "held_out")[-1]["score"] for run in (branch, trunk))
             assert next(last) == next(last)
-        if "256" in one.arm["model"]:
+        if one.arm["model"] in ("Latte 256", "VAE 64" if "backbone=cnn" in words else "VAE 256"):
             name = one.arm["model"].split()[0].lower()
             forecast = json.loads(forecasts[Path(f"study/forecast-{name}.json")])
             assert forecast["videos"] == one.data["videos"]
