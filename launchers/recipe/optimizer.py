@@ -1,6 +1,7 @@
 """``optimizer=NAME``: another optimizer for the VAE and Latte. The discriminator keeps AdamW."""
 
 from collections.abc import Mapping
+from typing import Any
 
 from arch import registry
 from launchers.recipe.keys import Stage
@@ -16,8 +17,10 @@ def chosen_optimizer(variables: Mapping[str, str]) -> str | None:
     return None if name == PAPERS else name
 
 
-def with_optimizer(stage: Stage, name: str, size: Size) -> Stage:
+def with_optimizer(stage: Stage, name: str, size: Size, keys: Mapping[str, Any]) -> Stage:
     """A training stage with that optimizer, at the rate of its rule if one applies.
+
+    If the stage's ``keys`` name an optimizer, they decide whether it changes, and not the size.
 
     Raises:
         ConfigError: for an unknown name.
@@ -30,7 +33,8 @@ def with_optimizer(stage: Stage, name: str, size: Size) -> Stage:
     except ValueError as error:
         raise ConfigError(f"optimizer: {error}") from None
     section = stage.plain.get("optimizer")
-    if not section or section.get("name", PAPERS) == name or stage.kind in size.keep_adamw:
+    wanted = keys.get("optimizer.name", PAPERS if stage.kind in size.keep_adamw else name)
+    if not section or section.get("name", PAPERS) == name or wanted != name:
         return stage
     width = network_width(stage.plain)
     rate = {"optimizer.lr": "auto"} if width and optimizer.rate_at_width(width) else {}

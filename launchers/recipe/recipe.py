@@ -126,10 +126,15 @@ def apply_recipe(
         sized = [_with_text(stage, size) for stage in sized]
     if _is_fast(variables):
         sized = [with_cheaper_pixels(stage) for stage in sized]
-    if "optimizer" in variables:
-        sized = [with_optimizer(stage, variables["optimizer"], size) for stage in sized]
-
     names = {name for stage in stages for name in stage.names}
+    if "optimizer" in variables:
+        sized = [
+            with_optimizer(
+                one, variables["optimizer"], size, keys_for(one, keys or {}, names=names)
+            )
+            for one in sized
+        ]
+
     of_size = size.keys(None)
     shared = clip_keys.shared_values(of_size, keys or {})
 

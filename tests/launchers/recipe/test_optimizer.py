@@ -64,6 +64,15 @@ def test_each_stage_takes_its_rate_from_its_own_network(muon):
     assert latte.optimizer.lr == pytest.approx(0.512 / latte.denoiser.width, rel=0.01)
 
 
+@pytest.mark.parametrize(
+    ("size", "name", "rate"), [("small", "adamw", 2e-4), ("tiny", "muon", 4e-3)]
+)
+def test_a_stage_that_names_its_optimizer_gets_that_optimizer_s_rate(size, name, rate):
+    configs = configs_of(paper(f"size={size}", "optimizer=muon", f"latte.optimizer.name={name}"))
+    assert (configs["latte"].optimizer.name, configs["latte"].optimizer.lr) == (name, rate)
+    assert configs["predictive"].optimizer.name == "muon"
+
+
 def test_adamw_is_the_default_and_a_mapping_is_still_a_key():
     assert configs_of(paper("size=tiny", "optimizer=adamw")) == configs_of(paper("size=tiny"))
     assert configs_of(paper("optimizer={lr: 0.007}"))["latte"].optimizer.lr == 0.007
