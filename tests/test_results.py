@@ -25,8 +25,9 @@ CHANGE = re.compile(r"[-\d.,]+%? (?:dB )?\[[-\d., ]+\]")
 """A value with its interval, such as 32% [27, 37]."""
 
 
-def folder_of(study: str) -> str:
-    return re.sub("[/_]", "-", study.removeprefix("tiny/"))
+def folder_of(study: str, variables: str = "") -> str:
+    suffix = "-cnn" if "backbone=cnn" in variables.split() else ""
+    return re.sub("[/_]", "-", study.removeprefix("tiny/")) + suffix
 
 
 def changes(text: str) -> set[str]:
@@ -38,7 +39,8 @@ def test_a_page_is_made_from_the_committed_outcomes(
     folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys
 ) -> None:
     monkeypatch.chdir(ROOT)
-    ((study, variables),) = {row[1:] for row in ROWS if folder_of(row[1]) == folder_of(folder.name)}
+    rows = [row for row in ROWS if folder_of(*row[1:]) == folder_of(folder.name)]
+    ((study, variables),) = {row[1:] for row in rows}
     for stored in (folder / "outcomes", *folder.glob("*.json")):
         (tmp_path / stored.name).symlink_to(stored)
     file = f"configs/studies/{study}.yaml"
@@ -54,4 +56,4 @@ def test_a_page_is_made_from_the_committed_outcomes(
         assert finished != planned
     elif finished != planned:
         assert study == "real_video"  # its last rows are optional; all others are stored whole
-    assert changes("".join(row for row, name, _ in ROWS if name == study)) <= changes(page)
+    assert changes("".join(text for text, _, _ in rows)) <= changes(page)
