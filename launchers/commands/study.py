@@ -61,7 +61,12 @@ def add(commands: "Commands") -> None:
         metavar="N",
         help="seeds to run, in place of those in the file",
     )
-    study.add_argument("--only", metavar="CELL", help="run only cells with this in their name")
+    study.add_argument(
+        "--only",
+        action="append",
+        metavar="CELL",
+        help="run only cells with this in their name; can be repeated",
+    )
     study.add_argument(
         "--at-once",
         type=number(Count),

@@ -154,7 +154,7 @@ def read(
     overrides: Sequence[str],
     *,
     seeds: Sequence[int] | None,
-    only: str | None,
+    only: str | Sequence[str] | None,
 ) -> StudyRequest:
     """Read and expand; nothing is run or written.
 
@@ -162,7 +162,7 @@ def read(
         path: the study's YAML.
         overrides: ``key.path=value`` words for it.
         seeds: in the place of the file's; None leaves those.
-        only: part of the names of those cells that are wanted; None is all.
+        only: part of the wanted cells' names, or several such parts; None is all.
 
     Raises:
         ConfigError: for anything wrong with the file or with the configs that it names.
@@ -246,9 +246,12 @@ def _with_earlier(study: Study, seeds: Sequence[int]) -> tuple[int, ...]:
     return (*seeds, *sorted(earlier.difference(seeds)))
 
 
-def _chosen(cells: Sequence[Trial], only: str | None) -> tuple[Trial, ...]:
-    found = tuple(cell for cell in cells if only is None or only in cell.name)
-    if not found:
-        names = "; ".join(dict.fromkeys(cell.name for cell in cells))
-        raise ConfigError(f"--only: no cell has {only!r} in its name; there are: {names}")
-    return found
+def _chosen(cells: Sequence[Trial], only: str | Sequence[str] | None) -> tuple[Trial, ...]:
+    if only is None:
+        return tuple(cells)
+    parts = [only] if isinstance(only, str) else only
+    for part in parts:
+        if not any(part in cell.name for cell in cells):
+            names = "; ".join(dict.fromkeys(cell.name for cell in cells))
+            raise ConfigError(f"--only: no cell has {part!r} in its name; there are: {names}")
+    return tuple(cell for cell in cells if any(part in cell.name for part in parts))

@@ -255,6 +255,14 @@ def test_cells_of_another_base_are_named_and_stay_apart_until_they_are_run_again
     assert found["+ predictive 0"].values == {"psnr": 22.0}
 
 
+def test_every_only_adds_its_cells_and_must_name_one(ask, runs, told, path):
+    asked = ask(seeds=[0, 1])
+    words = ["study", str(path), "--seeds", "0", "1", "--only", "baseline, seed 0"]
+    assert "no cell has 'typo'" in told(*words, "--only", "typo", "--only", "baseline")
+    assert cli.main([*words, "--only", "predictive, seed 1"]) == 0
+    assert set(outcomes(asked)) == {"baseline 0", "+ predictive 1"}
+
+
 def test_a_seed_of_a_changed_base_is_not_averaged_with_those_before(
     ask: Ask, runs: Runs, plain: Plain, told: Callable[..., str], path: Path
 ) -> None:
