@@ -365,12 +365,14 @@ def test_both_laws_forecast_and_then_run_their_withheld_runs(words, tmp_path, mo
     assert "forecast-vae.json is not there yet" in capsys.readouterr().err
     assert cli.main([*command, "--pilot"]) == 0
     forecasts = {path: path.read_text() for path in Path("study").glob("forecast-*.json")}
-    assert len(forecasts) == 2 and not list(Path("study/runs").glob("*/*-256-*"))
+    assert len(forecasts) == 2
+    begun = set(Path("study/runs").glob("*/*"))
     assert cli.main([*command, "withheld=true"]) == 0
     assert forecasts == {path: path.read_text() for path in forecasts}
     assert Path("study/study.md").read_text().count("Result of 1 of 1 seeds") == 2
     outcomes = read_outcomes(Path("study"))
     assert len(outcomes) == 2 * 5 * 2
+    assert len({Path(one.runs["trunk"]) for one in outcomes} - begun) == 2  # the withheld ones
     for one in outcomes:
         branch, trunk = Path(one.runs["branch"]), Path(one.runs["trunk"])
         assert read_config(branch)["optimizer"]["lr"] == one.sweeps["trunk"].rate
