@@ -57,9 +57,11 @@ matrix: $(READY)
 
 # The long tests that CI runs: every shipped config, the wheel, the paper's pipelines, the overfitting test,
 # ZeRO stages, process counts, offloading, recomputation, gradient order, sequence parallelism, rollback, branches,
-# the search for options, a joint law, and a study with a planted effect.
+# the search for options, a joint law, and a study with a planted effect. The fifty steps under ZeRO 1 and on four
+# processes are left to `make matrix`.
 matrix-core: $(READY)
 	@OMP_NUM_THREADS=1 $(BIN)/pytest -m matrix -n $(WORKERS) --dist loadfile --timeout 1500 \
+		-k 'not (test_curves and (zero1 or four))' \
 		tests/stages/test_curves.py tests/stages/test_overfit.py \
 		tests/stages/test_paper.py tests/stages/test_resume.py tests/pvvae/engine/test_engine.py tests/test_packages.py \
 		tests/stages/test_shipped_training.py tests/stages/test_rollback.py \

@@ -1,6 +1,7 @@
 """Fifty steps: the same losses under every ZeRO stage, and from one, two and four processes."""
 
 import json
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -15,6 +16,13 @@ pytestmark = [pytest.mark.matrix, pytest.mark.timeout(1500)]
 
 STEPS = 50
 ZERO = (0, 1, 2, 3)
+LAUNCHES = (
+    (2, {"zero0": 0, "zero2": 2, "zero3": 3}),
+    (2, {"zero1": 1}),
+    (1, {"one": 2}),
+    (4, {"four": 2}),
+)
+"""Each launch's number of processes, and the ZeRO stages of its runs."""
 FLAT = {"lr": 5e-5, "schedule": "constant", "warmup": 0}
 """The paper's rate (section 4.1) from the first step on; Adam's own epsilon."""
 SETTINGS = {
@@ -44,15 +52,20 @@ NAMES = ("mse", "diff", "lpips", "kl", "gan", "discriminator")
 
 
 @pytest.fixture(scope="module")
-def runs(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Four stages on two processes, then two more numbers of processes."""
+def run(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Path]:
+    """The folder of a run by its name. Only the launches that the selected tests need are made."""
     folder = tmp_path_factory.mktemp("curves")
     shards = pack_toy_clips(folder, shards=4)
-    jobs = {2: [job(f"zero{k}", k) for k in ZERO], 1: [job("one", 2)], 4: [job("four", 2)]}
-    for processes, words in jobs.items():
-        worker = ["-m", "tests.stages.worker", str(shards), str(folder), *words]
-        run_group(worker, processes=processes, timeout=1200)
-    return folder
+
+    def trained(name: str) -> Path:
+        if not (folder / name).exists():
+            processes, stages = next(launch for launch in LAUNCHES if name in launch[1])
+            jobs = [job(*item) for item in stages.items()]
+            worker = ["-m", "tests.stages.worker", str(shards), str(folder), *jobs]
+            run_group(worker, processes=processes, timeout=1200)
+        return folder / name
+
+    return trained
 
 
 def job(name: str, stage: int) -> str:
@@ -61,32 +74,32 @@ def job(name: str, stage: int) -> str:
 
 
 @pytest.mark.parametrize("name", NAMES)
-@pytest.mark.parametrize("k", ZERO[1:])
-def test_fifty_steps_are_the_same_under_every_zero_stage(runs, k, name):
-    expected = curve(runs / "zero0", name)
+@pytest.mark.parametrize("k", ZERO[1:], ids="zero{}".format)
+def test_fifty_steps_are_the_same_under_every_zero_stage(run, k, name):
+    expected = curve(run("zero0"), name)
     assert len(expected) == STEPS - {"gan": 5, "discriminator": 3}.get(name, 0)
-    assert curve(runs / f"zero{k}", name) == pytest.approx(expected, rel=1e-5)
+    assert curve(run(f"zero{k}"), name) == pytest.approx(expected, rel=1e-5)
 
 
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("processes", ["one", "four"])
-def test_fifty_steps_are_the_same_from_any_number_of_processes(runs, processes, name):
-    assert curve(runs / processes, name) == pytest.approx(curve(runs / "zero2", name), rel=1e-4)
+def test_fifty_steps_are_the_same_from_any_number_of_processes(run, processes, name):
+    assert curve(run(processes), name) == pytest.approx(curve(run("zero2"), name), rel=1e-4)
 
 
 @pytest.mark.parametrize("other", ["zero1", "zero2", "zero3", "one", "four"])
-def test_the_adaptive_weight_was_on_and_is_the_same(runs, other):
-    expected = curve(runs / "zero0", "gan_scale")
+def test_the_adaptive_weight_was_on_and_is_the_same(run, other):
+    expected = curve(run("zero0"), "gan_scale")
     assert len(set(expected)) == STEPS - 5
     # A ratio of gradient norms, which rounding moves more than the losses: up to 1.4e-4.
-    assert curve(runs / other, "gan_scale") == pytest.approx(expected, rel=5e-4)
+    assert curve(run(other), "gan_scale") == pytest.approx(expected, rel=5e-4)
 
 
-@pytest.mark.parametrize("k", ZERO)
-def test_what_a_stage_shards_was_really_sharded(runs, k):
-    held = [json.loads((runs / f"zero{k}/held_{rank}.json").read_text()) for rank in range(2)]
+@pytest.mark.parametrize("k", ZERO, ids="zero{}".format)
+def test_what_a_stage_shards_was_really_sharded(run, k):
+    held = [json.loads((run(f"zero{k}") / f"held_{rank}.json").read_text()) for rank in range(2)]
     assert all(h["parameters"] == (0 if k == 3 else h["all"]) for h in held)
-    elements = [state_elements(runs / f"zero{k}", rank) for rank in range(2)]
+    elements = [state_elements(run(f"zero{k}"), rank) for rank in range(2)]
     if k == 0:  # whole on both; one writes it
         assert elements == [held[0]["all"], 0]
     else:
