@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 import torch
 
+from launchers import cli
 from pvvae.data.clips import held_out_clips
 from pvvae.denoiser.sampling import Generation
 from pvvae.errors import ConfigError
@@ -52,6 +53,14 @@ def test_the_frozen_frame_is_scored_on_the_frames_after_the_given_ones(measure, 
     assert found["frozen_future_mse"] == pytest.approx(expected, rel=1e-4)
     assert found["moving_error_ratio"] > 0
     assert len({found[f"{kind}fvd"] for kind in ("", "untrained_", "reconstruction_")}) == 3
+
+
+def test_the_report_shows_each_continuation(measure, tmp_path):
+    measure("judges=[]")
+    assert cli.main(["report", str(tmp_path / "run"), "--out", str(tmp_path / "report")]) == 0
+    page = (tmp_path / "report/index.html").read_text()
+    assert "Not all runs are finished" not in page
+    assert "Clip 2, continued and real" in page
 
 
 def test_a_perfect_denoiser_scores_as_the_reconstruction(measure, monkeypatch):

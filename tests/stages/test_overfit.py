@@ -82,6 +82,7 @@ def test_it_passes_and_nothing_untrained_would(passed, capsys):
     page = (passed / RUNS / "evaluate_overfit/index.html").read_text()
     assert "memorised on purpose" in page and "Blender Foundation" in page
     assert [page.count(f">{head}<") for head in ("Source", "Reconstruction", "Sample")] == [6] * 3
+    assert "Not all runs are finished" not in (passed / RUNS / "report/index.html").read_text()
 
 
 @pytest.mark.parametrize("fault", FAULTS)

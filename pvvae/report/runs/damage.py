@@ -20,6 +20,8 @@ PROVENANCE: Mapping[str, type] = {
     "started": str,
 }
 """What a run says of how it was made; each may be missing or null."""
+BATCHES = ("source", "real", "generated")
+"""Files with several clips each, of the stages pick_clips and evaluate_continuation."""
 
 
 def damage_of(folder: Path) -> str:
@@ -59,8 +61,9 @@ def _check_clips(folder: Path) -> None:
     for path in sorted(folder.glob("[!.]*.npy")):
         with expected_form(path, OSError, EOFError):
             clip: Any = np.load(path, mmap_mode="r", allow_pickle=False)
-            if clip.dtype != np.uint8 or clip.ndim != 4 or clip.shape[-1] != 3:
-                raise ValueError(f"{clip.dtype} {clip.shape}, not uint8 (T, H, W, 3)")
+            axes = "NTHW3" if path.stem in BATCHES else "THW3"
+            if clip.dtype != np.uint8 or clip.ndim != len(axes) or clip.shape[-1] != 3:
+                raise ValueError(f"{clip.dtype} {clip.shape}, not uint8 ({', '.join(axes)})")
             if not re.fullmatch(r"\d+(_\w+)?", path.stem, re.ASCII):
                 continue
             number = path.stem.split("_")[0]
