@@ -22,6 +22,7 @@ NEEDS_GPU = re.compile(
     r"MinGRES|(requi|request|must|need|without|only|non-)[^;]*(gpu|gres)|(gpu|gres)[^;]*requi", re.I
 )
 NO_MEMORY = re.compile(r"memory|MaxMem|--mem|node configuration is not available", re.I)
+UNKNOWN_GPU = re.compile(r"invalid generic resource", re.I)
 
 
 class QueueFullError(ConfigError):
@@ -64,12 +65,16 @@ def submitted(
                 raise ConfigError(f"{error}; repeat the command when Slurm answers") from None
 
 
+def _job_name(record: Record) -> str:
+    names = [word.partition("=")[2] for word in record["sbatch"] if word.startswith("--job-name=")]
+    return str(names[-1])
+
+
 def _arrived(record: Record, known: Collection[str]) -> str | None:
     """The job's id, if the controller took it although its answer was lost."""
-    names = [word.partition("=")[2] for word in record["sbatch"] if word.startswith("--job-name=")]
     before = {job.partition("_")[0] for job in known}
     rows = patiently(lambda: listed("%F|%Z %j"))
-    own = f"{Path.cwd()} {names[-1]}"
+    own = f"{Path.cwd()} {_job_name(record)}"
     return next((job for job, what in rows if what == own and job not in before), None)
 
 
@@ -88,7 +93,10 @@ def _comply(record: Record, error: ConfigError) -> None:
         record |= {"sbatch": [*record["sbatch"], *gpu], "with_gpu": []}
         line = f"the partition demands a GPU, so the job takes one; {elsewhere}"
     else:
-        raise error
+        remedy = "slurm.OPTION=VALUE changes an option of sbatch"
+        if UNKNOWN_GPU.search(str(error)):
+            remedy = "slurm.gres=gpu:TYPE:N names the GPUs; slurm.gpus-per-node=false requests none"
+        raise ConfigError(f"{_job_name(record)}: {error}; {remedy}") from None
     print(f"pvvae: {line} ({error})", file=sys.stderr)
 
 

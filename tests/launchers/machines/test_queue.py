@@ -36,8 +36,9 @@ def test_a_cluster_s_own_reason_for_refusing_a_job_is_told(sbatch: Sbatch) -> No
     says += ["sbatch: error: Batch job submission failed: Unspecified error"]
     command = sbatch("".join(f"echo '{line}' >&2\n" for line in says) + "exit 1")
     with pytest.raises(ConfigError) as refused:
-        submitted(command)
+        submitted(command | {"sbatch": [*command["sbatch"], "--job-name=latte"]})
     assert str(refused.value).endswith(
         "sbatch: error: name an account; "
-        "sbatch: error: Batch job submission failed: Unspecified error"
+        "sbatch: error: Batch job submission failed: Unspecified error; "
+        "slurm.OPTION=VALUE changes an option of sbatch"
     )

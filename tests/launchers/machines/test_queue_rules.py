@@ -136,6 +136,19 @@ def test_an_unrelated_refusal_adds_no_gpu(model):
         pipelines.submit("pvvae report runs")
 
 
+@pytest.mark.parametrize(
+    ("refusal", "remedy"),
+    [
+        ("Invalid generic resource (gres) specification", "slurm.gpus-per-node=false"),
+        ("Invalid account or account/partition combination specified", "slurm.OPTION=VALUE"),
+    ],
+)
+def test_a_refusal_names_the_job_and_a_remedy(refusal, remedy, model):
+    model.rule = lambda options: refusal
+    with pytest.raises(ConfigError, match=f"^pvvae report.*{re.escape(refusal)}; .*{remedy}"):
+        pipelines.submit("pvvae report runs")
+
+
 def test_an_array_takes_gpus_only_with_the_consent_that_is_advised(model, videos):
     model.rule = lambda options: "gpus-per-node" not in options and "QOSMinGRES"
     with pytest.raises(ConfigError) as refusal:
