@@ -1,0 +1,46 @@
+"""What a release stored of an overfitting test opens: its clips, Muon's state and its jobs."""
+
+import json
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from launchers import cli
+from launchers.machines.queue import JOBS, read_jobs
+from launchers.machines.submission import revive
+from pvvae.data.picked_clips import PickedClips
+from pvvae.planning.measured import read_measurement
+from tests.launchers.machines.pipelines import run_stages_here
+from tests.launchers.machines.test_submission import fake  # noqa: F401
+from tests.releases.logs import assert_same_training
+from tests.releases.record_overfit import FOLDER, PIPELINE, RECORDED, RUNS
+
+
+@pytest.fixture(params=RECORDED, autouse=True)
+def stored(request, tmp_path, monkeypatch):
+    with tarfile.open(FOLDER / f"{request.param}.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    monkeypatch.chdir(tmp_path)
+
+
+def test_the_picked_clips_and_the_tuned_options_open():
+    picked = PickedClips.read(RUNS / "pick_clips")
+    assert len(picked.origins) == 6 and picked.frames.shape == (6, 17, 32, 32, 3)
+    assert read_measurement(Path("choice.json")).best == {"engine.zero_stage": 1}
+
+
+def test_the_pipeline_continues_from_muons_checkpoint_to_a_verdict(group, monkeypatch):
+    started = run_stages_here(monkeypatch)
+    cli.main(PIPELINE.split())
+    assert started[0] == "latte" and started[-1] == "evaluate_overfit"
+    assert_same_training(RUNS / "latte/metrics.jsonl", Path("expected.jsonl"))
+    assert (RUNS / "evaluate_overfit/index.html").is_file()
+
+
+def test_the_guard_submits_the_unfinished_jobs_again(fake):  # noqa: F811
+    revive(RUNS / JOBS)
+    jobs = {Path(record["name"]).name: record for record in read_jobs(RUNS / JOBS)}
+    assert jobs["predictive"]["ended"] == "finished"
+    assert fake.option(jobs["latte"]["job"], "job-name") == str(RUNS / "latte")
+    assert json.loads((RUNS / "slurm/guard.json").read_text())["job"] == str(fake.count)
