@@ -12,7 +12,7 @@ from pvvae.errors import ConfigError, quoted
 
 LADDER = ("tiny", "small", "base", "full")
 """The sizes that train a model, smallest first."""
-SHIPPED = (*LADDER, "overfit")
+SHIPPED = (*LADDER, "mini", "overfit")
 MOST_GPUS = "most_gpus"
 """Key of ``slurm:`` that limits the GPUs of stages that train, by their names."""
 
