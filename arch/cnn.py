@@ -1,4 +1,4 @@
-"""The convolutional backbone: causal 3D convolutions, 4 x in time and 16 x in space.
+"""The convolutional backbone: causal 3D convolutions, by default 4 x in time and 16 x in space.
 
 Source: "Video Generation with Predictive Latents", section 3.1: "two stages of spatiotemporal
 downsampling", then "two additional spatial downsampling operations", and a decoder "symmetric to
@@ -8,8 +8,10 @@ duplicating shortcuts around the resamplers follow DC-AE. Per-frame attention in
 follows Wan and SSVAE.
 """
 
-from dataclasses import dataclass, replace
-from typing import Literal
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any, Literal
 
 import torch
 import torch.nn.functional as F
@@ -17,7 +19,7 @@ from einops import rearrange, reduce, repeat
 from torch import Tensor, nn
 
 from arch import ranges
-from arch.interface import Backbone, BackboneConfig, Posterior, Stride
+from arch.interface import Backbone, BackboneConfig, LatentFacts, Posterior, Stride
 from arch.latents import INITIAL_LOGVAR
 from arch.layers.attention import attention
 from arch.layers.causal_conv import CausalConv3d, CausalUpsampleConv3d
@@ -26,13 +28,15 @@ from arch.layers.norm import ChannelRMSNorm
 from arch.layers.onednn_linear import Linear
 from arch.layers.resample import Downsample, Factor, Upsample, cells_of
 from arch.layers.streaming import Past, Stream, by_group, check_chunk, part, through
-from arch.ranges import Channels, Extra
+from arch.ranges import Cells, Channels, Extra
 from arch.registry import register
 
-TRANSITIONS: tuple[Factor, ...] = ((2, 2, 2), (2, 2, 2), (1, 2, 2), (1, 2, 2))
-"""From each resolution to the next coarser one (section 3.1)."""
+TIME_STRIDES, SPACE_STRIDES = (4, 8), (8, 16, 32)
 
-SHORTCUT_ORDERS = ("p q r", "q p r", "p q r", "q p r")
+PER_RESOLUTION = ("encoder_channels", "decoder_channels", "encoder_blocks", "decoder_blocks")
+"""The keys that have an entry for each resolution."""
+
+SHORTCUT_ORDERS = ("p q r", "q p r", "p q r", "q p r", "p q r")
 """Order in which each shortcut moves cells into channels (r: time, p: height, q: width).
 
 Our choice. Adjacent channels are averaged, so only the first axis is preserved. Height and width
@@ -44,18 +48,18 @@ VAEs put time first, which preserves the two halves in time; images have no such
 @register(BackboneConfig, "cnn")
 @dataclass(frozen=True, kw_only=True)
 class CNNConfig(BackboneConfig):
-    """Two space-time stages, then two space-only stages: stride 4 in time, 16 in space."""
+    """Stages that halve space and time, then stages that halve only space (section 3.1)."""
 
-    encoder_channels: tuple[Channels, Channels, Channels, Channels, Channels]
+    encoder_channels: tuple[Channels, ...]
     """Feature width of the encoder at each resolution, finest first."""
 
-    decoder_channels: tuple[Channels, Channels, Channels, Channels, Channels]
+    decoder_channels: tuple[Channels, ...]
     """Feature width of the decoder at each resolution, finest first."""
 
-    encoder_blocks: tuple[Extra, Extra, Extra, Extra, Extra]
+    encoder_blocks: tuple[Extra, ...]
     """Residual blocks of the encoder at each resolution, finest first."""
 
-    decoder_blocks: tuple[Extra, Extra, Extra, Extra, Extra]
+    decoder_blocks: tuple[Extra, ...]
     """Residual blocks of the decoder at each resolution, finest first."""
 
     encoder_attentions: Extra
@@ -75,18 +79,59 @@ class CNNConfig(BackboneConfig):
     """How many of the latent channels have shortcuts to the coarsest features; null is all. It
     must stay the same when ``init`` is widened."""
 
+    stride: tuple[Cells, Cells] = field(default=(4, 16), metadata={"omit_default": True})
+    """Compression in time (4 or 8) and in space (8, 16 or 32, with 4, 5 or 6 resolutions)."""
+
     def __post_init__(self) -> None:
-        """Check that the widths are divisible as the shortcuts and attention heads require.
+        """Check the stride, and that the widths divide as shortcuts and attention heads require.
 
         Raises:
-            ValueError: naming the key and the two widths.
+            ValueError: naming the key.
         """
         ranges.check(self)
+        levels = _levels(Stride(*self.stride))
+        for key in PER_RESOLUTION:
+            if (entries := len(vars(self)[key])) != levels:
+                raise ValueError(
+                    f"{key}: must have {levels} entries, one for each resolution of stride "
+                    f"{list(self.stride)}, got {entries}"
+                )
         latents = self.shortcut_channels or self.latent_channels
         if latents > self.latent_channels:
             raise ValueError(f"shortcut_channels: at most {self.latent_channels}, got {latents}")
-        _check_widths("encoder_channels", self.encoder_channels, 2 * latents, self.head_dim)
-        _check_widths("decoder_channels", self.decoder_channels, latents, self.head_dim)
+        self._check_widths("encoder_channels", self.encoder_channels, 2 * latents)
+        self._check_widths("decoder_channels", self.decoder_channels, latents)
+
+    def _check_widths(self, key: str, widths: tuple[int, ...], latents: int) -> None:
+        for fine, coarse, factor in zip(widths, widths[1:], self.transitions, strict=False):
+            if fine * cells_of(factor) % coarse:
+                cells = cells_of(factor)
+                raise ValueError(f"{key}: {coarse} must divide {cells} x {fine} (its shortcut)")
+        for divisor, what in ((latents, "latent channels"), (self.head_dim, "head_dim")):
+            if widths[-1] % divisor:
+                raise ValueError(f"{key}: the last must be a multiple of {divisor} ({what})")
+
+    @property
+    def transitions(self) -> tuple[Factor, ...]:
+        """From each resolution to the next coarser one. Time is halved first (section 3.1)."""
+        time, space = (int(math.log2(one)) for one in self.stride)
+        return ((2, 2, 2),) * time + ((1, 2, 2),) * (space - time)
+
+    @classmethod
+    def keys_for_latent(cls, latent: LatentFacts, plain: Mapping[str, Any]) -> dict[str, Any]:
+        """The finer resolutions stay as they are, and the coarsest is dropped or repeated.
+
+        Heads and shortcuts become the widest that divide the new coarsest widths.
+        """
+        levels = _levels(latent.stride)
+        keys = super().keys_for_latent(latent, plain) | {"stride": list(latent.stride)}
+        keys |= {key: [*plain[key], *plain[key][-1:] * levels][:levels] for key in PER_RESOLUTION}
+        encoder, decoder = keys["encoder_channels"][-1], keys["decoder_channels"][-1]
+        keys["head_dim"] = math.gcd(plain["head_dim"], encoder, decoder)
+        most = min(latent.channels, plain.get("shortcut_channels") or latent.channels)
+        fitting = (n for n in range(most, 0, -1) if encoder % (2 * n) == decoder % n == 0)
+        shortcuts = next(fitting, most)
+        return keys | {"shortcut_channels": None if shortcuts == latent.channels else shortcuts}
 
     def portable(self) -> "CNNConfig":
         return replace(self, single_frame_taps="last")  # it changes gradients only
@@ -108,16 +153,16 @@ class CNNConfig(BackboneConfig):
 class CNN(Backbone):
     """Temporally causal encoder and decoder; an image is a clip of one frame.
 
-    At inference, the two finest resolutions, which take most of the memory, run one group of frames
-    at a time. The others, which hold most of the weights, run on the whole clip. For 4 clips of
-    17 x 256 x 256 in float32, peak activation memory is 3.3 GiB instead of 5.5.
+    At inference, the resolutions that have more frames than the latents take most of the memory,
+    and run one group at a time. The others, which hold most of the weights, run on the whole clip.
+    For 4 clips of 17 x 256 x 256 in float32, peak activation memory is 3.3 GiB instead of 5.5.
     """
 
-    stride = Stride(time=4, space=16)
     causal = True
 
     def __init__(self, config: CNNConfig) -> None:
         super().__init__()
+        self.stride = Stride(*config.stride)
         self.latent_channels = config.latent_channels
         self.encoder: Encoder = Encoder(config)
         self.decoder: Decoder = Decoder(config)
@@ -157,11 +202,11 @@ class Encoder(Stream, nn.Module):
 
     def __init__(self, config: CNNConfig) -> None:
         super().__init__()
-        widths = config.encoder_channels
+        widths, self.time_stride = config.encoder_channels, config.stride[0]
         layers: list[nn.Module] = [CausalConv3d(3, widths[0])]
         for level, blocks in enumerate(config.encoder_blocks):
             if level > 0:
-                factor = TRANSITIONS[level - 1]
+                factor = config.transitions[level - 1]
                 layers.append(
                     Downsample(
                         widths[level - 1],
@@ -190,14 +235,14 @@ class Encoder(Stream, nn.Module):
             x = self.layers(x)
         else:
             layers = list(self.layers)
-            x = by_group(layers[: self.fine], x, stride=CNN.stride.time)
+            x = by_group(layers[: self.fine], x, stride=self.time_stride)
             for layer in layers[self.fine :]:
                 x = layer(x)
         out: Tensor = self.moments(self.out(x) + self._average(x))
         return out
 
     def stream(self, x: Tensor, past: Past | None = None) -> tuple[Tensor, Past]:
-        check_chunk(x.shape[2], stride=CNN.stride.time, first=past is None)
+        check_chunk(x.shape[2], stride=self.time_stride, first=past is None)
         x = x.contiguous(memory_format=torch.channels_last_3d)
         x, layers = through(self.layers, x, part(past, 0))
         y, out = through(self.out, x, part(past, 1))
@@ -225,7 +270,7 @@ class Decoder(Stream, nn.Module):
         for level in reversed(range(len(widths))):
             layers += [ResBlock(widths[level]) for _ in range(config.decoder_blocks[level])]
             if level > 0:
-                factor = TRANSITIONS[level - 1]
+                factor = config.transitions[level - 1]
                 layers.append(
                     Upsample(
                         widths[level],
@@ -327,11 +372,11 @@ SEGMENTS = (ResBlock, FrameAttention, Downsample, Upsample)
 """Layers worth checkpointing: they store several times their input for the backward pass."""
 
 
-def _check_widths(key: str, widths: tuple[int, ...], latents: int, head_dim: int) -> None:
-    for fine, coarse, factor in zip(widths, widths[1:], TRANSITIONS, strict=False):
-        if fine * cells_of(factor) % coarse:
-            cells = cells_of(factor)
-            raise ValueError(f"{key}: {coarse} must divide {cells} x {fine} (its shortcut)")
-    for divisor, what in ((latents, "latent channels"), (head_dim, "head_dim")):
-        if widths[-1] % divisor:
-            raise ValueError(f"{key}: the last must be a multiple of {divisor} ({what})")
+def _levels(stride: Stride) -> int:
+    """The number of resolutions; raises ValueError for a stride that the CNN does not have."""
+    if stride.time not in TIME_STRIDES or stride.space not in SPACE_STRIDES:
+        raise ValueError(
+            "stride: the CNN compresses time by 4 or 8, and space by 8, 16 or 32; "
+            f"got {stride.time} and {stride.space}"
+        )
+    return 1 + int(math.log2(stride.space))

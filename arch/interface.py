@@ -120,6 +120,17 @@ class BackboneConfig(_AnywhereAlias, ABC):
     def build(self) -> "Backbone":
         """Build the network, with random weights from torch's global generator."""
 
+    @classmethod
+    def keys_for_latent(cls, latent: LatentFacts, plain: Mapping[str, Any]) -> dict[str, Any]:
+        """The keys to change in ``plain``, this config as plain data, for ``latent=tTsScC``.
+
+        By default only the channels change, so that any other stride is refused.
+
+        Raises:
+            ValueError: if the network cannot have such latents.
+        """
+        return {"latent_channels": latent.channels}
+
     def narrowed(self, source: "BackboneConfig") -> "BackboneConfig":
         """The config that ``source`` must equal to be widened to this one; or raise ValueError."""
         return replace(self, latent_channels=source.latent_channels)

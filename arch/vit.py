@@ -6,15 +6,15 @@ The paper does not say how the first frame becomes a group, nor whether attentio
 choices here are ours, and ``attention`` offers the two readings of the second.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Literal
+from typing import Any, Literal
 
 import torch
 from einops import rearrange, reduce
 from torch import Tensor, nn
 
-from arch.interface import Backbone, BackboneConfig, Posterior, Stride
+from arch.interface import Backbone, BackboneConfig, LatentFacts, Posterior, Stride
 from arch.latents import INITIAL_LOGVAR
 from arch.layers import token_group as sharing
 from arch.layers.attention import Call, explained
@@ -64,6 +64,11 @@ class ViTConfig(BackboneConfig, TrunkConfig):
                 f"latent_channels: at most {most} with patch_values: cosines, width: {self.width} "
                 f"and patch: {self.patch}, got {self.latent_channels}"
             )
+
+    @classmethod
+    def keys_for_latent(cls, latent: LatentFacts, plain: Mapping[str, Any]) -> dict[str, Any]:
+        time, space = latent.stride
+        return super().keys_for_latent(latent, plain) | {"patch": [time, space, space]}
 
     def portable(self) -> "ViTConfig":
         return replace(self, attention_backend="auto")

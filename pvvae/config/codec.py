@@ -106,9 +106,16 @@ def check_ranges(config: Any) -> None:
 
 
 def encode(config: Any) -> Any:
-    """Plain data that :func:`decode` turns back into an equal config."""
+    """Plain data that :func:`decode` turns back into an equal config.
+
+    A field with the metadata ``omit_default`` is left out while it has its default, so adding such
+    a key changes no stored config, export or digest.
+    """
     if dataclasses.is_dataclass(config) and not isinstance(config, type):
         fields = {f.name: encode(getattr(config, f.name)) for f in dataclasses.fields(config)}
+        for field in dataclasses.fields(config):
+            if omits_default(field) and fields[field.name] == encode(field.default):
+                del fields[field.name]
         name = getattr(type(config), "name", None)
         return {"name": name, **fields} if isinstance(name, str) else fields
     if isinstance(config, tuple | list):
@@ -116,6 +123,11 @@ def encode(config: Any) -> Any:
     if isinstance(config, Mapping):
         return {key: encode(item) for key, item in config.items()}
     return config
+
+
+def omits_default(field: dataclasses.Field[Any]) -> bool:
+    """Whether :func:`encode` leaves the field out while it has its default."""
+    return bool(field.metadata.get("omit_default"))
 
 
 def differences(one: Any, two: Any, where: str = "") -> list[str]:

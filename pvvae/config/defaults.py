@@ -4,7 +4,7 @@ import dataclasses
 from collections.abc import Mapping
 from typing import Any
 
-from pvvae.config.codec import encode
+from pvvae.config.codec import encode, omits_default
 
 
 def defaults_of(config: Any) -> dict[str, Any]:
@@ -27,7 +27,12 @@ def with_defaults(stored: Any, config: Any) -> Any:
     if not (isinstance(stored, Mapping) and dataclasses.is_dataclass(config)):
         return stored
     filled = {key: with_defaults(item, getattr(config, key, None)) for key, item in stored.items()}
-    return filled | {key: item for key, item in defaults_of(config).items() if key not in stored}
+    # Where `encode` leaves a default out, it must stay out here, or the two would differ.
+    omitted = {f.name for f in dataclasses.fields(config) if omits_default(f)} - encode(
+        config
+    ).keys()
+    defaults = defaults_of(config).items()
+    return filled | {key: item for key, item in defaults if key not in {*stored, *omitted}}
 
 
 def restricted(plain: Any, other: Any) -> Any:

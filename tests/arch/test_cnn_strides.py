@@ -1,0 +1,98 @@
+"""The CNN at other strides than the paper's."""
+
+import dataclasses
+import itertools
+
+import pytest
+import torch
+
+from arch.cnn import SPACE_STRIDES, TIME_STRIDES, CNNConfig
+from arch.interface import BackboneConfig, LatentFacts, Stride
+from pvvae import config as codec
+from pvvae.config.defaults import with_defaults
+from tests.arch import contract
+from tests.tiny import CONFIGS
+
+STRIDES = [one for one in itertools.product(TIME_STRIDES, SPACE_STRIDES) if one != (4, 16)]
+SMALL = {
+    "name": "cnn",
+    "encoder_channels": [4, 8, 8, 16, 16],
+    "decoder_channels": [4, 8, 8, 16, 16],
+    "encoder_blocks": [0, 0, 1, 0, 0],
+    "decoder_blocks": [0, 0, 1, 0, 0],
+    "encoder_attentions": 1,
+    "decoder_attentions": 1,
+    "head_dim": 8,
+}
+
+
+def strided(time, space, channels=4, plain=SMALL):
+    keys = CNNConfig.keys_for_latent(LatentFacts(channels, Stride(time, space)), plain)
+    return codec.decode(BackboneConfig, plain | keys, "backbone")
+
+
+@pytest.mark.parametrize("stride", STRIDES, ids=str)
+@pytest.mark.parametrize(
+    "promise",
+    [
+        contract.shapes_follow_the_strides,
+        contract.a_prefix_encodes_to_the_prefix,
+        contract.chunks_make_the_whole,
+        contract.a_chunk_ends_with_a_group,
+        contract.every_parameter_learns,
+    ],
+)
+def test_every_stride_is_causal_and_streams_exactly(promise, stride):
+    backbone = strided(*stride).build()
+    assert backbone.stride == stride and backbone.causal and backbone.streams
+    promise(strided(*stride))
+
+
+@pytest.mark.parametrize("stride", STRIDES, ids=str)
+def test_the_decoder_is_causal_and_inference_equals_training(stride):
+    backbone = contract.awake(strided(*stride))
+    x = contract.clip(backbone, 3, cells=(1, 2))
+    z = backbone.encode(x).mean
+    whole = backbone.decode(z)
+    with torch.no_grad():
+        torch.testing.assert_close(backbone.eval().encode(x).mean, z, **contract.EXACT)
+        start = backbone.decode(z[:, :, :2])
+    torch.testing.assert_close(start, whole[:, :, : 1 + stride[0]], **contract.EXACT)
+
+
+def test_the_papers_stride_is_in_no_stored_config_and_any_other_is():
+    usual, other = strided(4, 16), strided(8, 16)
+    assert "stride" not in codec.encode(usual) and codec.encode(other)["stride"] == [8, 16]
+    assert codec.decode(BackboneConfig, codec.encode(other)) == other
+    stored = codec.encode(usual)
+    assert with_defaults(stored, usual) == stored
+    assert codec.differences(with_defaults(stored, other), codec.encode(other)) == [
+        "stride: [4, 16] != [8, 16]"
+    ]
+
+
+@pytest.mark.parametrize(
+    ("latent", "widths", "shortcuts"),
+    [
+        ((4, 16, 64), (48, 128, 256, 512, 1024), None),
+        ((4, 8, 16), (48, 128, 256, 512), None),
+        ((4, 16, 48), (48, 128, 256, 512, 1024), 32),
+        ((8, 32, 1024), (48, 128, 256, 512, 1024, 1024), 512),
+    ],
+)
+def test_a_latent_drops_or_repeats_the_coarsest_resolution(latent, widths, shortcuts):
+    config = strided(*latent, plain=codec.read_yaml(CONFIGS / "cnn/backbone.yaml")["backbone"])
+    assert (config.encoder_channels, config.shortcut_channels) == (widths, shortcuts)
+
+
+@pytest.mark.parametrize(
+    ("stride", "message"),
+    [
+        ((2, 16), "stride: the CNN compresses time by 4 or 8, .* got 2 and 16"),
+        ((4, 12), "stride: .* space by 8, 16 or 32; got 4 and 12"),
+        ((4, 8), r"encoder_channels: must have 4 entries, .* stride \[4, 8\], got 5"),
+    ],
+)
+def test_a_stride_that_the_network_does_not_have_is_refused(stride, message):
+    with pytest.raises(ValueError, match=message):
+        dataclasses.replace(strided(4, 16), stride=stride)
