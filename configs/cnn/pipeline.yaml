@@ -1,7 +1,7 @@
 # CNN backbone, 661M. The whole method (sections 3 and 4.1). 16 x H800.
 # In the paper: FVD 146.37, KVD 14.52, IS 69.72 (Table 1, UCF101); rFVD 3.45, PSNR 32.26, SSIM 0.95, LPIPS 0.020 at 256, rFVD 1.88, PSNR 35.03, SSIM 0.97, LPIPS 0.020 at 512 (Table 2, Kinetics-400).
 # Run: pvvae pipeline configs/cnn/pipeline.yaml --slurm
-# On your videos, at a size of configs/sizes: pvvae pipeline configs/cnn/pipeline.yaml videos=DIR size=tiny
+# On your videos, at a size of configs/sizes: pvvae pipeline configs/cnn/pipeline.yaml videos=DIR size=mini
 # Fine-tuning the decoder leaves the encoder as it is, so the latents are predictive training's: Latte
 # trains on them meanwhile.
 folder: runs/cnn

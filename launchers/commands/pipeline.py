@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 examples:
-  pvvae pipeline configs/cnn/pipeline.yaml videos=DIR size=tiny
+  pvvae pipeline configs/cnn/pipeline.yaml videos=DIR size=mini
   pvvae pipeline configs/vit/pipeline.yaml videos=DIR size=base --slurm slurm.partition=gpu
   pvvae pipeline configs/cnn/pipeline.yaml videos=DIR engine.compile=true predictive.steps=1000
   pvvae pipeline configs/cnn/pipeline.yaml --slurm --dry-run
@@ -35,10 +35,15 @@ trainings stop the command until you choose --rerun or --accept.
 The paper's pipelines, in configs/cnn and configs/vit, also take these:
   videos=DIR      anything that `pvvae data prepare` reads, or a prepared folder
   images=DIR      images for the first stage; default: frames of the videos
-  size=NAME       tiny (two CPU cores), small (one GPU), base (8 GPUs) or full (the paper; default)
+  size=NAME       mini (a rehearsal on two CPU cores), small (one GPU), base (8 GPUs), full (the
+                  paper; default), tiny (the paper's stride on a CPU), or a YAML file
+  size=overfit    a test: all stages must memorise a few clips
+  latent=t4s8c16  compress time by 4 and space by 8, into 16 channels; the paper has t4s16c64
   backbone=FILE   a YAML file with any other registered network
   text=true       Latte learns from captions instead of classes
   recipe=fast     fewer GPU-hours for the same steps and clips; changes the numbers a little
+  optimizer=muon  another optimizer for the VAE and Latte; the paper has adamw
+  fps=N           the frame rate of the clips in all stages; frames=N is their length
   folder=DIR      where the runs and the report go; default: runs/NETWORK_SIZE
   prepare.X=Y     option --X of `pvvae data prepare`, such as prepare.fps=10
 

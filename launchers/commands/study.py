@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 examples:
+  pvvae study configs/studies/prediction.yaml videos=DIR size=mini     a rehearsal on a CPU
   pvvae study configs/studies/prediction.yaml videos=DIR size=small    the paper's claim on DIR
   pvvae study configs/studies/backbones.yaml videos=DIR size=small     CNN against Transformer
   pvvae study configs/studies/scaling_law.yaml videos=DIR size=small   which size, how many steps
@@ -31,7 +32,9 @@ combination of factors. Runs that cells have in common are run once, or taken fr
 `shares` and `pipelines`. A run that fails is tried again; if it still fails, its cells are marked,
 and the others continue. The page is FOLDER/index.html.
 
-The paper's studies take videos=, size=, backbone=, text= and keys of stages, as its pipelines do.
+The paper's studies take videos=, images=, size=, backbone=, latent=, text=, recipe=, optimizer=,
+fps=, frames=, prepare.X= and keys of stages, as its pipelines do: see `pvvae pipeline --help`. Only
+size=overfit is for pipelines alone. A factor can set latent too, as in {vae: {latent: t4s8c16}}.
 
 If you change a config afterwards, the outcomes that depend on it are stale. --rerun runs these
 cells again (--seeds and --only limit which ones), --accept keeps them, marked.

@@ -75,7 +75,7 @@ def problems_of(
     ]
     found += [Problem(text, is_certain=False) for text in warnings if text]
     if place.device is None and graph.gpu in DEVICES and configs:
-        lacking = "this size is made for GPUs, and there is none here; size=tiny suits CPUs"
+        lacking = "this size is made for GPUs, and there is none here; size=mini suits CPUs"
         found.append(Problem(lacking, is_certain=False))
     return list(dict.fromkeys(replace(one, text=one_line(one.text)) for one in found))
 

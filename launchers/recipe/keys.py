@@ -30,6 +30,8 @@ class Stage:
     sets: Mapping[str, Any] = field(default_factory=dict)
     label: str = ""
     """A further name by which keys can address it."""
+    latent: str | None = None
+    """The latent of its VAE, such as ``t4s8c16``, if a variable or a study's factor chooses one."""
 
     @cached_property
     def plain(self) -> dict[str, Any]:

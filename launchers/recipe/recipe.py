@@ -10,7 +10,8 @@ from numpy.typing import NDArray
 
 from launchers.recipe import clip_keys
 from launchers.recipe.fast import with_cheaper_pixels, with_larger_slots
-from launchers.recipe.keys import Stage, check_values, keys_for, with_keys
+from launchers.recipe.keys import Stage, check_values, dotted, keys_for, with_keys
+from launchers.recipe.latent import LATENT, check_latents, latent_label, read_latent, with_latent
 from launchers.recipe.optimizer import chosen_optimizer, with_optimizer
 from launchers.recipe.own_data import OwnData
 from launchers.recipe.resolutions import (
@@ -27,7 +28,7 @@ from pvvae.config.shipped import ROOT, find_config
 from pvvae.errors import ConfigError, quoted
 from stages import program
 
-VARIABLES = ("videos", "images", "size", "backbone", "text", "recipe", "optimizer")
+VARIABLES = ("videos", "images", "size", "backbone", LATENT, "text", "recipe", "optimizer")
 PREPARE = "prepare."
 """Prefix of the options of ``pvvae data prepare``, as in ``prepare.fps=10``."""
 NETWORKS = ("cnn", "vit")
@@ -50,7 +51,7 @@ class Recipe:
     """Stages after the variables and keys have been applied, and what else those imply."""
 
     name: str
-    """``NETWORK_SIZE``, followed by ``_fast`` and ``_muon`` where they apply."""
+    """``NETWORK_SIZE``, followed by ``_t4s8c16``, ``_fast`` and ``_muon`` where they apply."""
     stages: list[Stage]
     slurm: dict[str, Any]
     gpu: str
@@ -78,15 +79,16 @@ def is_variable(name: str, value: str = "") -> bool:
 
 
 def recipe_name(stages: Sequence[Stage], variables: Mapping[str, str]) -> str:
-    """``NETWORK_SIZE``, with the backbone's registered name, then recipe and optimizer.
+    """``NETWORK_SIZE``, with the backbone's registered name, then latent, recipe and optimizer.
 
     Raises:
-        ConfigError: for a ``backbone`` that cannot be read.
+        ConfigError: for a ``backbone`` or ``latent`` that cannot be read.
     """
     backbone = variables.get("backbone")
     holder = _backbone_sets(backbone) if backbone else _backbone_of(stages).plain
     name = f"{holder['backbone'].get('name')}_{size_label(variables.get('size', 'full'))}"
-    endings = ["fast" if _is_fast(variables) else None, chosen_optimizer(variables)]
+    latent = latent_label(variables[LATENT]) if LATENT in variables else None
+    endings = [latent, "fast" if _is_fast(variables) else None, chosen_optimizer(variables)]
     return "_".join(filter(None, [name, *endings]))
 
 
@@ -100,12 +102,13 @@ def apply_recipe(
     """Put the paper's stages on other data, at another size, or with another backbone.
 
     From lowest to highest precedence: a stage's file, the size, the variables, the stage's own
-    overrides, and ``keys``. The result is the same before and after the data is prepared.
+    overrides, and ``keys``. Only ``keys`` come before ``latent``, and they must agree with it. The
+    result is the same before and after the data is prepared.
 
     Args:
         stages: at least one must train a VAE.
-        variables: ``videos``, ``images``, ``size``, ``backbone``, ``text``, ``recipe``,
-            ``optimizer`` and ``prepare.OPTION``.
+        variables: ``videos``, ``images``, ``size``, ``backbone``, ``latent``, ``text``,
+            ``recipe``, ``optimizer`` and ``prepare.OPTION``.
         keys: values by ``key.path``, as :func:`with_keys` takes them.
         picked: the folder of an overfitting test's clips, in place of ``videos``.
 
@@ -118,7 +121,9 @@ def apply_recipe(
     size_name = variables.get("size", "full")
     size = read_size(size_name)
     if size.overfit and picked is None:
-        raise ConfigError(f"size: {size_name} is a test for pipelines; rehearse with size=tiny")
+        raise ConfigError(f"size: {size_name} is a test for pipelines; rehearse with size=mini")
+    if LATENT in variables:
+        stages = [replace(stage, latent=latent_label(variables[LATENT])) for stage in stages]
     sized = _sized(
         stages, size, variables.get("backbone"), file=None if size_name in LADDER else size_name
     )
@@ -153,6 +158,7 @@ def apply_recipe(
         pairs = zip(sized, stages, strict=True)
         own = [s.with_sets(_data_sets(s, folders, size)).with_sets(old.sets) for s, old in pairs]
         own = with_keys(own, keys or {}, variables=VARIABLES)
+        own = [with_latent(s, typed=dotted(keys_for(s, keys or {}, names=names))) for s in own]
         return [
             clip_keys.with_shared(stage, shared, stated=stated(old)) if shared else stage
             for stage, old in zip(own, stages, strict=True)
@@ -160,6 +166,7 @@ def apply_recipe(
 
     draft = completed({})
     backbone = _backbone_of(draft).load().backbone
+    check_latents(draft)
     recipe = Recipe(
         name=recipe_name(stages, variables), stages=draft, slurm=size.slurm, gpu=size.gpu
     )
@@ -400,10 +407,11 @@ def _drop_resolutions(
 
 
 def _with_channels(stage: Stage, channels: int, recipe: Recipe) -> Stage:
-    """A denoiser's stage for latents of ``channels``; any other stage as it is."""
+    """A denoiser's stage for its own latent, or else for ``channels``; any other stage as it is."""
     denoiser = stage.plain.get("denoiser")
     if not isinstance(denoiser, Mapping):
         return stage
+    channels = read_latent(stage.latent).channels if stage.latent else channels
     if denoiser.get("name") == "latte" and denoiser["width"] < WIDTH_PER_CHANNEL * channels:
         recipe.notes.append(
             f"denoiser.width: {denoiser['width']} is narrow for latents of {channels} channels, "

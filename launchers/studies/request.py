@@ -175,6 +175,7 @@ def read(
         preparations = preparations_of(recipe)
     else:
         study = read_study(path, overrides)
+        _refuse_latent_factors(path, study)
     chosen = tuple(dict.fromkeys(study.seeds if seeds is None else seeds))
     problems = list(recipe.problems) if recipe else []
     try:
@@ -224,6 +225,17 @@ def taken(study: Study, whole: Expansion) -> dict[Path, set[str]]:
         other: {a for a, task in whole.tasks.items() if other in task.folder.parents}
         for other in (*study.shared, *map(Path, study.pipelines))
     }
+
+
+def _refuse_latent_factors(path: Path, study: Study) -> None:
+    """Only a recipe can apply ``latent``, and a study without variables has none."""
+    for factor, values in study.factors.items():
+        for stage, sets in (pair for value in values.values() for pair in value.items()):
+            if "latent" in sets and study.stages[stage].config:
+                raise ConfigError(
+                    f"{path}: factors.{factor}: latent needs a study with `variables`; add "
+                    "variables: {size: full}"
+                )
 
 
 def _check_readings(study: Study, whole: Expansion) -> None:

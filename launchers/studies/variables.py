@@ -12,6 +12,7 @@ from launchers.machines.shipped_configs import config_named
 from launchers.recipe import Recipe, Stage, apply_recipe, is_variable
 from launchers.recipe.clip_keys import with_frames
 from launchers.recipe.keys import keys_for
+from launchers.recipe.latent import LATENT, latent_label
 from launchers.recipe.prepared import origin_of
 from launchers.recipe.request import RecipeRequest
 from launchers.recipe.resolutions import buckets
@@ -23,7 +24,7 @@ from pvvae import config as codec
 from pvvae.addresses import is_remote
 from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError, quoted
-from pvvae.study.outcomes import MARK, Arm
+from pvvae.study.outcomes import MARK, Arm, arm_name
 from pvvae.study.spec.entries import CONFIG, FLOPS, RATE_OF, Sets, StageEntry
 from pvvae.study.spec.expansion import SetsOf, Task
 from pvvae.study.spec.study import Study, read_study
@@ -35,9 +36,10 @@ OUT = "out"
 SHORT_SIDE = "prepare.short_side"
 SIDES = ("train", "held_out")
 BUCKETS, CLIP_FRAMES = "data.buckets", "clip_frames"
-SHAPING = (CONFIG, BUCKETS, CLIP_FRAMES)
+SHAPING = (CONFIG, BUCKETS, CLIP_FRAMES, LATENT)
 """Keys of a factor that sizes and data depend on. ``clip_frames`` is no key of a stage: it gives
-every bucket that many frames, and a batch of about as many pixels as it had."""
+every bucket that many frames, and a batch of about as many pixels as it had. Nor is ``latent``:
+in whichever stage a factor sets it, it is the variable of that name for the whole cell."""
 Variant = tuple[str, str]
 """A stage's name, and as JSON the ``SHAPING`` keys that a cell's factors set in it."""
 PLAIN = "{}"
@@ -125,7 +127,21 @@ def _of_factors(study: Study, arm: Arm, stage: str) -> Sets:
 
 def _variant(study: Study, arm: Arm, stage: str) -> Variant:
     sets = _of_factors(study, arm, stage) if study.stages[stage].config else {}
+    if study.stages[stage].config:
+        sets[LATENT] = _latent_of(study, arm)
     return stage, json.dumps({key: sets[key] for key in SHAPING if sets.get(key) is not None})
+
+
+def _latent_of(study: Study, arm: Arm) -> str | None:
+    """The latent that a cell's factors choose, if any."""
+    stated = (_of_factors(study, arm, stage).get(LATENT) for stage in study.stages)
+    try:
+        found = sorted({latent_label(one) for one in stated if one is not None})
+        if len(found) > 1:
+            raise ConfigError(f"{LATENT}: its stages have {' and '.join(found)}; give only one")
+    except ConfigError as error:
+        raise ConfigError(f"cell {arm_name(arm)!r}: {error}") from None
+    return found[0] if found else None
 
 
 def _recipe(
@@ -142,10 +158,14 @@ def _recipe(
         and len({s.plain["backbone"].get("name") for s in stages if "backbone" in s.plain}) > 1
     ):
         raise ConfigError("backbone: this study compares backbones itself; leave it out")
+    if LATENT in variables and any(stage.latent for stage in stages):
+        raise ConfigError(f"{LATENT}: this study compares latents itself; leave it out")
     lengths = [json.loads(shape).get(CLIP_FRAMES) for _, shape in variants]
     if any(length is not None for length in lengths):
         size = {name: variables[name] for name in ("size", "backbone") if name in variables}
-        drafts = apply_recipe(stages, size, {k: v for k, v in keys.items() if k.endswith(BUCKETS)})
+        unchanged = [replace(stage, latent=None) for stage in stages]
+        typed = {key: value for key, value in keys.items() if key.endswith(BUCKETS)}
+        drafts = apply_recipe(unchanged, size, typed)
         stages = list(map(_with_frames, stages, drafts.stages, lengths))
     recipe = apply_recipe(stages, variables, keys)
     moves = any(v for sets in recipe.sets for k, v in sets.items() if k.endswith("camera_motion"))
@@ -174,7 +194,8 @@ def _stage(study: Study, variant: Variant, stated: Sets, variables: Mapping[str,
     name, shape = variant[0], json.loads(variant[1])
     sets = {key: value for key, value in stated.items() if not _is_late(key, value)}
     sets |= {key: value for key, value in shape.items() if key == BUCKETS}
-    stage = Stage(config_named(str(shape.get(CONFIG, study.stages[name].config))), label=name)
+    config = config_named(str(shape.get(CONFIG, study.stages[name].config)))
+    stage = Stage(config, label=name, latent=shape.get(LATENT))
     if CONFIG in shape and (network := stage.plain.get("backbone")):  # a factor chose the network
         size = size_label(variables.get("size", "full"))
         sets |= study.sizes.get(f"{network.get('name')}_{size}", {}).get(name, {})
