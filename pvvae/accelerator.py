@@ -5,6 +5,8 @@ import os
 import re
 import shutil
 
+from pvvae.cuda_driver import driver_error_line
+
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3
 """glibc's names (malloc.h) for mallopt."""
 NEVER = 2**31 - 1
@@ -43,9 +45,9 @@ def on_cpu() -> bool:
 
 
 def kernel_line(error: Exception) -> str | None:
-    """A line about a GPU that the installed torch cannot compute on; None for other errors."""
+    """A line about a GPU or driver that the installed torch cannot use; None for other errors."""
     if NO_KERNEL not in str(error):
-        return None
+        return driver_error_line(error)
     return (
         "the installed torch was not made for this GPU, which is too old or too new for it; "
         f"docs/troubleshooting.md says which one is, and with {VISIBLE}= the CPU is used"

@@ -2,7 +2,12 @@
 # Makes .venv with the locked versions. Killed at any point, the next call starts afresh.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+if [ -z "${PYTHON:-}" ] && [ -L .venv/bin/python ] && [ -x .venv/bin/python ]; then PYTHON=.venv/bin/python; fi
 PYTHON=${PYTHON:-python3}
+# An activated .venv is about to be deleted, so use the Python that it was made from.
+if [ -L .venv/bin/python ] && [ "$(command -v "$PYTHON")" -ef .venv/bin/python ]; then
+    PYTHON=$(readlink -f .venv/bin/python)
+fi
 "$PYTHON" -c 'import sys; sys.exit(sys.version_info < (3, 11))' || {
     echo "pvvae: needs Python 3.11 or newer, $PYTHON is $("$PYTHON" --version 2>&1); try make PYTHON=python3.11" >&2
     exit 2
@@ -10,8 +15,12 @@ PYTHON=${PYTHON:-python3}
 # What a killed set-up left running keeps the lock until it ends; nobody else touches .venv.
 exec 9>.venv.lock
 if command -v flock >/dev/null; then flock 9; fi
+# .venv/.ready names the build of torch that was asked for, so that an update keeps it.
+built=$(cat .venv/.ready 2>/dev/null || true)
+backend=${UV_TORCH_BACKEND-$built}
+if [ -n "$backend" ]; then export UV_TORCH_BACKEND=$backend; else unset UV_TORCH_BACKEND; fi
 ready() {
-    [ -e .venv/.ready ] || return 1
+    [ -e .venv/.ready ] && [ "$backend" = "$built" ] || return 1
     for file in setup.py requirements*.lock tools/setup.sh; do
         [ "$file" -nt .venv/.ready ] && return 1
     done
@@ -48,7 +57,12 @@ hand_over cert SSL_CERT_FILE
 hand_over proxy ALL_PROXY
 export UV_INDEX_STRATEGY=unsafe-best-match # all indexes are equal, as pip has it
 install() { # where uv cannot (a cache that is not writable, certificates that it does not know), pip can
-    .venv/bin/uv pip install -q --python .venv/bin/python "$@" || pip install -q --no-compile "$@"
+    .venv/bin/uv pip install -q --python .venv/bin/python "$@" && return
+    if [ -n "$backend" ]; then # pip would install the default build of torch instead
+        echo "pvvae: uv could not install the packages with UV_TORCH_BACKEND=$backend (see above); it must reach download.pytorch.org, so set HTTPS_PROXY if this machine needs a proxy" >&2
+        exit 2
+    fi
+    pip install -q --no-compile "$@"
 }
 install -r requirements.lock
 # Torch is there now, so packages that look for it while building must see this environment. Where
@@ -65,4 +79,4 @@ env -u PYTHONDONTWRITEBYTECODE .venv/bin/python tools/repair_torchvision.py
 # What a process imports is compiled once, here, and not each time; the environment may forbid it later.
 # MPLBACKEND is a notebook's, and names what this environment has not.
 env -u PYTHONDONTWRITEBYTECODE -u MPLBACKEND DS_ACCELERATOR=cpu .venv/bin/python tools/import_everything.py
-touch .venv/.ready
+printf %s "$backend" >.venv/.ready

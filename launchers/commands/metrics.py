@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from arch.ranges import Count, Length, Seed
 from launchers.arguments import GOES_ON, add_command, in_range, number, rows_and_columns
 from launchers.outputs import add_overwrite, check_output
+from pvvae.cuda_driver import driver_error_line
 from pvvae.errors import ConfigError
 from pvvae.evaluation.folder_comparison.settings import FIRST16, METRICS, OF_PAIRS, Question
 
@@ -144,6 +145,6 @@ def _device(name: str | None) -> str:
     try:
         torch.empty(0, device=name)
     except (RuntimeError, AssertionError) as error:
-        reason = str(error).splitlines()[0]
+        reason = driver_error_line(error) or str(error).splitlines()[0]
         raise ConfigError(f"--device: {name} cannot be used here ({reason})") from None
     return name

@@ -114,5 +114,8 @@ def machine() -> str:
     import torch
 
     if torch.cuda.is_available():
-        return f"{torch.cuda.device_count()} x {torch.cuda.get_device_name()}"
+        try:
+            return f"{torch.cuda.device_count()} x {torch.cuda.get_device_name()}"
+        except RuntimeError:  # the run itself says why, and its outcome must still be recorded
+            return f"{torch.cuda.device_count()} GPUs that torch cannot use"
     return f"{visible_cores()} CPU cores, {platform.machine()}"

@@ -16,6 +16,7 @@ from launchers.tuning.group import Group
 from launchers.tuning.search import measure, table
 from pvvae import config as codec
 from pvvae.config.overrides import dotted
+from pvvae.cuda_driver import refusing_old_driver
 from pvvae.engine.compile import compile_caches
 from pvvae.errors import ConfigError
 from pvvae.evaluation.timing.speed import processor_name
@@ -62,11 +63,12 @@ def tuned(config: object, group: Group) -> dict[str, Any]:
     stage that is too short for that, or whose first trial fails, runs as it is configured.
 
     Raises:
-        ConfigError: if the stored choice is damaged.
+        ConfigError: if the stored choice is damaged, or the NVIDIA driver is too old.
     """
     if not isinstance(config, Training) or config.tuning is None:
         return {}
-    name = f"{choice_name(config)}-{in_a_name(processor_name())}"
+    with refusing_old_driver():
+        name = f"{choice_name(config)}-{in_a_name(processor_name())}"
     folder = Path(config.tuning.folder, name)
     path = folder / "choice.json"
     with lock_folder(folder, patience=math.inf):

@@ -17,6 +17,7 @@ from torch._C._distributed_c10d import HashStore
 
 from pvvae import distributed
 from pvvae.accelerator import VISIBLE, on_cpu
+from pvvae.cuda_driver import refusing_old_driver
 from pvvae.distributed import device
 from pvvae.engine.reduction import deepspeed_engine
 from pvvae.engine.settings import EngineConfig, OptimizerConfig, deepspeed_settings
@@ -65,7 +66,8 @@ def start(*, longest_step: float | None = None) -> None:
         longest_step: seconds that a step may take; a long one extends the timeout of collectives.
 
     Raises:
-        ConfigError: if this process was given GPUs and torch sees none.
+        ConfigError: if this process was given GPUs and torch sees none, or cannot use them
+            because the driver is too old.
         RuntimeError: from torch, if the other processes cannot be reached.
     """
     follow_lifeline()
@@ -82,7 +84,8 @@ def start(*, longest_step: float | None = None) -> None:
     _compile_nothing_unused()
     backend = "nccl" if torch.cuda.is_available() else "gloo"
     if torch.cuda.is_available():
-        torch.cuda.set_device(distributed.device())
+        with refusing_old_driver():
+            torch.cuda.set_device(distributed.device())
     if "RANK" in os.environ:
         dist.init_process_group(backend, timeout=_timeout)
     else:

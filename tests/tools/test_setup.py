@@ -1,5 +1,6 @@
 """What the script that makes .venv asks of Python, pip and uv, which only take notes here."""
 
+import os
 import shutil
 import subprocess
 from pathlib import Path
@@ -11,9 +12,11 @@ from tests.processes import ROOT
 STUB = """\
 #!/usr/bin/env bash
 echo "$0 DS=${DS_ACCELERATOR-} MPL=${MPLBACKEND-} $*" >>notes
+echo "${UV_TORCH_BACKEND-default}" >backend
 case "$*" in
     *"import ensurepip"*) exit "$NO_ENSUREPIP" ;;
     *"--version"*) exit "$NO_PIP" ;;
+    "pip install"*) exit "${UV_FAILS-0}" ;;
     "-m venv"*) mkdir -p .venv/bin && cp python .venv/bin/python && cp python .venv/bin/uv ;;
 esac
 """
@@ -22,16 +25,19 @@ INLINE = "module://matplotlib_inline.backend_inline"
 """What notebooks set for all programs that they start."""
 
 
-def set_up(folder: Path, *, ensurepip: bool = True, pip: bool = True) -> tuple[int, str, list[str]]:
+def set_up(
+    folder: Path, *, ensurepip: bool = True, pip: bool = True, **more: str
+) -> tuple[int, str, list[str]]:
     """Exit status, errors, and the commands that were given, in order."""
-    (folder / "tools").mkdir()
-    shutil.copy(ROOT / "tools/setup.sh", folder / "tools")
+    (folder / "tools").mkdir(exist_ok=True)
+    (folder / "notes").write_text("")
+    shutil.copy2(ROOT / "tools/setup.sh", folder / "tools")
     for name in ("requirements.lock", "requirements-source.lock", "setup.py"):
-        shutil.copy(ROOT / name, folder)
+        shutil.copy2(ROOT / name, folder)
     (folder / "python").write_text(STUB)
     (folder / "python").chmod(0o755)
     variables = {"PATH": "/usr/bin:/bin", "PYTHON": "./python", "MPLBACKEND": INLINE}
-    variables |= {"NO_ENSUREPIP": str(int(not ensurepip)), "NO_PIP": str(int(not pip))}
+    variables |= {"NO_ENSUREPIP": str(int(not ensurepip)), "NO_PIP": str(int(not pip))} | more
     done = subprocess.run(
         ["bash", "tools/setup.sh"], cwd=folder, env=variables, capture_output=True, text=True
     )
@@ -71,3 +77,39 @@ def test_a_python_with_neither_is_a_line_that_says_what_to_install(
     status, said, _ = set_up(tmp_path, ensurepip=ensurepip, pip=False)
     line = "pvvae: ./python cannot make environments; on Ubuntu: sudo apt install python3-venv\n"
     assert (status, said) == ((0, "") if ensurepip else (2, line))
+
+
+def test_pip_takes_over_from_uv_unless_a_build_of_torch_was_chosen(tmp_path: Path) -> None:
+    def by_pip(given: list[str]) -> list[str]:
+        return [line for line in given if "--no-compile -r requirements.lock" in line]
+
+    status, said, given = set_up(tmp_path, UV_FAILS="1", UV_TORCH_BACKEND="cu126")
+    assert (status, by_pip(given)) == (2, []) and "UV_TORCH_BACKEND=cu126" in said
+    assert not (tmp_path / ".venv/.ready").exists()
+    status, _, given = set_up(tmp_path, UV_FAILS="1")
+    assert (status, len(by_pip(given))) == (0, 1)
+
+
+def test_another_build_of_torch_rebuilds_the_environment_and_updates_keep_it(tmp_path):
+    def installed(**variables: str) -> str | None:
+        given = set_up(tmp_path, **variables)[2]
+        rebuilt = any("-m venv" in line for line in given)
+        return (tmp_path / "backend").read_text().strip() if rebuilt else None
+
+    assert installed() == "default"
+    assert installed(UV_TORCH_BACKEND="cu126") == "cu126"
+    assert installed() is None
+    os.utime(tmp_path / ".venv/.ready", (0, 0))  # as after an update of the lock
+    assert installed() == "cu126"
+    assert installed(UV_TORCH_BACKEND="") == "default"
+
+
+@pytest.mark.parametrize("python", ["", "python3"])
+def test_an_activated_environment_can_be_rebuilt(tmp_path: Path, python: str) -> None:
+    programs = tmp_path / ".venv/bin"
+    programs.mkdir(parents=True)
+    for name in ("python", "python3"):
+        (programs / name).symlink_to(tmp_path / "python")
+    status, _, given = set_up(tmp_path, PYTHON=python, PATH=f"{programs}:/usr/bin:/bin")
+    assert status == 0
+    assert any(line.startswith(f"{tmp_path}/python ") and "-m venv" in line for line in given)

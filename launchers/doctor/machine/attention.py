@@ -14,6 +14,7 @@ from arch.layers.attention import IntervalMask, Mask
 from arch.layers.attention.call import call_of
 from arch.layers.attention.flash import FlashKernel
 from arch.layers.attention.kernels import KERNELS, Kernel
+from launchers.doctor.machine.devices import has_usable_gpu
 from launchers.doctor.machine.finding import Finding, register_check
 from launchers.doctor.machine.wanted import Wanted
 
@@ -58,7 +59,7 @@ def attention(wanted: Wanted) -> Iterator[Finding]:
 
 def computes(name: str, kernel: Kernel) -> Finding:
     """Whether a kernel's values and gradients are right on this machine's device."""
-    device = "cuda" if torch.cuda.is_available() else "cpu"
+    device = "cuda" if has_usable_gpu() else "cpu"
     bf16 = device == "cuda" and torch.cuda.is_bf16_supported(including_emulation=False)
     dtype = torch.bfloat16 if bf16 else torch.float32
     inputs = [_inputs(width, device, dtype) for width in HEADS]

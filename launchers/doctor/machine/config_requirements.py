@@ -10,6 +10,7 @@ from typing import Any
 import torch
 
 from arch.interface import Backbone
+from launchers.doctor.machine.devices import cuda_error, has_usable_gpu
 from launchers.doctor.machine.finding import Finding, register_check
 from launchers.doctor.machine.wanted import Wanted
 from pvvae.config import encode
@@ -97,8 +98,9 @@ def stage(wanted: Wanted) -> Iterator[Finding]:
         return
     try:
         wanted.config.check((wanted.processes or 1) * wanted.nodes)
-        if isinstance(wanted.config, VAETrainingConfig | DenoiserTrainingConfig):
-            check_precision(wanted.config.engine)
+        config = wanted.config
+        if isinstance(config, VAETrainingConfig | DenoiserTrainingConfig) and not cuda_error():
+            check_precision(config.engine)
         yield Finding(name="stage", found="its data and what it starts from are here")
     except ConfigError as error:
         yield Finding(name="stage", found=str(error), right=False, advice="the stage says the same")
@@ -152,7 +154,7 @@ def _values(plain: Any, key: str) -> list[Any]:
 
 def _device() -> Device | None:
     """The GPU that is here, if a plan knows its kind."""
-    if not torch.cuda.is_available():
+    if not has_usable_gpu():
         return None
     name = torch.cuda.get_device_name().lower()
     return next((device for word, device in DEVICES.items() if word in name), None)

@@ -9,6 +9,7 @@ from launchers.doctor.machine.bytes_in_words import in_bytes
 from launchers.doctor.machine.finding import Finding, register_check
 from launchers.doctor.machine.wanted import Wanted
 from pvvae.accelerator import VISIBLE
+from pvvae.cuda_driver import driver_error_line, old_driver_line
 
 SMI = "nvidia-smi"
 NONE_FOUND = "No devices were found"
@@ -42,6 +43,25 @@ def workers_of(wanted: Wanted) -> int:
     return PAPER_WORKERS if torch.cuda.is_available() else CPU_WORKERS
 
 
+def cuda_error() -> RuntimeError | None:
+    """The error with which CUDA fails to start, although torch counts GPUs."""
+    import torch
+
+    try:
+        if torch.cuda.is_available():
+            torch.cuda.current_device()  # initializes CUDA, which counting the GPUs does not
+    except RuntimeError as error:
+        return error
+    return None
+
+
+def has_usable_gpu() -> bool:
+    """Whether torch can compute on a GPU here. If it cannot, only the CUDA line says why."""
+    import torch
+
+    return torch.cuda.is_available() and cuda_error() is None
+
+
 OLD_CUDNN = 91_500
 """Newest cuDNN that torch 2.13 does without for its attention (its sdp_utils.cpp)."""
 
@@ -52,10 +72,9 @@ def devices(wanted: Wanted) -> Iterator[Finding]:
     import torch
 
     listed, trouble = driver()
-    # The number alone is the driver's, whether torch can use the GPUs or not.
-    seen = torch.cuda.device_count() if torch.cuda.is_available() else 0
-    built = torch.version.cuda
-    yield from judge(listed, trouble, built=built, seen=seen, environment=os.environ)
+    seen = torch.cuda.device_count() if has_usable_gpu() else 0
+    built, error = torch.version.cuda, cuda_error()
+    yield from judge(listed, trouble, built=built, seen=seen, environment=os.environ, error=error)
     if wanted.processes is not None and 0 < seen < wanted.processes:
         yield Finding(
             name="processes",
@@ -112,6 +131,7 @@ def judge(
     built: str | None,
     seen: int,
     environment: Mapping[str, str],
+    error: RuntimeError | None = None,
 ) -> Iterator[Finding]:
     """Lines about driver, CUDA and visible GPUs.
 
@@ -121,7 +141,19 @@ def judge(
         built: the CUDA that torch was built for, None for none.
         seen: GPUs that torch sees.
         environment: this process's.
+        error: with which CUDA failed to start.
     """
+    if error is not None and (not trouble or trouble == SLOW):
+        if listed:
+            yield Finding(name="driver", found=f"{len(listed)} GPUs: {listed[0]}")
+        reason = str(error).strip().partition("\n")[0]
+        yield Finding(
+            name="cuda",
+            found=f"torch for CUDA {built} cannot use the GPUs",
+            right=False,
+            advice=driver_error_line(error) or f"show this to the machine's admin: {reason}",
+        )
+        return
     if NONE_FOUND in trouble and IN_JOB in environment and not environment.get(VISIBLE):
         yield Finding(
             name="GPUs",
@@ -169,11 +201,13 @@ def judge(
     right = seen > 0 and wished in (None, seen)
     old = f"the driver is too old for CUDA {built}: update it (or see docs/troubleshooting.md)"
     other = f"{VISIBLE} names what is not here, nvidia-smi -L lists the names; or "
+    # The versions explain it for certain; otherwise an old driver is only the likeliest cause.
+    certain = old_driver_line(listed[0].split(",")[-2:][0], built=built)
     yield Finding(
         name="cuda",
         found=f"torch for CUDA {built} sees {seen} GPUs ({shown}); so will processes it starts",
         right=right,
-        advice="" if right else (old if word is None else other + old),
+        advice="" if right else certain or (old if word is None else other + old),
     )
 
 

@@ -60,4 +60,5 @@ def test_a_cudnn_that_torch_does_without_has_the_line_that_brings_a_newer_one():
 def test_a_driver_too_old_for_torch_is_named_and_not_the_visible_devices():
     found = _last(LISTED, built="13.0", seen=0)
     assert found.right is False
-    assert found.advice.startswith("the driver is too old for CUDA 13.0: update it")
+    assert found.advice.startswith("the NVIDIA driver 570.1 is too old for torch with CUDA 13.0")
+    assert "cu126" in found.advice
