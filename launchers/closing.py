@@ -13,6 +13,7 @@ BOLD, DIM, PLAIN = "\x1b[1m", "\x1b[2m", "\x1b[0m"
 
 COLOURS = {"finished": "\x1b[32m", "running": "\x1b[36m", "damaged": "\x1b[31m"}
 COLOURS |= dict.fromkeys(("interrupted", "outdated"), "\x1b[33m")
+COLOURS |= dict.fromkeys(("failed", "stuck"), COLOURS["damaged"])
 COLOURS |= {"ok": COLOURS["finished"], "WRONG": COLOURS["damaged"], "NO": COLOURS["damaged"]}
 """Green, cyan, red and yellow, by the first word of a run's state, of a finding of `pvvae doctor`,
 and of what `pvvae plan` says does not fit."""

@@ -7,11 +7,13 @@ import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from launchers.closing import fitted
-from launchers.machines.queue import JOBS, Queued, job_of, queued_jobs, read_jobs
+from launchers.job_standing import Standing, Standings, queued_standing, submitted_below
+from launchers.machines.queue import Queued, Record, job_of, queued_jobs
 from pvvae.config.reading import read_text
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import find_below
@@ -21,6 +23,9 @@ from pvvae.run.newest_metrics import NewestMetrics
 from pvvae.run.outdated import why_outdated
 from pvvae.run.progress_file import FILE, ItemProgress
 from pvvae.run.stage_order import stage_order
+from pvvae.study.outcomes import is_any_complete
+from pvvae.study.runs.journal import FILE as JOURNAL
+from pvvae.study.runs.journal import Attempt, Journal
 
 ReadConfig = Callable[[Path], dict[str, Any]]
 KEYS = re.compile(r"^(stage|steps): (\w+)$", re.MULTILINE)
@@ -39,33 +44,119 @@ MANY = 5
 
 
 def print_status(folder: Path) -> None:
-    """A line for each run below a folder, and for those that wait in Slurm's queue.
+    """A line for each run and Slurm job below a folder, then what failed or cannot start.
 
     Raises:
         ConfigError: if there is none.
     """
-    records = _submitted(folder)
-    try:
-        runs = runs_below(folder)
-    except ConfigError:
-        if not records:
-            raise
-        runs = []
-    config = functools.cache(_stage_and_steps)
-    runs.sort(key=lambda run: _place(run, config))
-    own = {run: _job(run) or _record_of(run, records).get("job") for run in runs}
-    queue = queued_jobs() if records or any(own.values()) else {}
-    rows = [(str(run), *_described(run, own[run], queue, config)) for run in runs]
-    begun = {run.absolute() for run in runs}
-    for record in records:
-        if Path(record["name"]).absolute() not in begun:
-            rows.append(_not_begun(record, queue))
+    rows, notes = status_of(folder)
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
         cells = (f"{cell:<{width}}" for cell, width in zip(row, widths, strict=True) if width)
         print(fitted("  ".join(cells).rstrip(), state=row[2]))
     if len(rows) >= MANY:
         print(_counted([row[2].split(",")[0] for row in rows]))
+    if notes:
+        print("", *notes, sep="\n")
+
+
+def status_of(folder: Path) -> tuple[list[tuple[str, ...]], list[str]]:
+    """The rows of :func:`print_status`, and the notes below them.
+
+    Raises:
+        ConfigError: if there is neither a run nor a job.
+    """
+    submitted, failures = submitted_below(folder), _study_failures(folder)
+    records = {Path(r["name"]).absolute(): r for all_ in submitted.values() for r in all_}
+    try:
+        runs = runs_below(folder)
+    except ConfigError:
+        if not records and not failures:
+            raise
+        runs = []
+    config = functools.cache(_stage_and_steps)
+    runs.sort(key=lambda run: _place(run, config))
+    last = {run: job for run in runs if not is_finished(run) and (job := _job(run))}
+    queue = queued_jobs() if records or last else {}
+    own = {run: _record_of(run, records.pop(run.absolute(), None), last, queue) for run in runs}
+    by_hand = [record["job"] for record in own.values() if record and "by_hand" in record]
+    standings = Standings(submitted, queue, others=by_hand)
+    rows, notes = [], []
+    for run, record in own.items():
+        row = (str(run), *_described(run, record["job"] if record else None, queue, config))
+        found = _of_begun(run, row[2], standings.of(record) if record else None)
+        failure = failures.pop(run.absolute(), None)
+        if found is None and failure and row[2].startswith("interrupted"):
+            found = _of_attempt(failure)
+        if found is not None:
+            row = (
+                *row[:2],
+                found.state,
+                *row[3:5],
+                "  ".join(filter(None, [found.detail, row[5]])),
+            )
+            notes.append(found.note)
+        rows.append(row)
+    for path, record in records.items():
+        found, failure = standings.of(record), failures.pop(path, None)
+        found = found or (_of_attempt(failure) if failure else None)
+        found = found or Standing("not begun" if "stage" in record else "ended")
+        steps = f"0/{record['steps']}" if record.get("steps") else ""
+        rows.append((record["name"], record.get("stage", ""), found.state, steps, "", found.detail))
+        notes.append(found.note)
+    for failure in failures.values():
+        rows.append((one_line(failure.run), one_line(failure.stage), "failed", "", "", ""))
+        notes.append(_of_attempt(failure).note)
+    return rows, [*filter(None, notes), *standings.stuck_lines()]
+
+
+def _record_of(
+    run: Path, record: Record | None, last: Mapping[Path, str], queue: Mapping[str, Queued]
+) -> Record | None:
+    """The job that matters for a run: one that is queued for it, or else the last one."""
+    job = last.get(run)
+    if job is None or (record and (record["job"] in queue or record["job"] == job)):
+        return record
+    if record and job not in queue and (not record["job"] or _number(record["job"]) > _number(job)):
+        return record
+    return {"name": str(run), "stage": "", "job": job, "by_hand": True}
+
+
+def _number(job: str) -> int:
+    return int(number) if (number := job.partition("_")[0]).isdecimal() else 0
+
+
+def _of_begun(run: Path, state: str, found: Standing | None) -> Standing | None:
+    """What its job adds to the state of a run that has a folder."""
+    if found is None or found.state == "finished":
+        return None
+    if ", job " in state:
+        return found
+    if not state.startswith("interrupted") or (found.log and _is_newer(run, than=found.log)):
+        return None
+    return found if found.state.startswith("failed") else replace(found, state=state)
+
+
+def _is_newer(run: Path, *, than: Path) -> bool:
+    """Whether a run has gone on without Slurm since its job's log was written."""
+    with suppress(OSError):
+        return (run / "metrics.jsonl").stat().st_mtime > than.stat().st_mtime + QUIET
+    return False
+
+
+def _study_failures(folder: Path) -> dict[Path, Attempt]:
+    """The failed runs of the studies at or below a folder, by their folders."""
+    found = {}
+    for path in find_below(folder, JOURNAL):
+        try:
+            found |= {Path(one.run).absolute(): one for one in Journal(path.parent).failures()}
+        except (OSError, TypeError, ValueError) as error:
+            print(f"pvvae: {one_line(f'{path}: cannot be read: {error}')}", file=sys.stderr)
+    return {run: attempt for run, attempt in found.items() if not is_any_complete(run)}
+
+
+def _of_attempt(failure: Attempt) -> Standing:
+    return Standing("failed", note=one_line(f"{failure.run}: failed: {failure.failed}"))
 
 
 def _job(run: Path) -> str | None:
@@ -164,40 +255,11 @@ def hours(seconds: float) -> str:
     return f"{minutes // 60} h {minutes % 60:02d} min" if minutes >= 60 else f"{minutes} min"
 
 
-def _submitted(runs: Path) -> list[dict[str, Any]]:
-    """What pipelines whose folder is at or below ``runs`` have submitted to Slurm."""
-    records = []
-    for path in find_below(runs, Path(JOBS).name):
-        if not path.match(JOBS):
-            continue
-        try:
-            records += read_jobs(path)
-        except ConfigError as error:
-            print(f"pvvae: {one_line(error)}", file=sys.stderr)
-    return records
-
-
-def _record_of(run: Path, records: Sequence[Mapping[str, Any]]) -> Mapping[str, Any]:
-    found = (r for r in records if Path(r["name"]).absolute() == run.absolute())
-    return next(found, {})
-
-
-def _not_begun(record: Mapping[str, Any], queue: Mapping[str, Queued]) -> tuple[str, ...]:
-    found = queue.get(record["job"])
-    steps = f"0/{record['steps']}" if record.get("steps") else ""
-    state = _queued(record["job"], found) if found else ""
-    if not record["job"]:
-        state = "not submitted"
-    if "stage" not in record:  # a command, which leaves nothing to look at
-        state = state or "ended"
-    return record["name"], record.get("stage", ""), state or "not begun", steps, "", ""
-
-
 def _state(run: Path, job: str | None, queue: Mapping[str, Queued]) -> str:
     if is_finished(run):
         return f"incomplete, {lost} is missing" if (lost := lost_weights(run)) else "finished"
     if job is not None and job in queue:
-        return _queued(job, queue[job])
+        return queued_standing(job, queue[job]).state
     if lost := lost_file(run):
         return f"incomplete, {lost} is missing"
     return ("running" if _is_held(run) else "interrupted") + _quiet(run)
@@ -208,11 +270,6 @@ def _quiet(run: Path) -> str:
     files = [path for name in ("metrics.jsonl", FILE) if (path := run / name).exists()]
     seconds = time.time() - max((path.stat().st_mtime for path in files), default=time.time())
     return f", quiet for {hours(seconds)}" if seconds > QUIET else ""
-
-
-def _queued(job: str, found: Queued) -> str:
-    states = {"PENDING": "waits" if found.reason == "Dependency" else "queued"}
-    return f"{states.get(found.state, found.state.lower())}, job {job}"
 
 
 def _is_held(run: Path) -> bool:

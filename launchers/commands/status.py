@@ -15,7 +15,9 @@ example:
 
 Prints a line for each run: folder, stage, progress, speed, remaining time, the latest metrics, and
 problems such as skipped steps, rollbacks and spikes. If a run has written nothing for ten minutes,
-its line says for how long. Runs in Slurm's queue are listed too.
+its line says for how long. Jobs in Slurm's queue are listed with the reason why they wait, and
+cancelled ones with the job that caused it. Below the table, each failed job has its last message
+and its log, and each job that can never start has a remedy.
 """
 
 

@@ -7,6 +7,7 @@ from launchers.closing import counted
 from launchers.machines.command import typed
 from launchers.run_status import hours
 from launchers.studies.request import StudyRequest, taken
+from launchers.studies.time_left import expected_seconds
 from pvvae.study.runs.gathering import is_done
 from pvvae.study.spec.expansion import Task
 
@@ -40,14 +41,16 @@ def _shared(asked: StudyRequest) -> Iterator[str]:
 
 
 def estimate(asked: StudyRequest, left: Sequence[Task], *, at_once: int) -> str:
-    """How long the runs that are left may take: at the pace of those that are finished."""
+    """How long the runs that are left may take, each at the pace of finished ones of its size."""
     if not left:
         return "nothing left to run"
-    number, pace = counted(len(left), "run"), asked.journal.pace()
-    counts = Counter(task.stage for task in left)
-    unknown = [stage for stage in counts if stage not in pace]
-    seconds = sum(number * pace[stage] for stage, number in counts.items() if stage in pace)
-    if len(unknown) == len(counts):
+    number, tasks = counted(len(left), "run"), asked.whole.tasks
+    took = asked.journal.finished()
+    finished = [(tasks[address], seconds) for address, seconds in took.items() if address in tasks]
+    expected = expected_seconds(left, finished)
+    unknown = dict.fromkeys(t.stage for t, each in zip(left, expected, strict=True) if each is None)
+    seconds = sum(filter(None, expected))
+    if not seconds:
         return f"{number} left; how long is known once the first cell is finished"
     told = f"{number} left, about {hours(seconds / at_once)} at the pace of finished ones"
     return told + (f", without {', '.join(unknown)}, never run yet" if unknown else "")

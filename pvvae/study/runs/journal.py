@@ -100,13 +100,25 @@ class Journal:
         found = [a.machine for address in addresses for a in self._attempts.get(address, [])]
         return "; ".join(dict.fromkeys(found))
 
+    def failures(self) -> list[Attempt]:
+        """The last attempts at runs that failed, unless another has begun since."""
+        last = (all_[-1] for address, all_ in self._attempts.items() if address not in self._open)
+        return [attempt for attempt in last if attempt.failed]
+
+    def finished(self) -> dict[str, float]:
+        """Seconds of the runs that came to their end, by address, where they are known."""
+        return {
+            address: total
+            for address, attempts in self._attempts.items()
+            if (total := self.seconds(address))
+            and not (attempts[-1].failed or attempts[-1].stopped)
+        }
+
     def pace(self) -> dict[str, float]:
         """Mean seconds of a run that came to its end, by stage."""
         done: dict[str, list[float]] = {}
-        for address, attempts in self._attempts.items():
-            total = self.seconds(address)
-            if total and not (attempts[-1].failed or attempts[-1].stopped):
-                done.setdefault(attempts[-1].stage, []).append(total)
+        for address, total in self.finished().items():
+            done.setdefault(self._attempts[address][-1].stage, []).append(total)
         return {stage: sum(seconds) / len(seconds) for stage, seconds in done.items()}
 
     def _read(self, line: dict[str, Any]) -> None:
