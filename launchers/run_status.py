@@ -31,7 +31,7 @@ ReadConfig = Callable[[Path], dict[str, Any]]
 KEYS = re.compile(r"^(stage|steps): (\w+)$", re.MULTILINE)
 SHOWN = {
     "train": ("mse", "lpips", "gan", "flow"),
-    "held_out": ("psnr", "lpips", "prediction_mse", "flow"),
+    "held_out": ("psnr", "lpips", "prediction_mse", "predicted_motion_explained", "flow"),
 }
 """Metrics of a kind that say most; of other kinds the first ones, for which there is room."""
 ROOM = 4  # ours: values of one kind in a line

@@ -7,7 +7,7 @@ import torch
 from torch import Tensor
 
 from pvvae.data.video.pixels import to_uint8
-from pvvae.metrics.motion_explained import LAST, flow_errors, future_flow, motion_explained
+from pvvae.metrics.motion_explained import future_flow_errors, motion_explained
 from pvvae.metrics.results import Value
 from pvvae.metrics.verdict import LEAST_MOTION
 from pvvae.run.item_results import ItemRow
@@ -17,10 +17,9 @@ KEY = "predicted_flow_errors"
 
 def predicted_flow_errors(predicted: Tensor, x: Tensor, *, seen: int) -> dict[str, Tensor]:
     """The measurement of clips (B, 3, T, H, W); empty if too few frames follow the ``seen``."""
-    if x.shape[2] - seen <= LAST:
-        return {}
     futures = (torch.from_numpy(to_uint8(clip[:, :, seen:])) for clip in (predicted, x))
-    return {KEY: flow_errors(*map(future_flow, futures))}
+    errors = future_flow_errors(*futures)
+    return {} if errors is None else {KEY: errors}
 
 
 def predicted_motion(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:

@@ -40,6 +40,13 @@ def flow_errors(flow: Tensor, truth: Tensor) -> Tensor:
     return sums
 
 
+def future_flow_errors(predicted: Tensor, truth: Tensor) -> Tensor | None:
+    """:func:`flow_errors` of futures (B, T, H, W, 3), uint8; None if they have too few frames."""
+    if truth.shape[1] <= LAST:
+        return None
+    return flow_errors(future_flow(predicted), future_flow(truth))
+
+
 def motion_explained(errors: Tensor, *, seed: int) -> Value:
     """The score of the rows (N, 2) of :func:`flow_errors`, with its interval over clips."""
     ratio = pooled_ratio(errors, seed=seed)

@@ -25,7 +25,9 @@ from pvvae.metrics.prediction_error import prediction_error
 from pvvae.metrics.psnr import frame_psnr
 from pvvae.metrics.results import LOOKED_AT
 from pvvae.model import PredictiveVAE
+from pvvae.run.progress_bar import say
 from pvvae.vae.held_out_latents import HeldOutLatents
+from pvvae.vae.held_out_motion import motion_line, motion_sums, with_motion_explained
 from pvvae.vae.objective import Objective, SlotInputs, reconstruct
 from pvvae.vae.plugins import Draws
 
@@ -108,7 +110,8 @@ class HeldOut:
             psnr kl score``, those of :meth:`HeldOutLatents.numbers`, and the baseline's
             ``pca_psnr``. Videos add ``prediction_mse`` (of the withheld half, with pixels in [0,
             1]), ``repeated_mse`` (the same for repeating the last observed frame) and their
-            quotient ``prediction_ratio``.
+            quotient ``prediction_ratio``. If enough frames are withheld and anything moves in them,
+            there is also ``predicted_motion_explained``, beside ``frozen_motion_explained``.
         """
         if self.clips is None:
             return {}, None
@@ -149,11 +152,14 @@ class HeldOut:
             means |= {TEST + n: split.mean(columns[n], test=True) for n in TESTED if n in columns}
         if means.get("repeated_mse"):
             means["prediction_ratio"] = means["prediction_mse"] / means["repeated_mse"]
+        means = with_motion_explained(means)
         means |= latents.numbers(count, team=self.team)
         if distributed.is_main():
             frames = self.config.frames
             seen = vae.latter_half(frames)[1] if self._predicts and frames > 1 else None
             write_json(folder / LOOKED_AT, {"step": step, "observed": seen})
+            if seen and (line := motion_line(means, run=folder, step=step, withheld=frames - seen)):
+                say(line)
         return means | {"score": means["psnr"]}, video if distributed.is_main() else None
 
     @property
@@ -190,6 +196,7 @@ class HeldOut:
             last = target[:, :, seen - 1 : seen].expand(-1, -1, x.shape[2] - seen, -1, -1)
             repeated = torch.cat([target[:, :, :seen], last], dim=2)
             row["repeated_mse"] = float(prediction_error(_unit(repeated), _unit(target), seen))
+            row |= motion_sums(predicted, target, seen=seen)
             pictures["prediction"] = predicted
         return row, pictures, slot.posterior
 

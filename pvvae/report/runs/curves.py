@@ -73,6 +73,11 @@ PANELS = (
         title=f"{_PSNR.label}, held out ({_PSNR.unit}); dashed: PCA", name="psnr", floor="pca_psnr"
     ),
     Panel(
+        title="Motion explained by the prediction; dashed: frozen frame",
+        name="predicted_motion_explained",
+        floor="frozen_motion_explained",
+    ),
+    Panel(
         title=f"{HELD_OUT['prediction_mse'].label} (MSE), held out",
         name="prediction_mse",
         log=True,

@@ -115,3 +115,13 @@ def test_a_run_without_times_has_no_plot_over_hours(tmp_path: Path) -> None:
     run = Run(RunConfig(run=str(tmp_path / "a" / "latte")), stage="latte")
     run.log(5, "held_out", {"fvd": 9.0}, times={})
     assert cost_plots(find_groups(tmp_path), "latte") == []
+
+
+def test_the_motion_that_the_prediction_explains_is_plotted_over_a_frozen_frame(tmp_path) -> None:
+    run = Run(RunConfig(run=str(tmp_path / "predictive")), stage="predictive")
+    for step, score in ((0, -0.2), (100, 0.4)):
+        values = {"predicted_motion_explained": score, "frozen_motion_explained": 0.0}
+        run.log(step, "held_out", values, times={})
+    [(title, svg)] = stage_plots(find_groups(tmp_path), "predictive")
+    assert title == "Motion explained by the prediction; dashed: frozen frame"
+    assert "stroke-dasharray" in svg

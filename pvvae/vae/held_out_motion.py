@@ -1,0 +1,54 @@
+"""The motion that the prediction explains on the validation clips, as evaluations measure it."""
+
+from collections.abc import Mapping
+from pathlib import Path
+
+import torch
+from torch import Tensor
+
+from pvvae.data.clips import to_uint8
+from pvvae.metrics.motion_explained import LAST, future_flow_errors
+from pvvae.run.folder import read_metrics
+
+EXPLAINED, FROZEN = "predicted_motion_explained", "frozen_motion_explained"
+ERROR, LENGTH = "flow_error", "flow_length"
+"""A clip's sums over its moving pixels: the prediction's endpoint error, and the true motion."""
+
+
+def motion_sums(predicted: Tensor, x: Tensor, *, seen: int) -> dict[str, float]:
+    """The two sums of a clip (1, 3, T, H, W); empty if too few frames follow the ``seen``."""
+    futures = (clip[:, :, seen:].nan_to_num(nan=0.0) for clip in (predicted, x))
+    errors = future_flow_errors(*(torch.from_numpy(to_uint8(future)) for future in futures))
+    return {} if errors is None else dict(zip((ERROR, LENGTH), errors[0].tolist(), strict=True))
+
+
+def with_motion_explained(means: Mapping[str, float]) -> dict[str, float]:
+    """Means over the clips, with the score in place of the two sums; without it if none moves."""
+    rest = {name: value for name, value in means.items() if name not in (ERROR, LENGTH)}
+    if not means.get(LENGTH):
+        return rest
+    # A frozen frame has no flow, so its error is the true length, and its score is 0.
+    return rest | {EXPLAINED: 1 - means[ERROR] / means[LENGTH], FROZEN: 0.0}
+
+
+def motion_line(values: Mapping[str, float], *, run: Path, step: int, withheld: int) -> str | None:
+    """What to tell the user about a validation that predicts ``withheld`` frames.
+
+    Why there is no score is said only at step 0. Later steps read that step's score from ``run``.
+    """
+    if EXPLAINED in values:
+        lines = read_metrics(run, "held_out") if step else []
+        start = [line[EXPLAINED] for line in lines if line["step"] == 0 and EXPLAINED in line]
+        beside = f"step 0: {start[0]:.2f}, " if start else ""
+        return (
+            f"validation at step {step:,}: PSNR {values['psnr']:.1f} dB, and the prediction "
+            f"explains {values[EXPLAINED]:.2f} of the motion ({beside}frozen frame: 0)"
+        )
+    if step:
+        return None
+    why = (
+        f"it needs {LAST + 1} withheld frames, and held_out.frames leaves {withheld}"
+        if withheld <= LAST
+        else "nothing moves in the held-out clips"
+    )
+    return f"validation does not measure the motion that the prediction explains: {why}"
