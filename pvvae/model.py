@@ -201,9 +201,22 @@ class PredictiveVAE(Network):
             return None
         space = self.backbone.stride.space
         size = (self.backbone.latent_frames(x.shape[2]), x.shape[3] // space, x.shape[4] // space)
+        return self._pad_noise(size, seed=seed, clips=clips).to(x.device)
+
+    def with_future(self, z: Tensor, groups: int, *, seed: int = 0) -> Tensor:
+        """Observed latents (B, c, k, h, w), followed by the pad up to ``groups`` groups.
+
+        A Gaussian pad has the noise of :meth:`draw_pad` for the clips 0 to B - 1.
+        """
+        size, noise = (groups, *z.shape[3:]), None
+        if self.pad is None:
+            noise = self._pad_noise(size, seed=seed, clips=range(len(z)))
+        return self._complete(Posterior(z, torch.zeros_like(z)), z.shape[2], groups, None, noise)
+
+    def _pad_noise(self, size: Sequence[int], *, seed: int, clips: Sequence[int]) -> Tensor:
         shape = (self.backbone.latent_channels, *size)
         draws = (seeding.torch_generator(seed, "pad", clip) for clip in clips)
-        return torch.stack([torch.randn(shape, generator=g) for g in draws]).to(x.device)
+        return torch.stack([torch.randn(shape, generator=g) for g in draws])
 
     @staticmethod
     def _observed(groups: int, dropped: int | Tensor) -> int | Tensor:

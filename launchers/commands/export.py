@@ -209,7 +209,9 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
     from pvvae.pretrained.runs import checkpoint_of, vae_config
     from pvvae.pretrained.scored_runs import holds_runs, scored_generator
     from pvvae.pretrained.single_file import network_metadata
+    from pvvae.pretrained.stored_facts import prediction_metadata
     from pvvae.run.folder import is_run
+    from pvvae.vae.predictor import prediction_facts
 
     run, out = arguments.run, arguments.out
     if holds_runs(run):
@@ -229,7 +231,7 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
         say_if_young(run, found.step, remedy="--no-average writes those of the last step")
     metadata = file_metadata(weight_facts(run) if name == "vae" else WeightFacts())
     if name == "vae":
-        metadata |= network_metadata(*vae_config(run))
+        metadata |= network_metadata(*vae_config(run)) | prediction_metadata(prediction_facts(run))
     elif generates:
         metadata |= generator_metadata(arguments.run, out=out)
     write_atomic(out, lambda partial: save_file(weights, partial, metadata))

@@ -1,16 +1,19 @@
 """``pvvae predict``: future frames that a VAE predicts from the first ones."""
 
 import argparse
+import sys
+import warnings
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from arch.ranges import Length, Seed
 from launchers.arguments import UNTOUCHED, add_command, existing_file, number
 from launchers.outputs import add_overwrite, check_ending, check_output
-from pvvae.errors import ConfigError
+from pvvae.errors import ConfigError, one_line
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
+    from pvvae.autoencoder import Autoencoder
     from pvvae.autoencoder.long_video import Frames
     from pvvae.model import PredictiveVAE
 
@@ -74,16 +77,18 @@ def _predict(arguments: argparse.Namespace) -> int:
     check_output(arguments.out, sources=[arguments.video], overwrite=arguments.overwrite)
 
     from pvvae import distributed
-    from pvvae.autoencoder.long_video import through
+    from pvvae.autoencoder import Autoencoder
     from pvvae.data.video.timeline import read_timeline
     from pvvae.data.video.video import write_video
-    from pvvae.pretrained.runs import load_vae
     from pvvae.pretrained.scored_runs import scored_vae
 
     clip = _first_clip(arguments.video, arguments.frames)
-    vae = load_vae(scored_vae(arguments.run, key="predictor")).to(distributed.device())
-    dropped = dropped_groups(vae, frames=arguments.frames, observed=arguments.observed)
-    predicted = through(vae, clip, dropped=dropped, seed=arguments.seed)
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")  # unknown statistics of latents do not matter here
+        model = Autoencoder.from_run(scored_vae(arguments.run, key="predictor"))
+    model.to(distributed.device())
+    check_lengths(model.vae, frames=arguments.frames, observed=arguments.observed)
+    predicted = _predicted(model, clip, observed=arguments.observed, seed=arguments.seed)
     pictures = side_by_side(clip, predicted, observed=arguments.observed)
     facts = read_timeline(arguments.video, frames=arguments.frames)
     write_video(
@@ -112,8 +117,26 @@ def _first_clip(video: Path, frames: int) -> "Frames":
     return clip
 
 
-def dropped_groups(vae: "PredictiveVAE", *, frames: int, observed: int) -> int:
-    """Groups to withhold so that ``observed`` of ``frames`` frames are seen.
+def _predicted(model: "Autoencoder", clip: "Frames", *, observed: int, seed: int) -> "Frames":
+    """A clip of any size, as predicted from its first frames; warnings become plain lines."""
+    import torch
+
+    from pvvae.autoencoder.long_video import fill
+    from pvvae.data.video.pixels import to_pixels, to_uint8
+
+    frames, height, width, _ = clip.shape
+    with torch.inference_mode(), warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always", UserWarning)
+        x = fill(model.vae, to_pixels(clip[:observed]).to(model.device))
+        pixels = model.predict(x, frames, seed=seed).sample
+    for warning in caught:
+        print(f"pvvae: {one_line(str(warning.message))}", file=sys.stderr)
+    predicted: Frames = to_uint8(pixels[..., :height, :width])[0]
+    return predicted
+
+
+def check_lengths(vae: "PredictiveVAE", *, frames: int, observed: int) -> None:
+    """Check that the VAE can predict a clip of ``frames`` frames from the first ``observed``.
 
     Raises:
         ConfigError: for a number of frames that is not 1 + n * stride, or nothing left to predict.
@@ -128,7 +151,6 @@ def dropped_groups(vae: "PredictiveVAE", *, frames: int, observed: int) -> int:
             f"--observed: {observed} of {frames} frames leave nothing to predict; "
             + (f"use {most} or fewer" if most > 0 else "use more --frames")
         )
-    return groups - seen
 
 
 def side_by_side(truth: "Frames", predicted: "Frames", *, observed: int) -> "Frames":

@@ -5,6 +5,8 @@ diffusers itself is not needed; its pipelines take :class:`pvvae.diffusers.Autoe
 
 import warnings
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from numbers import Integral
 from pathlib import Path
 from typing import Any, Self
 
@@ -13,6 +15,7 @@ from torch import Tensor, nn
 
 from pvvae.autoencoder.outputs import Decoded, Encoded, LatentDistribution
 from pvvae.autoencoder.tiling import Tiles, Tiling
+from pvvae.errors import said_of
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import pretrained_name
 from pvvae.pretrained.inherited import lost_statistics, weight_facts
@@ -25,6 +28,7 @@ from pvvae.pretrained.vae_folder import (
     write_folder,
 )
 from pvvae.pretrained.weight_files import find, stored_dtype
+from pvvae.vae.predictor import boxed_facts, prediction_facts
 
 TILE_CELLS = 32
 """Latent cells along an edge of a tile. Ours: 512 pixels at stride 16, the paper's largest."""
@@ -54,6 +58,7 @@ class Autoencoder(nn.Module):
         self.register_parameter("pad", vae.pad)
         self._network = (vae,)
         self._config = config
+        self._prediction = config.prediction
         self._tiling: Tiling | None = None
         self._slicing = False
         self.train(vae.training)
@@ -94,6 +99,7 @@ class Autoencoder(nn.Module):
         folder, revision = pretrained_name(folder, revision)
         found = find_folder(folder, subfolder=subfolder, revision=revision, variant=variant)
         vae, config = read_folder(found, plugins=plugins, variant=variant)
+        config = config.with_prediction(boxed_facts(found) or config.prediction)
         dtype = torch_dtype or stored_dtype(find(found, variant))
         return cls(vae if dtype is None else vae.to(dtype), config)
 
@@ -121,17 +127,11 @@ class Autoencoder(nn.Module):
             facts = channel_facts(Path(latents), vae=vae, run=Path(run))
         elif known.lost_source:
             warnings.warn(lost_statistics(Path(run), known), stacklevel=2)
-        if facts is None:
-            return cls(vae, describe(vae, backbone, trained_frames=frames))
-        config = describe(
-            vae,
-            backbone,
-            mean=facts.mean,
-            std=facts.std,
-            measured_on=facts.measured_on,
-            trained_frames=frames,
-        )
-        return cls(vae, config)
+        config = describe(vae, backbone, trained_frames=frames, **(vars(facts) if facts else {}))
+        prediction = prediction_facts(Path(run))
+        model = cls(vae, config.with_prediction(prediction))
+        model._prediction = prediction  # with the predictor's full path, which no export gets
+        return model
 
     def save_pretrained(self, folder: str | Path) -> None:
         """Write ``config.json`` and the weights, as safetensors.
@@ -208,6 +208,40 @@ class Autoencoder(nn.Module):
             raise ValueError(f"latents must be {expected}, got {tuple(z.shape)}")
         return Decoded(self._slice_by_slice(z, self._decode_tiles))
 
+    def predict(
+        self, frames: Tensor, num_frames: int, *, seed: int = 0, return_dict: bool = True
+    ) -> Decoded:
+        """A clip (B, 3, ``num_frames``, H, W): ``frames`` reconstructed, and then their future.
+
+        Warns if the decoder was fine-tuned without dropping frames, and names the run to use.
+
+        Args:
+            frames: the observed pixels (B, 3, T, H, W) in [-1, 1].
+            num_frames: length of the result, including the T observed frames. Like T, it must be
+                1 + n * ``config.scale_factor_temporal``.
+            seed: of the noise, if the pad is Gaussian; other pads need none.
+            return_dict: as diffusers has it; a tuple with a name comes back either way.
+
+        Raises:
+            ValueError: for a shape or length that the network cannot take, or nothing to predict.
+        """
+        if isinstance(num_frames, bool) or not isinstance(num_frames, Integral):
+            raise ValueError(f"num_frames: must be a whole number, got {num_frames!r}")
+        with said_of("num_frames"):
+            groups = self.backbone.latent_frames(num_frames)
+        z = self.encode(frames).latent_dist.mode()
+        if groups <= z.shape[2]:
+            given = frames.shape[2]
+            raise ValueError(
+                f"num_frames: includes the {given} given frames, so {num_frames} leaves nothing to "
+                f"predict; use {given + self.backbone.stride.time} or more"
+            )
+        if warning := self._prediction.warning:
+            warnings.warn(warning, stacklevel=2)
+        padded = self.vae.with_future(z, groups, seed=seed)
+        decode = partial(self._decode_tiles, observed=z.shape[2])
+        return Decoded(self._slice_by_slice(padded, decode))
+
     @property
     def use_slicing(self) -> bool:
         """Whether the clips of a batch are taken one by one; may be set."""
@@ -274,12 +308,18 @@ class Autoencoder(nn.Module):
         pixels, cells = self._tiles(self._tiling, x.shape[3] // stride, x.shape[4] // stride)
         return cells.blend([self._moments(tile) for tile in pixels.split(x)])
 
-    def _decode_tiles(self, z: Tensor) -> Tensor:
-        """Latents to pixels; tiles are blended as pixels."""
+    def _decode_tiles(self, z: Tensor, observed: int | None = None) -> Tensor:
+        """Latents to pixels; tiles are blended as pixels. Groups from ``observed`` on are pads."""
+
+        def decode(part: Tensor) -> Tensor:
+            if observed is None:
+                return self.backbone.decode(part)
+            return self.backbone.decode_padded(part, observed)
+
         if self._tiling is None:
-            return self.backbone.decode(z)
+            return decode(z)
         pixels, cells = self._tiles(self._tiling, z.shape[3], z.shape[4])
-        return pixels.blend([self.backbone.decode(tile) for tile in cells.split(z)])
+        return pixels.blend([decode(tile) for tile in cells.split(z)])
 
     def _tiles(self, tiling: Tiling, height: int, width: int) -> tuple[Tiles, Tiles]:
         """Tiles of a picture of ``height`` x ``width`` latent cells, in pixels and in cells."""

@@ -12,6 +12,7 @@ from pvvae.pretrained.runs import trained_frames, vae_config
 from pvvae.pretrained.vae_folder import AutoencoderConfig, describe
 from pvvae.run.places import places_of
 from pvvae.run.progress_bar import say
+from pvvae.vae.predictor import prediction_facts
 
 
 def export_generator(
@@ -58,7 +59,7 @@ def export_generator(
         std=facts.data_std,
         measured_on="the generator's training clips" if facts.data_std else None,
         trained_frames=trained_frames(Path(source)),
-    )
+    ).with_prediction(prediction_facts(Path(source)))
     if facts.text is not None and Path(facts.text.model).is_absolute():  # the export has a copy
         facts = replace(facts, text=replace(facts.text, model=Path(facts.text.model).name))
     write_pipeline(

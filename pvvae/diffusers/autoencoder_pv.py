@@ -76,6 +76,8 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
         out_channels: int | None = None,
         scaling_factor: float | None = None,
         trained_frames: int | None = None,
+        predicts: bool | None = None,
+        predictor: str | None = None,
     ) -> None:
         """Wrap ``vae``, which ``config`` describes; or build one from entries of a ``config.json``.
 
@@ -103,6 +105,8 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
                     "out_channels": out_channels,
                     "scaling_factor": scaling_factor,
                     "trained_frames": trained_frames,
+                    "predicts": predicts,
+                    "predictor": predictor,
                 }
             )
         super().__init__(vae, config)
@@ -163,6 +167,14 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
         keep = return_dict if temb is None else temb
         found = super().decode(z).sample
         return DecoderOutput(sample=found) if keep else (found,)
+
+    @apply_forward_hook  # type: ignore[untyped-decorator]
+    def predict(
+        self, frames: Tensor, num_frames: int, *, seed: int = 0, return_dict: bool = True
+    ) -> Any:
+        """:meth:`Autoencoder.predict`, in diffusers' output class or a tuple of one."""
+        found = super().predict(frames, num_frames, seed=seed).sample
+        return DecoderOutput(sample=found) if return_dict else (found,)
 
     def enable_tiling(
         self,

@@ -21,6 +21,7 @@ from pvvae.pretrained.box import pretrained_name
 from pvvae.pretrained.tensor_files import check_finite
 from pvvae.pretrained.vae_folder import STAMP, find_folder, hub_errors, read_published_config
 from pvvae.pretrained.weight_files import placing
+from pvvae.vae.predictor import boxed_facts
 
 HUB = frozenset({"cache_dir", "force_download", "local_files_only", "token"})
 """How the hub is asked."""
@@ -114,6 +115,8 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
                 **hub_arguments(arguments),
             )
             read_published_config(folder, plugins=plugins, others=True)
+            if boxed := boxed_facts(folder):
+                arguments = vars(boxed.portable()) | arguments
             settle_dtype(arguments, files_of(folder, variant))
             vae, info = super(Autoencoder, cls).from_pretrained(
                 str(folder),

@@ -124,13 +124,19 @@ def _trained(runs: Runs, stage: str) -> list[Path]:
 
 def _inputs(runs: Runs, key: str) -> list[Path]:
     """The different folders that ``key`` names, also after their pipeline's was renamed."""
-    found = []
-    for run, stored in runs.items():
-        if isinstance(name := stored.get(key), str):
-            beside = run.parent / Path(name).name
-            was_beside = Path(name).parent == Path(str(stored.get("run"))).parent
-            found.append(beside if was_beside and beside.exists() else path_in_run(run, name))
+    found = (
+        folder_named(run, stored, stored[key])
+        for run, stored in runs.items()
+        if isinstance(stored.get(key), str)
+    )
     return list(dict.fromkeys(found))
+
+
+def folder_named(run: Path, stored: dict[str, Any], name: str) -> Path:
+    """The folder that a run's ``stored`` config calls ``name``, even if its parent was renamed."""
+    beside = run.parent / Path(name).name
+    was_beside = Path(name).parent == Path(str(stored.get("run"))).parent
+    return beside if was_beside and beside.exists() else path_in_run(run, name)
 
 
 def _only(found: list[Path], folder: Path, what: str) -> Path:

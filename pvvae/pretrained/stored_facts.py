@@ -1,8 +1,8 @@
-"""What an exported folder or file says about its latent statistics and training clips."""
+"""What an exported folder or file says about its latents and its training."""
 
 import inspect
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +20,8 @@ TRAINED_FRAMES = 17
 """Frames of clips in training where nothing says how many: those of section 4.1 and of the box."""
 METADATA = "pvvae"
 """Key in the metadata of an exported safetensors file."""
+PREDICTION = "pvvae_prediction"
+"""Key of its :class:`PredictionFacts`."""
 
 
 @dataclass(frozen=True)
@@ -41,6 +43,40 @@ class WeightFacts:
     """0 if unknown."""
     lost_source: str | None = None
     """Where the encoder came from, if that is gone and may have had statistics."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class PredictionFacts:
+    """Whether a VAE's decoder can predict."""
+
+    predicts: bool | None = None
+    """Whether its last stage of training dropped frames; None if that was not recorded."""
+    predictor: str | None = None
+    """If it did not, the VAE to use instead."""
+
+    def portable(self) -> "PredictionFacts":
+        """These facts for an export, which others may read: without this machine's folders."""
+        path = Path(self.predictor or "")
+        return (
+            replace(self, predictor="/".join(path.parts[1:][-2:])) if path.is_absolute() else self
+        )
+
+    @property
+    def warning(self) -> str | None:
+        """What to tell someone who predicts with this VAE, if anything."""
+        if self.predicts:
+            return None
+        if self.predicts is None:
+            return (
+                "this VAE does not record whether it was trained to predict (exports do since "
+                "pvvae 0.6.0); if its decoder was fine-tuned without dropping frames, use the run "
+                "of stage predictive instead"
+            )
+        other = self.predictor or "a run of stage predictive that drops frames"
+        return (
+            "this VAE's decoder was last trained without predicting dropped frames, so it will "
+            f"predict badly; use {other} instead"
+        )
 
 
 def folder_facts(folder: Path) -> WeightFacts:
@@ -79,6 +115,18 @@ def _of_wan(channels: int = 0) -> WeightFacts:
         mean, std = (tuple(known[f"latents_{key}"]) for key in ("mean", "std"))
         return WeightFacts(latents=ChannelFacts(mean, std, "Wan2.1"))
     return WeightFacts()
+
+
+def prediction_metadata(facts: PredictionFacts) -> dict[str, str]:
+    """What :func:`file_prediction` reads."""
+    return {PREDICTION: json.dumps(codec.encode(facts.portable()))}
+
+
+def file_prediction(path: Path) -> PredictionFacts:
+    """What a single file says about predicting."""
+    with expected_form(path):
+        plain = json.loads(header(path)[1].get(PREDICTION, "{}"))
+        return codec.decode(PredictionFacts, plain, str(path))
 
 
 def file_facts(path: Path) -> WeightFacts:

@@ -7,7 +7,7 @@ import inspect
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -28,7 +28,7 @@ from pvvae.pretrained import weight_files
 from pvvae.pretrained.single_file import ENDINGS, file_network, is_single_file, vae_tensors
 from pvvae.pretrained.stored_facts import CLASS as CLASS
 from pvvae.pretrained.stored_facts import TRAINED_FRAMES as TRAINED_FRAMES
-from pvvae.pretrained.stored_facts import file_facts, folder_facts
+from pvvae.pretrained.stored_facts import PredictionFacts, file_facts, file_prediction, folder_facts
 from pvvae.pretrained.tensor_files import check_finite, fill
 from pvvae.pretrained.weight_files import CONFIG
 
@@ -70,6 +70,10 @@ class AutoencoderConfig:
     """On top of mean and deviation: nothing. LTX and Mochi multiply with it too."""
     trained_frames: Length = TRAINED_FRAMES
     """Frames of the longest clips in training. Causal attention looks back no farther."""
+    predicts: bool | None = None
+    """Whether the decoder's last stage of training dropped frames; null if that is unknown."""
+    predictor: str | None = None
+    """If it did not, the run that can predict."""
 
     def __post_init__(self) -> None:
         """Refuse statistics that do not fit the network.
@@ -87,6 +91,15 @@ class AutoencoderConfig:
                     f"got {len(values)}"
                 )
         check_ranges(self)
+
+    @property
+    def prediction(self) -> PredictionFacts:
+        """``predicts`` and ``predictor``."""
+        return PredictionFacts(predicts=self.predicts, predictor=self.predictor)
+
+    def with_prediction(self, facts: PredictionFacts) -> "AutoencoderConfig":
+        """This config with ``facts``, in the form that an export may have."""
+        return replace(self, **vars(facts.portable()))
 
     @property
     def latent_channels(self) -> int:
@@ -188,7 +201,9 @@ def _describe_other(path: Path) -> AutoencoderConfig:
         vae = PredictiveVAE(backbone.build(), pad=pad)
     facts = folder_facts(path) if path.is_dir() else file_facts(path)
     latents = {} if facts.latents is None else vars(facts.latents)
-    return describe(vae, backbone, trained_frames=facts.trained_frames or TRAINED_FRAMES, **latents)
+    frames = facts.trained_frames or TRAINED_FRAMES
+    config = describe(vae, backbone, trained_frames=frames, **latents)
+    return config if path.is_dir() else config.with_prediction(file_prediction(path))
 
 
 def read_folder(
