@@ -20,6 +20,7 @@ from typing import Any
 
 from arch.ranges import Positive
 from launchers.arguments import number
+from launchers.machines.allocation import processes_per_node, settle_allocation
 from launchers.machines.job_ends import NOTES, noting_end
 from launchers.machines.local import UNFINISHED, exit_status
 from launchers.machines.nodes import (
@@ -40,9 +41,10 @@ from launchers.machines.shipped_configs import config_named
 from launchers.studies.array_task import ArrayTask, read_array_task
 from launchers.studies.attempt import MISTAKE
 from launchers.tuning.group import Group
-from pvvae.accelerator import settle_accelerator
+from pvvae.accelerator import VISIBLE, settle_accelerator
 from pvvae.config import read_overrides
 from pvvae.config.overrides import write_override
+from pvvae.cuda_driver import refusing_old_driver
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
 from pvvae.run.folder import checkpoint_folders, is_finished
@@ -77,12 +79,13 @@ def main(words: Sequence[str] | None = None) -> int:
     given = sys.argv[1:] if words is None else list(words)
     settle_accelerator()
     try:
-        if given[:1] == [TASKS]:
-            return _array_task(read_array_task(Path(given[1])))
-        arguments = parser.parse_intermixed_args(given)
-        if arguments.measure:
-            return _measure(arguments)
-        return _job(arguments.config, arguments.overrides)
+        with refusing_old_driver():
+            if given[:1] == [TASKS]:
+                return _array_task(read_array_task(Path(given[1])))
+            arguments = parser.parse_intermixed_args(given)
+            if arguments.measure:
+                return _measure(arguments)
+            return _job(arguments.config, arguments.overrides)
     except ConfigError as error:
         return _say(str(error), MISTAKE)
 
@@ -106,7 +109,8 @@ def _array_task(task: ArrayTask) -> int:
 
 def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) -> int:
     job = _id()
-    run, plain = _run(path, overrides, task)
+    nodes = _nodes()
+    run, plain = _run(path, overrides, task, nodes=len(nodes))
     if is_done(run, plain):
         return _say(f"{run}: finished already", 0)
     claim(run, job)
@@ -114,7 +118,6 @@ def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) ->
     wish.unlink(missing_ok=True)
     began = time.monotonic()
     signal.signal(signal.SIGUSR2, lambda _number, _frame: wish.touch())  # the limit may be near
-    nodes = _nodes()
     wrong = examine_nodes(nodes, _srun(nodes), _doctor_words(path, overrides, nodes), run)
     if wrong := not_yet_avoided(run, wrong):
         for node, why in wrong.items():
@@ -145,7 +148,7 @@ def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) ->
 
 def _group(nodes: Sequence[str]) -> Group:
     """The processes of a measurement: those that the run would have."""
-    environment, each = step_environment({}), int(_processes())
+    environment, each = step_environment({}), processes_per_node()
     return Group(processes=each, nodes=len(nodes), srun=_srun(nodes), environment=environment)
 
 
@@ -202,15 +205,16 @@ def _others_suffice(run: Path, nodes: Sequence[str]) -> bool:
 
 
 def _run(
-    path: Path, overrides: Sequence[str], task: ArrayTask | None
+    path: Path, overrides: Sequence[str], task: ArrayTask | None, *, nodes: int
 ) -> tuple[Path, dict[str, Any]]:
-    """The run folder of a config that may be run there, and the config."""
+    """The run folder of a config that may be run there and in this job, and the config."""
     from stages import program
 
     try:
         config = program.resume(path, read_overrides(overrides)).config
         plain = program.resolved(config)
         check_same_config(Path(config.run), plain, config)
+        settle_allocation(plain["stage"], config, nodes=nodes)
     except ConfigError as error:
         if task is not None:
             task.note(MISTAKE, seconds=0.0, why=str(error))
@@ -233,12 +237,6 @@ def _nodes() -> list[str]:
     return told(["scontrol", "show", "hostnames", os.environ["SLURM_JOB_NODELIST"]]).split()
 
 
-def _processes() -> str:
-    """How many there are on each node."""
-    here = os.environ
-    return here.get("PVVAE_PROCESSES") or here.get("SLURM_GPUS_ON_NODE") or "1"
-
-
 def _srun(nodes: Sequence[str]) -> list[str]:
     """The words that begin one task on each node."""
     srun = ["srun", f"--nodes={len(nodes)}", f"--ntasks={len(nodes)}", "--kill-on-bad-exit=1"]
@@ -251,20 +249,22 @@ def _srun(nodes: Sequence[str]) -> list[str]:
 
 def _doctor_words(path: Path, overrides: Sequence[str], nodes: Sequence[str]) -> list[str]:
     """What each node is asked; the plan was made before, and takes longer than all of it."""
-    number = ["--processes", _processes(), "--nodes", str(len(nodes)), "--no-plan"]
+    number = ["--processes", str(processes_per_node()), "--nodes", str(len(nodes)), "--no-plan"]
     return [str(path), *overrides, *number]
 
 
 def _command(path: Path, overrides: Sequence[str], nodes: Sequence[str], *, run: Path) -> list[str]:
     """The stage on all nodes: one task each, which is deepspeed's launcher."""
     hosts = run / DESK / "hosts"
-    write_text(hosts, "".join(f"{node} slots={_processes()}\n" for node in nodes))
+    write_text(hosts, "".join(f"{node} slots={processes_per_node()}\n" for node in nodes))
     port = PORTS[int(os.environ["SLURM_JOB_ID"]) % len(PORTS)]
     where = ["--hostfile", str(hosts), "--no_ssh", "--log_level", "critical"]
     # The batch half runs on the first node, which is where rank 0 will be.
     where += ["--master_addr", socket.gethostname(), "--master_port", str(port)]
     stage = ["--module", "pvvae.launch", "stages", str(path), *overrides]
-    return [*_srun(nodes), "bash", "-c", LAUNCH, sys.executable, *where, *stage]
+    # srun would show the GPUs again that were hidden from this process.
+    script = f"export {VISIBLE}=\n{LAUNCH}" if os.environ.get(VISIBLE) == "" else LAUNCH
+    return [*_srun(nodes), "bash", "-c", script, sys.executable, *where, *stage]
 
 
 def _launch(command: Sequence[str], wish: Path, more: Mapping[str, str]) -> int:

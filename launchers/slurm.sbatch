@@ -5,7 +5,8 @@
 #     launchers/slurm.sbatch CONFIG [key=value...]
 #
 # from the folder that run folders are relative to; it must be seen by all nodes. One process for
-# each GPU of a node, or $PVVAE_PROCESSES. The one task of a node holds all its processes: ask for
+# each GPU of a node, or $PVVAE_PROCESSES, as far as a step has clips for them.
+# The one task of a node holds all its processes: ask for
 # processes x (1 + data.workers) cores. `pvvae doctor` looks at every node first, unless
 # PVVAE_DOCTOR=0; a node that is wrong, or twice the first to fail, is done without. Five minutes
 # before the time limit the run saves, and the job queues itself again; so it does when a node dies.

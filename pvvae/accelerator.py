@@ -67,14 +67,15 @@ def given_devices(*, others: bool = False) -> dict[str, str]:
 
 
 def settle_accelerator() -> None:
-    """Choose the CPU where there is no NVIDIA driver; DeepSpeed would too, with a warning.
+    """Choose the CPU where there is no GPU to use; DeepSpeed would too, with a warning.
 
     A process that a launcher started sees the GPUs that ``given_devices`` told of: the one of
-    local rank r is the r-th of them.
+    local rank r is the r-th of them. Slurm unsets VISIBLE in a job without GPUs, which would show
+    it those of other jobs, so GIVEN is also the default there.
     """
-    if GIVEN in os.environ and "LOCAL_RANK" in os.environ:
+    if GIVEN in os.environ and ("LOCAL_RANK" in os.environ or VISIBLE not in os.environ):
         os.environ[VISIBLE] = os.environ[GIVEN]
-    if on_cpu():
+    if os.environ.get(VISIBLE) == "" or on_cpu():
         os.environ.setdefault(CHOSEN, "cpu")
     limit_spinning()
 

@@ -3,6 +3,7 @@
 import argparse
 import sys
 from contextlib import redirect_stdout
+from dataclasses import replace
 from typing import TextIO
 
 from launchers.machines import slurm
@@ -11,6 +12,9 @@ from launchers.machines.job_graph import Graph
 from launchers.machines.job_problems import Problem, problems_of
 from launchers.machines.job_table import job_table
 from launchers.machines.queue import need_sbatch
+from launchers.machines.site import Site, read_site
+from launchers.machines.site_check import check_driver, check_requests
+from launchers.machines.site_fit import fitted
 from pvvae.errors import ConfigError
 
 
@@ -50,13 +54,44 @@ def launch_on_slurm(graph: Graph, arguments: argparse.Namespace) -> list[JobCost
     if not arguments.dry_run and not graph.problems:
         need_sbatch()
     slurm.check(graph)
+    site = read_site()
+    graph, notes = _within_limits(graph, site)
+    if site is not None and not (arguments.no_check or graph.problems or graph.refusal()):
+        _ask_slurm(graph, site, dry_run=arguments.dry_run)
+    for note in notes:
+        print(f"pvvae: {note}", file=sys.stderr)
     jobs = examine(graph, arguments)
-    batches = slurm.plan(graph, costs={one.job.name: one.cost for one in jobs if one.gpus})
+    costs = {one.job.name: one.cost for one in jobs if one.gpus}
+    batches = slurm.plan(graph, costs=costs, site=site)
     if arguments.dry_run:
         print("\n".join(slurm.script(batches, graph)), flush=True)
         arguments.made = ""  # a script, and nothing else
     else:
         graph.get_ready()
-        slurm.submit(batches, graph)
+        slurm.submit(batches, graph, site=site)
         arguments.made, arguments.then = "the jobs are submitted", ("pvvae status {folder}",)
     return jobs
+
+
+def _within_limits(graph: Graph, site: Site | None) -> tuple[Graph, list[str]]:
+    """The graph with options that the site allows, and lines that say what was changed."""
+    options, notes = fitted(graph.slurm, site)
+    return (graph if options == graph.slurm else replace(graph, slurm=options)), notes
+
+
+def _ask_slurm(graph: Graph, site: Site, *, dry_run: bool) -> None:
+    """Refuse what could never run on the site. A dry run only names the problem.
+
+    This comes before the other checks, which may download weights for an hour.
+    """
+    if any(job.problem for job in graph.jobs):
+        return  # the other checks name them all
+    batches = slurm.plan(graph, site=site)
+    try:
+        check_requests(batches, site)
+    except ConfigError as error:
+        if not dry_run:
+            raise
+        print(f"problem: {error}", file=sys.stderr)
+    if not dry_run:
+        check_driver(batches)

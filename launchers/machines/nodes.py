@@ -7,6 +7,7 @@ import subprocess
 import sys
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +22,8 @@ from pvvae.vae.config import VAETrainingConfig
 
 SWITCH = "PVVAE_DOCTOR"
 """Set to 0, a job does not ask whether its nodes are right; ``slurm.doctor: false`` does."""
+PROCESSES = "PVVAE_PROCESSES"
+"""The number of processes that a job starts on each node."""
 EXAMINE = (
     '"$0" -m pvvae.launch launchers doctor "$@" --json '
     '> "$PVVAE_FOUND/$SLURMD_NODENAME.json"; exit 0'
@@ -201,19 +204,34 @@ def check_nodes(config: object, slurm: Mapping[str, Any], processes: int | None)
     Raises:
         ConfigError: naming ``slurm.nodes``.
     """
-    asked = COUNT.fullmatch(str(slurm.get("nodes", 1)))
-    if asked is None:
-        return  # sbatch says what is wrong with it
     if not isinstance(config, VAETrainingConfig | DenoiserTrainingConfig):
         return
     each = processes or gpus_per_node(slurm)
-    for nodes in range(int(asked[1]), int(asked[2] or asked[1]) + 1):
+    for nodes in node_counts(slurm):
         try:
             config.check_processes(nodes * each)
         except ConfigError as error:
             raise ConfigError(
                 f"slurm.nodes: {nodes} x {each} processes cannot run {config.run}: {error}"
             ) from None
+
+
+def node_counts(slurm: Mapping[str, Any]) -> range:
+    """The numbers of nodes that Slurm may give; none if sbatch would refuse the option."""
+    asked = COUNT.fullmatch(str(slurm.get("nodes", 1)))
+    return range(int(asked[1]), int(asked[2] or asked[1]) + 1) if asked else range(0)
+
+
+def most_processes(config: object, *, each: int, nodes: Sequence[int]) -> int | None:
+    """The most processes on a node, up to ``each``, that a step has clips for on all ``nodes``."""
+    if not isinstance(config, VAETrainingConfig | DenoiserTrainingConfig):
+        return each
+    for processes in range(each, 0, -1):
+        with suppress(ConfigError):
+            for count in nodes:
+                config.check_processes(count * processes)
+            return processes
+    return None
 
 
 def cores_option(

@@ -26,9 +26,9 @@ PAUSE = 15.0
 T = TypeVar("T")
 Record = dict[str, Any]
 """A job in ``jobs.json``: ``name``; ``job``, its id, which is empty while it waits for room in the
-queue; the names that it ``needs`` and ``when``; and what submits it: ``sbatch``, ``words`` and
-``with_gpu``. A task of an array has an ``index``, a preparation ``parts`` and ``shared``, and a job
-that the guard has dealt with is ``ended``."""
+queue; the names that it ``needs`` and ``when``; and what submits it: ``sbatch``, ``words``,
+``variables`` and ``with_gpu``. A task of an array has an ``index``, a preparation ``parts`` and
+``shared``, and a job that the guard has dealt with is ``ended``."""
 
 
 @dataclass(frozen=True)
@@ -70,7 +70,12 @@ def listed(form: str, *options: str) -> list[list[str]]:
     return [row for row in rows if len(row) > form.count("|")]
 
 
-def told(command: Sequence[str], environment: Mapping[str, str] | None = None) -> str:
+def told(
+    command: Sequence[str],
+    environment: Mapping[str, str] | None = None,
+    *,
+    timeout: float = TIMEOUT,
+) -> str:
     """What a Slurm command prints, in this process's environment or another.
 
     Raises:
@@ -78,7 +83,7 @@ def told(command: Sequence[str], environment: Mapping[str, str] | None = None) -
     """
     try:
         done = subprocess.run(
-            command, capture_output=True, text=True, timeout=TIMEOUT, env=environment
+            command, capture_output=True, text=True, timeout=timeout, env=environment
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise ConfigError(f"{command[0]}: {error}") from None

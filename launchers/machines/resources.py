@@ -12,7 +12,8 @@ from typing import Any
 
 from launchers.machines.command import ConsoleCommand
 from launchers.machines.job_graph import Job
-from launchers.machines.nodes import COUNT, gpus_per_node
+from launchers.machines.nodes import COUNT, PROCESSES, gpus_per_node, most_processes, node_counts
+from launchers.machines.time_limits import minutes_of, time_limit
 from launchers.recipe.sizes import MOST_GPUS
 from pvvae import config as codec
 from pvvae.errors import ConfigError
@@ -67,17 +68,22 @@ def fewest_nodes(slurm: Options) -> int:
 
 def processes_per_node(slurm: Options) -> int:
     """Processes that a job with these options starts on each node, unless its command says."""
-    exported = os.environ.get("PVVAE_PROCESSES", "")
+    exported = os.environ.get(PROCESSES, "")
     return int(exported) if exported.isdecimal() else gpus_per_node(slurm)
 
 
 def for_job(
     slurm: Options, job: Job, *, hours: float | None = None
 ) -> tuple[dict[str, Any], int | None]:
-    """As :func:`for_stage`, for any job."""
+    """As :func:`for_stage`, for any job. It asks for no GPU that a step has no clip for."""
     if isinstance(job.command, ConsoleCommand):
         return for_command(slurm, job.command), None
-    return for_stage(slurm, job.plain, processes=job.command.processes, hours=hours)
+    own, processes = for_stage(slurm, job.plain, processes=job.command.processes, hours=hours)
+    each = processes_per_node(own)
+    usable = most_processes(job.config, each=each, nodes=node_counts(own)) or each
+    if processes is not None or usable == each:
+        return own, processes
+    return _on_each_node(own, gpus=usable, nodes=fewest_nodes(own)), usable
 
 
 def for_stage(
@@ -101,7 +107,7 @@ def for_stage(
     if stage.startswith("measure_"):
         return limited(_one_node(own, gpus=1), EVALUATION_HOURS), 1
     if stage.startswith(("evaluate_", "show_")):
-        gpus = processes or (None if "PVVAE_PROCESSES" in os.environ else 1)
+        gpus = processes or (None if PROCESSES in os.environ else 1)
         return limited(_one_node(own, gpus=gpus), EVALUATION_HOURS), processes
     if "steps" not in plain and plain.get("sequence_parallel", 1) == 1:
         own = _one_node(own, gpus=processes)
@@ -133,10 +139,8 @@ def _at_most(slurm: Options, *, gpus: int) -> dict[str, Any]:
     nodes = gpus // each
     if nodes >= fewest_nodes(slurm):
         return dict(slurm)
-    own = _one_node(slurm, gpus=gpus)
-    if nodes > 1 and "gpus" in own:  # the only request that counts all nodes together
-        own["gpus"] = _with_gpus(own["gpus"], nodes * each)
-    return own | {"nodes": max(nodes, 1)}
+    nodes = max(nodes, 1)
+    return _on_each_node(slurm, gpus=gpus, nodes=nodes) | {"nodes": nodes}
 
 
 def for_command(slurm: Options, command: ConsoleCommand) -> dict[str, Any]:
@@ -180,29 +184,32 @@ def limited(slurm: Options, hours: float) -> dict[str, Any]:
     asked, minutes = minutes_of(slurm.get("time")), 30 * math.ceil(2 * hours)
     if asked is None or asked <= minutes or "time-min" in slurm:
         return dict(slurm)
-    return {**slurm, "time": f"{minutes // 1440}-{minutes // 60 % 24:02d}:{minutes % 60:02d}:00"}
-
-
-def minutes_of(time: object) -> float | None:
-    """A time limit in one of sbatch's forms; None for anything else."""
-    if not isinstance(time, str) or not re.fullmatch(r"(\d+-)?\d+(:\d+){0,2}", time):
-        return None
-    days, _, clock = time.rpartition("-")
-    parts = [int(part) for part in clock.split(":")]
-    units = (60, 1, 1 / 60) if days or len(parts) == 3 else (1, 1 / 60)
-    return 1440 * int(days or 0) + sum(n * unit for n, unit in zip(parts, units, strict=False))
+    return {**slurm, "time": time_limit(minutes)}
 
 
 def _one_node(slurm: Options, *, gpus: int | None) -> dict[str, Any]:
     """One of the nodes, with at most ``gpus`` of its GPUs and their share of its cores."""
+    return _on_each_node(slurm, gpus=gpus, nodes=1) | {"nodes": 1}
+
+
+def _on_each_node(slurm: Options, *, gpus: int | None, nodes: int) -> dict[str, Any]:
+    """At most ``gpus`` GPUs on each of ``nodes`` nodes, with their share of the cores."""
     each = gpus_per_node(slurm)
     # With --exclusive, the job has the whole node anyway.
     kept = each if gpus is None or slurm.get("exclusive") else min(gpus, each)
-    own = {**slurm, "nodes": 1}
-    own |= {name: _with_gpus(slurm[name], kept) for name in _gpu_requests(slurm)}
+    own = {**slurm, **gpu_requests(slurm, each=kept, nodes=nodes)}
     if str(slurm.get("cpus-per-task")).isdecimal():
         own["cpus-per-task"] = max(int(slurm["cpus-per-task"]) * kept // each, 1)
     return own
+
+
+def gpu_requests(slurm: Options, *, each: int, nodes: int = 1) -> dict[str, Any]:
+    """The options that request GPUs, changed to ``each`` GPUs on each of ``nodes`` nodes."""
+    return {
+        # "gpus" is the only request that counts all nodes together.
+        name: _with_gpus(slurm[name], each * nodes if name == "gpus" else each)
+        for name in _gpu_requests(slurm)
+    }
 
 
 def _gpu_requests(slurm: Options) -> list[str]:

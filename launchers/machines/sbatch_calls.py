@@ -22,7 +22,11 @@ NEEDS_GPU = re.compile(
     r"MinGRES|(requi|request|must|need|without|only|non-)[^;]*(gpu|gres)|(gpu|gres)[^;]*requi", re.I
 )
 NO_MEMORY = re.compile(r"memory|MaxMem|--mem|node configuration is not available", re.I)
+BUSY = re.compile(r"\(down, drained|nodes are busy|not available for scheduling", re.I)
+"""Reasons for which a job cannot start now, but may later."""
 UNKNOWN_GPU = re.compile(r"invalid generic resource", re.I)
+
+ELSEWHERE = "slurm.cpu.partition=NAME sends jobs without GPUs elsewhere"
 
 
 class QueueFullError(ConfigError):
@@ -48,7 +52,8 @@ def submitted(
         ConfigError: if Slurm refuses the job, or does not answer.
     """
     # A login node mostly has no GPU, and what was chosen there would go to the job's nodes.
-    environment = {k: v for k, v in os.environ.items() if k != CHOSEN} | dict(variables or {})
+    environment = {k: v for k, v in os.environ.items() if k != CHOSEN}
+    environment |= {**record.get("variables", {}), **(variables or {})}
     tries = 0
     while True:
         try:
@@ -56,13 +61,40 @@ def submitted(
             return answer.strip().split(";")[0]
         except ConfigError as error:
             if not SILENT.search(str(error)):
-                _comply(record, error)
+                print(f"pvvae: {_comply(record, error)} ({error})", file=sys.stderr)
                 continue
             time.sleep(PAUSE)
             if job := _arrived(record, known):
                 return job
             if (tries := tries + 1) == TRIES:
                 raise ConfigError(f"{error}; repeat the command when Slurm answers") from None
+
+
+def refusal_of(record: Record) -> ConfigError | None:
+    """Why Slurm would never run a job, even with the changes that :func:`submitted` may make."""
+    record = dict(record)
+    while True:
+        try:
+            told([*record["sbatch"], "--test-only", "--wrap=true"])
+        except ConfigError as error:
+            if any(pattern.search(str(error)) for pattern in (SILENT, FULL, BUSY)):
+                return None
+            try:
+                _comply(record, error)
+            except ConfigError:
+                return error
+        else:
+            return None
+
+
+def usual_remedy(record: Record, error: ConfigError) -> str:
+    """What the user can do about a refusal, judging by Slurm's words alone."""
+    if NEEDS_GPU.search(str(error)) and (gpu := record.get("with_gpu")):
+        consent = " ".join(word.replace("--", "slurm.cpu.", 1) for word in gpu)
+        return f"{ELSEWHERE}, and `{consent}` gives each of them a GPU"
+    if UNKNOWN_GPU.search(str(error)):
+        return "slurm.gres=gpu:TYPE:N names the GPUs; slurm.gpus-per-node=false requests none"
+    return "slurm.OPTION=VALUE changes an option of sbatch"
 
 
 def _job_name(record: Record) -> str:
@@ -78,26 +110,18 @@ def _arrived(record: Record, known: Collection[str]) -> str | None:
     return next((job for job, what in rows if what == own and job not in before), None)
 
 
-def _comply(record: Record, error: ConfigError) -> None:
-    """Change a refused job as the cluster demands, where that is harmless; else raise."""
+def _comply(record: Record, error: ConfigError) -> str:
+    """Change a refused job as the cluster demands, and say how; raise unless that is harmless."""
     if FULL.search(str(error)):
         raise QueueFullError(str(error))
     if NO_MEMORY.search(str(error)) and (memory := record.get("memory")) in record["sbatch"]:
         record["sbatch"] = [word for word in record["sbatch"] if word != memory]
-        line = f"{memory} was refused, so the job names no memory; slurm.mem=SIZE sets another"
-    elif NEEDS_GPU.search(str(error)) and (gpu := record.get("with_gpu")):
-        elsewhere = "slurm.cpu.partition=NAME sends jobs without GPUs elsewhere"
-        if any(word.startswith("--array=") for word in record["sbatch"]):
-            consent = " ".join(word.replace("--", "slurm.cpu.", 1) for word in gpu)
-            raise ConfigError(f"{error}; {elsewhere}, and `{consent}` gives each of them a GPU")
+        return f"{memory} was refused, so the job names no memory; slurm.mem=SIZE sets another"
+    is_array = any(word.startswith("--array=") for word in record["sbatch"])
+    if NEEDS_GPU.search(str(error)) and (gpu := record.get("with_gpu")) and not is_array:
         record |= {"sbatch": [*record["sbatch"], *gpu], "with_gpu": []}
-        line = f"the partition demands a GPU, so the job takes one; {elsewhere}"
-    else:
-        remedy = "slurm.OPTION=VALUE changes an option of sbatch"
-        if UNKNOWN_GPU.search(str(error)):
-            remedy = "slurm.gres=gpu:TYPE:N names the GPUs; slurm.gpus-per-node=false requests none"
-        raise ConfigError(f"{_job_name(record)}: {error}; {remedy}") from None
-    print(f"pvvae: {line} ({error})", file=sys.stderr)
+        return f"the partition demands a GPU, so the job takes one; {ELSEWHERE}"
+    raise ConfigError(f"{_job_name(record)}: {error}; {usual_remedy(record, error)}") from None
 
 
 def dependency(when: str, after: Sequence[str], *, parts: str = "") -> list[str]:

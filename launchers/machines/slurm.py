@@ -7,6 +7,7 @@ more job that joins its parts and does whatever they left.
 
 import hashlib
 import math
+import os
 import re
 import shlex
 import sys
@@ -20,13 +21,16 @@ from launchers.machines import resources
 from launchers.machines.command import StageCommand
 from launchers.machines.job_graph import Graph, Job
 from launchers.machines.job_memory import with_memory
-from launchers.machines.nodes import SWITCH, check_nodes, cores_option
+from launchers.machines.nodes import PROCESSES, SWITCH, check_nodes, cores_option, gpus_per_node
 from launchers.machines.preparation import Preparation
 from launchers.machines.queue import JOBS, Record, log_path, need_sbatch
 from launchers.machines.sbatch_calls import dependency, narrowing, parts_command
 from launchers.machines.shipped_configs import as_typed
+from launchers.machines.site import Site, nodes_can_submit
+from launchers.machines.site_fit import fitted
 from launchers.machines.submission import RESERVED, dispatch
 from launchers.recipe.sizes import MOST_GPUS
+from pvvae.accelerator import GIVEN
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_text
 from pvvae.planning.cost import Cost
@@ -34,7 +38,10 @@ from pvvae.planning.cost import Cost
 SCRIPT = Path(__file__).parents[1] / "slurm.sbatch"
 DOCTOR = "doctor"
 """Key of ``slurm:`` that is no option of sbatch: whether a job's nodes are examined first."""
-ALWAYS = ("--requeue", "--open-mode=append", "--kill-on-invalid-dep=yes")
+ALWAYS = ("--requeue", "--open-mode=append", "--kill-on-invalid-dep=yes", "--export=ALL")
+"""Options of every job. Its variables go into sbatch's environment: naming them under ``--export``
+makes the node start a login shell first, and hold the job if that is slow or fails."""
+ANY_GPU = {"gpus-per-node": 1}
 MOST_PARTS = 64
 """Tasks of a preparation's array. Ours: 512 cores, and far below Slurm's limit on an array."""
 GUARD_HOURS = 0.5
@@ -59,8 +66,12 @@ class Batch:
     """Of an array: the text of the file that its last word names."""
 
 
-def plan(graph: Graph, *, costs: Mapping[str, Cost] | None = None) -> list[Batch]:
+def plan(
+    graph: Graph, *, costs: Mapping[str, Cost] | None = None, site: Site | None = None
+) -> list[Batch]:
     """The batches of a graph, in order. ``costs``, by job, refine their time and memory.
+
+    With a ``site``, each request is within the limits of its own partition.
 
     Raises:
         ConfigError: for anything wrong with a config, or two commands with one run folder.
@@ -78,7 +89,7 @@ def plan(graph: Graph, *, costs: Mapping[str, Cost] | None = None) -> list[Batch
     batches = []
     for name in order:
         left = [job for job in groups[name] if not job.done]
-        batch = _batch(left, graph, costs or {}) if left else Batch(name=name)
+        batch = _batch(left, graph, costs or {}, site) if left else Batch(name=name)
         after = sorted(needs[name], key=None if batch.tasks else order.index)
         batches.append(replace(batch, after=after))
     return batches
@@ -108,7 +119,7 @@ def check(graph: Graph) -> None:
     resources.most_gpus(graph.slurm)
     for own in (graph.slurm, resources.for_cpus(graph.slurm)):
         options(own)
-        exports(own)
+        job_variables(own)
     for key, least in LIMITS.items():
         if type(value := graph.slurm.get(key, least)) is not int or value < least:
             raise ConfigError(f"slurm.{key}: must be {least} or more, got {value}")
@@ -129,18 +140,26 @@ def _check_jobs(graph: Graph) -> None:
                 f"{job.name}; give one of them another run=..."
             )
         if not job.done:
-            check_nodes(job.config, graph.slurm, job.command.processes)
+            own, processes = resources.for_job(graph.slurm, job)
+            check_nodes(job.config, own, processes or resources.processes_per_node(own))
 
 
-def _batch(jobs: Sequence[Job], graph: Graph, costs: Mapping[str, Cost]) -> Batch:
-    job = max(jobs, key=lambda one: one.plain.get("sequence_parallel", 1))
+def _batch(
+    jobs: Sequence[Job], graph: Graph, costs: Mapping[str, Cost], site: Site | None
+) -> Batch:
+    def demand(one: Job) -> tuple[int, int]:
+        asked = gpus_per_node(resources.for_job(graph.slurm, one)[0])
+        return one.plain.get("sequence_parallel", 1), asked
+
+    job = max(jobs, key=demand)
     cost = max((costs.get(one.name, Cost()) for one in jobs), key=lambda one: one.host_memory)
     own, processes = resources.for_job(graph.slurm, job, hours=None if job.array else cost.hours)
+    own = fitted(own, site)[0]
     desk, name, tasks = (graph.folder / JOBS).parent, job.name, ""
     log = desk / f"{graph.jobs.index(job) + 1:02d}_{job.file_name}-%j.log"
     cores = cores_option((one.plain for one in jobs), own, processes)
     own = with_memory(graph.slurm, own, processes=processes, offloaded=cost.host_memory)
-    asked, restart = options(own), restart_options(own, processes=processes)
+    asked = options(own)
     if job.array:
         name = f"{graph.folder.name}/{job.array}"
         log = log_path(graph.folder, job.array, array="%A", task="%a")
@@ -158,7 +177,9 @@ def _batch(jobs: Sequence[Job], graph: Graph, costs: Mapping[str, Cost]) -> Batc
         # With exec, Slurm sees the signal that kills the command, and not the shell's status.
         words = [f"--wrap=exec {shlex.join(job.command.line)}"]
     common: Record = {
-        "sbatch": sbatch(name, log, restart=restart, resources=asked),
+        "sbatch": sbatch(name, log, resources=asked),
+        "variables": job_variables(own) | _share(job, own, processes, site),
+        "longest": _longest(graph.slurm, own, site),
         "words": words,
         **_fallbacks(graph.slurm, own),
         "when": "afterany" if graph.survives_failures else "afterok",
@@ -170,6 +191,28 @@ def _batch(jobs: Sequence[Job], graph: Graph, costs: Mapping[str, Cost]) -> Batc
     return Batch(name=job.batch, records=records, slurm=own, tasks=tasks)
 
 
+def _share(
+    job: Job, own: Mapping[str, Any], processes: int | None, site: Site | None
+) -> dict[str, str]:
+    """Variables that keep a job to the GPUs and processes that were planned for it.
+
+    Slurm may give more: a whole node, or a view of other jobs' GPUs where it hides no devices.
+    """
+    has_gpus = resources.asks_for_gpus(own)
+    if has_gpus and isinstance(job.command, StageCommand):
+        processes = processes or resources.processes_per_node(own)
+    found = {PROCESSES: str(processes)} if processes else {}
+    # With PVVAE_PROCESSES, the user says that the nodes have GPUs which no option requests.
+    needs_none = not resources.asks_for_gpus(resources.for_job(ANY_GPU, job)[0])
+    gets_none = site is not None and site.manages_gpus and PROCESSES not in os.environ
+    return found | ({GIVEN: ""} if not has_gpus and (needs_none or gets_none) else {})
+
+
+def _longest(slurm: Mapping[str, Any], own: Mapping[str, Any], site: Site | None) -> list[str]:
+    """The time limit with which a job is submitted again after it has run out of time."""
+    return options({"time": fitted({**own, "time": slurm.get("time", False)}, site)[0]["time"]})
+
+
 def _record(job: Job, graph: Graph, index: int) -> Record:
     record = {"name": job.name, "job": "", "needs": [graph.jobs[k].name for k in job.after]}
     stage = job.array or job.plain.get("stage")
@@ -177,7 +220,7 @@ def _record(job: Job, graph: Graph, index: int) -> Record:
     return record | facts | ({"index": index} if job.array else {})
 
 
-def submit(batches: Sequence[Batch], graph: Graph) -> None:
+def submit(batches: Sequence[Batch], graph: Graph, *, site: Site | None = None) -> None:
     """Submit what is neither finished nor queued, and a guard for all that is left.
 
     Raises:
@@ -190,7 +233,7 @@ def submit(batches: Sequence[Batch], graph: Graph) -> None:
         elif batch.tasks:
             write_text(Path(batch.records[0]["words"][-1]), f"{batch.tasks}\n")
     records = [record for batch in batches for record in batch.records]
-    dispatch(graph.folder / JOBS, records, _guard(graph))
+    dispatch(graph.folder / JOBS, records, _guard(graph, site))
 
 
 def script(batches: Sequence[Batch], graph: Graph) -> Iterator[str]:
@@ -227,13 +270,14 @@ def script(batches: Sequence[Batch], graph: Graph) -> Iterator[str]:
 
 def _line(record: Record, waits: Sequence[str]) -> str:
     """A call of sbatch for a shell, which fills in the variables of ``waits`` and nothing else."""
-    return " ".join([shlex.join(record["sbatch"]), *waits, shlex.join(record["words"])])
+    variables = [f"{name}={shlex.quote(value)}" for name, value in record["variables"].items()]
+    return " ".join([*variables, shlex.join(record["sbatch"]), *waits, shlex.join(record["words"])])
 
 
-def sbatch(name: str, log: Path, *, restart: Sequence[str], resources: Sequence[str]) -> list[str]:
+def sbatch(name: str, log: Path, *, resources: Sequence[str]) -> list[str]:
     """A call of sbatch, up to its dependencies. Later options override earlier ones."""
     named = [f"--job-name={name}", f"--output={_pattern(log)}"]
-    return ["sbatch", "--parsable", *restart, *named, *resources]
+    return ["sbatch", "--parsable", *ALWAYS, *named, *resources]
 
 
 def _pattern(log: Path) -> str:
@@ -243,13 +287,6 @@ def _pattern(log: Path) -> str:
     if "\\" in str(log):  # a backslash turns all filling in off, and must be doubled
         return str(log).replace("\\", "\\\\")
     return str(Path(str(log.parent).replace("%", "%%"), log.name))
-
-
-def restart_options(slurm: Mapping[str, Any], *, processes: int | None = None) -> list[str]:
-    """The options and environment of a job that can be requeued."""
-    variables = [f"PVVAE_PROCESSES={processes}"] if processes else []
-    export = ["ALL", f"PVVAE_PYTHON={sys.executable}", *variables, *exports(slurm)]
-    return [*ALWAYS, f"--export={','.join(export)}"]
 
 
 def options(slurm: Mapping[str, Any]) -> list[str]:
@@ -273,15 +310,15 @@ def options(slurm: Mapping[str, Any]) -> list[str]:
     return words
 
 
-def exports(slurm: Mapping[str, Any]) -> list[str]:
-    """What a job is told of the ``slurm:`` mapping by its environment.
+def job_variables(slurm: Mapping[str, Any]) -> dict[str, str]:
+    """The variables that every job with this ``slurm:`` mapping gets.
 
     Raises:
         ConfigError: for a ``doctor`` that is neither true nor false.
     """
     if not isinstance(asked := slurm.get(DOCTOR, True), bool):
         raise ConfigError(f"slurm.{DOCTOR}: must be true or false, got {asked!r}")
-    return [] if asked else [f"{SWITCH}=0"]
+    return {"PVVAE_PYTHON": sys.executable} | ({} if asked else {SWITCH: "0"})
 
 
 def parts_of(found: Preparation, own: Mapping[str, Any]) -> int:
@@ -292,12 +329,14 @@ def parts_of(found: Preparation, own: Mapping[str, Any]) -> int:
     return min(max(math.ceil(hours), 2), max(found.sources, 2), MOST_PARTS)
 
 
-def _guard(graph: Graph) -> Record:
+def _guard(graph: Graph, site: Site | None) -> Record:
     own = resources.for_cpus(graph.slurm, cores=1, hours=GUARD_HOURS) | {"cpus-per-task": 1}
-    own = with_memory(graph.slurm, own)
+    own = with_memory(graph.slurm, fitted(own, site)[0])
     name, log = f"{graph.folder}/guard", (graph.folder / JOBS).with_name("guard-%j.log")
     return {
-        "sbatch": sbatch(name, log, restart=restart_options(own), resources=options(own)),
+        "sbatch": sbatch(name, log, resources=options(own)),
+        "variables": job_variables(own),
+        "can_submit": site is None or nodes_can_submit(site, own, graph.slurm),
         **_fallbacks(graph.slurm, own),
         "longest": options({"time": graph.slurm.get("time", False)}),
         "most_jobs": graph.slurm.get("most_jobs"),

@@ -158,7 +158,10 @@ class _Submission:
                 if lost:
                     print(f"{name}: job {job} was {end}")
                 if end == "out of time":
-                    record["sbatch"] = [*record["sbatch"], *self.guard["longest"]]
+                    record["sbatch"] = [
+                        *record["sbatch"],
+                        *record.get("longest", self.guard["longest"]),
+                    ]
                 self._withdraw(record)
                 again.add(name)
             elif end:
@@ -282,6 +285,11 @@ class _Submission:
         """Replace the guard. In a full queue, the last job that was submitted makes way."""
         if (old := self.queue.get(self.guard.get("job", ""))) and old.state == "PENDING":
             self._withdraw(self.guard)
+        if not self.guard.get("can_submit", True):
+            left = len(self.waiting)
+            when = f"when the queue has room for {left} more" if left else "if a job is killed"
+            print(f"guard: none, since compute nodes cannot submit; repeat the command {when}")
+            return
         line = shlex.join([*python_module("launchers.machines.submission"), str(self.path)])
         self.guard["words"] = [f"--wrap=exec {line}"]
         while (watched := [one["job"] for one in self._queued()]) or self.waiting:
@@ -327,4 +335,4 @@ if __name__ == "__main__":
     except QueueFullError:  # other jobs have taken its successor's place, but it still has its own
         told(["scontrol", "requeue", own])
     except ConfigError as error:
-        sys.exit(f"pvvae: {error}")
+        sys.exit(f"pvvae: {error}; this node could not submit, so repeat the command yourself")

@@ -13,6 +13,8 @@ from safetensors.torch import save_file
 import stages.__main__
 from arch.interface import BackboneConfig, DenoiserConfig
 from launchers import cli
+from launchers.machines.nodes import PROCESSES
+from pvvae.accelerator import GIVEN
 from pvvae.config import decode, load_plugins
 from pvvae.data.latent_shards import channel_statistics, shard_path, write_shard, write_statistics
 from pvvae.data.packing.pack import pack
@@ -24,6 +26,14 @@ from tests.processes import ROOT
 from tests.saved import save_checkpoint
 
 PLUGIN = Path(__file__).with_name("toy.py")
+
+
+@pytest.fixture(autouse=True)
+def _no_allocation(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A Slurm job that runs in the test's process leaves its allocation in the environment."""
+    for name in (PROCESSES, GIVEN):
+        monkeypatch.setenv(name, "")  # so that it is restored
+        monkeypatch.delenv(name)
 
 
 @pytest.fixture(scope="session")

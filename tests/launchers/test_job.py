@@ -62,7 +62,7 @@ def test_a_fault_on_every_node_requeues_a_few_times_and_then_the_run_starts(
         job,
         told=lambda command: " ".join(names) if command[0] == "sinfo" else "",
         _nodes=lambda: [names[len(nodes.avoided(tmp_path))]],
-        _run=lambda *_: (tmp_path, {}),
+        _run=lambda *_, **__: (tmp_path, {}),
         examine_nodes=lambda given, *_: dict.fromkeys(given, "driver: broken"),
         _launch=launch,
         claim=mock.DEFAULT,

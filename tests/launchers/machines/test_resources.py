@@ -6,6 +6,7 @@ from launchers.machines import resources
 from launchers.machines.command import ConsoleCommand
 from launchers.machines.job_memory import with_memory
 from launchers.machines.resources import over_defaults
+from launchers.machines.time_limits import minutes_of
 
 PAPER = {"nodes": 2, "gpus-per-node": 8, "cpus-per-task": 40, "time": "1-00:00:00", "account": "a"}
 
@@ -86,7 +87,7 @@ def test_jobs_without_gpus_may_have_options_of_their_own():
     [("90", 90), ("10:30", 10.5), ("2:00:00", 120), ("1-2", 1560), ("1-0:30", 1470), ("x", None)],
 )
 def test_time_limits_are_read_as_sbatch_reads_them(time, minutes):
-    assert resources.minutes_of(time) == minutes
+    assert minutes_of(time) == minutes
 
 
 def test_no_time_limit_is_added_that_a_partition_might_refuse():

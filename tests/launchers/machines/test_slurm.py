@@ -97,15 +97,18 @@ def test_the_scripts_of_a_dry_run_are_what_a_shell_takes(
     assert not (tmp_path / "runs").exists()
 
     (tmp_path / "bin").mkdir()
-    sbatch = tmp_path / "bin/sbatch"
-    sbatch.write_text(f'#!/bin/sh\necho "$@" >> {tmp_path}/given\nwc -l < {tmp_path}/given\n')
+    sbatch, told = tmp_path / "bin/sbatch", "$PVVAE_PYTHON $PVVAE_PROCESSES"
+    sbatch.write_text(
+        f'#!/bin/sh\necho "$@" {told} >> {tmp_path}/given\nwc -l < {tmp_path}/given\n'
+    )
     sbatch.chmod(0o755)
     path_with = {"PATH": f"{tmp_path}/bin:{os.environ['PATH']}"}
     subprocess.run(["bash", "-c", text], check=True, env=os.environ | path_with)
     first, second = (tmp_path / "given").read_text().splitlines()
     for word in ("--nodes=2", "--exclusive", "--partition=gpu", "--requeue", f"run={one}"):
         assert word in first
-    assert f"ALL,PVVAE_PYTHON={sys.executable},PVVAE_PROCESSES=4" in first
+    # Variables within --export would make the node start a login shell.
+    assert "--export=ALL " in first and first.endswith(f" {sys.executable} 4")
     assert "--dependency" not in first and "--dependency=afterok:1 " in second
 
 
@@ -357,22 +360,23 @@ def test_a_node_that_is_the_first_to_fail_again_is_left_out(slurm, tmp_path: Pat
     assert slurm(body) == (1, "requeue 7\nupdate jobid=7 ExcNodeList=n2\n")
 
 
-@pytest.mark.parametrize(
-    ("nodes", "said"), [("1-3", None), (9, "9 x 8 processes"), ("8-9", "9 x 8 processes")]
-)
-def test_nodes_that_cannot_share_the_slots_are_refused_before_the_queue(nodes, said) -> None:
-    pipeline = read(CNN, f"slurm.nodes={nodes}")
-    if said is None:
-        assert plan(pipeline)
-        return
-    with pytest.raises(ConfigError, match=rf"slurm\.nodes: {said} cannot run runs/.*64 clips"):
-        plan(pipeline)
+@pytest.mark.parametrize(("nodes", "each"), [("1-3", 8), (9, 7), ("8-9", 7), (64, 1)])
+def test_a_job_asks_for_no_more_gpus_than_a_step_has_clips(nodes, each) -> None:
+    batches = {batch.name: batch for batch in plan(read(CNN, f"slurm.nodes={nodes}"))}
+    (record,) = batches["runs/cnn/predictive"].records
+    assert {f"--gpus-per-node={each}", f"--nodes={nodes}"} <= set(record["sbatch"])
+    assert record["variables"]["PVVAE_PROCESSES"] == str(each)
+
+
+def test_more_nodes_than_a_step_has_clips_are_refused_before_the_queue() -> None:
+    with pytest.raises(ConfigError, match=r"slurm\.nodes: 65 x 8 processes cannot run .*64 clips"):
+        plan(read(CNN, "slurm.nodes=65"))
 
 
 def test_the_doctor_of_a_job_is_left_out_where_the_pipeline_says_so() -> None:
     pipeline = read(CNN, "slurm.doctor=false")
     text = "\n".join(script(plan(pipeline), pipeline))
-    assert ",PVVAE_DOCTOR=0" in text
+    assert " PVVAE_DOCTOR=0 " in text
     assert "--doctor" not in text
     with pytest.raises(ConfigError, match=r"slurm\.doctor: must be true or false, got 3"):
         list(script(plan(pipeline), read(CNN, "slurm.doctor=3")))
