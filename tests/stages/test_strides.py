@@ -12,7 +12,7 @@ from pvvae.autoencoder import Autoencoder
 from pvvae.config.overrides import write_override
 from pvvae.pretrained.baseline import read_baseline
 from pvvae.run.folder import read_metrics
-from tests.arch.test_cnn_strides import STRIDES, strided
+from tests.arch.strided_cnn import STRIDES, strided
 from tests.stages.short import run_stage
 
 
