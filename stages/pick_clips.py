@@ -1,4 +1,4 @@
-"""First stage of the overfitting test: choose a few moving clips, and store each as a class."""
+"""First stage of the overfitting test: choose clips that are easy to learn, each as a class."""
 
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -8,8 +8,9 @@ import numpy as np
 
 from arch.ranges import Count, Pixels, Positive, Range
 from pvvae import distributed
+from pvvae.data.packing.clip_crops import LARGER, MovingClip
 from pvvae.data.packing.layouts.find import find_any
-from pvvae.data.packing.moving_clips import MOST_VIDEOS, MovingClip, moving_clips
+from pvvae.data.packing.moving_clips import MOST_CLIPS, MOST_VIDEOS, moving_clips
 from pvvae.data.packing.pack import pack
 from pvvae.data.packing.sample_videos import sample_videos
 from pvvae.data.packing.settings import PackSettings
@@ -24,8 +25,9 @@ from pvvae.run.run import Run, RunConfig
 FEWEST = 3
 """Two clips to tell apart, and one for the stages to validate on."""
 HELD_OUT = 2
-LARGER = 2
-"""The excerpts' sides over the clips', so that packing resizes them as it does any video."""
+HARD = 0.2
+"""Ease below which a clip is only memorised if there are too few others. Ours: under AdamW, such
+clips reached about half of their motion."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -41,7 +43,7 @@ class Config(RunConfig):
     frame_folders: bool = False
     """Whether every folder of images is one video."""
     memorised: Annotated[int, Range(2, MOST_VIDEOS - HELD_OUT)] = 6
-    """Number of training clips; up to two more are held out."""
+    """Largest number of training clips; up to two more are held out."""
     frames: Count = 17
     """Frames per clip."""
     height: Pixels = 64
@@ -94,10 +96,14 @@ def _pick(config: Config, folder: Path) -> dict[str, int]:
     if len(found) < FEWEST:
         raise ConfigError(
             f"{config.clips or 'the packaged videos'}: found {len(found)} clips of {config.frames} "
-            f"frames with motion, and the overfitting test needs {FEWEST}; name longer videos, or "
-            "ones in which more moves"
+            f"frames with motion, and the overfitting test needs {FEWEST}. It tries up to "
+            f"{MOST_CLIPS:,} clips, from start to end of up to {MOST_VIDEOS} videos; name videos "
+            "with more motion, or leave out videos= to test with the packaged ones"
         )
     train = found[: min(config.memorised, len(found) - 1)]
+    if len(learnable := [clip for clip in train if clip.ease >= HARD]) >= FEWEST - 1:
+        train = learnable
+    found = train + [clip for clip in found if clip not in train][:HELD_OUT]
     names = [f"clip{number + 1}" for number in range(len(found))]
     excerpts = [
         Source(path=folder / "clips" / f"{name}.mp4", name=name, label=names[number % len(train)])
@@ -123,4 +129,7 @@ def _pick(config: Config, folder: Path) -> dict[str, int]:
 
 def _origin(clip: MovingClip, config: Config) -> str:
     credits = {} if config.clips else {one.name: f"; {one.licence}" for one in sample_videos()}
-    return f"{clip.source}, frames {clip.span[0]} to {clip.span[-1]}{credits.get(clip.source, '')}"
+    facts = [clip.source, f"frames {clip.span[0]} to {clip.span[-1]}"]
+    facts += [f"zoomed in {clip.zoom} times"] if clip.zoom > 1 else []
+    facts += [f"contrast raised {clip.gain:.1f} times"] if clip.gain > 1 else []
+    return ", ".join(facts) + credits.get(clip.source, "")
