@@ -7,7 +7,7 @@ from pathlib import Path
 from launchers.machines.command import Command, ConsoleCommand, StageCommand, read_command
 from launchers.recipe import Recipe, Stage, apply_recipe, recipe_name, with_keys
 from launchers.recipe.keys import dotted
-from launchers.recipe.overfit import JUDGE, overfit_recipe
+from launchers.recipe.overfit import JUDGE, for_optimizer, overfit_recipe
 from launchers.recipe.request import RecipeRequest
 from launchers.recipe.sizes import Size, read_size
 from pvvae import config as codec
@@ -58,7 +58,7 @@ def adapt(
     """
     request = RecipeRequest.read(words, also=[FOLDER])
     variables, keys = request.variables, request.keys
-    chosen = {name: value for name, value in variables.items() if name != FOLDER}
+    chosen = for_optimizer({k: v for k, v in variables.items() if k != FOLDER}, keys)
     stages, target = _stages(commands), folder
     size = read_size(chosen.get("size") or "full")
     if chosen:

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from launchers.recipe.keys import Stage, dotted, with_keys
+from launchers.recipe.optimizer import PAPERS
 from launchers.recipe.recipe import PREPARE, Recipe, apply_recipe
 from launchers.recipe.sizes import read_size
 from pvvae.config import read_overrides
@@ -25,6 +26,14 @@ JUDGED = {
 """The judge's keys, and the stages whose run folders they name."""
 RATES = ("fps", "frame_stride", "data.fps", "data.frame_stride")
 """Keys that only the first stage takes, since it stores the clips at their final rate."""
+
+
+def for_optimizer(variables: Mapping[str, str], keys: Mapping[str, Any]) -> dict[str, str]:
+    """The variables, with AdamW's own rates, steps and folder if the test is to use AdamW."""
+    name = keys.get("optimizer.name", variables.get("optimizer"))
+    if (variables.get("size"), name) == ("overfit", PAPERS):
+        return {**variables, "size": str(ROOT / "sizes" / f"overfit_{PAPERS}.yaml")}
+    return dict(variables)
 
 
 def overfit_recipe(
