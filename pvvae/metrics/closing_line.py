@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from pvvae.data.picked_clips import is_in_overfitting_test
 from pvvae.metrics.results import FILE
 from pvvae.metrics.score_catalog import SCORES, ScoreEntry
 from pvvae.metrics.verdict import verdict
@@ -40,9 +41,11 @@ def closing_line(folder: Path) -> str:
 
 def _result(lines: Sequence[Line], folder: Path) -> tuple[str, Path]:
     last = lines[-1]
+    # An overfitting test memorises its clips on purpose, so scores on others would only alarm.
+    memorises = is_in_overfitting_test(folder)
     match last["kind"]:
         case "train" | "held_out" | "best":
-            return _training(lines), folder
+            return _count(last["step"], "step") if memorises else _training(lines), folder
         case "latents" | "crops":
             names = {"train": "training", "held_out": "held-out"}
             counts = [f"{line['clips']:,} {names[line['split']]}" for line in lines]
@@ -56,7 +59,7 @@ def _result(lines: Sequence[Line], folder: Path) -> tuple[str, Path]:
             return str(last["verdict"]), folder / "index.html"
         case "shown":
             return f"reconstructed {_count(last['clips'], 'clip')}", folder / "clips"
-    return _evaluation(last), folder / FILE
+    return "" if memorises else _evaluation(last), folder / FILE
 
 
 def _training(lines: Sequence[Line]) -> str:
