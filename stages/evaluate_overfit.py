@@ -6,7 +6,7 @@ from pathlib import Path
 from pvvae import distributed
 from pvvae.errors import ConfigError
 from pvvae.evaluation.overfit.outputs import Chain
-from pvvae.evaluation.overfit.verdict import first_loss, verdict
+from pvvae.evaluation.overfit.verdict import first_miss, verdict
 from pvvae.files import write_text
 from pvvae.report.overfit_page import overfit_page
 from pvvae.run.run import Run, RunConfig
@@ -38,7 +38,7 @@ def run(config: Config) -> None:
     """Write RUN/export and RUN/index.html.
 
     Raises:
-        ConfigError: with the verdict, if the test fails. The run then stays unfinished.
+        ConfigError: with the verdict, unless the test passes. The run then stays unfinished.
     """
     record = Run(config, stage="evaluate_overfit")
     if record.finished:
@@ -54,12 +54,13 @@ def run(config: Config) -> None:
         export=record.folder / "export",
     )
     outputs, controls = distributed.from_main(chain.outputs), chain.controls()
+    packaged = chain.is_packaged
     if distributed.is_main():
-        write_text(record.folder / PAGE, overfit_page(outputs, controls))
-    said = f"the overfitting test {verdict(outputs)}"
-    if first_loss(outputs) is not None:
+        write_text(record.folder / PAGE, overfit_page(outputs, controls, packaged=packaged))
+    said = f"the overfitting test {verdict(outputs, packaged=packaged)}"
+    if first_miss(outputs) is not None:
         record.close()
         raise ConfigError(f"{said}; see {record.folder / PAGE}")
-    scores = {one.stage: one.worst._asdict() for one in outputs + controls if one.worst}
+    scores = {one.name: one.worst._asdict() for one in outputs + controls if one.worst}
     record.write_metrics([{"step": 0, "kind": "verdict", "verdict": said, "times": {}}])
     record.finish({"verdict": said, "scores": scores})

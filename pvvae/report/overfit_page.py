@@ -4,19 +4,28 @@ import math
 from collections.abc import Sequence
 from html import escape
 
-from pvvae.evaluation.overfit.verdict import NEEDED, Output, first_loss, verdict
+from pvvae.evaluation.overfit.verdict import (
+    NEEDED,
+    Output,
+    first_frames,
+    first_loss,
+    first_miss,
+    rounded_down,
+    verdict,
+)
 from pvvae.metrics.recall import Recall
 from pvvae.report.html_shell import Section, shell
 from pvvae.report.runs import player
 
-SHOWN = {"decoder_finetune": "Reconstruction", "export": "Sample"}
+SHOWN = {"decoder_finetune": "Reconstruction", "prediction": "Prediction", "export": "Sample"}
 STYLE = """<style>
 header { padding: 2rem 0 0; } #clips { padding-top: 1rem; }
-.triples { grid-template-columns: repeat(auto-fit, minmax(min(100%, 26rem), 1fr)); }
-.triples .screens { grid-template-columns: repeat(3, minmax(0, 1fr)); gap: .4rem; }
-.triples .card { padding: .7rem; margin: 0; } .triples .player { content-visibility: visible; }
-.triples .caption { margin-top: .4rem; overflow-wrap: anywhere; }
-.triples .film.real, #controls label:has(#real) { display: none !important; }
+.memorised { grid-template-columns: repeat(auto-fit, minmax(min(100%, 26rem), 1fr)); }
+.memorised .screens { grid-template-columns: none; grid-auto-flow: column;
+  grid-auto-columns: minmax(0, 1fr); gap: .4rem; }
+.memorised .card { padding: .7rem; margin: 0; } .memorised .player { content-visibility: visible; }
+.memorised .caption { margin-top: .4rem; overflow-wrap: anywhere; }
+.memorised .film.real, #controls label:has(#real) { display: none !important; }
 #stages th, #stages td { padding: .45rem .3rem; } #stages small { display: block; margin: 0; }
 </style>"""
 PURPOSE = (
@@ -26,15 +35,23 @@ PURPOSE = (
 )
 
 
-def overfit_page(outputs: Sequence[Output], controls: Sequence[Output]) -> str:
-    """The whole page."""
-    word, _, reason = verdict(outputs).partition(": ")
+def overfit_page(
+    outputs: Sequence[Output], controls: Sequence[Output], *, packaged: bool = False
+) -> str:
+    """The whole page; ``packaged`` is as for the verdict."""
+    word, _, reason = verdict(outputs, packaged=packaged).partition(": ")
+    predictions = "".join(
+        f"For a prediction, the VAE sees a clip only in {first_frames(one.observed)}. "
+        for one in outputs
+        if one.observed
+    )
     sections = [
         Section(
             key="clips",
             head="Clips",
-            lead="Each sample is made by the exported generator, from noise and the clip's class.",
-            body=f'<div class="grid triples">{"".join(_cards(outputs))}</div>',
+            lead=f"{predictions}Each sample is made by the exported generator, from noise and the "
+            "clip's class.",
+            body=f'<div class="grid memorised">{"".join(_cards(outputs))}</div>',
         ),
         Section(
             key="stages",
@@ -55,13 +72,13 @@ def overfit_page(outputs: Sequence[Output], controls: Sequence[Output]) -> str:
 
 def _cards(outputs: Sequence[Output]) -> list[str]:
     picked, lost, cards = outputs[0].picked, first_loss(outputs), []
-    shown = [one for one in outputs if one.stage in SHOWN]
-    if lost and lost.stage not in (*SHOWN, "image_pretrain"):
+    shown = [one for name in SHOWN for one in outputs if one.name == name]
+    if lost and lost.name not in (*SHOWN, "image_pretrain"):
         shown.append(lost)
     for number, (name, origin) in enumerate(picked.origins.items()):
         source = player.Screen(head="Source", words=origin, clip=picked.frames[number])
         made = [
-            player.Screen(head=SHOWN.get(one.stage, one.stage), words=one.what, clip=clip)
+            player.Screen(head=SHOWN.get(one.name, one.name), words=one.what, clip=clip)
             for one in shown
             if (clip := dict(one.clips).get(name)) is not None
         ]
@@ -72,17 +89,21 @@ def _cards(outputs: Sequence[Output]) -> list[str]:
 
 
 def _table(outputs: Sequence[Output], controls: Sequence[Output]) -> str:
-    def row(one: Output, result: str) -> str:
-        pairs = zip(one.worst or (), one.needed, strict=False)
-        scores = [f"{score:z.2f}" if math.isfinite(least) else "" for score, least in pairs]
-        cells = "".join(f"<td>{cell}</td>" for cell in (*(scores or [""] * len(NEEDED)), result))
-        return f"<tr><th>{one.stage}<small>{escape(one.fault or one.what)}</small></th>{cells}</tr>"
+    def score(value: float, least: float, usual: float) -> str:
+        needs = "" if least == usual else f"<small>needs {least}</small>"
+        return f"{rounded_down(value)}{needs}" if math.isfinite(least) else ""
 
-    lost = first_loss(outputs)
-    rows, miss = [], "not yet"
+    def row(one: Output, result: str) -> str:
+        scores = list(map(score, one.worst, one.needed, NEEDED)) if one.worst else [""] * 3
+        cells = "".join(f"<td>{cell}</td>" for cell in (*scores, result))
+        about = escape(one.fault or one.untested or one.what)
+        return f"<tr><th>{one.stage}<small>{about}</small></th>{cells}</tr>"
+
+    lost, missed = first_loss(outputs), first_miss(outputs)
+    rows, miss = [], "not yet" if missed is None else "too low"
     for one in outputs:
         miss = "<b>lost</b>" if one is lost else miss
-        rows.append(row(one, miss if one.loss else "kept"))
+        rows.append(row(one, miss if one.loss else "not tested" if one.untested else "kept"))
     rows += [row(one, "control") for one in controls]
     heads = "".join(
         f"<th>{kind.title()}<small>needs {least}</small></th>"

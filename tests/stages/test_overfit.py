@@ -17,6 +17,9 @@ from pvvae.data.picked_clips import PickedClips
 from pvvae.data.video.video import write_video
 from pvvae.denoiser import generator
 from pvvae.errors import ConfigError
+from pvvae.metrics.closing_line import closing_line
+from pvvae.model import LatentMask, PredictiveVAE
+from pvvae.vae.plugins.masking import FutureConfig
 from tests.launchers.recipe.conftest import paper
 from tests.stages.flat_project import train
 
@@ -77,12 +80,21 @@ def test_it_passes_and_nothing_untrained_would(passed, capsys):
     assert "verdict: the overfitting test passed" in capsys.readouterr().out
     found = json.loads((passed / RUNS / "evaluate_overfit/finished.json").read_text())
     assert "passed: the exported generator gives back all 6 clips" in found["verdict"]
+    assert "predicts each from its first 5 frames" in found["verdict"]
     for control in ("frozen", "VAE at step 0", "Latte at step 0"):
         assert found["scores"][control]["motion"] < 0.01
     page = (passed / RUNS / "evaluate_overfit/index.html").read_text()
     assert "memorised on purpose" in page and "Blender Foundation" in page
-    assert [page.count(f">{head}<") for head in ("Source", "Reconstruction", "Sample")] == [6] * 3
+    heads = ("Source", "Reconstruction", "Prediction", "Sample")
+    assert [page.count(f">{head}<") for head in heads] == [6] * 4
     assert "Not all runs are finished" not in (passed / RUNS / "report/index.html").read_text()
+
+
+def test_no_stage_prints_scores_of_other_clips(passed):
+    runs = [path.parent for path in (passed / RUNS).glob("*/finished.json")]
+    lines = {run.name: closing_line(run).partition("See ")[0] for run in runs}
+    assert lines["predictive"] == "Finished: 200 steps. "
+    assert lines["evaluate_generation"] == lines["evaluate_reconstruction"] == "Finished. "
 
 
 @pytest.mark.parametrize("fault", FAULTS)
@@ -135,3 +147,30 @@ def test_an_export_with_another_runs_decoder_is_found(fails_at, monkeypatch):
 def test_the_decoder_of_another_seed_is_found(fails_at):
     run(commands()[2], "run=other", "init=null", "seed=1", "steps=2")
     fails_at("decoder_finetune", "", "vae=other")
+
+
+def test_training_that_never_drops_a_group_is_found(fails_at, monkeypatch):
+    monkeypatch.setattr(FutureConfig, "draw", lambda self, grid, draws: LatentMask(0))
+    run(commands()[2], "run=other", "steps=40")
+    fails_at("predictive", "the prediction of", "predictor=other")
+
+
+def test_withheld_frames_that_leak_are_found(fails_at, monkeypatch):
+    forward = PredictiveVAE.forward
+
+    def leaky(self, x, *arguments, **options):
+        """Mixes a little of each clip's mean frame into all frames, as a norm over time would."""
+        return forward(self, 0.95 * x + 0.05 * x.mean(2, keepdim=True), *arguments, **options)
+
+    monkeypatch.setattr(PredictiveVAE, "forward", leaky)
+    fails_at("predictive", "withheld frames leak")
+
+
+@pytest.mark.usefixtures("fails_at")
+def test_without_dropping_it_says_that_prediction_was_not_tested():
+    run(commands()[2], "run=other", "steps=2", "objective.max_drop_ratio=0")
+    run(commands()[-1], "predictor=other")
+    found = json.loads((RUNS / "evaluate_overfit/finished.json").read_text())
+    assert "passed" in found["verdict"] and "Prediction was not tested" in found["verdict"]
+    page = (RUNS / "evaluate_overfit/index.html").read_text()
+    assert "<td>not tested</td>" in page and ">Prediction<" not in page
