@@ -2,7 +2,8 @@
 
 Every storage is labelled as the host's or the GPU's. Tensors report the device of their label, and
 an operator that mixes the two raises ``PlacementError``. Whatever would make the host wait for a
-real GPU is appended to ``WAITS``. Kernels, streams, memory and other processes are not simulated.
+real GPU is appended to ``WAITS``. Kernels, streams and memory are not simulated. A ``Machine`` says
+which GPUs there are; that of ``tests/gpu_cluster`` shares them between processes.
 
 ``install`` changes torch for good, so the fixture ``simulated_gpu`` gives it a process of its own.
 """
@@ -32,6 +33,9 @@ READS = {"_local_scalar_dense", "item", "is_nonzero", "equal", "nonzero", "maske
 """Operators whose result, or its size, the host has to read."""
 COPIES = {"copy_", "_foreach_copy_"}
 INDEXING = {"index", "index_put", "index_put_", "_index_put_impl_"}
+PRODUCTS = {"mm", "addmm", "bmm", "baddbmm", "linear", "matmul", "conv2d", "conv3d"}
+PRODUCTS |= {"convolution", "convolution_backward"}
+"""Operators that sum bf16 in fp32 on a GPU, and are very slow in bf16 on most CPUs."""
 SHAPES_ONLY = {"set_", "view_as", "expand_as", "reshape_as", "_has_compatible_shallow_copy_type"}
 FILLED = ("empty", "zeros", "ones", "full")
 FACTORIES = (
@@ -44,6 +48,37 @@ _TORCH = str(Path(torch.__file__).parent)
 
 class PlacementError(RuntimeError):
     """CUDA would have refused this."""
+
+
+class Machine:
+    """A machine with one GPU, which is always free."""
+
+    index = 0
+    """Of the GPU that holds this process's tensors."""
+
+    def count(self) -> int:
+        """The GPUs that this process sees."""
+        return 1
+
+    def query(self, index: int) -> None:
+        """Called when the process asks a GPU for its name or its memory."""
+
+    def take(self, index: int) -> None:
+        """Called when the process chooses a GPU, or puts a tensor on it."""
+
+
+class _Current(threading.local):
+    """As in CUDA, every thread begins with GPU 0."""
+
+    index = 0
+
+
+_machine, _current = Machine(), _Current()
+
+
+def _index(device: Any) -> int:
+    index = device if device is None or isinstance(device, int) else torch.device(device).index
+    return _current.index if index is None else index
 
 
 def _storage(tensor: Tensor) -> Any:
@@ -63,11 +98,15 @@ def _label(tensor: Tensor, place: torch.device | None) -> Tensor:
 
 
 def _device(tensor: Tensor) -> torch.device:
-    return GPU if _place(tensor) is GPU else _BASE.device.__get__(tensor)
+    if _place(tensor) is GPU:
+        return torch.device("cuda", _machine.index)
+    return _BASE.device.__get__(tensor)
 
 
 def _named(device: Any) -> torch.device | None:
     kind = "cuda" if isinstance(device, int) else torch.device(device).type
+    if kind == "cuda":
+        _machine.take(_index(device))
     return {"cuda": GPU, "cpu": HOST}.get(kind)
 
 
@@ -84,6 +123,12 @@ def _tensors(value: Any) -> list[Tensor]:
     return [value] if isinstance(value, Tensor) else []
 
 
+def _cast(value: Any, dtype: torch.dtype) -> Any:
+    if isinstance(value, tuple):
+        return tuple(_cast(part, dtype) for part in value)
+    return _BASE.to(value, dtype) if isinstance(value, Tensor) else value
+
+
 class _Rules(TorchDispatchMode):
     """Checks the inputs of every operator, and labels its outputs."""
 
@@ -96,7 +141,11 @@ class _Rules(TorchDispatchMode):
             raise PlacementError(f"{name}: NCCL takes no host tensor")
         if GPU in places:
             _check(name, args, inputs, on_host)
-        result = func(*args, **kwargs)
+        is_bf16 = name in PRODUCTS and all(t.dtype == torch.bfloat16 for t in inputs)
+        if is_bf16 and GPU in places and "out" not in kwargs:
+            result = _cast(func(*_cast(args, torch.float32), **kwargs), torch.bfloat16)
+        else:
+            result = func(*args, **kwargs)
         known = any(t.ndim for t in on_host) or (on_host and None not in places)
         place = GPU if GPU in places else HOST if known else None
         for tensor in _tensors(result):
@@ -198,12 +247,12 @@ def _patch_tensors() -> None:
     members = {
         **{f"new_{name}": _placing(getattr(_BASE, f"new_{name}")) for name in (*FILLED, "tensor")},
         "device": property(_device),
-        "is_cuda": property(lambda tensor: _device(tensor) == GPU),
+        "is_cuda": property(lambda tensor: _place(tensor) is GPU),
         "is_cpu": property(lambda tensor: _device(tensor) == HOST),
         "to": _to,
         "type_as": _to,
         "cpu": lambda tensor: _to(tensor, HOST),
-        "cuda": lambda tensor: _to(tensor, GPU),
+        "cuda": lambda tensor: _to(tensor, "cuda"),
         "tolist": _tolist,
         "numpy": _host_only(_BASE.numpy, "numpy"),
         "pin_memory": _host_only(lambda tensor: tensor.clone(), "pin_memory"),
@@ -235,30 +284,52 @@ class _Queue:
 def _is_available() -> bool:
     """True for the project and DeepSpeed. Other libraries would load the real driver."""
     caller = sys._getframe(1).f_globals["__name__"].partition(".")[0]
-    return caller in ("arch", "pvvae", "stages", "launchers", "tests", "deepspeed")
+    ours = ("arch", "pvvae", "stages", "launchers", "tests", "deepspeed", "__main__")
+    return caller in ours and _machine.count() > 0
+
+
+def _asking(answer: Any) -> Callable[..., Any]:
+    def ask(device: Any = None) -> Any:
+        _machine.query(_index(device))
+        return answer
+
+    return ask
+
+
+def _set_device(device: Any) -> None:
+    _current.index = _index(device)
+    _machine.take(_current.index)
+
+
+def _current_device() -> int:
+    _machine.query(_current.index)
+    return _current.index
 
 
 def _patch_cuda() -> None:
     memory = 80 * 2**30
     counters = ("memory_allocated", "memory_reserved")
     answers = {
-        **dict.fromkeys(("set_device", "empty_cache", "reset_peak_memory_stats")),
+        **dict.fromkeys(("empty_cache", "reset_peak_memory_stats")),
         **dict.fromkeys((*counters, *(f"max_{name}" for name in counters)), 2**30),
         **dict.fromkeys(("current_stream", "default_stream"), _Queue()),
         "stream": nullcontext(),
-        "device_count": 1,
-        "current_device": 0,
         "is_bf16_supported": True,
         "is_current_stream_capturing": False,
-        "get_device_name": "Simulated GPU",
-        "get_device_capability": (9, 0),
-        "get_device_properties": SimpleNamespace(major=9, minor=0, total_memory=memory),
-        "mem_get_info": (memory, memory),
         "memory_stats": {},
     }
     for name, answer in answers.items():
         setattr(torch.cuda, name, _returning(answer))
+    name = "Simulated H800"
+    properties = SimpleNamespace(name=name, major=9, minor=0, total_memory=memory)
+    torch.cuda.get_device_name = _asking(name)
+    torch.cuda.get_device_capability = _asking((9, 0))
+    torch.cuda.get_device_properties = _asking(properties)
+    torch.cuda.mem_get_info = _asking((memory, memory))
     torch.cuda.is_available = _is_available
+    torch.cuda.device_count = lambda: _machine.count()
+    torch.cuda.set_device, torch.cuda.current_device = _set_device, _current_device
+    torch.backends.cudnn.version = _returning(92_000)
     torch.cuda.Stream = torch.cuda.Event = _Queue
     torch.cuda.synchronize = lambda device=None: _wait("synchronize")
     torch.cuda.nvtx.range_push = torch.cuda.nvtx.range_pop = _returning(None)
@@ -268,25 +339,35 @@ def _patch_collectives() -> None:
     """NCCL becomes gloo, and sums are checked although a single process would skip them."""
     from pvvae import distributed
 
+    real_sum = distributed.sum_
+
     def sum_(values: Tensor) -> Tensor:
         if _place(values) is HOST or not values.is_contiguous():
             raise PlacementError("NCCL sums only contiguous tensors on the GPU")
-        return values
+        return real_sum(values)
 
     init = dist.init_process_group
     dist.init_process_group = lambda backend, **kwargs: init(
         "gloo" if backend == "nccl" else backend, **kwargs
     )
     distributed.sum_ = distributed.collectives.sum_ = sum_
+    dist.distributed_c10d._get_object_coll_device = _returning("cuda")
 
 
-def install() -> None:
-    """From now on this process has a GPU. Call it before DeepSpeed is imported."""
+def install(machine: Machine | None = None, *, computes: bool = True) -> None:
+    """From now on this process has the machine's GPUs. Call it before DeepSpeed is imported.
+
+    A process that never ``computes`` on a GPU is spared the check of every operator.
+    """
     import torch._dynamo  # noqa: F401 - inspects the functions that are replaced below
 
-    os.environ["DS_ACCELERATOR"] = "cuda"
-    _patch_tensors()
+    global _machine
+    _machine = machine or _machine
+    os.environ["DS_ACCELERATOR"] = "cuda" if computes else "cpu"
     _patch_cuda()
+    if not computes:
+        return
+    _patch_tensors()
     _patch_collectives()
     run = threading.Thread.run
 

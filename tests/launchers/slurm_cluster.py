@@ -10,7 +10,7 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
@@ -42,7 +42,6 @@ TaskPlugin=task/none
 MpiDefault=none
 SelectType=select/cons_tres
 SelectTypeParameters=CR_Core_Memory
-AccountingStorageType=accounting_storage/none
 JobAcctGatherType=jobacct_gather/none
 MailProg=/bin/true
 SlurmdParameters=config_overrides
@@ -51,16 +50,20 @@ SlurmdTimeout=5
 KillWait=5
 MinJobAge=600
 SchedulerParameters=sched_interval=1,bf_interval=1,batch_sched_delay=0,sched_min_interval=0
-NodeName=DEFAULT RealMemory=16384
+NodeName=DEFAULT {node}
 NodeName=n[1-2] NodeHostname={host} NodeAddr=127.0.0.1 Port=[{ports[1]}-{ports[2]}] CPUs={cpus}
-PartitionName=all Nodes=ALL Default=YES MaxTime=INFINITE State=UP
+{rules}
 """
+NODE = "RealMemory=16384"
+RULES = "PartitionName=all Nodes=ALL Default=YES MaxTime=INFINITE State=UP"
 
 
 class Cluster:
     """Two nodes, by default with one processor each."""
 
-    def __init__(self, folder: Path, *, cpus: int = 1) -> None:
+    def __init__(
+        self, folder: Path, *, cpus: int = 1, node: str = NODE, rules: str = RULES
+    ) -> None:
         """Write the settings; nothing runs yet."""
         self.folder = folder
         self.settings = folder / "slurm.conf"
@@ -68,7 +71,8 @@ class Cluster:
         host = socket.gethostname().partition(".")[0]
         ports = _free_ports()
         (folder / "state").mkdir()
-        self.settings.write_text(SETTINGS.format(host=host, folder=folder, ports=ports, cpus=cpus))
+        values = {"host": host, "ports": ports, "cpus": cpus, "node": node, "rules": rules}
+        self.settings.write_text(SETTINGS.format(folder=folder, **values))
 
     def start(self) -> None:
         """Bring everything up."""
@@ -79,9 +83,13 @@ class Cluster:
         seed = f"--seed-file={self.folder}/munge.seed"
         self._start("munged", "--foreground", "--force", f"--socket={spool}", seed, *files)
         until(spool.exists, "munge")
+        self.start_accounting()
         self._start("slurmctld", "-D", "-f", str(self.settings))
         for node in NODES:
             self.start_node(node)
+
+    def start_accounting(self) -> None:
+        """Bring up what the controller needs besides munge; by default, nothing."""
 
     def start_node(self, node: str) -> None:
         """Bring a node up and wait until it can be used."""
@@ -197,7 +205,7 @@ def until(
 @contextmanager
 def running_cluster(folder: Path, *, cpus: int = 1) -> Iterator[Cluster]:
     """A cluster that is gone afterwards; skips where it cannot be had."""
-    _install()
+    install()
     cluster = Cluster(folder, cpus=cpus)
     with ExitStack() as stack:
         stack.callback(cluster.stop)
@@ -205,21 +213,22 @@ def running_cluster(folder: Path, *, cpus: int = 1) -> Iterator[Cluster]:
         yield cluster
 
 
-def _install() -> None:
-    missing = [name for name in PROGRAMS if shutil.which(name) is None]
+def install(programs: Sequence[str] = PROGRAMS, packages: Sequence[str] = PACKAGES) -> None:
+    """Install Debian's packages if one of the programs is missing; skips where that fails."""
+    missing = [name for name in programs if shutil.which(name) is None]
     if os.geteuid() != 0:
         pytest.skip("a Slurm of one's own wants root")
     if not missing:
         return
     if shutil.which("apt-get") is None:
-        pytest.skip(f"no {missing[0]} here, and no apt-get to install {' and '.join(PACKAGES)}")
+        pytest.skip(f"no {missing[0]} here, and no apt-get to install {' and '.join(packages)}")
     with _no_services():
-        for words in (["update"], ["install", "--yes", "--no-install-recommends", *PACKAGES]):
+        for words in (["update"], ["install", "--yes", "--no-install-recommends", *packages]):
             done = subprocess.run(
                 ["apt-get", "-qq", *words], capture_output=True, text=True, check=False
             )
-    if any(shutil.which(name) is None for name in PROGRAMS):
-        pytest.skip(f"cannot install {' and '.join(PACKAGES)}: {done.stderr.strip()[-200:]}")
+    if any(shutil.which(name) is None for name in programs):
+        pytest.skip(f"cannot install {' and '.join(packages)}: {done.stderr.strip()[-200:]}")
 
 
 @contextmanager

@@ -214,14 +214,14 @@ def test_a_cancelled_chain_ends_and_the_same_line_goes_on(
     assert cluster.job(first)["Restarts"] == "0"
     status = said("status", str(runs))
     assert "interrupted" in status
-    assert status.count("not begun") == 2
+    assert status.count("because job") == 3
 
     slow.unlink()
     said(*line)
     again = [record["job"] for record in read_jobs(runs / "slurm/jobs.json")]
     for job in again:
         cluster.wait(job, "COMPLETED", "FAILED", "CANCELLED")
-    assert said("status", str(runs)).count("finished") == 3
+    assert said("status", str(runs)).count("finished") == 4
     assert "going on from step" in "".join(p.read_text() for p in runs.glob("slurm/01*"))
     assert (tmp_path / "page/index.html").exists()
     assert said(*line).count("finished already") == 3

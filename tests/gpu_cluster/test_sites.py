@@ -1,0 +1,153 @@
+"""Small jobs on several kinds of site: what they get, and what is refused before it is queued."""
+
+import json
+import re
+
+import pytest
+import yaml
+
+from tests.gpu_cluster.cluster import Site
+from tests.launchers.conftest import config, packed, videos  # noqa: F401
+
+pytestmark = [pytest.mark.slurm, pytest.mark.timeout(900)]
+
+WHOLE = Site(partition="OverSubscribe=EXCLUSIVE")
+SUBMIT = "pvvae pipeline pipeline.yaml --slurm"
+ONE_NODE = {"nodes": 1, "gpus-per-node": 8, "cpus-per-task": 64, "time": "0-08:00:00"}
+
+
+@pytest.fixture
+def toy(config):  # noqa: F811
+    """A stage with two clips in a step."""
+    data = yaml.safe_load(config.read_text()) | {"run": "runs/toy"}
+    config.write_text(yaml.safe_dump(data | {"engine": {"precision": "bf16"}}))
+    return config
+
+
+def write_pipeline(cluster, command, slurm=ONE_NODE):
+    data = {"folder": "runs", "result": "runs", "commands": [command], "slurm": slurm}
+    (cluster.home / "pipeline.yaml").write_text(yaml.safe_dump(data))
+
+
+def finish(cluster, run="runs/toy"):
+    """Wait for the jobs; the number of processes that the run had."""
+    cluster.wait_for_all(times=3)
+    assert (cluster.home / run / "finished.json").is_file(), cluster.logs()
+    return json.loads((cluster.home / run / "provenance.json").read_text())["processes"]
+
+
+@pytest.mark.parametrize(
+    ("program", "violation"),
+    [
+        ("CUDA_VISIBLE_DEVICES=5 $take", "opened GPU 5, but was given [0]"),
+        ("$take 9 & sleep 3; $take; kill $!", "took GPU 0, which another process has"),
+    ],
+    ids=["foreign", "shared"],
+)
+def test_the_simulation_notices_a_gpu_that_is_not_a_process_s_own(start, program, violation):
+    cluster = start(Site())
+    take = (
+        "import sys, time, torch\ntorch.ones(1, device='cuda')\ntime.sleep(9 * len(sys.argv[1:]))"
+    )
+    (cluster.home / "take.py").write_text(take)
+    cluster.shell(f"take='python take.py' srun --gpus=1 bash -c '{program}'", check=False)
+    assert [line.endswith(violation) for line in cluster.violations()] == [True]
+
+
+@pytest.mark.parametrize("stage", ["pick_clips", "toy"])
+def test_a_job_that_asks_for_no_gpu_opens_none(start, toy, stage):
+    cluster = start(Site())
+    if stage == "toy":
+        write_pipeline(cluster, f"pvvae train {toy} engine.precision=fp32", {"cpus-per-task": 2})
+    else:
+        write_pipeline(cluster, "pvvae train configs/shared/pick_clips.yaml run=runs/toy")
+    cluster.type(SUBMIT)
+    finish(cluster)
+    assert cluster.gpus_taken_by("runs/toy") == set()
+    assert "doctor:" not in re.sub("doctor: n.: cores", "", cluster.logs())
+
+
+@pytest.mark.parametrize(("asked", "processes"), [(1, 1), (8, 2)])
+def test_a_whole_node_starts_only_the_planned_processes(start, toy, asked, processes):
+    cluster = start(WHOLE)
+    write_pipeline(cluster, f"pvvae train {toy}")
+    said = cluster.type(SUBMIT, f"slurm.gpus-per-node={asked}")
+    assert finish(cluster) == len(cluster.gpus_taken_by("runs/toy")) == processes
+    assert ("gives whole nodes of 8 GPUs, of which these jobs use 1" in said) == (asked == 1)
+
+
+@pytest.mark.parametrize("site", [Site(), WHOLE], ids=["shared", "whole"])
+def test_the_batch_script_trains_on_two_nodes(start, toy, site):
+    cluster = start(site)
+    cluster.type(f"sbatch --nodes=2 --gpus-per-node=1 launchers/slurm.sbatch {toy}")
+    assert finish(cluster) == 2
+    assert cluster.gpus_taken_by("pvvae") == {("n1", 0), ("n2", 0)}
+
+
+def test_the_batch_script_without_gpus_says_how_to_get_them(start, toy):
+    cluster = start(Site())
+    assert cluster.shell(f"sbatch --wait launchers/slurm.sbatch {toy}", check=False)[0] == 2
+    assert "none of its node's 8 GPUs; add --gpus-per-node=8" in cluster.logs()
+
+
+def test_deepspeeds_own_command_uses_the_gpus_of_its_allocation(start, toy):
+    cluster = start(Site())
+    cluster.type("sbatch --nodelist=n1 --gpus=3 --mem=1G --job-name=other --wrap='sleep 600'")
+    cluster.wait("1", "RUNNING")
+    allocate = "srun --nodelist=n1 --gpus=2 --mem=1G --job-name=own"
+    cluster.type(f"{allocate} deepspeed --master_port 29871 --module stages {toy}")
+    cluster.tell("scancel", "1")
+    assert finish(cluster) == 2
+    assert cluster.gpus_taken_by("own") == {("n1", 3), ("n1", 4)}
+
+
+def test_an_old_driver_is_refused_before_the_queue_and_in_a_job(start, toy):
+    cluster = start(Site(driver="535.104.05"))
+    write_pipeline(cluster, f"pvvae train {toy}")
+    status, said = cluster.shell(SUBMIT, check=False)
+    assert status == 2 and "driver 535.104.05 is too old" in said and "cu126" in said
+    assert not (cluster.home / "runs").exists()
+
+    status, said = cluster.shell("srun --gpus=1 pvvae doctor", check=False)
+    assert status == 1 and re.findall(r"WRONG +(?!cores)(\w+)", said) == ["cuda"]
+    status, _ = cluster.shell(f"sbatch --wait --gpus=1 launchers/slurm.sbatch {toy}", check=False)
+    assert status == 2 and "is too old" in cluster.logs() and "Traceback" not in cluster.logs()
+
+    cluster.install_torch("12.6")
+    cluster.type(SUBMIT)
+    assert finish(cluster) == 2
+
+
+@pytest.mark.parametrize(
+    ("site", "asked", "remedy"),
+    [
+        (Site(gpus=2), {}, "slurm.gpus-per-node=2 slurm.nodes=2"),
+        (Site(partition="MaxNodes=1"), {"nodes": 2}, "slurm.nodes=1"),
+        (Site(), {"partition": "gpus"}, "slurm.partition=gpu"),
+    ],
+    ids=["smaller nodes", "one node", "other partition"],
+)
+def test_an_impossible_request_is_refused_with_keys_that_work(start, toy, site, asked, remedy):
+    cluster = start(site)
+    write_pipeline(cluster, f"pvvae train {toy} data.slots=8", ONE_NODE | asked)
+    status, said = cluster.shell(SUBMIT, check=False)
+    assert status == 2 and said.count("\n") == 1 and f"add `{remedy}` to the command" in said
+    assert cluster.queue() == []
+    cluster.type(f"{SUBMIT} {remedy} slurm.doctor=false")
+    cluster.wait(
+        json.loads((cluster.home / "runs/slurm/jobs.json").read_text())[0]["job"], "RUNNING"
+    )
+
+
+@pytest.mark.parametrize(
+    "site",
+    [Site(partition="MaxTime=04:00:00", cpus=48), Site(qos="MaxWall=04:00:00", cpus=48)],
+    ids=["partition", "qos"],
+)
+def test_a_request_is_lowered_to_the_sites_time_and_cores(start, toy, site):
+    cluster = start(site)
+    write_pipeline(cluster, f"pvvae train {toy}", ONE_NODE | {"gpus-per-node": 2})
+    said = cluster.type(SUBMIT, "--no-check")  # which would plan a shorter time
+    assert "time limit of 0-04:00:00" in said and "at most 48 CPUs" in said
+    assert finish(cluster) == 2
+    assert "a time limit of 0-04:00:00" in cluster.type("pvvae doctor")

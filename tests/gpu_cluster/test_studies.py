@@ -1,0 +1,67 @@
+"""The README's studies on the simulated cluster, each in its smallest form."""
+
+import re
+
+import pytest
+
+from pvvae.study.outcomes import read_outcomes
+from tests.gpu_cluster.cluster import Site
+from tests.launchers.studies.waves import write_waves
+from tests.processes import ROOT
+
+pytestmark = [pytest.mark.slurm, pytest.mark.timeout(5400)]
+
+SMALLEST = (
+    *("--pilot", "seeds=[0]", "slurm.at_once=2", "steps=4", "optimizer.warmup=1"),
+    *("height=32", "width=32", "held_out.height=32", "held_out.width=32", "held_out.clips=2"),
+    "data.buckets=[{frames: 17, height: 32, width: 32, batch: 1}]",
+    *("data.workers=1", "objective.lpips_net=alex", "objective.lpips_frames=1"),
+    *("denoiser.depth=2", "denoiser.width=64", "denoiser.heads=1", "latte.batch=2"),
+)
+VIT = ("backbone.width=64", "backbone.heads=1")
+VIT += ("backbone.encoder_blocks=1", "backbone.decoder_blocks=1")
+IMAGES = "images.data.buckets=[{frames: 1, height: 32, width: 32, batch: 1}]"
+SAMPLES = ("num=2", "sampler.steps=1")
+CONTINUED = (*SAMPLES, "clips.num_held_out=4", "fvd_side=64")
+CONTINUED += ("early.num=2", "early.fvd_side=64", "early.sampler.steps=1")
+GRID = ("widths=[1/4, 1/2]", "videos=[1/8, 1/3]", "lengths=[1/2, 1]")
+
+
+def sweeps(*stages):
+    return [f"stages.{stage}.sweep.times=[0.5, 2]" for stage in stages]
+
+
+STUDIES = {
+    "backbones": (4, [IMAGES, *SAMPLES, *sweeps("images", "vae")]),
+    "prediction": (3, ["backbone=vit", *VIT, IMAGES, *CONTINUED]),
+    "optimizers": (6, [*VIT, *CONTINUED, *sweeps("vae", "latte")]),
+    "scaling_law": (
+        16,
+        [
+            *VIT,
+            *("clips.num_held_out=8", *sweeps("vae", "latte")),
+            *(f"laws.{name}.{key}" for name in ("VAE", "Latte") for key in GRID),
+        ],
+    ),
+}
+"""By study, its cells and the words that make it small."""
+
+
+def readme_commands():
+    lines = re.findall(r"^(pvvae study .*--slurm)", (ROOT / "README.md").read_text(), re.M)
+    return {re.search(r"(\w+)\.yaml", line)[1]: line for line in lines}
+
+
+def test_these_are_the_studies_of_the_readme():
+    assert readme_commands().keys() == STUDIES.keys()
+
+
+@pytest.mark.parametrize("name", STUDIES)
+def test_a_study_finishes(start, name):
+    cluster, (cells, words) = start(Site(has_network=False)), STUDIES[name]
+    write_waves(cluster.home / "DIR", count=48, side=32)
+    print(cluster.type(readme_commands()[name], *SMALLEST, *words, "folder=study"))
+    cluster.wait_for_all(times=40)
+    outcomes = read_outcomes(cluster.home / "study")
+    assert [bool(outcome.values) for outcome in outcomes] == [True] * cells, cluster.logs()
+    assert (cluster.home / "study/index.html").is_file()
