@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
+from launchers.closing import counted
 from launchers.machines.queue import told
 from launchers.machines.time_limits import minutes_of, time_limit
 from pvvae.errors import ConfigError
@@ -195,13 +196,13 @@ def describe(site: Site, partition: Partition) -> str:
     limits, nodes = site.limits_in(partition, {}), partition.nodes
     own = {"partition": partition.name}
     facts = [
-        f"{len(nodes)} nodes with up to {partition.gpus} GPUs, {max(n.cpus for n in nodes)} CPUs "
-        f"and {max(n.memory for n in nodes) // 1024} GiB"
+        f"{counted(len(nodes), 'node')} with up to {counted(partition.gpus, 'GPU')}, "
+        f"{max(n.cpus for n in nodes)} CPUs and {max(n.memory for n in nodes) // 1024} GiB"
         if nodes
         else "its nodes are not listed",
         "jobs get whole nodes" if partition.whole_nodes else "jobs share nodes",
         f"a time limit of {time_limit(limits.minutes)}" if limits.minutes else "no time limit",
-        partition.most_nodes and f"at most {partition.most_nodes} nodes for a job",
+        partition.most_nodes and f"at most {counted(partition.most_nodes, 'node')} for a job",
         limits.jobs and f"at most {limits.jobs} queued jobs",
         not nodes_can_submit(site, own, own) and "compute nodes cannot submit jobs",
     ]

@@ -66,17 +66,13 @@ def remedy(options: Options, site: Site, *, prefix: str = "slurm.") -> str | Non
 
 def _smaller(partition: Partition, options: Options) -> dict[str, Any]:
     """Options for as many of the requested GPUs as the partition has; empty if it has them all."""
-    each, nodes = gpus_per_node(options), resources.fewest_nodes(options)
-    keys: dict[str, Any] = {}
-    if resources.asks_for_gpus(options) and each > partition.gpus:
-        nodes = nodes * each // partition.gpus
-        keys = resources.gpu_requests(
-            options, each=partition.gpus, nodes=resources.fewest_nodes(options)
-        )
-    nodes = min(nodes, _most_nodes(partition, {**options, **keys}))
-    if keys:
-        keys = resources.gpu_requests(options, each=partition.gpus, nodes=nodes)
-    return keys | ({"nodes": nodes} if nodes != resources.fewest_nodes(options) else {})
+    asked, nodes = gpus_per_node(options), resources.fewest_nodes(options)
+    each = min(asked, partition.gpus or asked)
+    with_fewer = {**options, **resources.gpu_requests(options, each=each, nodes=nodes)}
+    possible = min(nodes * asked // each, _most_nodes(partition, with_fewer))
+    requests = resources.gpu_requests(options, each=each, nodes=possible)
+    keys = {key: value for key, value in requests.items() if value != options[key]}
+    return keys | ({"nodes": possible} if possible != nodes else {})
 
 
 def _fits(partition: Partition, options: Options) -> bool:

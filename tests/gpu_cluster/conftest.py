@@ -6,6 +6,7 @@ import pytest
 
 from tests.gpu_cluster.cluster import GPUCluster
 from tests.gpu_cluster.fork_server import fork_servers
+from tests.launchers.conftest import config, packed, videos  # noqa: F401
 from tests.launchers.slurm_cluster import install
 from tests.processes import ROOT
 

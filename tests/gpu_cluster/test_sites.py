@@ -7,7 +7,6 @@ import pytest
 import yaml
 
 from tests.gpu_cluster.cluster import Site
-from tests.launchers.conftest import config, packed, videos  # noqa: F401
 
 pytestmark = [pytest.mark.slurm, pytest.mark.timeout(900)]
 
@@ -17,7 +16,7 @@ ONE_NODE = {"nodes": 1, "gpus-per-node": 8, "cpus-per-task": 64, "time": "0-08:0
 
 
 @pytest.fixture
-def toy(config):  # noqa: F811
+def toy(config):
     """A stage with two clips in a step."""
     data = yaml.safe_load(config.read_text()) | {"run": "runs/toy"}
     config.write_text(yaml.safe_dump(data | {"engine": {"precision": "bf16"}}))

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from launchers.machines import local
+from tests.launchers.machines.fake_slurm import fake  # noqa: F401
 from tests.processes import run_python
 from tests.releases.record import HERE, RELEASES
 

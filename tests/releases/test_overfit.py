@@ -12,7 +12,6 @@ from launchers.machines.submission import revive
 from pvvae.data.picked_clips import PickedClips
 from pvvae.planning.measured import read_measurement
 from tests.launchers.machines.pipelines import run_stages_here
-from tests.launchers.machines.test_submission import fake  # noqa: F401
 from tests.releases.logs import assert_same_training
 from tests.releases.record_overfit import FOLDER, PIPELINE, RECORDED, RUNS
 
@@ -38,7 +37,7 @@ def test_the_pipeline_continues_from_muons_checkpoint_to_a_verdict(group, monkey
     assert (RUNS / "evaluate_overfit/index.html").is_file()
 
 
-def test_the_guard_submits_the_unfinished_jobs_again(fake):  # noqa: F811
+def test_the_guard_submits_the_unfinished_jobs_again(fake):
     revive(RUNS / JOBS)
     jobs = {Path(record["name"]).name: record for record in read_jobs(RUNS / JOBS)}
     assert jobs["predictive"]["ended"] == "finished"

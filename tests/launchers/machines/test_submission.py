@@ -1,6 +1,5 @@
 """Submitting a pipeline to programs that stand in for Slurm's: preparations, and killed jobs."""
 
-import json
 import os
 import shlex
 import shutil
@@ -12,61 +11,13 @@ from launchers import cli
 from launchers.machines import slurm
 from launchers.machines.job_ends import NOTES, noting_end
 from launchers.machines.queue import JOBS, read_jobs
-from launchers.machines.submission import REVIVALS, revive
+from launchers.machines.submission import REVIVALS
 from pvvae.files import write_json
 from tests.launchers.machines.pipelines import pipeline_of, prepare, submit
 from tests.launchers.recipe.conftest import write_videos
 from tests.launchers.shell import submitted
 
-PROGRAMS = {
-    "sbatch": """\
-[ -e needs_gpu ] && [[ $* != *--gpus-per-node* ]] && { echo 'error: QOSMinGRES' >&2; exit 1; }
-job=$(($(ls calls | wc -l) + 1)); printf '%s\\0' "$@" > calls/$job; touch queue/$job; echo $job""",
-    "squeue": "ls queue | sed 's/$/|PENDING|None/'",
-    "scancel": "rm queue/$1",
-    "scontrol": "cat ended/$3",
-    "sacct": "cat accounted/${@: -1:1}",
-}
 AWKWARD = 'it\'s "50%j", $x'
-
-
-class FakeSlurm:
-    def __init__(self, folder):
-        self.folder = folder
-
-    def words(self, job):
-        return (self.folder / "calls" / str(job)).read_text().split("\0")[:-1]
-
-    def option(self, job, name):
-        found = [word for word in self.words(job) if word.startswith(f"--{name}=")]
-        return found[-1].partition("=")[2] if found else None
-
-    @property
-    def count(self):
-        return len(os.listdir(self.folder / "calls"))
-
-    def end(self, job, state, code="0:0"):
-        (self.folder / "queue" / str(job)).unlink()
-        said = f"JobId={job}\n   JobState={state} Reason=None\n   Requeue=1 ExitCode={code}\n"
-        (self.folder / "ended" / str(job)).write_text(said)
-
-    def start_guard(self):
-        guard = json.loads(Path("runs/slurm/guard.json").read_text())["job"]
-        (self.folder / "queue" / guard).unlink()
-        revive(Path(shlex.split(self.option(guard, "wrap"))[-1]))
-
-
-@pytest.fixture
-def fake(tmp_path, monkeypatch):
-    folder = tmp_path / "slurm"
-    for name in ("bin", "calls", "queue", "ended", "accounted"):
-        (folder / name).mkdir(parents=True)
-    for name, body in PROGRAMS.items():
-        (folder / "bin" / name).write_text(f"#!/bin/bash\ncd {folder}\n{body}\n")
-        (folder / "bin" / name).chmod(0o755)
-    monkeypatch.setenv("PATH", str(folder / "bin"), prepend=os.pathsep)
-    monkeypatch.chdir(tmp_path)
-    return FakeSlurm(folder)
 
 
 def test_a_preparation_is_an_array_and_a_joining_job_that_two_pipelines_share(fake, videos, config):

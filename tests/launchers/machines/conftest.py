@@ -1,0 +1,1 @@
+from tests.launchers.machines.fake_slurm import fake  # noqa: F401
