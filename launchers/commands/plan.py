@@ -35,6 +35,7 @@ examples:
   pvvae plan configs/vit/predictive.yaml --nodes 1 --gpus 8 --device h200 engine.zero_stage=1
   pvvae plan configs/lapped/gpu.yaml --nodes 1 --gpus 1 --device 4090
   pvvae plan configs/cnn/latte.yaml --nodes 16 --fabric 4x200G
+  pvvae plan configs/vit/predictive.yaml --cpus 40 --hyperthreads
   pvvae plan configs/cnn/latte.yaml --json
   pvvae plan configs/vit/predictive.yaml --measure
 
@@ -99,6 +100,18 @@ def add(commands: "Commands") -> None:
         metavar="PORTSxRATE",
         help=f"interconnect: ports per node x Gbit/s per port; default: {FABRIC}",
     )
+    plan.add_argument(
+        "--cpus",
+        type=number(Count),
+        metavar="N",
+        help="CPUs per node, as in sbatch's --cpus-per-task; default: one for each process and "
+        "data worker",
+    )
+    plan.add_argument(
+        "--hyperthreads",
+        action="store_true",
+        help="those CPUs are hyperthreads, two to a core, as on many clusters",
+    )
     plan.add_argument("--json", action="store_true", help="print JSON, for programs")
     plan.add_argument(
         "--measure", action="store_true", help="time real steps, and find the fastest options"
@@ -132,6 +145,10 @@ def _measure(arguments: argparse.Namespace, config: object) -> int:
         raise ConfigError(
             "--measure: times this machine, so it takes no --nodes, --device or --fraction; for "
             "several nodes: sbatch --nodes=N launchers/slurm.sbatch CONFIG --measure"
+        )
+    if arguments.cpus or arguments.hyperthreads:
+        raise ConfigError(
+            "--measure: uses this machine's CPUs; leave out --cpus and --hyperthreads"
         )
     sets = read_overrides(arguments.overrides)
     command = StageCommand(config=arguments.config, sets=sets, processes=arguments.gpus)
@@ -226,6 +243,7 @@ def _fitted(page: str) -> str:
 
 def _machines(arguments: argparse.Namespace, config: object) -> "Machines":
     fraction = FRACTION if arguments.fraction is None else arguments.fraction
+    from pvvae.planning.cpus import Cpus
     from pvvae.planning.measured import device_in, measurements
     from pvvae.planning.plan import Machines
     from pvvae.planning.stage import usual_machines
@@ -245,6 +263,9 @@ def _machines(arguments: argparse.Namespace, config: object) -> "Machines":
         device=device,
         fraction=fraction,
         fabric=_fabric(arguments.fabric),
+        cpus=Cpus(
+            count=arguments.cpus and arguments.cpus / gpus, hyperthreads=arguments.hyperthreads
+        ),
     )
 
 

@@ -4,7 +4,7 @@ import math
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +12,7 @@ import torch
 
 from launchers.machines import resources
 from launchers.machines.command import ConsoleCommand
+from launchers.machines.job_cpus import NodeCpus, cpus_here, cpus_of_job, cpus_of_partition
 from launchers.machines.job_graph import Graph, Job
 from launchers.machines.nodes import gpus_per_node
 from launchers.machines.queue import told
@@ -25,6 +26,7 @@ from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError, one_line
 from pvvae.planning import FRACTION
 from pvvae.planning.cost import Cost, training_cost
+from pvvae.planning.cpus import Cpus, waiting_share
 from pvvae.planning.loader import StoredClips
 from pvvae.planning.measured import device_in, measured_step
 from pvvae.planning.plan import Machines
@@ -53,6 +55,7 @@ class Place:
     """Of this machine."""
     is_known: bool = True
     """Whether the device's memory is known, and not assumed."""
+    cpus: NodeCpus = field(default_factory=NodeCpus)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -70,6 +73,13 @@ class JobCost:
     use: DataUse | None = None
     tuning: float | None = None
     """Hours of its search for the fastest options, which its cost includes; 0 if too short."""
+    cpus: Cpus = field(default_factory=Cpus)
+    """The CPUs for each process."""
+
+    @property
+    def waiting(self) -> float:
+        """The share of its time in which its GPUs wait for clips."""
+        return waiting_share(self.cost.decoding_cores, self.cpus.decoding(self.cost.workers))
 
 
 def place_of(graph: Graph, *, slurm: bool, dry_run: bool) -> Place:
@@ -78,7 +88,8 @@ def place_of(graph: Graph, *, slurm: bool, dry_run: bool) -> Place:
     if not slurm and torch.cuda.is_available():
         own = torch.cuda.get_device_properties(0)
         kind = device_in(own.name) or meant or DEVICES[PAPER_GPU]
-        return Place(device=replace(kind, memory=own.total_memory), gpus=torch.cuda.device_count())
+        device = replace(kind, memory=own.total_memory)
+        return Place(device=device, gpus=torch.cuda.device_count(), cpus=cpus_here())
     asks = resources.asks_for_gpus(graph.slurm)
     if not slurm and not (dry_run and asks and graph.gpu != "cpu"):
         return Place(device=None)
@@ -87,7 +98,8 @@ def place_of(graph: Graph, *, slurm: bool, dry_run: bool) -> Place:
     named = resources.gpu_words(graph.slurm)
     known = device_in(named) or (None if dry_run else _device_of_partition(graph.slurm))
     device = known or meant or DEVICES[PAPER_GPU]
-    return Place(device=device, slurm=graph.slurm, is_known=known is not None)
+    cpus = NodeCpus() if dry_run else cpus_of_partition(graph.slurm)
+    return Place(device=device, slurm=graph.slurm, is_known=known is not None, cpus=cpus)
 
 
 def _device_of_partition(slurm: Mapping[str, Any]) -> Device | None:
@@ -163,6 +175,7 @@ def job_cost(job: Job, place: Place, earlier: Mapping[Path, Any]) -> JobCost:
     if isinstance(command := job.command, ConsoleCommand):
         return _command_cost(job, place)
     uses_gpus = place.device is not None and job.plain["stage"] not in resources.CPU_STAGES
+    own = None
     if place.slurm is None:
         nodes, processes = 1, command.processes or _most_sharing(job.config, place.gpus)
     else:
@@ -179,7 +192,15 @@ def job_cost(job: Job, place: Place, earlier: Mapping[Path, Any]) -> JobCost:
         )
     except Exception as error:  # a network that only runs on real tensors may still train
         return replace(placed, note=one_line(error))
-    return replace(placed, cost=cost)
+    if not uses_gpus:
+        return replace(placed, cost=cost)
+    # Plans are cached without regard to CPUs: each assumes a core for every worker.
+    planned = replace(placed, cost=cost)
+    placed = replace(planned, cpus=cpus_of_job(own, place.cpus, processes=processes))
+    if cost.hours is None or cost.is_measured:
+        return placed
+    hours = cost.hours * (1 - planned.waiting) / (1 - placed.waiting)
+    return replace(placed, cost=replace(cost, hours=hours))
 
 
 def _scaled(first: JobCost, job: Job, earlier: dict[Path, Any]) -> JobCost:

@@ -18,6 +18,7 @@ from launchers.machines.command import ConsoleCommand
 from launchers.machines.hub_models import hub_problems
 from launchers.machines.job_costs import JobCost, Place
 from launchers.machines.job_disks import has_locks, room_in
+from launchers.machines.job_feeding import starving_warning
 from launchers.machines.job_graph import Graph, Job
 from launchers.machines.job_table import gib
 from launchers.recipe.passes import memorising_warning
@@ -73,6 +74,7 @@ def problems_of(
         first_windows_note(latents, remember=starts),
         "" if overfits else memorising_warning({one.job.name: one.use for one in left}),
     ]
+    warnings.append(starving_warning(left, place))
     found += [Problem(text, is_certain=False) for text in warnings if text]
     if place.device is None and graph.gpu in DEVICES and configs:
         lacking = "this size is made for GPUs, and there is none here; size=mini suits CPUs"

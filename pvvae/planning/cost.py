@@ -55,6 +55,10 @@ class Cost:
     """Most bytes that it keeps at a time."""
     least_disk: int = 0
     """Bytes that it will leave for sure."""
+    workers: int = 0
+    """Processes that decode clips for each GPU."""
+    decoding_cores: float = 0.0
+    """Cores that must decode for each GPU, so that it never waits for clips."""
 
 
 def training_cost(
@@ -123,6 +127,7 @@ def training_cost(
     if timed or measured is not None:
         plan = make_plan(replace(stage, rehearsals={}), machines, measured=measured)
         cost = replace(cost, hours=plan.hours, is_measured=measured is not None)
+        cost = replace(cost, workers=plan.readers, decoding_cores=plan.decoding_cores)
     with suppress(ConfigError, OSError):  # a cache that cannot be written only costs time
         write_json(path, asdict(cost), shared=True)
     return cost

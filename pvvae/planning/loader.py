@@ -36,7 +36,7 @@ class StoredClips:
     count: int = 0
     """Number of clips, if it is known."""
     frames: int = 1
-    """Frames of each of those clips."""
+    """Frames of each clip; 1 for images, and where it is not known."""
 
 
 def stored_clips(data: DataConfig) -> StoredClips:
@@ -48,7 +48,8 @@ def stored_clips(data: DataConfig) -> StoredClips:
             height, width = (int(np.median(side)) for side in np.sort(sides, axis=0))
             if height:  # foreign shards may not say
                 every = int(np.median(index.column("key_every"))) or USUAL_KEY_EVERY
-                return StoredClips(height=height, width=width, key_every=every)
+                frames = int(np.median(index.column("frames"))) if every > 1 else 1
+                return StoredClips(height=height, width=width, key_every=every, frames=frames)
     side = max(min(bucket.height, bucket.width) for bucket in data.buckets)
     is_video = any(bucket.frames > 1 for bucket in data.buckets)
     return StoredClips(
@@ -56,13 +57,20 @@ def stored_clips(data: DataConfig) -> StoredClips:
     )
 
 
+def _lead_in(span: int, stored: StoredClips) -> float:
+    """Mean frames that are decoded in vain, from the preceding key frame to a random start."""
+    every = stored.key_every
+    starts = max(stored.frames - span + 1, 1) if stored.frames > 1 else every
+    groups, rest = divmod(starts, every)
+    return (groups * every * (every - 1) + rest * (rest - 1)) / 2 / starts
+
+
 def clip_seconds(bucket: Bucket, stored: StoredClips, data: DataConfig) -> float:
     """Seconds of one core for one clip of a bucket."""
     seconds = 0.0
     if stored.key_every > 1:
-        frames: float = bucket.span(data.frame_stride)
-        if bucket.is_image:  # it is decoded from the key frame before it
-            frames = KEY_FRAME if data.key_frames else (stored.key_every + 1) / 2
+        span = bucket.span(data.frame_stride)
+        frames = KEY_FRAME if bucket.is_image and data.key_frames else span + _lead_in(span, stored)
         seconds += frames * stored.height * stored.width / DECODED_A_SECOND
     short, long = sorted((stored.height, stored.width))
     scale = min(short / min(bucket.height, bucket.width), long / max(bucket.height, bucket.width))

@@ -9,6 +9,7 @@ from pvvae.data.schedule import Bucket
 from pvvae.engine import Recomputed
 from pvvae.planning.beside import Sent, sent_bytes, updated_bytes
 from pvvae.planning.compute import SlotFlops, StepFlops, schedule_of, slot_work, step_flops
+from pvvae.planning.cpus import Cpus
 from pvvae.planning.denoiser_rehearsal import ENCODING
 from pvvae.planning.floors import Limits
 from pvvae.planning.largest_batch import BatchBytes
@@ -56,6 +57,8 @@ class Machines:
     eight H100s have."""
     measured_limits: Limits | None = None
     """In place of the device's assumed limits."""
+    cpus: Cpus = dataclasses.field(default_factory=Cpus)
+    """The CPUs for each GPU."""
 
     @property
     def limits(self) -> Limits:
@@ -144,6 +147,8 @@ class Plan:
     """Seconds of a step by ``pvvae plan --measure``, which replace the estimate."""
     optimizer_seconds: float = 0.0
     """What the optimizers add to AdamW's step, with their communication."""
+    workers_key: str = "data.workers"
+    """The key of the config that sets ``readers``."""
 
     @property
     def parts(self) -> dict[str, float]:
@@ -187,7 +192,17 @@ class Plan:
         """Seconds in which the processes that decode have the clips of a step."""
         if not self.readers:
             return 0.0
-        return self.step.loading / (self.readers * self.machines.processes)
+        cores = self.machines.cpus.decoding(self.readers)
+        return self.step.loading / (cores * self.machines.processes)
+
+    @property
+    def decoding_cores(self) -> float:
+        """Cores that must decode for each GPU, so that it never waits for clips."""
+        if not self.readers:
+            return 0.0
+        parts = self.parts
+        busy = self.measured or sum(parts.values()) - parts["waiting for clips"]
+        return self.step.loading / self.machines.processes / busy
 
     @property
     def checkpoint_rate(self) -> float:
@@ -275,6 +290,7 @@ def make_plan(stage: Stage, machines: Machines, *, measured: float | None = None
         optimizer_seconds=optimizer_seconds(stage, machines),
         overlap=main.overlap,
         readers=stage.readers,
+        workers_key="data.workers" if stage.clip_pixels is None else "latents.workers",
         runs_at={zero: zero > 0 or main.precision == "fp32" for zero in ZERO_STAGES},
     )
 

@@ -8,6 +8,7 @@ from pvvae.data.idle_teams import idle_line
 from pvvae.data.schedule import Bucket
 from pvvae.engine import Recomputed
 from pvvae.planning.beside import PIXELS_A_SECOND
+from pvvae.planning.cpus import SECOND_THREAD, TOLERATED, waiting_share
 from pvvae.planning.dry_run import DryRun
 from pvvae.planning.floors import OF_PEAK
 from pvvae.planning.loader import DECODED_A_SECOND, RESIZED_A_SECOND
@@ -37,6 +38,8 @@ What this rests on
   Sending   What ZeRO sends, at the full rate of {link}.
   Clips     Million pixels a second of a core: {decoded:.0f} decoded, {resized:.0f} scaled down,
             {read:.0f} handed over. Without data, stored clips are 16:9 and fill the largest bucket.
+            Each is decoded from the key frame before its start.
+  CPUs      {cpus} (--cpus), {threads} (--hyperthreads).
   Disk      {keep} kept checkpoints, the best, and the one being written; shards of all GPUs."""
 
 
@@ -62,6 +65,7 @@ def data(plan: Plan) -> dict[str, Any]:
         },
         "seconds_per_step": plan.seconds_per_step,
         "seconds": plan.parts,
+        "decoding_cores": plan.decoding_cores,
         "hours": plan.hours,
         "gpu_hours": plan.gpu_hours,
     }
@@ -167,6 +171,7 @@ def _time(plan: Plan) -> str:
     steps = columns(["Seconds of a step", "", ""], rows) + f"\n  Bound by {most}."
     if plan.enough < plan.machines.processes:
         steps += f"\n  {idle_line(plan.machines.processes, enough=plan.enough)}."
+    steps += _starved(plan)
     rows = [
         ["steps an hour", f"{3600 / plan.seconds_per_step:,.0f}"],
         ["hours", f"{plan.hours:,.1f}"],
@@ -176,6 +181,19 @@ def _time(plan: Plan) -> str:
         ["MB/s for checkpoints", f"{plan.checkpoint_rate / 1e6:,.0f}"],
     ]
     return steps + "\n\n" + columns(["Time and disk", ""], rows)
+
+
+def _starved(plan: Plan) -> str:
+    """A warning if the CPUs cannot decode clips as fast as the GPUs take them."""
+    cpus, needed = plan.machines.cpus, plan.decoding_cores
+    share = waiting_share(needed, cpus.decoding(plan.readers))
+    if share <= TOLERATED:
+        return ""
+    workers = max(cpus.workers_for(needed), plan.readers)
+    return (
+        f"\n  Warning: the GPUs wait for clips {share:.0%} of the time. They need "
+        f"{plan.workers_key}={workers} and --cpus {(workers + 1) * plan.machines.gpus}."
+    )
 
 
 def _assumptions(plan: Plan, *, own_fraction: bool) -> str:
@@ -190,6 +208,12 @@ def _assumptions(plan: Plan, *, own_fraction: bool) -> str:
         else "ours and not measured; set it with --fraction",
         keep=plan.checkpoints - 2,
         link=_link(machines),
+        cpus="One for each process and worker"
+        if machines.cpus.count is None
+        else f"{machines.cpus.count * machines.gpus:.0f} on each node",
+        threads=f"two to a core, the second adding {SECOND_THREAD:.0%}"
+        if machines.cpus.hyperthreads
+        else "each a whole core",
         read=PIXELS_A_SECOND / 1e6,
         decoded=DECODED_A_SECOND / 1e6,
         resized=RESIZED_A_SECOND / 1e6,

@@ -38,9 +38,10 @@ DEVICES = {
     # Links are half of what data sheets print, which count both ways: NVLink of 400, 900 and 600
     # GB/s, PCIe for all that have none.
     # NVIDIA H100 data sheet, SXM5: 1,979 TFLOPS bf16 with sparsity, 80 GB HBM3. NVIDIA publishes no
-    # sheet of the H800 SXM; it is the same chip with less NVLink (400 GB/s) and fp64.
+    # sheet of the H800 SXM; it is the same chip with less NVLink (400 GB/s) and fp64. Of its
+    # 200 GB/s one way, 160 are delivered (DeepSeek-V3, arXiv 2412.19437).
     "h800": Device(
-        name="H800", bf16_flops=989.4e12, fp32_flops=66.9e12, memory=80 * GB, link=200e9
+        name="H800", bf16_flops=989.4e12, fp32_flops=66.9e12, memory=80 * GB, link=160e9
     ),
     # NVIDIA H100 data sheet, SXM5; 989.4 dense is printed in the Hopper architecture white paper.
     "h100": Device(

@@ -159,6 +159,7 @@ def test_the_gpu_is_what_the_options_or_the_partition_name(
     options, listed, name, is_known, monkeypatch
 ):
     monkeypatch.setattr(costs_module, "told", lambda _: listed)
+    monkeypatch.setattr(costs_module, "cpus_of_partition", lambda _: Place(device=None).cpus)
     place = place_of(read_pipeline(Path(written(slurm=options))), slurm=True, dry_run=False)
     assert (place.device.name, place.is_known) == (name, is_known)
 

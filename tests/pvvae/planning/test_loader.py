@@ -12,14 +12,23 @@ def test_larger_stored_clips_cost_their_decoding_and_scaling():
     data = config_of("vit/predictive.yaml", "data.train=nowhere").data
     stored, (small, large) = stored_clips(data), data.buckets
     assert stored == StoredClips(height=512, width=910, key_every=8)
-    decoding = 17 * 512 * 910 / 53e6
+    decoding = (17 + 3.5) * 512 * 910 / 53e6
     assert clip_seconds(large, stored, data) == pytest.approx(decoding)
     assert clip_seconds(small, stored, data) == pytest.approx(decoding + 17 * 512 * 512 / 35e6)
     assert clip_seconds(small, stored, replace(data, resize="swscale")) == pytest.approx(decoding)
     image = replace(large, frames=1)
-    assert clip_seconds(image, stored, data) == pytest.approx(decoding * 4.5 / 17)
+    assert clip_seconds(image, stored, data) == pytest.approx(decoding * 4.5 / 20.5)
 
 
 def test_the_stored_size_is_read_from_the_shards(shards):
     data = config_of("vit/predictive.yaml", f"data.train={shards}/train").data
     assert stored_clips(data) == StoredClips(height=48, width=48, key_every=1)
+
+
+@pytest.mark.parametrize(("frames", "every"), [(17, 8), (34, 8), (300, 250), (40, 1000)])
+def test_a_clip_is_decoded_from_the_key_frame_before_each_possible_start(frames, every):
+    data = config_of("vit/predictive.yaml", "data.train=nowhere").data
+    stored = StoredClips(height=512, width=910, key_every=every, frames=frames)
+    decoded = [17 + start % every for start in range(frames - 16)]
+    expected = sum(decoded) / len(decoded) * 512 * 910 / 53e6
+    assert clip_seconds(data.buckets[1], stored, data) == pytest.approx(expected)

@@ -1,0 +1,56 @@
+"""The warning that jobs have too few CPUs to decode clips as fast as their GPUs take them."""
+
+from collections.abc import Sequence
+
+from launchers.machines.job_costs import JobCost, Place
+from launchers.machines.nodes import gpus_per_node
+from pvvae.planning.cpus import TOLERATED
+
+LEAST_HOURS = 0.1
+"""GPU-hours of waiting below which nothing is said. Ours: tests and rehearsals lose less."""
+
+
+def starving_warning(jobs: Sequence[JobCost], place: Place) -> str:
+    """One line with the words to add to the command; nothing if all GPUs are fed."""
+    starved = [one for one in jobs if one.waiting > TOLERATED]
+    lost = sum(one.gpus * (one.cost.hours or 0.0) * one.waiting for one in starved)
+    if lost < LEAST_HOURS:
+        return ""
+    worst = max(starved, key=lambda one: one.waiting)
+    names = ", ".join(dict.fromkeys(one.job.array or one.job.label for one in starved))
+    count = worst.cpus.count or worst.cost.workers + 1
+    kind = "hyperthreads" if worst.cpus.hyperthreads else "CPUs"
+    return (
+        f"{names}: with {count:.3g} {kind} and {worst.cost.workers} data workers for each GPU, the "
+        f"GPUs would wait for clips up to {worst.waiting:.0%} of the time, about {lost:,.1f} "
+        f"GPU-hours in all; {_remedy(starved, jobs, place)}"
+    )
+
+
+def _remedy(starved: Sequence[JobCost], jobs: Sequence[JobCost], place: Place) -> str:
+    # A key applies to all stages that have it, so it must not take workers from those that are fed.
+    workers = max(
+        *(one.cpus.workers_for(one.cost.decoding_cores) for one in starved),
+        *(one.cost.workers for one in jobs),
+    )
+    keys = {"data.workers" if "data" in one.job.plain else "latents.workers" for one in starved}
+    gpus = max(one.processes for one in starved)
+    gpus = gpus if place.slurm is None else max(gpus, gpus_per_node(place.slurm))
+    needed, most = gpus * (workers + 1), place.cpus.count
+    if most is not None and needed > most:
+        line = f"they need {needed} CPUs, and the machine has {most}"
+        scales = any(one.job.plain.get("data", {}).get("resize") != "swscale" for one in starved)
+        faster = "; `data.resize=swscale` scales clips faster, in runs that have not begun"
+        if (workers := most // gpus - 1) <= min(one.cost.workers for one in starved):
+            return line + faster * scales
+        return f"{line}; `{_words(keys, workers, gpus, place)}` uses them all{faster * scales}"
+    return f"add `{_words(keys, workers, gpus, place)}` to the command"
+
+
+def _words(keys: set[str], workers: int, gpus: int, place: Place) -> str:
+    words = [f"{key}={workers}" for key in sorted(keys)]
+    if place.slurm is not None and place.slurm.get("cpus-per-gpu"):
+        words.append(f"slurm.cpus-per-gpu={workers + 1}")
+    elif place.slurm is not None:
+        words.append(f"slurm.cpus-per-task={gpus * (workers + 1)}")
+    return " ".join(words)

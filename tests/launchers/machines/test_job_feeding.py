@@ -1,0 +1,88 @@
+"""Warnings that CPUs cannot feed GPUs, and that their remedies work when pasted."""
+
+import json
+import re
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import yaml
+
+from launchers import cli
+from launchers.machines import job_cpus
+from launchers.machines.job_costs import Place, job_costs
+from launchers.machines.job_cpus import NodeCpus, cpus_of_job, cpus_of_partition
+from launchers.machines.job_problems import problems_of
+from launchers.machines.pipeline import read_pipeline
+from pvvae.planning import loader
+from pvvae.planning.cpus import Cpus
+from pvvae.training.monitoring.flops import DEVICES
+
+
+@pytest.fixture
+def slow_loader(monkeypatch, tmp_path):
+    """The toy network's clips take so long that a few workers cannot keep up."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PVVAE_CACHE", str(tmp_path / "cache"))
+    monkeypatch.setattr(loader, "PIXELS_A_SECOND", 1e5)
+
+
+def checked(config, node, *words):
+    """The warning about clips, and the job's hours."""
+    command = f"pvvae train {config} run=runs/a steps=1000000"
+    slurm = {"gpus-per-node": 2, "cpus-per-task": 4}
+    file = {"folder": "runs", "result": "x", "commands": [command], "slurm": slurm}
+    Path("pipeline.yaml").write_text(yaml.safe_dump(file))
+    graph = read_pipeline(Path("pipeline.yaml"), words, on_slurm=True)
+    place = Place(device=DEVICES["h800"], slurm=graph.slurm, cpus=node)
+    jobs = job_costs(graph, place)
+    found = [one for one in problems_of(graph, jobs, place, fetch=False) if "clips" in one.text]
+    assert not any(one.is_certain for one in found)
+    return "".join(one.text for one in found if "wait for clips" in one.text), jobs[0].cost.hours
+
+
+@pytest.mark.usefixtures("slow_loader")
+def test_the_check_warns_of_starved_gpus_and_its_remedy_feeds_them(config):
+    hours = {}
+    for node in (NodeCpus(), NodeCpus(hyperthreads=True)):
+        warning, hours[node.hyperthreads] = checked(config, node)
+        remedy = re.search(r"add `(.*)` to the command", warning)[1].split()
+        again, fewer = checked(config, node, *remedy)
+        assert not again and fewer < hours[node.hyperthreads] / 2
+    assert hours[True] == pytest.approx(hours[False] / 0.625)
+    warning, _ = checked(config, NodeCpus(count=6))
+    assert "the machine has 6; `data.workers=2 slurm.cpus-per-task=6` uses them all" in warning
+
+
+@pytest.mark.usefixtures("slow_loader")
+def test_the_plan_warns_too_and_its_remedy_feeds_them(config, capsys):
+    def plan(*words):
+        assert cli.main(["plan", str(config), "--gpus", "2", "--hyperthreads", *words]) == 0
+        return capsys.readouterr().out
+
+    workers, cpus = re.search(r"They need (\S+) and --cpus (\d+)", plan("--cpus", "4")).groups()
+    assert json.loads(plan(workers, "--cpus", cpus, "--json"))["seconds"]["waiting for clips"] == 0
+    assert "Warning" in plan(workers, "--cpus", "4")
+
+
+def test_workers_count_as_far_as_they_have_cores():
+    assert Cpus().decoding(4) == Cpus(count=5).decoding(4) == Cpus(count=50).decoding(4) == 4
+    assert Cpus(count=2.5).decoding(4) == 2
+    threads = Cpus(count=5, hyperthreads=True)
+    assert (threads.decoding(4), replace(threads, count=10).decoding(4)) == (2.5, 4)
+
+
+@pytest.mark.parametrize(
+    ("listed", "node"),
+    [
+        ("cpu 8 1 8 (null)\ngpu* 128 2 32 gpu:h800:8\nold 16 2 8 gpu:4", (128, True)),
+        ("gpu 64 2 32 gpu:8(S:0-1)\ngpu 96 2 48 gpu:8", (64, False)),
+        ("cpu* 8 1 8 (null)", (None, False)),
+    ],
+)
+def test_hyperthreads_are_read_from_slurm(listed, node, monkeypatch):
+    monkeypatch.setattr(job_cpus, "told", lambda _: listed)
+    found = cpus_of_partition({})
+    assert (found.count, found.hyperthreads) == node
+    asked = {"gpus-per-node": 8, "cpus-per-task": 40, "hint": "nomultithread"}
+    assert cpus_of_job(asked, found, processes=8) == Cpus(count=5)
