@@ -10,11 +10,13 @@ import torch
 from arch.layers.attention import attention, kernels, splitting
 from launchers import cli
 from launchers.lab.gpu_checks import attention_kernels, checkpoint_pause, large_clips
+from launchers.lab.gpu_checks import muon as muon_check
 from launchers.lab.gpu_checks.check_commands import TINY_LATTE, TINY_SPEEDS
 from launchers.lab.gpu_checks.measurements import MODULES, measurement_named
 from pvvae import distributed
 from pvvae.config import encode
 from pvvae.denoiser.trainer import DenoiserTrainer
+from pvvae.engine.optimizers import muon
 from pvvae.evaluation.timing import speed
 from pvvae.planning.synthetic_data import on_made_up_data
 from pvvae.planning.trial import for_trials, take_trial
@@ -105,6 +107,32 @@ def test_a_step_waits_for_finiteness_norms_and_stop_requests_only(
     run_stage(stage, shards, runs, *words, *FAST, "steps=3", f"run={tmp_path}/run", arch=arch)
     waits = WAITS[marks[1] : marks[2]]
     assert len(waits) == 3, "\n".join(waits)
+
+
+@pytest.mark.parametrize(
+    "words", [[], ["engine.zero_stage=3", "engine.offload=optimizer"]], ids=["zero2", "offload"]
+)
+def test_muon_iterates_on_the_gpu_in_bf16_and_adds_no_wait(words, shards, tmp_path, monkeypatch):
+    marks, seen, iterate = [], set(), muon.orthogonalised
+
+    def watched(matrices, *, eps):
+        seen.add((matrices.device.type, matrices.dtype))
+        return iterate(matrices, eps=eps)
+
+    monkeypatch.setattr(muon, "orthogonalised", watched)
+    monkeypatch.setenv(VARIABLE, str(tmp_path / "stop"))
+    monkeypatch.setattr(Monitor, "before", lambda *_: marks.append(len(WAITS)))
+    keys = [*VAE, *FAST, *words, "optimizer.name=muon", "steps=3"]
+    run_stage("image_pretrain", shards, tmp_path, *keys)
+    assert is_finished(tmp_path / "image_pretrain") and seen == {("cuda", torch.bfloat16)}
+    waits = WAITS[marks[1] : marks[2]]
+    assert words or len(waits) <= 3, "\n".join(waits)  # offloading copies to the CPU and back
+
+
+def test_the_doctors_check_of_muon_passes(monkeypatch):
+    at_cpu_sizes(muon_check, monkeypatch)
+    figures = [*muon_check.iteration(), *muon_check.steps()]
+    assert [figure.right for figure in figures] == [True] * 6
 
 
 def test_plugins_of_the_objective_add_no_wait(shards, tmp_path, monkeypatch):

@@ -35,6 +35,14 @@ TRAINING: tuple[GpuCheck, ...] = (
         wants="a GPU, whose kernel is another than a CPU's",
     ),
     GpuCheck(
+        name="muon",
+        asks="Muon's iteration in bf16, and its step under each ZeRO stage on all GPUs of the node",
+        bound="within 10% of double precision, or 20% at a low rank; no singular value above 1.3",
+        source="ours: launchers/lab/gpu_checks/muon.py",
+        on_gpu=(("measure", "muon", "muon"),),
+        on_cpu=(("measure", "muon", "muon"),),
+    ),
+    GpuCheck(
         name="fused_resume",
         asks="a checkpoint of the optimizer goes on, with its step counter",
         bound=EQUAL,
