@@ -98,7 +98,7 @@ def place_of(graph: Graph, *, slurm: bool, dry_run: bool) -> Place:
     named = resources.gpu_words(graph.slurm)
     known = device_in(named) or (None if dry_run else _device_of_partition(graph.slurm))
     device = known or meant or DEVICES[PAPER_GPU]
-    cpus = NodeCpus() if dry_run else cpus_of_partition(graph.slurm)
+    cpus = cpus_of_partition(graph.slurm) if slurm else NodeCpus()
     return Place(device=device, slurm=graph.slurm, is_known=known is not None, cpus=cpus)
 
 

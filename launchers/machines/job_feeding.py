@@ -19,12 +19,27 @@ def starving_warning(jobs: Sequence[JobCost], place: Place) -> str:
     worst = max(starved, key=lambda one: one.waiting)
     names = ", ".join(dict.fromkeys(one.job.array or one.job.label for one in starved))
     count = worst.cpus.count or worst.cost.workers + 1
+    remedy = _remedy(starved, jobs, place)
+    if worst.job.array:  # the addresses of a study's runs depend on their workers
+        anew = f"{remedy} (with other keys, a study that has begun repeats its runs)"
+        remedy = f"{_cpus_alone(starved, place) or anew}, after cancelling any of its queued jobs"
     kind = "hyperthreads" if worst.cpus.hyperthreads else "CPUs"
     return (
         f"{names}: with {count:.3g} {kind} and {worst.cost.workers} data workers for each GPU, the "
         f"GPUs would wait for clips up to {worst.waiting:.0%} of the time, about {lost:,.1f} "
-        f"GPU-hours in all; {_remedy(starved, jobs, place)}"
+        f"GPU-hours in all; {remedy}"
     )
+
+
+def _cpus_alone(starved: Sequence[JobCost], place: Place) -> str | None:
+    """A remedy that changes no config, if the workers would keep up with a whole core each."""
+    if place.slurm is None or any(one.cost.decoding_cores > one.cost.workers for one in starved):
+        return None
+    each = max((one.cost.workers + 1) * (2 if one.cpus.hyperthreads else 1) for one in starved)
+    gpus = gpus_per_node(place.slurm)
+    if place.cpus.count is not None and gpus * each > place.cpus.count:
+        return None
+    return f"add `{_words(set(), each - 1, gpus, place)}` to the command"
 
 
 def _remedy(starved: Sequence[JobCost], jobs: Sequence[JobCost], place: Place) -> str:

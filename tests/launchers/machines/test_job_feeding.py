@@ -4,17 +4,20 @@ import json
 import re
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import yaml
 
 from launchers import cli
 from launchers.machines import job_cpus
-from launchers.machines.job_costs import Place, job_costs
+from launchers.machines.job_costs import JobCost, Place, job_costs
 from launchers.machines.job_cpus import NodeCpus, cpus_of_job, cpus_of_partition
+from launchers.machines.job_feeding import starving_warning
 from launchers.machines.job_problems import problems_of
 from launchers.machines.pipeline import read_pipeline
 from pvvae.planning import loader
+from pvvae.planning.cost import Cost
 from pvvae.planning.cpus import Cpus
 from pvvae.training.monitoring.flops import DEVICES
 
@@ -63,6 +66,19 @@ def test_the_plan_warns_too_and_its_remedy_feeds_them(config, capsys):
     workers, cpus = re.search(r"They need (\S+) and --cpus (\d+)", plan("--cpus", "4")).groups()
     assert json.loads(plan(workers, "--cpus", cpus, "--json"))["seconds"]["waiting for clips"] == 0
     assert "Warning" in plan(workers, "--cpus", "4")
+
+
+def test_a_study_is_given_more_cpus_where_that_spares_it_new_runs():
+    def warning(needed):
+        job = SimpleNamespace(array="vae", plain={"data": {}})
+        cost = Cost(hours=10.0, workers=4, decoding_cores=needed)
+        cpus = Cpus(count=5, hyperthreads=True)
+        placed = JobCost(job=job, gpus=8, processes=8, cost=cost, cpus=cpus)
+        return starving_warning([placed], Place(device=None, slurm={"gpus-per-node": 8}))
+
+    assert "add `slurm.cpus-per-task=80` to the command" in warning(4.0)
+    assert "`data.workers=8 slurm.cpus-per-task=72`" in warning(5.0)
+    assert "repeats its runs" in warning(5.0) and warning(2.5) == ""
 
 
 def test_workers_count_as_far_as_they_have_cores():
