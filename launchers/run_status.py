@@ -7,7 +7,7 @@ import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -43,13 +43,26 @@ MANY = 5
 """Rows from which on they are counted in a last line. Ours: fewer are seen at a glance."""
 
 
+@dataclass(frozen=True, kw_only=True)
+class Status:
+    """What ``pvvae status`` prints."""
+
+    rows: list[tuple[str, ...]]
+    """Folder, stage, state, steps, pace and the rest."""
+    notes: list[str]
+    """What has failed or cannot start."""
+    logs: list[Path]
+    """The logs of what has failed."""
+
+
 def print_status(folder: Path) -> None:
     """A line for each run and Slurm job below a folder, then what failed or cannot start.
 
     Raises:
         ConfigError: if there is none.
     """
-    rows, notes = status_of(folder)
+    status = status_of(folder)
+    rows, notes = status.rows, status.notes
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
         cells = (f"{cell:<{width}}" for cell, width in zip(row, widths, strict=True) if width)
@@ -60,8 +73,8 @@ def print_status(folder: Path) -> None:
         print("", *notes, sep="\n")
 
 
-def status_of(folder: Path) -> tuple[list[tuple[str, ...]], list[str]]:
-    """The rows of :func:`print_status`, and the notes below them.
+def status_of(folder: Path) -> Status:
+    """The runs and jobs at or below a folder.
 
     Raises:
         ConfigError: if there is neither a run nor a job.
@@ -81,7 +94,7 @@ def status_of(folder: Path) -> tuple[list[tuple[str, ...]], list[str]]:
     own = {run: _record_of(run, records.pop(run.absolute(), None), last, queue) for run in runs}
     by_hand = [record["job"] for record in own.values() if record and "by_hand" in record]
     standings = Standings(submitted, queue, others=by_hand)
-    rows, notes = [], []
+    rows, known = [], []
     for run, record in own.items():
         row = (str(run), *_described(run, record["job"] if record else None, queue, config))
         found = _of_begun(run, row[2], standings.of(record) if record else None)
@@ -95,7 +108,7 @@ def status_of(folder: Path) -> tuple[list[tuple[str, ...]], list[str]]:
                 *row[3:5],
                 "  ".join(filter(None, [found.detail, row[5]])),
             )
-            notes.append(found.note)
+            known.append(found)
         rows.append(row)
     for path, record in records.items():
         found, failure = standings.of(record), failures.pop(path, None)
@@ -103,11 +116,12 @@ def status_of(folder: Path) -> tuple[list[tuple[str, ...]], list[str]]:
         found = found or Standing("not begun" if "stage" in record else "ended")
         steps = f"0/{record['steps']}" if record.get("steps") else ""
         rows.append((record["name"], record.get("stage", ""), found.state, steps, "", found.detail))
-        notes.append(found.note)
+        known.append(found)
     for failure in failures.values():
         rows.append((one_line(failure.run), one_line(failure.stage), "failed", "", "", ""))
-        notes.append(_of_attempt(failure).note)
-    return rows, [*filter(None, notes), *standings.stuck_lines()]
+        known.append(_of_attempt(failure))
+    notes = [*(one.note for one in known if one.note), *standings.stuck_lines()]
+    return Status(rows=rows, notes=notes, logs=[one.log for one in known if one.log])
 
 
 def _record_of(
@@ -156,7 +170,9 @@ def _study_failures(folder: Path) -> dict[Path, Attempt]:
 
 
 def _of_attempt(failure: Attempt) -> Standing:
-    return Standing("failed", note=one_line(f"{failure.run}: failed: {failure.failed}"))
+    named = re.search(r"\(status -?\d+, see (.+\.log)\)$", str(failure.failed))
+    note = one_line(f"{failure.run}: failed: {failure.failed}")
+    return Standing("failed", note=note, log=Path(named[1]) if named else None)
 
 
 def _job(run: Path) -> str | None:

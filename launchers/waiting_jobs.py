@@ -99,9 +99,7 @@ def _partition_limit(job: str) -> str | None:
     """The longest time that a job's partition allows, if Slurm tells it."""
     with suppress(ConfigError):
         for _, partition in listed("%i|%P", f"--jobs={job}")[:1]:
-            limits = told(
-                ["sinfo", "--all", "--noheader", "--format=%l", f"--partition={partition}"]
-            )
+            limits = told(["sinfo", "--noheader", "--format=%l", f"--partition={partition}"])
             if len(found := set(limits.split())) == 1 and re.fullmatch(r"[\d:-]+", min(found)):
                 return min(found)
     return None

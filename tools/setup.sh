@@ -12,6 +12,11 @@ fi
     echo "pvvae: needs Python 3.11 or newer, $PYTHON is $("$PYTHON" --version 2>&1); try make PYTHON=python3.11" >&2
     exit 2
 }
+glibc=$(getconf GNU_LIBC_VERSION 2>/dev/null || true)
+if [[ $glibc =~ ^glibc\ 2\.([0-9]+) ]] && ((BASH_REMATCH[1] < 28)); then
+    echo "pvvae: torch needs glibc 2.28 or newer, and this system has $glibc; use a newer one, such as Rocky Linux 8 or Ubuntu 20.04" >&2
+    exit 2
+fi
 # What a killed set-up left running keeps the lock until it ends; nobody else touches .venv.
 exec 9>.venv.lock
 if command -v flock >/dev/null; then flock 9; fi

@@ -22,6 +22,8 @@ examples:
   pvvae doctor --accelerator --minutes 8          the checks of docs/cluster.md; again goes on
   pvvae doctor --accelerator --only kernels i3d   some of them
   pvvae doctor --install-kernels                  flash-attn or xformers for this GPU, verified
+  pvvae doctor --install-kernels --device h800    the same on a login node; jobs verify them
+  pvvae doctor --bundle runs                      one text file to send us, without secrets
 
 Each line says ok, WRONG or - (not needed here), what was found, and what to do. The exit status is
 1 if anything is wrong. With a config, only what its stage needs is checked, and whether it would
@@ -33,6 +35,8 @@ for each kind of machine; run the same command again to continue.
 
 RESULTS = Path("runs/doctor.json")
 """Carried to another machine of the same kind, it goes on there."""
+
+BUNDLE = Path("pvvae-bundle.txt")
 
 MADE_BY = "pvvae doctor --pages"
 """In the folder of its pages, so that they are made again there."""
@@ -118,11 +122,33 @@ def add(commands: "Commands") -> None:
         help="install and verify flash-attn-4, flash-attn or xformers; without a name, those that "
         "suit this GPU",
     )
+    doctor.add_argument(
+        "--device",
+        metavar="NAME",
+        help="with --install-kernels: the GPU to install for, such as h800; default: this "
+        "machine's, or that of Slurm's nodes",
+    )
+    doctor.add_argument(
+        "--bundle",
+        type=Path,
+        metavar="RUNS",
+        help="collect versions, the site's rules, and the configs, job scripts and failed logs of "
+        "these runs into one text file, without tokens, keys or videos",
+    )
+    doctor.add_argument(
+        "--out", type=Path, metavar="FILE", help=f"with --bundle: its file; default: {BUNDLE}"
+    )
     add_overwrite(doctor)
     doctor.add_argument("--json", action="store_true", help="print JSON, for programs")
 
 
 def _doctor(arguments: argparse.Namespace) -> int:
+    if arguments.device is not None and arguments.install_kernels is None:
+        raise ConfigError("--device: is for --install-kernels; add that, or leave it out")
+    if arguments.bundle is not None:
+        return _bundle(arguments)
+    if arguments.out is not None:
+        raise ConfigError("--out: is for --bundle; add that, or leave it out")
     if arguments.install_kernels is not None:
         from launchers.doctor.install_kernels import install_kernels
 
@@ -130,8 +156,11 @@ def _doctor(arguments: argparse.Namespace) -> int:
             raise ConfigError(
                 "doctor: --install-kernels takes no config, --accelerator or --json; run it alone"
             )
-        arguments.made, arguments.then = "the kernels work", ("pvvae doctor --accelerator",)
-        return install_kernels(arguments.install_kernels)
+        arguments.made, arguments.then = (
+            "the kernels are installed",
+            ("pvvae doctor --accelerator",),
+        )
+        return install_kernels(arguments.install_kernels, device=arguments.device)
     if arguments.accelerator:
         arguments.made, arguments.then = "{results}", ("pvvae doctor",)  # which asks for the rest
         return _accelerator(arguments)
@@ -154,6 +183,22 @@ def _doctor(arguments: argparse.Namespace) -> int:
         print(json.dumps(data(findings), indent=1))
     arguments.planned = arguments.config or "CONFIG"
     return 0 if is_right(findings) else 1
+
+
+def _bundle(arguments: argparse.Namespace) -> int:
+    from launchers.doctor.bundle import write_bundle
+
+    installs = arguments.install_kernels is not None
+    if arguments.config or arguments.accelerator or arguments.json or installs:
+        raise ConfigError(
+            "doctor: --bundle takes no config, --accelerator, --install-kernels or --json; run it "
+            "alone"
+        )
+    out = arguments.out or BUNDLE
+    write_bundle(arguments.bundle, out, overwrite=arguments.overwrite)
+    print(f"{out}: {out.stat().st_size / 1000:,.0f} kB; read it before you send it")
+    arguments.made = ""
+    return 0
 
 
 def _accelerator(arguments: argparse.Namespace) -> int:

@@ -19,8 +19,11 @@ from arch.layers.attention.call import capability
 from arch.layers.attention.flash import FLASH2, FLASH4
 from arch.layers.attention.kernels import KERNELS
 from arch.layers.attention.optional import is_older
+from arch.layers.attention.unverified import mark_of
 from arch.layers.attention.xformers import installation_fault
-from launchers.doctor.machine.attention import computes, is_installed
+from launchers.doctor.gpu_names import major_named, major_of_cluster
+from launchers.doctor.machine.attention import OTHER_GPU, computes, is_installed
+from launchers.doctor.machine.devices import has_usable_gpu
 from launchers.doctor.machine.examine import line
 from launchers.doctor.machine.finding import Finding
 from pvvae.errors import ConfigError
@@ -40,20 +43,30 @@ FLASH4_FIRST = (9, 10, 11)
 """Major compute capabilities that version 4 is tuned for: Hopper and data-centre Blackwell."""
 
 
-def install_kernels(names: Sequence[str]) -> int:
-    """Install the named packages, or the best for this GPU; 0 if all of them compute correctly.
+def install_kernels(names: Sequence[str], *, device: str | None = None) -> int:
+    """Install the named packages, or the best for the GPU; 0 unless one of them fails.
+
+    The GPU is the ``device`` that is named, or this machine's, or that of Slurm's nodes. If it is
+    not here, the packages stay unused until the doctor has verified them on it.
 
     Raises:
-        ConfigError: without an NVIDIA GPU, or for packages that cannot work here.
+        ConfigError: if the GPU is not known, or for packages that cannot work on it.
     """
-    gpu = capability(torch.device("cuda")) if torch.cuda.is_available() else None
-    if gpu is None:
+    major = None if device is None else major_named(device)
+    has_gpu = torch.cuda.is_available() if device is None else has_usable_gpu()
+    gpu = capability(torch.device("cuda")) if has_gpu else None
+    major = major or (gpu[0] if gpu else major_of_cluster())
+    if major is None:
         raise ConfigError(
-            f"{OPTION}: torch sees no NVIDIA GPU; run this on a GPU node (a CPU needs no kernels)"
+            f"{OPTION}: torch sees no NVIDIA GPU, and Slurm names no single kind; name the GPU "
+            f"that you will train on, as in `pvvae doctor {OPTION} --device h800` (a CPU needs no "
+            "kernels)"
         )
+    if torch.version.cuda is None:
+        raise ConfigError(f"{OPTION}: this torch was built without CUDA; install one with it first")
     right = True
-    for name in choose_packages(names, major=gpu[0]):
-        finding = _install(name, major=gpu[0])
+    for name in choose_packages(names, major=major):
+        finding = _install(name, major=major, is_here=gpu is not None and gpu[0] == major)
         print(line(finding), flush=True)
         right &= bool(finding.right)
     return 0 if right else 1
@@ -84,7 +97,7 @@ def choose_packages(names: Sequence[str], *, major: int) -> list[str]:
     return chosen
 
 
-def _install(name: str, *, major: int) -> Finding:
+def _install(name: str, *, major: int, is_here: bool) -> Finding:
     def failed(found: str, advice: str = "see above; training works without it") -> Finding:
         return Finding(name=name, found=found, right=False, advice=advice)
 
@@ -104,10 +117,18 @@ def _install(name: str, *, major: int) -> Finding:
                 state = "missing" if found is None else f"of CUDA {found}"
                 return failed(f"is built from source, and nvcc is {state}", advice)
             words.append("--no-build-isolation")  # its setup.py imports torch
+        if not is_here:  # before pip runs, so that an interruption leaves nothing unmarked
+            mark_of(name).touch()
         # One architecture and few jobs: by default the build takes hours and can exhaust memory.
         if not _run("pip", "install", *words, FLASH_ATTN_CUDA_ARCHS=f"{major}0", MAX_JOBS="4"):
             return failed("pip could not install it")
+    if not is_here:
+        later = "installed, and unused until it is verified on a GPU"
+        if not mark_of(name).exists():
+            return Finding(name=name, found="installed already")
+        return Finding(name=name, found=later, advice="every Slurm job does that before it starts")
     if _run("pvvae.launch", __name__, name):  # a new process: a faulty kernel may crash it
+        mark_of(name).unlink(missing_ok=True)
         return Finding(name=name, found="installed and verified")
     # Left in place, it would be chosen by `attention_backend: auto`.
     if new and _run("pip", "uninstall", "--yes", name):
@@ -144,4 +165,4 @@ def _run(module: str, *words: str, **defaults: str) -> bool:
 if __name__ == "__main__":
     verified = computes(sys.argv[1], KERNELS[cast(Backend, sys.argv[1])])
     print(line(verified))
-    sys.exit(0 if verified.right else 1)
+    sys.exit({True: 0, False: 1, None: OTHER_GPU}[verified.right])

@@ -113,3 +113,11 @@ def test_an_activated_environment_can_be_rebuilt(tmp_path: Path, python: str) ->
     status, _, given = set_up(tmp_path, PYTHON=python, PATH=f"{programs}:/usr/bin:/bin")
     assert status == 0
     assert any(line.startswith(f"{tmp_path}/python ") and "-m venv" in line for line in given)
+
+
+@pytest.mark.parametrize(("version", "status"), [("2.17", 2), ("2.28", 0)])
+def test_a_glibc_that_is_too_old_for_torch_is_named(tmp_path, version, status):
+    (tmp_path / "getconf").write_text(f"#!/bin/sh\necho glibc {version}\n")
+    (tmp_path / "getconf").chmod(0o755)
+    ended, said, _ = set_up(tmp_path, PATH=f"{tmp_path}:/usr/bin:/bin")
+    assert (ended, "needs glibc 2.28" in said) == (status, bool(status))

@@ -13,6 +13,7 @@ from arch.layers.attention.flex import FlexKernel
 from arch.layers.attention.mask import IntervalMask, Mask, PrefixMask
 from arch.layers.attention.short import is_short, short_attention
 from arch.layers.attention.splitting import in_batches
+from arch.layers.attention.unverified import UNVERIFIED, is_unverified
 from arch.layers.attention.xformers import EfficientKernel
 
 Backend = Literal["auto", "flash-attn-4", "flash-attn-3", "flash-attn", "xformers", "flex", "sdpa"]
@@ -92,14 +93,14 @@ def choose(backend: Backend, call: Call, mask: Mask = None) -> tuple[Backend, st
         return "sdpa", ""
     if backend == "auto":
         order = _order(call, mask)
-        obstacles = {name: KERNELS[name].obstacle(call) for name in order}
+        obstacles = {name: _obstacle(name, call) for name in order}
         name = next(name for name in order if obstacles[name] is None)
         passed = order[: order.index(name)]
         return name, "; ".join(f"{other} {obstacles[other]}" for other in passed)
     if backend not in KERNELS:
         known = ", ".join(["auto", *KERNELS])
         raise ValueError(f"attention_backend: no backend is called {backend!r}; known: {known}")
-    if obstacle := KERNELS[backend].obstacle(call):
+    if obstacle := _obstacle(backend, call):
         raise ValueError(f"attention_backend: {backend} {obstacle}; auto takes what works")
     return backend, ""
 
@@ -137,9 +138,15 @@ def explained(backend: Backend, call: Call) -> str:
         why = "compiled blocks use another kernel"
     elif WRONG in why:
         why = f"flash-attn-4 {FLASH4.known_fault(call)}"
+    elif UNVERIFIED in why:
+        why = f"{next(filter(is_unverified, FASTEST_FIRST))} {UNVERIFIED}"
     elif name == "sdpa" and "cannot be imported" in why:
         why = "`pvvae doctor --install-kernels` installs flash-attn for this GPU"
     return f"attention: {name} on {call.device}" + (f" ({why})" if why else "")
+
+
+def _obstacle(name: Backend, call: Call) -> str | None:
+    return KERNELS[name].obstacle(call) or (UNVERIFIED if is_unverified(name) else None)
 
 
 def _order(call: Call, mask: Mask) -> tuple[Backend, ...]:

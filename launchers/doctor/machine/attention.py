@@ -3,6 +3,8 @@
 import importlib
 import importlib.metadata
 import importlib.util
+import shlex
+import subprocess
 from collections.abc import Callable, Iterator
 from typing import Final
 
@@ -14,9 +16,12 @@ from arch.layers.attention import IntervalMask, Mask
 from arch.layers.attention.call import call_of
 from arch.layers.attention.flash import FlashKernel
 from arch.layers.attention.kernels import KERNELS, Kernel
+from arch.layers.attention.unverified import mark_of
 from launchers.doctor.machine.devices import has_usable_gpu
 from launchers.doctor.machine.finding import Finding, register_check
 from launchers.doctor.machine.wanted import Wanted
+from pvvae.accelerator import on_cpu
+from pvvae.launch import python_module
 
 Attend = Callable[[Tensor, Tensor, Tensor, Mask], Tensor]
 HEADS = (24, 32, 64, 72, 128)
@@ -30,6 +35,10 @@ REFERENCE: Final = "sdpa"
 ABSENT = "not installed"
 COMPILED = "flex"
 """Takes a compilation of its own, which is no matter of seconds."""
+OTHER_GPU = 3
+"""Exit status of a verification on a GPU that the kernel was not made for."""
+PATIENCE = 480.0
+"""Seconds for a verification, in which flash-attn 4 compiles. Ours: a job gives its nodes 600."""
 
 
 @register_check("attention")
@@ -37,11 +46,16 @@ def attention(wanted: Wanted) -> Iterator[Finding]:
     """Every kernel that is here, by a small calculation against torch's own in double precision."""
     load_for_xformers()
     for name, kernel in KERNELS.items():
+        if mark_of(name).exists() and is_installed(name):
+            yield first_verification(name)
+            continue
         module = kernel.module if isinstance(kernel, FlashKernel) else _package(name)
         broken = None if module is None else import_trouble(module)
         if broken and name == "flash-attn-4" and not is_installed(name):
             broken = ABSENT  # version 2 ships a copy of the module, without its dependencies
-        if broken is not None:
+        if broken and "libcuda" in broken and on_cpu():
+            yield Finding(name=f"attention: {name}", found="needs a GPU's driver", right=None)
+        elif broken is not None:
             absent = broken == ABSENT
             if absent and wanted.parts is not None and not wanted.needs(name):
                 continue  # a config asks for what it needs
@@ -55,6 +69,47 @@ def attention(wanted: Wanted) -> Iterator[Finding]:
             )
         elif name != COMPILED:
             yield computes(name, kernel)
+
+
+def first_verification(name: str) -> Finding:
+    """Verify a kernel that was installed without a GPU, and release it for use if it is right."""
+    title = f"attention: {name}"
+    waits = Finding(name=title, found="unused until it is verified on its GPU", right=None)
+    if not has_usable_gpu():
+        return waits
+    # In a process of its own, since a faulty kernel may crash it.
+    command = [*python_module("launchers.doctor.install_kernels"), name]
+    try:
+        done = subprocess.run(
+            command, capture_output=True, text=True, errors="replace", timeout=PATIENCE
+        )
+    except subprocess.TimeoutExpired:
+        return Finding(
+            name=title,
+            found=f"unused, since its verification took more than {PATIENCE:.0f} s",
+            right=False,
+            advice=f"run `pvvae doctor --install-kernels {name}` on a GPU node; it has no limit",
+        )
+    if done.returncode == OTHER_GPU:
+        return waits
+    if done.returncode:
+        said = (done.stdout.strip() or done.stderr.strip()).rpartition("\n")[2]
+        return Finding(
+            name=title,
+            found=f"failed its verification: {' '.join(said.split()) or done.returncode}",
+            right=False,
+            advice=f"it stays unused, and training works without it; `pip uninstall {name}`",
+        )
+    try:
+        mark_of(name).unlink(missing_ok=True)
+    except OSError as error:
+        return Finding(
+            name=title,
+            found=f"verified, but unused, since its mark cannot be deleted here: {error.strerror}",
+            right=False,
+            advice=f"run `rm {shlex.quote(str(mark_of(name)))}` on a login node",
+        )
+    return Finding(name=title, found="verified on this GPU, and used from now on")
 
 
 def computes(name: str, kernel: Kernel) -> Finding:

@@ -5,6 +5,7 @@ import platform
 import re
 import shutil
 import sys
+import sysconfig
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
@@ -26,7 +27,7 @@ COMPILERS = ("c++", "g++", "clang++")
 
 @register_check("python")
 def python(wanted: Wanted) -> Iterator[Finding]:
-    """The interpreter, and a C++ compiler."""
+    """The interpreter, and the compiler and headers that ``engine.compile`` needs."""
     version = platform.python_version()
     needed = ".".join(map(str, OLDEST))
     yield Finding(
@@ -44,6 +45,21 @@ def python(wanted: Wanted) -> Iterator[Finding]:
         advice=""
         if compiler
         else "install g++, or load the cluster's module: engine.compile builds at first use",
+    )
+    yield headers(Path(sysconfig.get_path("include", "posix_prefix")), missing=missing)
+
+
+def headers(folder: Path, *, missing: bool | None) -> Finding:
+    """Whether Python.h is in the folder where Triton looks; ``missing`` is the verdict if not."""
+    if (folder / "Python.h").is_file():
+        return Finding(name="Python.h", found=f"in {folder}")
+    package = "python{}.{}".format(*sys.version_info[:2])
+    return Finding(
+        name="Python.h",
+        found=f"not in {folder}, so engine.compile fails and tune=true does without it",
+        right=missing,
+        advice=f"install {package}-dev (on Red Hat, {package}-devel) on the GPU nodes, or set up "
+        "with a Python that has its headers, such as conda's: make setup PYTHON=PATH",
     )
 
 

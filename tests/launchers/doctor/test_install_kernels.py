@@ -1,15 +1,26 @@
 """Which packages are installed for a GPU, with a stand-in for pip and the verification."""
 
+import subprocess
+import sys
+
 import pytest
 import torch
 
+from arch.layers.attention import flash, kernels, unverified
+from arch.layers.attention.call import Call
 from launchers import cli
+from launchers.doctor import gpu_names
 from launchers.doctor import install_kernels as installer
+from launchers.doctor.machine import attention
+from launchers.doctor.machine.wanted import Wanted
 from tests.processes import ROOT
 
 
 @pytest.fixture
-def install(monkeypatch):
+def install(monkeypatch, tmp_path):
+    monkeypatch.setattr(sys, "prefix", str(tmp_path))
+    monkeypatch.setattr(gpu_names, "told", lambda _: "")
+
     def run(major, *names, verifies=True, nvcc="13", installed=(), sound=True, release="2.13.0"):
         commands = []
 
@@ -18,6 +29,7 @@ def install(monkeypatch):
             return module == "pip" or verifies
 
         monkeypatch.setattr(torch.cuda, "is_available", lambda: major is not None)
+        monkeypatch.setattr(installer, "has_usable_gpu", lambda: major is not None)
         monkeypatch.setattr(torch.version, "cuda", "13.0")
         monkeypatch.setattr(installer, "capability", lambda device: (major, 0))
         monkeypatch.setattr(installer, "version", lambda name: release)
@@ -94,6 +106,7 @@ def test_the_pretended_device_is_tested_with_the_versions_that_users_get():
     ("arguments", "line"),
     [
         ((None,), "sees no NVIDIA GPU"),
+        ((None, "--device", "z9"), "no GPU is called 'z9'"),
         ((8, "flash-attn-4"), "cannot train on compute capability 8.x"),
         ((9, "flash-attn-4", "xformers"), "cannot share an environment with xformers"),
     ],
@@ -101,3 +114,55 @@ def test_the_pretended_device_is_tested_with_the_versions_that_users_get():
 def test_what_cannot_work_is_refused_before_pip_runs(install, arguments, line, capsys):
     assert install(*arguments) == (2, [])
     assert line in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("own", [None, 7])
+def test_a_login_node_installs_for_the_named_gpu_and_verifies_nothing(install, own):
+    assert install(own, "--device", "H800") == (0, FOUR[:1])
+    assert unverified.mark_of("flash-attn-4").exists()
+    assert install(9, installed=["flash-attn-4"]) == (0, FOUR[1:])
+    assert not unverified.mark_of("flash-attn-4").exists()
+
+
+@pytest.mark.parametrize(
+    ("listed", "commands"),
+    [
+        ("(null) (null)\ngpu:h800:8(S:0-1) (null)\ngpu:nvidia_h100_80gb:4 ib", FOUR[:1]),
+        ("gpu:8 ib,a100", [TWO[0], XFORMERS[0]]),
+        ("gpu:h800:8 (null)\ngpu:a100:8 (null)", []),
+        ("gpu:h800:8 (null)\ngpu:8 (null)", []),
+    ],
+)
+def test_the_gpu_is_read_from_slurm_if_all_nodes_agree(install, listed, commands, monkeypatch):
+    monkeypatch.setattr(gpu_names.shutil, "which", lambda name: name == "sinfo" or None)
+    monkeypatch.setattr(gpu_names, "told", lambda _: listed)
+    assert install(None) == (0 if commands else 2, commands)
+
+
+@pytest.mark.parametrize(
+    ("status", "right", "used"),
+    [(0, True, "flash-attn-4"), (1, False, "sdpa"), (-11, False, "sdpa"), (3, None, "sdpa")],
+)
+def test_no_network_uses_a_kernel_until_a_gpus_doctor_has_verified_it(
+    install, status, right, used, monkeypatch, request
+):
+    def chosen():
+        unverified._has_mark.cache_clear()  # as in a new process
+        return kernels.choose("auto", call)[0]
+
+    def found():
+        return next(f for f in attention.attention(Wanted()) if f.name.endswith("flash-attn-4"))
+
+    request.addfinalizer(unverified._has_mark.cache_clear)
+    install(None, "--device", "h800")
+    call = Call(device="cuda", capability=(9, 0), dtype=torch.bfloat16, head_dim=64, learns=True)
+    monkeypatch.setattr(flash, "importable", lambda module: module == "flash_attn.cute")
+    monkeypatch.setattr(attention, "is_installed", lambda name: True)
+    assert found().right is None and chosen() == "sdpa"
+    assert "flash-attn-4 has not been verified" in kernels.explained("auto", call)
+    with pytest.raises(ValueError, match="flash-attn-4 has not been verified"):
+        kernels.choose("flash-attn-4", call)
+    ended = subprocess.CompletedProcess([], status, stdout="", stderr="")
+    monkeypatch.setattr(attention, "has_usable_gpu", lambda: True)
+    monkeypatch.setattr(attention.subprocess, "run", lambda *_, **__: ended)
+    assert (found().right, chosen()) == (right, used)

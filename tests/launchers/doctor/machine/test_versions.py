@@ -5,6 +5,7 @@ from packaging.requirements import Requirement
 from launchers.doctor.machine.versions import (
     LOCKS,
     compare,
+    headers,
     normal,
     read_lock,
     unmet,
@@ -48,3 +49,10 @@ def test_a_package_that_was_built_for_another_torch_is_wrong():
     assert (found.name, found.right) == ("xformers", False)
     assert found.found == "wants torch==2.9.1, here is 2.13.0+cu130"
     assert list(unmet(needs, {"xformers": "0.0.33", "torch": "2.9.1+cu128"})) == []
+
+
+def test_missing_headers_are_named_with_their_package(tmp_path):
+    found = headers(tmp_path, missing=False)
+    assert found.right is False and "-dev " in found.advice
+    (tmp_path / "Python.h").touch()
+    assert headers(tmp_path, missing=False).right is True
