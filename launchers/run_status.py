@@ -160,7 +160,7 @@ def _is_newer(run: Path, *, than: Path) -> bool:
 
 def _study_failures(folder: Path) -> dict[Path, Attempt]:
     """The failed runs of the studies at or below a folder, by their folders."""
-    found = {}
+    found: dict[Path, Attempt] = {}
     for path in find_below(folder, JOURNAL):
         try:
             found |= {Path(one.run).absolute(): one for one in Journal(path.parent).failures()}

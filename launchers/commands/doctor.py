@@ -186,7 +186,7 @@ def _doctor(arguments: argparse.Namespace) -> int:
 
 
 def _bundle(arguments: argparse.Namespace) -> int:
-    from launchers.doctor.bundle import write_bundle
+    from launchers.bundle import write_bundle
 
     installs = arguments.install_kernels is not None
     if arguments.config or arguments.accelerator or arguments.json or installs:

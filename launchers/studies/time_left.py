@@ -74,4 +74,4 @@ def _parameters(key: str, network: str) -> int:
             built = codec.decode(family, json.loads(network), key).build()
     except Exception:  # a network that cannot be built without memory may still train
         return 1
-    return max(sum(parameter.numel() for parameter in built.parameters()), 1)
+    return max(int(sum(parameter.numel() for parameter in built.parameters())), 1)

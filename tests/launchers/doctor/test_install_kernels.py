@@ -19,7 +19,7 @@ from tests.processes import ROOT
 @pytest.fixture
 def install(monkeypatch, tmp_path):
     monkeypatch.setattr(sys, "prefix", str(tmp_path))
-    monkeypatch.setattr(gpu_names, "told", lambda _: "")
+    monkeypatch.setattr(gpu_names, "_nodes", lambda: "")
 
     def run(major, *names, verifies=True, nvcc="13", installed=(), sound=True, release="2.13.0"):
         commands = []
@@ -134,8 +134,7 @@ def test_a_login_node_installs_for_the_named_gpu_and_verifies_nothing(install, o
     ],
 )
 def test_the_gpu_is_read_from_slurm_if_all_nodes_agree(install, listed, commands, monkeypatch):
-    monkeypatch.setattr(gpu_names.shutil, "which", lambda name: name == "sinfo" or None)
-    monkeypatch.setattr(gpu_names, "told", lambda _: listed)
+    monkeypatch.setattr(gpu_names, "_nodes", lambda: listed)
     assert install(None) == (0 if commands else 2, commands)
 
 

@@ -6,9 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from launchers import cli, job_standing, run_status
-from launchers.doctor import bundle
-from launchers.doctor.redaction import redacted
+from launchers import bundle, cli, job_standing, run_status
+from launchers.redaction import redacted
 from pvvae.files import write_json, write_text
 
 SECRET = "Zq7planted9Xw"

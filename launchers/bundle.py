@@ -11,11 +11,11 @@ from itertools import chain
 from pathlib import Path
 
 from launchers.doctor.machine.devices import driver
-from launchers.doctor.redaction import HIDDEN, is_secret, redacted
 from launchers.job_standing import end_of_file, submitted_below
 from launchers.machines.queue import DESK, JOBS, told
 from launchers.machines.site import describe_site
 from launchers.outputs import check_output
+from launchers.redaction import HIDDEN, is_secret, redacted
 from launchers.run_status import Status, status_of
 from pvvae import __version__
 from pvvae.config.reading import read_json
@@ -165,7 +165,7 @@ def _scripts(runs: Path) -> Iterator[str]:
         for call, jobs in calls.items():
             yield f"# {desk}, job {one_line(', '.join(jobs), 200)}\n{call}"
     if submitted:
-        yield from _files([Path(__file__).parents[1] / "slurm.sbatch"], _beginning)
+        yield from _files([Path(__file__).with_name("slurm.sbatch")], _beginning)
 
 
 def _configs(runs: Path, status: Status) -> Iterator[str]:
