@@ -83,15 +83,18 @@ remote: .remote/.ready
 	@$(BIN)/pip install -q --disable-pip-version-check --no-deps --target .remote -r requirements-remote.lock
 	@touch $@
 
-# Starts a Slurm of two nodes on this machine. Needs root, and installs slurm-wlm and munge.
+# Starts a Slurm of two nodes on this machine, with and without simulated GPUs. Needs root, and
+# installs slurm-wlm, munge, slurmdbd and mariadb-server.
 slurm: $(READY)
 	@$(BIN)/pytest -m slurm -rs
 
-# The Slurm tests that CI runs. Where Slurm cannot be started, they fail instead of being skipped.
+# The Slurm tests that CI runs: the tutorial on one kind of site, and the jobs that it does not reach.
+# Where Slurm cannot be started, they fail instead of being skipped.
 slurm-core: $(READY)
 	@$(BIN)/pytest -m slurm -rs --timeout 1200 \
-		tests/launchers/test_slurm_jobs.py::test_a_tiny_pipeline_takes_videos_to_a_page_although_a_job_is_killed \
-		tests/launchers/test_slurm_jobs.py::test_a_job_at_its_time_limit_saves_queues_itself_again_and_finishes
+		'tests/gpu_cluster/test_tutorial.py::test_the_tutorial_works_as_it_is_written[whole]' \
+		tests/gpu_cluster/test_sites.py::test_a_job_that_asks_for_no_gpu_opens_none \
+		tests/gpu_cluster/test_sites.py::test_an_old_driver_is_refused_before_the_queue_and_in_a_job
 	@[ "$$(id -u)" = 0 ] && command -v slurmctld >/dev/null || { echo "make $@: needs root and Slurm" >&2; exit 1; }
 
 # Two halves of about equal length. flash-attn 4 cannot share a process with version 2 and xformers.

@@ -17,7 +17,8 @@ from launchers.machines.time_limits import minutes_of, time_limit
 
 def fitted(options: Options, site: Site | None) -> tuple[dict[str, Any], list[str]]:
     """The options within the site's limits, and a line for the user about each change."""
-    own, notes = dict(options), []
+    own = dict(options)
+    notes: list[str] = []
     # A cluster may send jobs with GPUs to another partition than the default, with other limits.
     partitions = [p for p in (site.partitions_for(own) if site else ()) if _suits(p, own)]
     if site is None or not partitions:

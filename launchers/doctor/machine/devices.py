@@ -154,6 +154,9 @@ def judge(
             advice=driver_error_line(error) or f"show this to the machine's admin: {reason}",
         )
         return
+    if environment.get(VISIBLE) == "" and (listed or trouble):
+        yield Finding(name="GPUs", found=f"none is used, since {VISIBLE} is empty", right=None)
+        return
     if NONE_FOUND in trouble and IN_JOB in environment and not environment.get(VISIBLE):
         yield Finding(
             name="GPUs",
@@ -177,6 +180,10 @@ def judge(
             right=False,
             advice="ask who runs the machine; `nvidia-smi` must list its GPUs",
         )
+        return
+    if not listed and IN_JOB not in environment and shutil.which("sbatch"):
+        found = "none on this machine; `--slurm` checks that of the GPU nodes before it submits"
+        yield Finding(name="driver", found=found, right=None)
         return
     if not listed:
         yield Finding(
