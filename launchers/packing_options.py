@@ -92,6 +92,11 @@ def add_packing_options(command: "Parser", *, held_out: float | None) -> None:
         help="take only these, where a folder has both; default: both",
     )
     command.add_argument(
+        "--skip-unreadable",
+        action="store_true",
+        help="go on without annotation files that cannot be read, also in a pipeline or study",
+    )
+    command.add_argument(
         "--processes",
         type=number(Count),
         metavar="N",

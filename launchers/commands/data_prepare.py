@@ -204,6 +204,7 @@ def _run(arguments: argparse.Namespace) -> int:
             split=arguments.split,
             frame_folders=arguments.frame_folders,
             only=arguments.only,
+            skip_unreadable=arguments.skip_unreadable,
             check=arguments.check,
             processes=processes,
             part=arguments.part,

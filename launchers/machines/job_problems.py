@@ -14,6 +14,7 @@ from launchers.doctor.machine.file_system import nearest
 from launchers.doctor.machine.memory import MEMINFO, available
 from launchers.doctor.machine.wanted import Wanted
 from launchers.doctor.machine.weights import weights
+from launchers.machines.annotations import check_annotations
 from launchers.machines.command import ConsoleCommand
 from launchers.machines.hub_models import hub_problems
 from launchers.machines.job_costs import JobCost, Place
@@ -95,6 +96,7 @@ def _inputs(graph: Graph, jobs: Sequence[JobCost]) -> Iterator[Problem]:
             is_said = any(str(found.source) in said for said in graph.problems)
             if not is_said and not _is_coming(found.source, coming):
                 yield Problem(found.problem)
+        yield from _annotations(job, coming, is_said=bool(graph.problems))
         kind = job.batch, repr(job.plain | {"run": None, "seed": None})
         if job.plain and not (job.done or job.problem or {kind, job.array} & checked):
             checked.add(kind)
@@ -111,6 +113,23 @@ def _inputs(graph: Graph, jobs: Sequence[JobCost]) -> Iterator[Problem]:
         remedy = "train it first" if is_run else "make it with `pvvae data prepare`"
         keys = ", ".join(dict.fromkeys(users))
         yield Problem(f"{name}: no such folder; {remedy}, or change {keys}")
+
+
+def _annotations(job: Job, coming: set[str], *, is_said: bool) -> Iterator[Problem]:
+    """Annotation files that a job cannot read; ``is_said`` if the data has other problems."""
+    command = job.command
+    if not (isinstance(command, ConsoleCommand) and command.packs):
+        return
+    if _is_coming(command.arguments.source, coming):
+        return
+    try:
+        problem, warnings = check_annotations(command, is_done=job.done)
+    except (ConfigError, OSError) as error:
+        if not (is_said or job.done or job.preparation):  # a preparation has it as its problem
+            yield Problem(str(error))
+        return
+    yield from [Problem(problem)] if problem else []
+    yield from (Problem(text, is_certain=False) for text in warnings)
 
 
 def _is_coming(path: Path, coming: set[str]) -> bool:

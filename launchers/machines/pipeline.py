@@ -35,6 +35,7 @@ from launchers.machines.job_graph import Graph, Job, jobs_of
 from launchers.machines.job_runner import Runner
 from launchers.machines.job_states import clear_outdated, lacking, with_states
 from launchers.machines.model_commands import model_commands
+from launchers.machines.skip_unreadable import skipping_unreadable, take_skip_unreadable
 from pvvae import config as codec
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_json
@@ -244,6 +245,7 @@ def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool =
             for an override that nothing takes.
     """
     data = codec.read_yaml(path)
+    overrides, skips = take_skip_unreadable(overrides)
     declared = data.get("variables")
     names = list(declared) if isinstance(declared, Mapping) else []
     # A variable's value is text as typed, not YAML: a folder may be called "2024" or "a: b".
@@ -283,6 +285,8 @@ def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool =
     if others:
         stated = codec.apply_overrides({"slurm": {}}, own)["slurm"]
         pipeline = _adapted(pipeline, others, sized=file.sized, slurm=stated, on_slurm=on_slurm)
+    if skips:
+        pipeline = replace(pipeline, commands=list(map(skipping_unreadable, pipeline.commands)))
     return _tuned(pipeline) if file.tune else pipeline
 
 

@@ -16,7 +16,7 @@ from typing import Any
 
 from pvvae import __version__
 from pvvae.data.packing.layouts.find import find_any
-from pvvae.data.packing.sources import FoundSources, Member, Source
+from pvvae.data.packing.sources import Fault, FoundSources, Member, Source
 from pvvae.data.shards.tars import Extent
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
@@ -42,7 +42,7 @@ def list_sources(arguments: argparse.Namespace) -> FoundSources:
     if listed := LISTED.get(path) or _stored(path, place):
         return LISTED.setdefault(path, listed)
     tree = _state(place, ())  # first, so that a file that arrives meanwhile counts as a change
-    found = find_any(place, **options)
+    found = find_any(place, **options, skip_unreadable=True)  # callers look at its faults
     if len(found.sources) >= MANY:
         LISTED[path] = found
         is_table = place.is_file() or arguments.files
@@ -52,6 +52,7 @@ def list_sources(arguments: argparse.Namespace) -> FoundSources:
             "state": _state(place, folders) if folders else tree,
             "sources": [{k: v for k, v in vars(one).items() if v} for one in found.sources],
             "notes": found.notes,
+            "faults": found.faults,
             "held_out": list(found.held_out),
         }
         text = json.dumps(data, default=os.fspath)
@@ -67,7 +68,8 @@ def _stored(path: Path, place: Path) -> FoundSources | None:
         data = json.loads(path.read_bytes())
         if data["state"] == _state(place, data["folders"]):
             sources = tuple(map(_source, data["sources"]))
-            return FoundSources(sources, tuple(data["notes"]), frozenset(data["held_out"]))
+            found = FoundSources(sources, tuple(data["notes"]), frozenset(data["held_out"]))
+            return found.with_faults(Fault(*one) for one in data["faults"])
     return None
 
 
@@ -86,7 +88,8 @@ def _state(place: Path, folders: Iterable[str]) -> str:
         with suppress(OSError):
             facts = os.stat(path)
             if not stat.S_ISDIR(facts.st_mode):
-                digest.update(os.fsencode(f"{path} {facts.st_size} {facts.st_mtime_ns}\0"))
+                line = f"{path} {facts.st_size} {facts.st_mtime_ns} {facts.st_mode}\0"
+                digest.update(os.fsencode(line))
             elif depth and (real := os.path.realpath(path)) not in seen:
                 seen.add(real)
                 for name in sorted(name for name in os.listdir(path) if name[0] != "."):

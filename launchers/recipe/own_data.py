@@ -112,8 +112,12 @@ class OwnData:
         if (Path(self.source) / PACKED_INDEX).is_file():
             raise ConfigError(_no_held_out(self.source))
         arguments = cli.parse(self._command(PackSettings.short_side, "data"))
-        sources = list_sources(arguments).sources
+        listed = list_sources(arguments)
+        sources = listed.sources
         if self.needs_captions and not any(source.caption for source in sources):
+            for fault in listed.faults:
+                if fault.severity != "warning":
+                    raise ConfigError(f"{fault.text}; text=true needs its captions")
             raise ConfigError(
                 f"{self.source} has no captions; put NAME.txt beside each video or name a table's "
                 "column as prepare.columns=caption=NAME, or leave out text=true"

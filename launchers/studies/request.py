@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from launchers.machines.command import Command, ConsoleCommand, StageCommand, typed
+from launchers.machines.skip_unreadable import skipping_unreadable, take_skip_unreadable
 from launchers.studies.cell_sets import BUDGETS, CellSets
 from launchers.studies.pipeline_runs import PipelineRuns
 from launchers.studies.resolver import Resolver, command_words, config_path
@@ -114,7 +115,9 @@ class StudyRequest:
         entry = self.study.stages[task.stage]
         if entry.command is not None:
             words = command_words(entry, task.sets, run=str(task.folder), seed=task.seed)
-            return ConsoleCommand(words=self.preparations.get(task.stage, words))
+            command = ConsoleCommand(words=self.preparations.get(task.stage, words))
+            _, skips = take_skip_unreadable(self.overrides)
+            return skipping_unreadable(command) if skips else command
         seed = {} if task.seed is None else {"seed": task.seed}
         sets = {key: value for key, value in task.sets.items() if key != CONFIG}
         if task.sweep is not None:
@@ -168,13 +171,14 @@ def read(
         ConfigError: for anything wrong with the file or with the configs that it names.
     """
     stated, recipe, preparations = None, None, {}
-    if has_variables(codec.read_yaml(path), overrides):
+    words, _ = take_skip_unreadable(overrides)
+    if has_variables(codec.read_yaml(path), words):
         from launchers.studies.variables import preparations_of, read_with_variables
 
-        study, stated, recipe = read_with_variables(path, overrides)
+        study, stated, recipe = read_with_variables(path, words)
         preparations = preparations_of(recipe)
     else:
-        study = read_study(path, overrides)
+        study = read_study(path, words)
         _refuse_latent_factors(path, study)
     chosen = tuple(dict.fromkeys(study.seeds if seeds is None else seeds))
     problems = list(recipe.problems) if recipe else []

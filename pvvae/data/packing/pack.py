@@ -65,6 +65,7 @@ def pack(
     split: int | None = None,
     frame_folders: bool = False,
     only: Only | None = None,
+    skip_unreadable: bool = False,
     check: Check = "frames",
     processes: int = 0,
     part: tuple[int, int] | None = None,
@@ -91,6 +92,8 @@ def pack(
         split: which of a data set's numbered splits is used.
         frame_folders: every folder of images is one video.
         only: videos or images, where a folder has both.
+        skip_unreadable: go on without a damaged table of Kinetics, UCF101 or ImageNet. Other
+            annotation files in a folder are always left out with a note if they are damaged.
         check: "headers" believes what containers say and decodes only videos whose container does
             not say enough; files are then stored as they are.
         processes: that read sources, beside this one; 0 reads them here.
@@ -139,10 +142,13 @@ def pack(
             split=split,
             frame_folders=frame_folders,
             only=only,
+            skip_unreadable=True,
         )
         if isinstance(source, str | Path)
         else FoundSources(tuple(source))
     )
+    if not skip_unreadable:
+        found.check_required_tables()
     if part is None:
         read = read_headers(found.sources, settings, processes=processes, check=check)
     else:

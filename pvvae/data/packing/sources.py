@@ -138,6 +138,16 @@ class Source:
         return self.path if self.member is None else read_extent(self.path, self.member.extent)
 
 
+class Fault(NamedTuple):
+    """An annotation file that could not be used, as a whole or in part."""
+
+    file: str
+    text: str
+    """One line with the file, the place in it and the remedy."""
+    severity: Literal["warning", "unreadable", "required"] = "unreadable"
+    """A pipeline or study stops for an unreadable file. For a required one, packing stops too."""
+
+
 @dataclass(frozen=True)
 class FoundSources:
     """What a folder or a table holds."""
@@ -156,6 +166,25 @@ class FoundSources:
     """The counts that one of the notes tells."""
     caption_files: Mapping[Path, Sequence[Path]] = field(default_factory=dict)
     """Files in other folders that may hold a video's caption."""
+    faults: tuple[Fault, ...] = ()
+    """The notes tell of them too."""
+    other_formats: tuple[Path, ...] = ()
+    """Files that seem to be annotations, in a format that is not read."""
+
+    def with_faults(self, faults: Iterable[Fault]) -> "FoundSources":
+        """The same with further faults. Only a file's first fault of each severity is kept."""
+        first: dict[tuple[str, str], Fault] = {}
+        for fault in (*self.faults, *faults):
+            first.setdefault((fault.file, fault.severity), fault)
+        required = {file for file, severity in first if severity == "required"}
+        kept = (f for f in first.values() if f.severity == "required" or f.file not in required)
+        return replace(self, faults=tuple(kept))
+
+    def check_required_tables(self) -> None:
+        """Raise a ConfigError if a table that the data set's layout requires was not read."""
+        for fault in self.faults:
+            if fault.severity == "required":
+                raise ConfigError(f"{fault.text}; to go on without it, add --skip-unreadable")
 
     def using(self, paths: Iterable[Path]) -> "FoundSources":
         """The same, with files that turned out to be of use no longer counted as passed over."""
@@ -216,9 +245,8 @@ def find_sources(
         for path in paths
     ]
     notes = [told(passed_over)] if passed_over else []
-    if len(tree.unread) <= FEW:
-        remedy = "if it describes the videos, save it as CSV with a column path"
-        notes += [f"{path}: this format is not read; {remedy}" for path in tree.unread]
+    other_formats = tree.unread if len(tree.unread) <= FEW else ()
+    notes += map(other_format_note, other_formats)
     if 0 < inside < len(paths):
         notes.append(
             f"{LOOSE}{inside} of {len(paths)} files lie in {folder} itself, not in "
@@ -229,7 +257,14 @@ def find_sources(
         notes=tuple(notes),
         tables=tree.tables,
         passed_over=passed_over,
+        other_formats=other_formats,
     )
+
+
+def other_format_note(path: Path) -> str:
+    """The line about annotations in a format that is not read."""
+    remedy = "if it describes the videos, save it as CSV with a column path"
+    return f"{path}: this format is not read; {remedy}"
 
 
 def _without_other_arrays(paths: Sequence[Path], passed_over: Counter[str]) -> Sequence[Path]:

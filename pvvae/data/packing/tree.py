@@ -63,7 +63,8 @@ def tree_of(folder: Path, *, suffixes: frozenset[str]) -> Tree:
             paths.append(path)
         else:
             passed_over[reason] += 1
-            tables += [path] if reason in TABLE_SUFFIXES else []
+            suffix = path.suffix.lower() if reason == BROKEN else reason
+            tables += [path] if suffix in TABLE_SUFFIXES else []
             unread += [path] if reason != HIDDEN and UNREAD.search(path.name) else []
     names = {str(p)[: -len(p.suffix)] for p in paths} | set(map(str, paths)) if tables else set()
     tables = [path for path in tables if str(path)[: -len(path.suffix)] not in names]

@@ -15,13 +15,15 @@ CAPTION_SUFFIXES = ("txt", "caption", "text")
 """Files and tar members that hold a caption, in order of preference."""
 LONGEST = 2**20
 """Bytes of a caption's file, and characters of a cell. Ours: a book's worth."""
+TOO_LARGE = "larger than 1 MB, so not used"
+NOT_TEXT = "not text in a known encoding, so not used; save it as UTF-8"
 CONTROL = re.compile(r"[\x00-\x08\x0e-\x1f]")
 
 
 def decoded_caption(data: bytes) -> tuple[str, str]:
     """The caption in a file's bytes, and what is doubtful about it; that is empty if nothing is."""
     if len(data) > LONGEST:
-        return "", "larger than 1 MB, so not used"
+        return "", TOO_LARGE
     encoding, doubt = encoding_of(data), ""
     try:
         text = data.decode(encoding)
@@ -29,7 +31,7 @@ def decoded_caption(data: bytes) -> tuple[str, str]:
         text = data.decode("cp1252", "replace") if encoding == "utf-8" else "\x01"
         doubt = "not UTF-8, so read as Windows-1252; save it as UTF-8 if the text looks wrong"
     if CONTROL.search(text := tidied(text)):
-        return "", "not text in a known encoding, so not used; save it as UTF-8"
+        return "", NOT_TEXT
     return text, doubt
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from pvvae.data.tables.formulas import unguarded
 from pvvae.data.tables.names import KNOWN, folded, role_in
-from pvvae.data.tables.row import Row
+from pvvae.data.tables.row import Row, RowFormError
 from pvvae.data.tables.splits import side
 from pvvae.data.tables.text import text_lines
 from pvvae.data.video.arrays import NPY
@@ -27,7 +27,7 @@ SUFFIX = "(?i:" + "|".join(map(re.escape, sorted(VIDEO_SUFFIXES | IMAGE_SUFFIXES
 NAMES_FILE = re.compile(rf"""\S{SUFFIX}(?:["'\s,;|]|$)""")
 END = "\0"
 """Appended to the input; it ends up inside a cell if a quote is never closed."""
-LONGEST_CELL = 2**24
+LONGEST_CELL = 2**31 - 1
 """Characters. Python's own limit of 131,072 would refuse a table for one long caption."""
 HMDB_LIST = re.compile(r".+_test_split\d")
 HMDB_SPLITS = {"0": "unused", "1": "train", "2": "test"}
@@ -92,7 +92,7 @@ def delimited_rows(
 def first_cells(path: Path) -> Iterator[str]:
     """What each line begins with, whatever follows it; nothing if the file is no text."""
     with suppress(ConfigError):
-        for line in text_lines(path, lambda note: None, longest=LONGEST_CELL):
+        for line in text_lines(path, lambda note: None, shorten=True):
             if cell := re.match(rf'\s*"?([^,;\t|"]*?{SUFFIX}\b|[^\s,;|"]+)', line[:4096]):
                 yield cell[1]
 
@@ -185,7 +185,7 @@ def _list_row(path: Path, number: int, line: str, column: str) -> Row:
         if len(cells) == 1 and (numbered := re.fullmatch(r"(.*\S)\s+(\d+)", cells[0])):
             cells = list(numbered.groups())
     if len(cells) > 2:
-        raise ConfigError(
+        raise RowFormError(
             f"{path}:{number}: a list has the columns path and label, but {quoted(line)} has "
             f"{len(cells)}; add a header that names them, such as path,start,end,label"
         )

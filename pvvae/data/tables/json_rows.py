@@ -8,10 +8,11 @@ from itertools import chain, islice
 from pathlib import Path
 from typing import Any
 
+from pvvae.config.reading import expected_form
 from pvvae.data.tables.delimited import NAMES_FILE
 from pvvae.data.tables.json_documents import document_rows
 from pvvae.data.tables.names import KNOWN, folded, matching, role_in
-from pvvae.data.tables.row import Row
+from pvvae.data.tables.row import Row, RowFormError
 from pvvae.errors import ConfigError, shown
 
 BETWEEN_VALUES = re.compile(r"(?:[\s,\x1e]|(?:#|//).*)*")
@@ -30,12 +31,25 @@ def json_rows(path: Path, lines: Iterator[str], wanted: Collection[str] = ()) ->
         items = _items(path, value, wanted, is_alone=len(head) == 1)
         for number, item in enumerate(items, line):
             if not isinstance(item, dict):
-                raise ConfigError(
+                raise RowFormError(
                     f"{path}:{number}: must be an object with a path, got {shown(item)}"
                 )
             cells = {first_spelling.setdefault(folded(k), k.strip()): v for k, v in item.items()}
             if cells:
                 yield Row(path, number, cells)
+
+
+def json_object(text: str, *, name: str) -> dict[str, Any]:
+    """The metadata of one video; empty if the text is other JSON, such as a line for each frame.
+
+    Raises:
+        ConfigError: naming the line, if the text is empty or no JSON.
+    """
+    if not text.strip():
+        raise ConfigError(f"{name}:1: the file is empty; restore or delete it")
+    with expected_form(name):
+        values = [value for _, value in _spread_values(name, text, 1)]
+    return values[0] if len(values) == 1 and isinstance(values[0], dict) else {}
 
 
 def _items(path: Path, value: Any, wanted: Collection[str], *, is_alone: bool) -> list[Any]:
@@ -61,7 +75,7 @@ def _values(path: Path, lines: Iterator[str]) -> Iterator[tuple[int, Any]]:
         yield from _spread_values(path, "".join(chain([line], lines)), number)
 
 
-def _spread_values(path: Path, text: str, first: int) -> Iterator[tuple[int, Any]]:
+def _spread_values(path: Path | str, text: str, first: int) -> Iterator[tuple[int, Any]]:
     decoder, number, begin, end = json.JSONDecoder(strict=False), first, 0, 0
     while (gap := BETWEEN_VALUES.match(text, end)) and gap.end() < len(text):
         number += text.count("\n", begin, gap.end())

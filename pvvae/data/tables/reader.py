@@ -1,13 +1,13 @@
 """The reader behind every command that takes a table or a list of files."""
 
 import csv
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 
 from pvvae.config.reading import expected_form
 from pvvae.data.slow_loops import tracked
 from pvvae.data.tables.captions import LONGEST
-from pvvae.data.tables.delimited import LONGEST_CELL, delimited_rows
+from pvvae.data.tables.delimited import delimited_rows
 from pvvae.data.tables.json_rows import json_rows
 from pvvae.data.tables.names import KNOWN, folded, numbered
 from pvvae.data.tables.row import Row
@@ -25,11 +25,12 @@ class TableReader:
         self.path, self._wanted = path, wanted
         self.notes: list[str] = []
         """What was assumed while reading, for the caller to show."""
+        self.oversized: list[str] = []
+        """The notes about cells that :meth:`load` has left out."""
 
     def __iter__(self) -> Iterator[Row]:
         suffix = self.path.suffix.lower()
-        longest = None if suffix in JSON_SUFFIXES else LONGEST_CELL
-        lines = text_lines(self.path, self.note, longest=longest)
+        lines = text_lines(self.path, self.note, shorten=suffix not in JSON_SUFFIXES)
         with expected_form(self.path, csv.Error):
             if suffix == ".parquet":
                 yield from self._parquet_rows()
@@ -42,24 +43,30 @@ class TableReader:
         """The names of all columns, and all rows without the cells that can have no role,
         unless they are among ``also``.
 
-        Raises:
-            ConfigError: for such a cell that is too long.
+        An oversized cell is emptied, with a note. Its row keeps its other cells, such as the split.
         """
         known = {folded(name) for names in (also, self._wanted, *KNOWN.values()) for name in names}
         is_kept: dict[str, bool] = {}
-        rows = []
+        rows, oversized = [], []
         for row in tracked(self, f"reading rows of {self.path.name}"):
             for name in (name for name in row.cells if name not in is_kept):
                 is_kept[name] = folded(name) in known or bool(numbered([name], KNOWN["caption"]))
             cells = {name: value for name, value in row.cells.items() if is_kept[name]}
             for name, value in cells.items():
-                if isinstance(value, str | list | dict) and (size := len(str(value))) > LONGEST:
-                    raise ConfigError(
-                        f"{self.path}: row {row.number}, column {name}: has {size:,} characters, "
-                        f"and a cell may have {LONGEST:,}; shorten it or remove the row"
-                    )
+                if isinstance(value, str | list | dict) and len(str(value)) > LONGEST:
+                    cells[name] = None
+                    oversized.append(f"{self.path}: row {row.number}, column {name}")
             rows.append(Row(row.path, row.number, cells, row.decimal_comma))
+        self.note_oversized(oversized)
         return list(is_kept), rows
+
+    def note_oversized(self, places: Sequence[str]) -> None:
+        """Add a note about the cells at these places, which are not used."""
+        if places:
+            others = f", and neither are {len(places) - 1} more" if len(places) > 1 else ""
+            line = f"{places[0]}: has over {LONGEST:,} characters, so it is not used{others}"
+            self.oversized.append(f"{line}; shorten it")
+            self.notes.append(self.oversized[-1])
 
     def note(self, text: str) -> None:
         """Add a note, once."""

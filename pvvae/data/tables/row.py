@@ -16,6 +16,10 @@ THOUSANDS = re.compile(r"[1-9]\d{0,2}[.,]\d{3}")
 """A number whose separator may group thousands."""
 
 
+class RowFormError(ConfigError):
+    """A line or a JSON value is well-formed, but it is not the row of a table."""
+
+
 @dataclass(frozen=True, slots=True)
 class Row:
     """Cells by column. A column that is None or absent reads as an empty cell."""

@@ -1,6 +1,5 @@
 """Captions in a file of their own beside a video: ``NAME.txt``, or a key in ``NAME.json``."""
 
-import json
 import re
 from collections import defaultdict
 from dataclasses import replace
@@ -8,10 +7,18 @@ from functools import cache
 from pathlib import Path
 
 from pvvae.data.file_names import printable
-from pvvae.data.packing.sources import FoundSources, Source
+from pvvae.data.packing.sources import Fault, FoundSources, Source
 from pvvae.data.slow_loops import tracked
-from pvvae.data.tables.captions import CAPTION_SUFFIXES, LONGEST, captions_in, decoded_caption
+from pvvae.data.tables.captions import (
+    CAPTION_SUFFIXES,
+    LONGEST,
+    NOT_TEXT,
+    captions_in,
+    decoded_caption,
+)
+from pvvae.data.tables.json_rows import json_object
 from pvvae.data.tables.text import lenient_text
+from pvvae.errors import ConfigError
 from pvvae.files import names_in
 
 SUFFIXES = (*CAPTION_SUFFIXES, "json")
@@ -24,7 +31,7 @@ def with_caption_files(found: FoundSources) -> FoundSources:
     listed = cache(_caption_files)
     used: set[Path] = set()
     doubts: dict[str, list[Path]] = defaultdict(list)
-    sources = []
+    sources, unreadable = [], []
     for source in tracked(found.sources, "reading captions"):
         captions, folder = source.captions, source.path.parent
         if not captions and source.member is None:
@@ -32,7 +39,11 @@ def with_caption_files(found: FoundSources) -> FoundSources:
                 *_beside(source, listed(folder)),
                 *found.caption_files.get(source.path, ()),
             ):
-                captions, doubt = read_captions(path)
+                try:
+                    captions, doubt = _read_captions(path)
+                except ConfigError as error:
+                    unreadable.append(Fault(str(path), str(error)))
+                    continue
                 if doubt:
                     doubts[doubt].append(path)
                 if captions:
@@ -43,7 +54,13 @@ def with_caption_files(found: FoundSources) -> FoundSources:
         f"{printable(str(paths[0]))}: this caption is {doubt} (files: {len(paths)})"
         for doubt, paths in doubts.items()
     ]
-    return replace(found, sources=tuple(sources), notes=(*found.notes, *notes)).using(used)
+    firsts = (str(paths[0]) for paths in doubts.values())
+    faults = [Fault(path, note, "warning") for path, note in zip(firsts, notes, strict=True)]
+    known = {fault.file for fault in found.faults}
+    if new := [fault for fault in unreadable if fault.file not in known]:
+        notes.append(f"{new[0].text} (caption files that are not used: {len(new)})")
+    found = replace(found, sources=tuple(sources), notes=(*found.notes, *notes))
+    return found.with_faults([*unreadable, *faults]).using(used)
 
 
 def _beside(source: Source, there: dict[tuple[str, str], str]) -> list[Path]:
@@ -62,20 +79,26 @@ def _caption_files(folder: Path) -> dict[tuple[str, str], str]:
 
 def read_captions(path: Path) -> tuple[tuple[str, ...], str]:
     """A file's captions, and what is doubtful about them; either may be empty."""
+    try:
+        return _read_captions(path)
+    except ConfigError as error:
+        return (), str(error)
+
+
+def _read_captions(path: Path) -> tuple[tuple[str, ...], str]:
+    """As :func:`read_captions`, but a file that cannot be read raises a ConfigError."""
     if path.exists() and not path.is_file():
         return (), ""
     try:
         with path.open("rb") as file:
             data = file.read(LONGEST + 1)
     except OSError as error:
-        return (), f"not used, since it cannot be read ({error.strerror})"
+        raise ConfigError(f"{path}: cannot be read: {error.strerror}") from None
     if path.suffix.lower() == ".json" and len(data) <= LONGEST:
-        try:
-            facts = json.loads(lenient_text(data))
-        except (ValueError, RecursionError):
-            return (), ""  # `with_recordings` names it
-        return captions_in(facts) if isinstance(facts, dict) else (), ""
+        return captions_in(json_object(lenient_text(data), name=str(path))), ""
     caption, doubt = decoded_caption(data)
+    if doubt == NOT_TEXT:
+        raise ConfigError(f"{path}:1: this caption is {doubt}")
     if NUMBERS.fullmatch(caption.rpartition("\n")[2]):
         return (), ""
     return (caption,) if caption else (), doubt

@@ -1,7 +1,8 @@
 """Detecting the layout of what the user names, and listing its sources."""
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from itertools import islice
 from pathlib import Path
@@ -19,11 +20,21 @@ from pvvae.data.packing.layouts.split_folders import side, split_folder
 from pvvae.data.packing.layouts.table import table_sources
 from pvvae.data.packing.layouts.table_search import HEAD_ROWS, prepare_command
 from pvvae.data.packing.layouts.tar_files import tar_sources
-from pvvae.data.packing.layouts.ucf101 import test_clips
-from pvvae.data.packing.sources import KINDS, FoundSources, Only, Source, find_sources
+from pvvae.data.packing.layouts.ucf101 import clips_in, split_list
+from pvvae.data.packing.layouts.unread_tables import check_has_content, needs_conversion
+from pvvae.data.packing.sources import (
+    KINDS,
+    Fault,
+    FoundSources,
+    Only,
+    Source,
+    find_sources,
+    other_format_note,
+)
 from pvvae.data.packing.tree import tree_of, walk
 from pvvae.data.tables.delimited import first_cells
 from pvvae.data.tables.names import matching
+from pvvae.data.tables.reader import TableReader
 from pvvae.data.tables.splits import fold_in, side_in
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.errors import ConfigError
@@ -49,6 +60,7 @@ def find_any(
     split: int | None = None,
     frame_folders: bool = False,
     only: Only | None = None,
+    skip_unreadable: bool = False,
 ) -> FoundSources:
     """All videos and images of a folder, a table or a list.
 
@@ -59,6 +71,8 @@ def find_any(
         split: which of a data set's numbered splits is used.
         frame_folders: every folder of images is one video.
         only: videos or images; the other is passed over.
+        skip_unreadable: a damaged table of Kinetics, UCF101 or ImageNet is no error, but one of
+            the result's ``faults``, as other annotation files in a folder are.
 
     Raises:
         ConfigError: if there is nothing to pack, or the place has another form than it seems.
@@ -68,7 +82,7 @@ def find_any(
             found = FoundSources((Source(path=place, name=printable(place.name)),))
         elif place.suffix.lower() in TABLES:
             found = table_sources(place, files=files, chosen=columns)
-            found = replace(found, notes=(*found.notes, *_other_split(place, files, columns or {})))
+            found = _warned(found, place.parent, _other_split(place, files, columns or {}))
         else:
             known = " ".join(sorted(TABLES))
             raise ConfigError(f"{place}: name a folder, a video, or a table: {known}")
@@ -82,9 +96,11 @@ def find_any(
         return with_recordings(tars)
     tables = _tables_alone(place) if files else ()
     apart = files if tables else None
+    damaged: list[Fault] = []
     try:
         found = _find_files(
             apart or place,
+            faults=damaged,
             files=files,
             split=None if apart else split,
             frame_folders=frame_folders,
@@ -92,14 +108,40 @@ def find_any(
         )
     except ConfigError as error:
         raise ConfigError("; ".join((str(error), *tars.notes[:1]))) from None
-    found = replace(found, notes=(*tars.notes, *found.notes), tables=tables or found.tables)
+    notes = (*tars.notes, *found.notes, *(f"{one.text} (not used)" for one in damaged))
+    found = replace(found, notes=notes, tables=tables or found.tables).with_faults(damaged)
+    if not skip_unreadable:
+        found.check_required_tables()
+    found = found.with_faults(
+        Fault(
+            str(path),
+            other_format_note(path),
+            "unreadable" if needs_conversion(path, found.tables) else "warning",
+        )
+        for path in found.other_formats
+    )
     chosen = dict(columns or {})
     found = with_caption_folders(found, place, chosen, files=apart)
     if found.caption_files and "caption" in chosen:  # it named a folder
         chosen["caption"] = ""
     found = with_tables(found, place, chosen, split=split, files=apart)
-    found = replace(found, notes=(*found.notes, *_split_above(place, found)))
+    found = _warned(found, place.parent, _split_above(place, found))
     return with_caption_files(with_recordings(found))
+
+
+def _warned(found: FoundSources, folder: Path, lines: Iterable[str]) -> FoundSources:
+    """With these notes about a table in ``folder``, which a pipeline's check repeats."""
+    faults = [Fault(str(folder), line, "warning") for line in lines]
+    return replace(found, notes=(*found.notes, *(one.text for one in faults))).with_faults(faults)
+
+
+@contextmanager
+def _required(table: Path, faults: list[Fault]) -> Iterator[None]:
+    """Record in ``faults`` if a table that belongs to the layout cannot be read, and go on."""
+    try:
+        yield
+    except ConfigError as error:
+        faults.append(Fault(str(table), str(error), "required"))
 
 
 def _split_above(place: Path, found: FoundSources) -> Iterator[str]:
@@ -132,21 +174,25 @@ def _other_split(table: Path, files: Path | None, columns: Mapping[str, str]) ->
 def _find_files(
     place: Path,
     *,
+    faults: list[Fault],
     files: Path | None,
     split: int | None,
     frame_folders: bool,
     only: Only | None,
 ) -> FoundSources:
-    """All videos and images that lie in a folder themselves."""
-    if tables := _kinetics(place):
-        found = [
-            table_sources(path, files=files or place, held=side_in(path.stem) and len(tables) > 1)
-            for path in tables
-        ]
+    """All videos and images that lie in a folder themselves; damaged tables go to ``faults``."""
+    tables, found = _kinetics(place), []
+    for path in tables:
+        with _required(path, faults):
+            held = side_in(path.stem) and len(tables) > 1
+            found.append(table_sources(path, files=files or place, held=held))
+    if found:
+        faults += _damaged_splits(tables)
         return FoundSources(
             tuple({s.name: s for one in found for s in one.sources}.values()),
             tuple(note for one in found for note in one.notes),
             frozenset().union(*(one.held_out for one in found)),
+            faults=tuple(fault for one in found for fault in one.faults),
         )
     addresses = _clip_addresses(place) if place.is_dir() else {}
     try:
@@ -158,7 +204,7 @@ def _find_files(
     videos = [source.path for source in found_there.sources if source.suffix in VIDEO_SUFFIXES]
     # Loose images inside such a data set can still be packed, by naming their own folder.
     if (videos or not found_there.sources) and (roots := lerobot_roots(place, videos)):
-        return _by_folders(place, with_episodes(place, roots, found_there))
+        return _by_folders(place, with_episodes(place, roots, found_there), faults)
     # img2dataset writes folders of numbers, each with a table of the same name: no classes.
     numbered = {source.path.parent for source in found_there.sources}
     numbered = {f for f in numbered if f.name and f.with_suffix(".parquet").is_file()}
@@ -173,18 +219,33 @@ def _find_files(
     others = (p.relative_to(place) for p in found_there.tables)
     has_folds = split is not None and any(fold_in(str(path)) is not None for path in others)
     is_ucf101 = any(path.name.startswith("testlist0") for path in found_there.tables)
-    held_out = test_clips(place, sources, split=None if has_folds and not is_ucf101 else split)
+    held_out: frozenset[str] = frozenset()
+    if listed := split_list(place, split=None if has_folds and not is_ucf101 else split):
+        with _required(listed, faults):
+            held_out = clips_in(listed, sources, folder=place)
     images = (s.name for s in sources if s.is_image and s.path.parent not in numbered)
     hint = "" if only == "images" else frame_folder_note(images)
     notes = (*found_there.notes, *filter(None, [hint]))
     found_there = replace(found_there, sources=tuple(sources), notes=notes, held_out=held_out)
-    return _by_folders(place, found_there)
+    return _by_folders(place, found_there, faults)
 
 
 def _kinetics(folder: Path) -> list[Path]:
     """Tables of Kinetics in a folder, or in one below it."""
     tables = [*sorted(folder.glob("[!.]*.csv")), *sorted(folder.glob("[!.]*/[!.]*.csv"))]
     return [path for path in tables if _is_kinetics(path)]
+
+
+def _damaged_splits(tables: list[Path]) -> Iterator[Fault]:
+    """Tables beside those of Kinetics that are named after a split, but have no readable row."""
+    beside = {path for table in tables for path in table.parent.glob("[!.]*.csv")} - set(tables)
+    for path in sorted(beside):
+        if side(path.stem) is not None:
+            try:
+                check_has_content(path)
+                next(read_rows(path), None)
+            except ConfigError as error:
+                yield Fault(str(path), str(error))
 
 
 def _is_kinetics(table: Path) -> bool:
@@ -204,7 +265,8 @@ def _clip_addresses(folder: Path) -> dict[str, str]:
     for path in walk(folder):
         if path.suffix != ".txt" or is_hidden(path.name) or not path.is_file():
             continue
-        with path.open(encoding="utf-8", errors="replace") as file:
+        address, numbers = "", []
+        with suppress(OSError), path.open(encoding="utf-8", errors="replace") as file:
             address, numbers = file.readline().strip(), file.readline().split()
         if address.startswith("http") and len(numbers) == CAMERA_NUMBERS:
             found[path.stem] = address
@@ -220,16 +282,24 @@ def _validation_classes(folder: Path) -> dict[str, str]:
     path = folder / IMAGENET_CLASSES
     if not path.is_file():
         return {}
-    return {row["ImageId"]: row["PredictionString"].split()[0] for row in read_rows(path)}
+    check_has_content(path)
+    classes = {}
+    for row in TableReader(path):
+        if not (words := row.text("PredictionString").split()):
+            raise row.error("PredictionString", "has no class; download the table again")
+        classes[row.text("ImageId")] = words[0]
+    return classes
 
 
-def _by_folders(place: Path, found: FoundSources) -> FoundSources:
+def _by_folders(place: Path, found: FoundSources, faults: list[Fault]) -> FoundSources:
     """The sources of folders called train and val: held out is what lies in the latter."""
     root = split_folder(source.name for source in found.sources)
     if root is None or found.held_out:
         return found
     depth = len(root.parts)
-    classes = _validation_classes(place)
+    classes = {}
+    with _required(place / IMAGENET_CLASSES, faults):
+        classes = _validation_classes(place)
     sources: list[Source] = []
     held_out = set()
     for source in found.sources:

@@ -14,7 +14,7 @@ from pvvae.data.packing.headers import read_headers
 from pvvae.data.packing.layouts.table import prompt_list
 from pvvae.data.packing.layouts.table_search import Table, TableSearch, is_metadata
 from pvvae.data.packing.settings import PackSettings
-from pvvae.data.packing.sources import LOOSE, FoundSources, Source
+from pvvae.data.packing.sources import LOOSE, Fault, FoundSources, Source
 from pvvae.data.tables.names import matching
 
 TIME_ROLES = ("times", "start", "start_frame", "end", "end_frame")
@@ -55,6 +55,7 @@ def with_tables(
         notes.append(
             f"--columns is not used: no table in {place} has {unused[0]} and lists its files"
         )
+        search.faults.append(Fault(str(place), notes[-1], "warning"))
     if tables:
         found = replace(found, held_out=_held_out(found, tables, notes))
         whole, parts = [], []
@@ -72,7 +73,7 @@ def with_tables(
         found = _with_classes(found, whole, search, notes, is_asked=bool(chosen.get("label")))
         found = _in_parts(_described(found, whole, tables), parts, notes)
     paths = [table.path for table in tables]
-    found = replace(found, notes=(*found.notes, *notes))
+    found = replace(found, notes=(*found.notes, *notes)).with_faults(search.faults)
     return found.using([*paths, *filter(None, map(prompt_list, paths))])
 
 

@@ -1,6 +1,5 @@
 """Finding the video that a clip was cut from, so that its clips stay on one side of the split."""
 
-import json
 import re
 from collections.abc import Mapping
 from dataclasses import replace
@@ -8,9 +7,12 @@ from pathlib import Path
 from typing import Any
 
 from pvvae.data.packing.layouts.ucf101 import recording
-from pvvae.data.packing.sources import FoundSources, Source
+from pvvae.data.packing.sources import Fault, FoundSources, Source
 from pvvae.data.slow_loops import tracked
+from pvvae.data.tables.json_rows import json_object
 from pvvae.data.tables.names import KNOWN, matching
+from pvvae.data.tables.text import lenient_text
+from pvvae.errors import ConfigError
 
 CLIP_NAMES = (
     re.compile(r"([\w-]{11})_\d{6}_\d{6}"),  # Kinetics: ID, start, end
@@ -22,23 +24,24 @@ CLIP_NAMES = (
 
 def with_recordings(found: FoundSources) -> FoundSources:
     """Fill in each source's video from the JSON file beside it, or else from its name."""
-    sources, unreadable = [], []
+    sources, unreadable, faults = [], [], []
     for source in tracked(found.sources, "grouping clips by video"):
         if not source.names_its_video:
             try:
                 video = _from_sidecar(source)
-            except (OSError, ValueError, RecursionError):
+            except ConfigError as error:
                 video = None
                 unreadable.append(source.name)
+                faults.append(Fault(str(source.path.with_suffix(".json")), str(error)))
             source = replace(source, video=video or _from_name(source) or source.video)
         sources.append(source)
     notes = list(found.notes)
     if unreadable:
         notes.append(
             f"the JSON beside {len(unreadable)} files, such as {unreadable[0]}, cannot be read; "
-            "they may be split from other clips of their video"
+            f"they may be split from other clips of their video ({faults[0].text})"
         )
-    return replace(found, sources=tuple(sources), notes=tuple(notes))
+    return replace(found, sources=tuple(sources), notes=tuple(notes)).with_faults(faults)
 
 
 def recording_in(facts: Mapping[str, Any]) -> str | None:
@@ -52,8 +55,10 @@ def _from_sidecar(source: Source) -> str | None:
         return None
     if not (path := source.path.with_suffix(".json")).is_file():
         return None
-    facts = json.loads(path.read_bytes())
-    return recording_in(facts) if isinstance(facts, dict) else None
+    try:
+        return recording_in(json_object(lenient_text(path.read_bytes()), name=str(path)))
+    except OSError as error:
+        raise ConfigError(f"{path}: cannot be read: {error.strerror}") from None
 
 
 def _from_name(source: Source) -> str | None:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from pvvae.data.file_names import printable
 from pvvae.data.packing.layouts.file_lookup import AmbiguousNameError, FileLookup
-from pvvae.data.packing.sources import FoundSources, Source
+from pvvae.data.packing.sources import Fault, FoundSources, Source
 from pvvae.data.slow_loops import tracked
 from pvvae.data.tables.captions import LONGEST, captions_of, tidied
 from pvvae.data.tables.names import KNOWN, describe, matching, numbered
@@ -167,7 +167,8 @@ def table_sources(
     if relabelled:
         outcome = f"replaces the class that an earlier row gave this clip ({len(relabelled)} rows)"
         notes.append(str(relabelled[0].error(columns.label, outcome)))
-    return FoundSources(tuple(sources.values()), tuple(notes), frozenset(held_out))
+    faults = tuple(Fault(str(path), line, "warning") for line in table.oversized)
+    return FoundSources(tuple(sources.values()), tuple(notes), frozenset(held_out), faults=faults)
 
 
 def _film_column(names: Sequence[str], rows: Sequence[Row], columns: Columns) -> str | None:
@@ -204,8 +205,9 @@ def _with_prompts(rows: Sequence[Row], path: Path, table: TableReader) -> list[R
     Raises:
         ConfigError: if the lines are not as many, so that captions would go to the wrong files.
     """
-    read = text_lines(path, lambda note: table.note(f"{path.name} is {note}"), longest=LONGEST)
+    read = text_lines(path, lambda note: table.note(f"{path.name} is {note}"), shorten=True)
     lines = list(map(tidied, read))
+    table.note_oversized([f"{path}:{n}" for n, line in enumerate(lines, 1) if len(line) > LONGEST])
     if len(texts := list(filter(None, lines))) != len(rows):
         if len(lines) < rows[-1].number or any(lines[rows[-1].number :]):
             raise ConfigError(
@@ -213,7 +215,7 @@ def _with_prompts(rows: Sequence[Row], path: Path, table: TableReader) -> list[R
                 f"{table.path.name}; write one line for each file"
             )
         texts = [lines[row.number - 1] for row in rows]
-    pairs = zip(rows, texts, strict=True)
+    pairs = zip(rows, (text if len(text) <= LONGEST else "" for text in texts), strict=True)
     return [replace(row, cells={**row.cells, path.name: text}) for row, text in pairs]
 
 

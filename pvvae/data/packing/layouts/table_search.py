@@ -16,20 +16,28 @@ from pathlib import Path
 
 from pvvae.data.packing.layouts.file_lookup import AmbiguousNameError, FileLookup, stem_of
 from pvvae.data.packing.layouts.table import Columns, choose_columns, prompt_list, table_sources
-from pvvae.data.packing.sources import FoundSources, Source
+from pvvae.data.packing.layouts.unread_tables import (
+    UnknownFormError,
+    VideoNames,
+    check_has_content,
+    is_empty,
+    is_list,
+    is_named_as_annotations,
+    is_unrelated,
+)
+from pvvae.data.packing.sources import Fault, FoundSources, Source
 from pvvae.data.shards.index import RECORDS
 from pvvae.data.slow_loops import tracked
 from pvvae.data.tables.delimited import first_cells
 from pvvae.data.tables.names import matching, role_in
-from pvvae.data.tables.reader import TableReader
-from pvvae.data.tables.row import Row
+from pvvae.data.tables.reader import JSON_SUFFIXES, TableReader
+from pvvae.data.tables.row import Row, RowFormError
 from pvvae.data.tables.splits import fold_in, side, side_in
-from pvvae.data.tables.text import lenient_text
 from pvvae.errors import ConfigError
 
 LARGEST_JSON = 2**28
 """Bytes of a ``.json`` that is still looked into; it must be read whole."""
-HEAD_ROWS, HEAD_BYTES = 200, 2**16
+HEAD_ROWS = 200
 """How much of a file is examined to tell what it is about."""
 SENTENCE = re.compile(r"[^\W\d],? [^\W\d]+,? \w")
 CLASSES = re.compile(r"label|class|categor|\baction|activity|gesture|genre", re.IGNORECASE)
@@ -73,8 +81,8 @@ class TableSearch:
         """The tables lie in ``place``, and so do the videos unless ``files`` names their folder."""
         self._found, self._place, self._chosen, self._files = found, place, chosen, files
         self._names = {os.path.abspath(source.path): source.name for source in found.sources}
-        self._stems = {stem_of(source.path.name) for source in found.sources}
-        self._films = {stem[:11] for stem in self._stems if stem[11:12] == "_"}  # YouTube's IDs
+        self._videos = VideoNames(found.sources, files or place)
+        self._has_classes = len({source.label for source in found.sources} - {None}) > 1
         inside: dict[Path, list[Path]] = defaultdict(list)
         for source in found.sources:
             inside[source.path.parent].append(source.path)
@@ -84,6 +92,7 @@ class TableSearch:
                 self._below[above] += paths
         self._lookup = cache(lambda folder: FileLookup(folder, (), paths=self._below[folder]))
         self.problems: list[str] = []
+        self.faults: list[Fault] = []
 
     def command(self, columns: Mapping[str, str]) -> str:
         """The command that reads the folder with these further ``--columns``."""
@@ -100,12 +109,31 @@ class TableSearch:
                 if table := self._read(path):
                     yield table
             except ConfigError as error:
-                if self._side(path) and (table := self._split_alone(path)):
-                    self.problems.append(f"{error} (only its split is used)")
+                table = self._split_alone(path) if self._side(path) else None
+                self._report(path, error, has_split=table is not None)
+                if table:
                     yield table
-                elif self._is_expected(path) or self._mentions_files(path):
-                    what = "and its split are" if self._side(path) else "is"
-                    self.problems.append(f"{error} (the table {what} not used)")
+
+    def _report(self, path: Path, error: ConfigError, *, has_split: bool) -> None:
+        """Record a file that gave no table; ``has_split`` if its split could still be read."""
+        held, columns = self._side(path), [*filter(None, self._chosen.values())]
+        is_lost = self._videos.were_lost_with(
+            path, error, is_split=held is not None, columns=columns
+        )
+        is_unknown = isinstance(error, UnknownFormError)
+        if is_unknown and self._has_classes and (has_split or held is False):
+            is_lost = False  # the split is known, and the folders give the classes
+        is_empty_json = path.suffix.lower() in JSON_SUFFIXES and is_empty(path)
+        is_suspect = has_split or is_empty_json or self._is_expected(path)
+        if not (is_lost or is_suspect or self._videos.are_in(path)):
+            return
+        what = "and its split are" if held else "is"
+        outcome = "only its split is used" if has_split else f"the table {what} not used"
+        self.problems.append(f"{error} ({outcome})")
+        if is_lost:
+            self.faults.append(Fault(str(path), str(error)))
+        elif not is_unrelated(path):
+            self.faults.append(Fault(str(path), self.problems[-1], "warning"))
 
     def _split_alone(self, path: Path) -> Table | None:
         """The files that begin the lines of a held-out table which is otherwise not understood."""
@@ -129,16 +157,15 @@ class TableSearch:
         found = self._found
         outputs = {p.parent for p in found.tables if p.name in OUTPUTS} - self._below.keys()
         prompts = set(map(prompt_list, found.tables))
-        has_classes = len({source.label for source in found.sources} - {None}) > 1
 
         def is_candidate(path: Path) -> bool:
             if path in prompts or not outputs.isdisjoint(path.parents):
                 return False
             if path.parent not in self._below and (
-                found.are_episodes or stem_of(path.stem) in self._stems
+                found.are_episodes or stem_of(path.stem) in self._videos.stems
             ):
                 return False
-            if _is_list(path) and found.held_out and has_classes:  # UCF101's and ImageNet's
+            if is_list(path) and found.held_out and self._has_classes:  # UCF101, ImageNet
                 return role_in(path.stem) == "caption" or prompt_list(path) is not None
             return True
 
@@ -169,27 +196,18 @@ class TableSearch:
         """Whether its name promises a table of videos; many a metadata.json is of the whole set."""
         return self._side(path) is not None or (is_metadata(path) and path.suffix != ".json")
 
-    def _mentions_files(self, path: Path) -> bool:
-        try:
-            with path.open("rb") as file:
-                text = lenient_text(file.read(HEAD_BYTES))
-        except OSError:
-            return True
-        words = set(re.findall(r"[\w.-]+", text))
-        names = (word for word in words if not word.isalpha())
-        return any(map(self._names_file, names)) or not self._films.isdisjoint(words)
-
-    def _names_file(self, text: str) -> bool:
-        """Whether a text is a file's name; a small number is too often something else."""
-        return not re.fullmatch(r"\d{0,2}", text) and stem_of(text) in self._stems
-
     def _read(self, path: Path) -> Table | None:
         folder = self._folder_of(path)
         alone = f"to read it, run {prepare_command(path, folder, {})}"
-        is_json = path.suffix.lower() == ".json"
+        check_has_content(path)
+        is_json = path.suffix.lower() == ".json" and path.is_file()
         if is_json and not is_metadata(path) and path.stat().st_size > LARGEST_JSON:
             raise ConfigError(f"{path}: larger than {LARGEST_JSON >> 20} MB; {alone}")
-        head = list(islice(TableReader(path, [*filter(None, self._chosen.values())]), HEAD_ROWS))
+        head = self._first_rows(path)
+        if not head and is_named_as_annotations(path.stem):
+            self.problems.append(f"{path}: lists nothing")
+            self.faults.append(Fault(str(path), self.problems[-1], "warning"))
+            return None
         names = list(dict.fromkeys(name for row in head for name in row.cells))
         # A test set's table often lacks the answers, and still says what is held out.
         chosen = {role: "" for role in ("label", "caption") if role in self._chosen}
@@ -200,10 +218,10 @@ class TableSearch:
             raise self._without_files(path, names, head) from None
         held = self._side(path)
         is_named = held is not None or role_in(path.stem) or prompt_list(path) or is_metadata(path)
-        if not is_named and (names == ["path"] or (_is_list(path) and names == ["path", "label"])):
-            if not any(self._names_file(row.text("path")) for row in head):
+        if not is_named and (names == ["path"] or (is_list(path) and names == ["path", "label"])):
+            if not any(self._videos.names_video(row.text("path")) for row in head):
                 raise self._without_files(path, names, head)
-            raise ConfigError(f"{path}: its name does not say what it is a list of; {alone}")
+            raise UnknownFormError(f"{path}: its name does not say what it is a list of; {alone}")
         listed = table_sources(path, chosen=chosen, lookup=self._lookup(folder), held=held)
         rows: dict[str, list[Source]] = defaultdict(list)
         for row in listed.sources:
@@ -217,6 +235,7 @@ class TableSearch:
                 + self.command({"file": columns.file})
             )
             return None
+        self.faults += listed.faults
         notes = [*listed.notes, *self._unused_columns(path, columns, names, head)]
         notes += [f"{path}: {missing} of the files that it lists are missing"] if missing else []
         kept = (n for n, own in rows.items() if any(row.name in listed.held_out for row in own))
@@ -229,21 +248,35 @@ class TableSearch:
             notes=tuple(notes),
         )
 
+    def _first_rows(self, path: Path) -> list[Row]:
+        rows: list[Row] = []
+        try:
+            rows.extend(
+                islice(TableReader(path, [*filter(None, self._chosen.values())]), HEAD_ROWS)
+            )
+        except RowFormError as error:
+            if any(self._videos.names_video(row.text(name)) for row in rows for name in row.cells):
+                raise  # it began as a table of the videos
+            raise UnknownFormError(str(error)) from None
+        return rows
+
     def _without_files(self, path: Path, names: Sequence[str], head: Sequence[Row]) -> ConfigError:
         """What helps with a table in which no file was found."""
-        if self._names_file(next(first_cells(path), "")):
-            return ConfigError(
+        if self._videos.names_video(next(first_cells(path), "")):
+            return UnknownFormError(
                 f"{path}: has no header; save it as CSV, with a first line such as path,label"
             )
-        hits = {name: sum(self._names_file(row.text(name)) for row in head) for name in names}
+        hits = {
+            name: sum(self._videos.names_video(row.text(name)) for row in head) for name in names
+        }
         best = max(names, key=hits.__getitem__, default="")
         if not hits.get(best):
-            return ConfigError(
+            return UnknownFormError(
                 f"{path}: lists none of the files in {self._files or self._place} in a known form; "
                 "name their column with --columns file=NAME, or save it as CSV with a column path"
             )
         command = self.command({"file": best})
-        return ConfigError(f"{path}: its column {best} seems to name the files; run {command}")
+        return UnknownFormError(f"{path}: its column {best} seems to name the files; run {command}")
 
     def _unused_columns(
         self, path: Path, columns: Columns, names: Sequence[str], head: Sequence[Row]
@@ -259,10 +292,6 @@ class TableSearch:
                 command = self.command({"caption": name})
                 yield f"{path}: if its column {name} holds captions, run {command}"
                 return
-
-
-def _is_list(path: Path) -> bool:
-    return path.suffix.lower() in (".txt", ".lst", ".list")
 
 
 def _numbers_classes(head: Sequence[Row], columns: Columns) -> bool:

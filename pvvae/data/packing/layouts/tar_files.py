@@ -4,16 +4,15 @@ Beside each tar those programs put a parquet file and statistics; all that is us
 JSON member of each sample too.
 """
 
-import json
 from pathlib import Path
 from typing import Any
 
-from pvvae.config.reading import expected_form
 from pvvae.data.file_names import printable
 from pvvae.data.packing.layouts.recordings import recording_in
-from pvvae.data.packing.sources import FoundSources, Member, Source
+from pvvae.data.packing.sources import Fault, FoundSources, Member, Source
 from pvvae.data.shards import tars
-from pvvae.data.tables.captions import captions_of
+from pvvae.data.tables.captions import NOT_TEXT, captions_of
+from pvvae.data.tables.json_rows import json_object
 from pvvae.data.tables.splits import side_in
 from pvvae.data.tables.text import lenient_text
 from pvvae.data.video.images import IMAGE_SUFFIXES, RARE_IMAGE_SUFFIXES
@@ -35,6 +34,7 @@ def tar_sources(folder: Path, *, caption: str | None = None) -> FoundSources:
     notes: list[str] = []
     doubts: list[str] = []
     held_out: set[str] = set()
+    faults: list[Fault] = []
     others = 0
     for path in tars.shard_files(folder):
         samples, problem = tars.list_whole(path)
@@ -45,11 +45,17 @@ def tar_sources(folder: Path, *, caption: str | None = None) -> FoundSources:
             if media is None:
                 others += 1
                 continue
-            facts = _facts(path, members, is_cut=problem is not None)
+            try:
+                facts = _facts(path, key, members, is_cut=problem is not None)
+            except ConfigError as error:
+                facts = None
+                faults.append(Fault(f"{path}/{key}.json", str(error)))
             source = _source(path, key, Member(_suffix(media), members[media]), facts or {})
             if caption is None:
                 texts, doubt = tars.read_captions(path, members, facts or {})
                 doubts += [f"the caption of {source.name} is {doubt}"] if doubt else []
+                if doubt == NOT_TEXT:
+                    faults.append(Fault(f"{path}/{key}", f"{folder}: {doubts[-1]}"))
             else:
                 texts = tuple(captions_of((facts or {}).get(caption)))
             sources.append(source.captioned(texts))
@@ -58,6 +64,7 @@ def tar_sources(folder: Path, *, caption: str | None = None) -> FoundSources:
             untold += sources[-1:] if facts is None else []
     if doubts:
         notes.append(f"{doubts[0]} (captions in doubt: {len(doubts)})")
+        faults.append(Fault(str(folder), notes[-1], "warning"))
     if caption and sources and not any(source.caption for source in sources):
         notes.append(f"--columns caption={caption}: no sample's JSON has that key")
     if sources and others:
@@ -67,7 +74,7 @@ def tar_sources(folder: Path, *, caption: str | None = None) -> FoundSources:
         notes.append(note)
     held_out &= {source.name for source in sources}
     given = frozenset(held_out if len(held_out) < len(sources) else ())
-    return FoundSources(tuple(sources), tuple(notes), given)
+    return FoundSources(tuple(sources), tuple(notes), given, faults=tuple(faults))
 
 
 def _suffix(extension: str) -> str:
@@ -86,16 +93,18 @@ def _source(path: Path, key: str, member: Member, facts: dict[str, Any]) -> Sour
     )
 
 
-def _facts(path: Path, members: dict[str, tars.Extent], *, is_cut: bool) -> dict[str, Any] | None:
-    """A sample's JSON, empty if it has none; None if that is damaged, or lost with a tar's end."""
+def _facts(
+    path: Path, key: str, members: dict[str, tars.Extent], *, is_cut: bool
+) -> dict[str, Any] | None:
+    """A sample's JSON, empty if it has none; None if it may be lost with the end of a cut tar.
+
+    Raises:
+        ConfigError: if it is damaged.
+    """
     if "json" not in members:
         return None if is_cut else {}
-    try:
-        with expected_form(path):
-            data = json.loads(lenient_text(tars.read_extent(path, members["json"])))
-    except ConfigError:
-        return None
-    return data if isinstance(data, dict) else {}
+    text = lenient_text(tars.read_extent(path, members["json"]))
+    return json_object(text, name=f"{path}/{key}.json")
 
 
 def _without_facts(sources: list[Source], untold: list[Source]) -> tuple[list[Source], str]:

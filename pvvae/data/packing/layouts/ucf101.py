@@ -21,26 +21,26 @@ def recording(path: Path) -> str | None:
     return match[1] if match else None
 
 
-def test_clips(folder: Path, sources: Sequence[Source], *, split: int | None) -> frozenset[str]:
-    """Names of the sources that a split tests on; none where no such lists lie.
-
-    Args:
-        folder: which the lists may lie anywhere below.
-        sources: all clips.
-        split: 1, 2 or 3; the first by default.
+def split_list(folder: Path, *, split: int | None) -> Path | None:
+    """The list of a split's test clips, anywhere below ``folder``; None if there are no lists.
 
     Raises:
-        ConfigError: if the split that is asked for has no list, or lists none of the clips.
+        ConfigError: if the split that is asked for has no list.
     """
     lists = {
         int(m[1]): p for p in walk(folder) if (m := re.fullmatch(r"testlist0([1-9])\.txt", p.name))
     }
     if split is None and not lists:
-        return frozenset()
+        return None
     path = lists.get(split or SPLIT)
     if path is None:
         there = f"there are {sorted(lists)}" if lists else "there are none"
         raise ConfigError(f"{folder}: no list of split {split or SPLIT} in it; {there}")
+    return path
+
+
+def clips_in(path: Path, sources: Sequence[Source], *, folder: Path) -> frozenset[str]:
+    """Names of the sources in a list; ConfigError if it cannot be read, or has none of them."""
     # Folders and lists write some classes with other capitals (HandstandPushups), so names decide.
     listed = {PureWindowsPath(row.text("path")).name.lower() for row in TableReader(path)}
     found = frozenset(source.name for source in sources if source.path.name.lower() in listed)

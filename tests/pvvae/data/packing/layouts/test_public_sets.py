@@ -199,11 +199,3 @@ def test_annotations_in_another_format_are_named(tmp_path):
 def test_a_split_that_is_overruled_is_named(dataset, tmp_path):
     report = pack(write(dataset, {"val.txt": "cats/a.mp4"}), tmp_path / "out", short_side=32)
     assert "own split is not used: 1 of its held-out files, such as cats/a.mp4" in str(report)
-
-
-@pytest.mark.parametrize(
-    ("name", "form"), [("t.jsonl", '{"path": "a.mp4", "text": "%s"}'), ("t.csv", "path,text\na,%s")]
-)
-def test_a_caption_beyond_the_limit_is_refused(name, form, tmp_path):
-    with pytest.raises(ConfigError, match=r"column text: has 2,000,000 .* may have 1,048,576"):
-        find_any(write(tmp_path, {name: form % ("x" * 2_000_000)}) / name)

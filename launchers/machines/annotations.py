@@ -1,0 +1,33 @@
+"""Checking that the annotation files of a pipeline's or a study's videos can be read."""
+
+from collections.abc import Sequence
+
+from launchers.machines.command import ConsoleCommand
+from launchers.machines.skip_unreadable import VARIABLE
+from launchers.recipe.listing import list_sources
+
+SHOWN = 3
+"""Files that are named; the others are counted."""
+
+
+def check_annotations(command: ConsoleCommand, *, is_done: bool) -> tuple[str, list[str]]:
+    """The problem that stops a command which packs videos, if it has one, and its warnings.
+
+    A command that ``is_done`` only gets warnings, because it will not read the files again.
+
+    Raises:
+        ConfigError: if the videos cannot be listed at all.
+    """
+    faults = list_sources(command.arguments).faults
+    unreadable = [fault.text for fault in faults if fault.severity != "warning"]
+    warnings = [fault.text for fault in faults if fault.severity == "warning"]
+    if unreadable and not (is_done or command.arguments.skip_unreadable):
+        remedy = f"to go on without {'them' if unreadable[1:] else 'it'}, add {VARIABLE}=true"
+        return "; ".join([*_first_few(unreadable), remedy]), _first_few(warnings)
+    outcome = "the clips are prepared already" if is_done else "the file is skipped"
+    return "", _first_few([*(f"{text} ({outcome})" for text in unreadable), *warnings])
+
+
+def _first_few(lines: Sequence[str]) -> list[str]:
+    rest = len(lines) - SHOWN
+    return [*lines[:SHOWN], *([f"and {rest} more such annotation files"] if rest > 0 else [])]
