@@ -17,8 +17,9 @@ from pvvae.metrics.recall import Recall, recall, rough_recall
 NEEDED = Recall(picture=0.8, colour=0.5, motion=0.5)
 """What every clip must score. Ours, set before any run: halfway between the source and a grey or a
 frozen copy, and for the picture more, since a blur already explains half."""
-NEEDED_OF_IMAGES = Recall(picture=0.5, colour=-math.inf, motion=-math.inf)
-"""Image pretraining is short, and is only asked for a blur of the first frames."""
+NEEDED_OF_IMAGES = Recall(picture=0.5, colour=-1.0, motion=-math.inf)
+"""Image pretraining is short, and is only asked for a blur of the first frames, whose colours may
+be twice as wrong as those of a grey copy."""
 NEEDED_OF_PREDICTIONS = Recall(picture=0.6, colour=-math.inf, motion=0.2)
 """Ours: a repeated frame scores 0 in motion, and a VAE that never dropped frames far less."""
 BELOW_ROUGH = 0.3
