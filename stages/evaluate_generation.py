@@ -21,6 +21,7 @@ from pvvae.evaluation.generation_controls import Controls
 from pvvae.evaluation.judges import Judges, distance
 from pvvae.evaluation.learned_clips import LearnedClips, learned_clips
 from pvvae.evaluation.stage import EvaluationConfig, finish_with_results
+from pvvae.metrics import steadiness
 from pvvae.metrics.c3d import C3D
 from pvvae.metrics.cached_features import KnownFeatures
 from pvvae.metrics.fvd import FVD
@@ -33,6 +34,14 @@ from pvvae.run.item_results import ItemResults, ItemRow
 from pvvae.run.progress_bar import say
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run
+
+PREFIXES = {
+    "sample": "",
+    "real": "real_",
+    "untrained": "untrained_",
+    "reconstruction": "reconstruction_",
+}
+"""The kinds of clips, and how the names of their steadiness and speed begin."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -59,6 +68,8 @@ class Config(EvaluationConfig):
     controls: bool = False
     """Also measure FVD at step 0, of reconstructions and against held-out clips, and find the first
     samples' nearest training clips. I3D then processes up to 2.5 times as many clips."""
+    steadiness: bool | None = None
+    """Whether to measure the steadiness and speed of the samples' motion; null is false."""
 
 
 def run(config: Config) -> None:
@@ -78,6 +89,11 @@ def run(config: Config) -> None:
             f"config asks for {config.width} x {config.height}; set height={height} width={width}"
         )
     config.check_length(frames, where="samples")
+    if config.steadiness and frames < steadiness.LEAST_FRAMES:
+        raise ConfigError(
+            f"steadiness: needs samples of {steadiness.LEAST_FRAMES} frames or more, got {frames}; "
+            "set steadiness=false"
+        )
     c3d, judges = _c3d(config), Judges(config.judges or (), device=distributed.device())
     size = frames, height, width
     controls = Controls(Path(config.samples), size=size) if config.controls else None
@@ -147,7 +163,7 @@ def _measure(
     kept: ItemResults,
 ) -> None:
     """Store the features of this process's samples and real clips in ``kept``."""
-    videos = FVD(device=str(distributed.device()), frames=config.fvd_frames)
+    videos = FVD(device=str(distributed.device()), frames=config.fvd_frames, side=config.i3d_side)
     known = KnownFeatures(videos, folder=config.features_folder, device=distributed.device())
 
     def measured(index: int) -> bool:
@@ -162,13 +178,19 @@ def _measure(
             row = {"sample": videos.features_of(sample), **judges.row(sample, real=False)}
             if c3d is not None:
                 row[c3d.classifier.metric] = c3d(sample)
+            clips = {"sample": sample}
             if controls is not None:
-                row["untrained"] = videos.features_of(controls.untrained(index, sample))
+                clips["untrained"] = controls.untrained(index, sample)
             if index < len(real):
-                clip = torch.from_numpy(np.array(next(ahead).frames))[None]
+                clip = clips["real"] = torch.from_numpy(np.array(next(ahead).frames))[None]
                 row |= {"real": known.of(clip), **judges.row(clip, real=True)}
                 if controls is not None:
-                    row["reconstruction"] = videos.features_of(controls.reconstruction(clip))
+                    clips["reconstruction"] = controls.reconstruction(clip)
+            for kind, one in clips.items():
+                if kind not in row:
+                    row[kind] = videos.features_of(one)
+                if config.steadiness:
+                    row[f"{kind}_velocities"] = steadiness.velocities(one)
             if held_out is not None and index < len(held_out):
                 row["held_out"] = known.of(torch.tensor(held_out[index].frames)[None])
             kept.keep(index, row)
@@ -193,7 +215,7 @@ def _conclude(
     classifiers: Sequence[Classifier],
     frames: int,
 ) -> None:
-    videos = FVD(frames=config.fvd_frames)
+    videos = FVD(frames=config.fvd_frames, side=config.i3d_side)
     for row in rows:
         for kind in ("sample", "real"):
             if kind in row:
@@ -210,6 +232,9 @@ def _conclude(
         **judges.protocol,
         **_sampling(Path(config.samples)),
     }
+    if config.steadiness:
+        metrics |= _steadiness(rows, seed=config.seed)
+        protocol["steadiness"] = steadiness.PROTOCOL
     digests = {"i3d": weights_digest(I3D_KINETICS)}
     for classifier in classifiers:
         scores = InceptionScore(classifier)
@@ -234,6 +259,16 @@ def _conclude(
         },
     )
     finish_with_results(record, results, kind="generation", done={"clips": found.num_generated})
+
+
+def _steadiness(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
+    """Steadiness and speed of every kind of clip that was measured."""
+    metrics = {}
+    for kind, prefix in PREFIXES.items():
+        if found := [row[key] for row in rows if (key := f"{kind}_velocities") in row]:
+            scores = steadiness.steadiness_and_speed(torch.cat(found), seed=seed)
+            metrics |= {prefix + name: value for name, value in scores.items()}
+    return metrics
 
 
 def _control_distances(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:

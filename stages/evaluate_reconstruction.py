@@ -112,6 +112,7 @@ def run(config: Config) -> None:
         frames=config.frames,
         group=vae.backbone.stride.time,
         fvd_frames=config.fvd_frames,
+        fvd_side=config.i3d_side,
         seed=config.seed,
     )
     found.metrics.update(judges.distances(rows, paired=True, seed=config.seed))
@@ -192,6 +193,7 @@ def _measure(
         predictor,
         device=device,
         fvd_frames=config.fvd_frames,
+        fvd_side=config.i3d_side,
         seed=config.seed,
         real_features=config.features_folder,
         baseline=baseline,

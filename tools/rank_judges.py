@@ -2,6 +2,7 @@
 
 One half of the clips is the reference. The other half is scored as it is, blurred, frozen at its
 first frame, and with its frames shuffled. A useful judge gives the real half the lowest distance.
+With --camera-motion the clips pan and zoom, and their steadiness and speed are measured too.
 """
 
 import argparse
@@ -17,6 +18,7 @@ from pvvae.evaluation.judges import MOTION, Judges, distance
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.i3d import SIDE
 from pvvae.metrics.results import Value
+from pvvae.metrics.steadiness import steadiness_and_speed, velocities
 
 BLUR = 1 / 64
 """Standard deviation of the blur, as a share of the frame's height."""
@@ -49,6 +51,15 @@ def ranking(
     return found
 
 
+def steadiness_by_degradation(clips: Sequence[Frames]) -> dict[str, dict[str, Value]]:
+    """Steadiness and speed of all the clips, since they need no reference."""
+    generator, found = np.random.default_rng(0), {}
+    for name, degrade in DEGRADATIONS.items():
+        made = torch.from_numpy(np.stack([degrade(clip, generator) for clip in clips]))
+        found[name] = steadiness_and_speed(velocities(made), seed=0)
+    return found
+
+
 def main() -> None:
     """Print a line for each degradation and metric."""
     parser = argparse.ArgumentParser(description=__doc__)
@@ -57,13 +68,21 @@ def main() -> None:
     parser.add_argument("--num", type=int, default=128, help="clips in both halves together")
     parser.add_argument("--side", type=int, default=64, help="height and width in pixels")
     parser.add_argument("--fvd-sides", type=int, nargs="*", default=[SIDE], help="sizes for I3D")
+    parser.add_argument("--camera-motion", action="store_true", help="add pans and zooms")
     words = parser.parse_args()
     size = {"frames": 17, "height": words.side, "width": words.side}
-    drawn = evaluation_clips(words.clips, **size, num=words.num, seed=0)
+    moves = words.camera_motion
+    drawn = evaluation_clips(
+        words.clips, **size, num=words.num, seed=0, random_start=moves, camera_motion=float(moves)
+    )
     order = np.random.default_rng(0).permutation(len(drawn))
     clips = [drawn.frames(int(i)) for i in order]
+    of_motion = steadiness_by_degradation(clips) if moves else {}
     for name, values in ranking(clips, words.judges, fvd_sides=words.fvd_sides).items():
-        for metric, found in values.items():
+        for metric, found in (values | of_motion.get(name, {})).items():
+            if found.value is None:
+                print(f"{metric} {name}: {found.note}")
+                continue
             low, high = found.interval or (np.nan, np.nan)
             print(f"{metric} {name}: {found.value:.4g} [{low:.4g}, {high:.4g}]")
 

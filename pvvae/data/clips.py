@@ -21,6 +21,7 @@ from pvvae.data.loading.batches import Batches, StoredBatch
 from pvvae.data.loading.clip_reader import ClipReader
 from pvvae.data.loading.sending import SentClips, one_ahead
 from pvvae.data.mixture import Mixture, MoreData, Samples, serving
+from pvvae.data.random_crops import RandomCrops
 from pvvae.data.schedule import MOST_BUCKETS, Bucket, BucketPer, Schedule, SlotDraw
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.crops import Resize
@@ -80,6 +81,8 @@ class DataConfig:
     """Probability of a horizontal flip; Latte's."""
     camera_motion: Share | None = None
     """Probability that a clip's crop pans and zooms, for videos from a fixed camera; null is 0."""
+    held_out_camera_motion: Share | None = None
+    """The same for validation, whose clips are then fixed random crops; null is 0."""
     workers: Workers = 0
     """Processes that decode ahead, for each training process; 0 decodes in the training process."""
 
@@ -91,6 +94,19 @@ class DataConfig:
             )
         if self.fps is not None and self.frame_stride != 1:
             raise ValueError("fps takes frames by their times; leave out frame_stride")
+
+    def with_camera_motion(self, held_out: HeldOutClips | None) -> HeldOutClips | None:
+        """Validation clips under ``held_out_camera_motion``, which is the same in every run."""
+        if held_out is None or not self.held_out_camera_motion:
+            return held_out
+        return RandomCrops(
+            held_out,
+            per_clip=1,
+            min_scale=self.min_scale,
+            camera_motion=self.held_out_camera_motion,
+            flips=False,
+            seed=0,
+        )
 
 
 @dataclass(frozen=True)

@@ -104,6 +104,10 @@ class HeldOutClips(FixedClips):
         order = seeding.numpy_generator(0, "order of clips").permutation(len(self))
         self._chosen, self._windows = self._chosen[order], self._windows[order]
 
+    def keep_first(self, count: int) -> None:
+        """Leave out all later clips."""
+        self._chosen, self._windows = self._chosen[:count], self._windows[:count]
+
     def frames(self, i: int) -> Frames:
         """See :class:`FixedClips`."""
         frames, height, width, _ = self.shape

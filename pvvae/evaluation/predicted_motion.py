@@ -15,18 +15,23 @@ from pvvae.run.item_results import ItemRow
 KEY = "predicted_flow_errors"
 
 
-def predicted_flow_errors(predicted: Tensor, x: Tensor, *, seen: int) -> dict[str, Tensor]:
+def predicted_flow_errors(
+    predicted: Tensor, x: Tensor, *, seen: int, prefix: str = ""
+) -> dict[str, Tensor]:
     """The measurement of clips (B, 3, T, H, W); empty if too few frames follow the ``seen``."""
     futures = (torch.from_numpy(to_uint8(clip[:, :, seen:])) for clip in (predicted, x))
     errors = future_flow_errors(*futures)
-    return {} if errors is None else {KEY: errors}
+    return {} if errors is None else {prefix + KEY: errors}
 
 
-def predicted_motion(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
-    """The metric, with a warning where it is near zero; empty unless all rows were measured."""
-    if not all(KEY in row for row in rows):
+def predicted_motion(rows: Sequence[ItemRow], *, seed: int, prefix: str = "") -> dict[str, Value]:
+    """The metric, with a warning where it is near zero; empty unless all rows were measured.
+
+    ``prefix`` names a control, which gets no warning.
+    """
+    if not all(prefix + KEY in row for row in rows):
         return {}
-    found = motion_explained(torch.cat([row[KEY].cpu() for row in rows]), seed=seed)
-    if found.value is not None and found.value < LEAST_MOTION:
+    found = motion_explained(torch.cat([row[prefix + KEY].cpu() for row in rows]), seed=seed)
+    if not prefix and found.value is not None and found.value < LEAST_MOTION:
         found = replace(found, note="the VAE hardly predicts motion, whatever its error")
-    return {"predicted_motion_explained": found}
+    return {f"{prefix}predicted_motion_explained": found}

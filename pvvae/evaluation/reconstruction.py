@@ -18,6 +18,7 @@ from pvvae.metrics.cached_features import KnownFeatures
 from pvvae.metrics.curve import Curve
 from pvvae.metrics.frame_protocol import FRAME_PROTOCOL, PREDICTION_PROTOCOL
 from pvvae.metrics.fvd import FVD, VideoDistance
+from pvvae.metrics.i3d import SIDE
 from pvvae.metrics.latent_distance import LatentDistance
 from pvvae.metrics.lpips import LPIPS
 from pvvae.metrics.moving_error import moving_errors
@@ -59,6 +60,7 @@ class Examiner:
         judges: Judges | None = None,
         tfvd: bool = False,
         controls: Mapping[str, PredictiveVAE] | None = None,
+        fvd_side: int = SIDE,
     ) -> None:
         """Load what judges.
 
@@ -73,6 +75,7 @@ class Examiner:
             judges: further ones, for original and reconstruction.
             tfvd: whether to decode interpolated latents too.
             controls: VAEs under the names UNTRAINED and PCA, to be given all scores of ``vae``.
+            fvd_side: pixels a side at which I3D sees frames.
 
         Raises:
             ConfigError: if weights are missing or not the released ones.
@@ -81,9 +84,9 @@ class Examiner:
         self._baseline = None if baseline is None else baseline.to(device)
         self._controls = {name: one.to(device) for name, one in (controls or {}).items()}
         self._perceptual = LPIPS(JUDGE).to(device)
-        self._videos = FVD(device=str(device), frames=fvd_frames)
+        self._videos = FVD(device=str(device), frames=fvd_frames, side=fvd_side)
         self._judges = judges
-        self._inner = FVD(device=str(device)) if tfvd else None
+        self._inner = FVD(device=str(device), side=fvd_side) if tfvd else None
         if self._inner is not None:
             self._known_inner = KnownFeatures(self._inner, folder=real_features, device=device)
         self._known = KnownFeatures(self._videos, folder=real_features, device=device)
@@ -141,6 +144,7 @@ class Examiner:
             noise = vae.draw_pad(x, seed=self._seed, clips=[number])
             predicted = in_8_bits(vae(x, dropped, pad_noise=noise)[0])
             row[f"{ERROR}{name}"] = prediction_error(to_unit(predicted), to_unit(x), seen)
+            row |= predicted_flow_errors(predicted, x, seen=seen, prefix=f"{name}_")
         return row
 
     def _frames(self, made: Tensor, x: Tensor) -> dict[str, Tensor]:
@@ -175,7 +179,13 @@ class Summary:
 
 
 def summarise(
-    rows: Sequence[ItemRow], *, frames: int, group: int, fvd_frames: str, seed: int
+    rows: Sequence[ItemRow],
+    *,
+    frames: int,
+    group: int,
+    fvd_frames: str,
+    seed: int,
+    fvd_side: int = SIDE,
 ) -> Summary:
     """Metrics with intervals over clips, their protocol, and what else a report shows.
 
@@ -185,6 +195,7 @@ def summarise(
         group: frames of a group, the stride in time.
         fvd_frames: see :class:`FVD`.
         seed: of the intervals and the noise floor.
+        fvd_side: as it was for the :class:`Examiner`.
     """
     metrics: dict[str, Value] = {}
     curves: dict[str, Curve] = {}
@@ -194,7 +205,7 @@ def summarise(
         curves[name] = measure.curve(group=group, larger_is_better=SCORES[name].better == "higher")
 
     def rfvd(made: str) -> VideoDistance | None:
-        videos = FVD(frames=fvd_frames)
+        videos = FVD(frames=fvd_frames, side=fvd_side)
         for row in rows:
             for name in ("original", made):
                 videos.add(row[f"{FEATURES}{name}"], frames=frames, real=name == "original")
@@ -218,7 +229,10 @@ def summarise(
                 name: _predicted(rows, name).curve(larger_is_better=True).frames for name in FRAMES
             },
         }
-    protocol: dict[str, Any] = {**FRAME_PROTOCOL, "fvd": FVD(frames=fvd_frames).protocol()}
+    protocol: dict[str, Any] = {
+        **FRAME_PROTOCOL,
+        "fvd": FVD(frames=fvd_frames, side=fvd_side).protocol(),
+    }
     if distance is not None:
         protocol["fvd"] = distance.protocol
     if INNER in rows[0]:
@@ -260,7 +274,7 @@ def _of_control(
     if f"{ERROR}{control}" in rows[0]:
         errors = (row[f"{ERROR}{control}"].reshape(1, 1) for row in rows)
         found |= _measured(errors).values(f"{control}_predicted_mse", seed=seed)
-    return found
+    return found | predicted_motion(rows, seed=seed, prefix=f"{control}_")
 
 
 def _predictions(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:

@@ -5,16 +5,19 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
 
-from arch.ranges import Several, Workers
+from arch.ranges import Several, Share, Workers
 from pvvae import distributed
 from pvvae.data.clip_shape import FrameSize
 from pvvae.data.evaluation.clip_set import FILE as MANIFEST
 from pvvae.data.evaluation.clip_set import EvaluationClips, evaluation_clips
+from pvvae.data.video.camera_motion import ENLARGEMENT
 from pvvae.data.windows import Windows
 from pvvae.errors import ConfigError
+from pvvae.evaluation.moving_camera import with_room
 from pvvae.metrics.fvd import FRAMES
-from pvvae.metrics.i3d import MIN_FRAMES
+from pvvae.metrics.i3d import MIN_FRAMES, SIDE, Side
 from pvvae.metrics.results import FILE, Results
+from pvvae.run.progress_bar import say
 from pvvae.run.run import Run, RunConfig
 
 
@@ -31,6 +34,9 @@ class DrawingConfig(FrameSize, RunConfig):
     """Processes that decode ahead, for each that evaluates; null decodes in that process."""
     windows: Windows = "all"
     """Whether stored videos give all their consecutive clips if there are fewer than ``num``."""
+    added_camera_motion: Share | None = None
+    """Share of the clips that get a pan and a zoom, as with ``data.camera_motion``; null is 0.
+    Above 0, all clips are random crops from anywhere in their videos."""
 
     def draw(
         self,
@@ -46,7 +52,7 @@ class DrawingConfig(FrameSize, RunConfig):
         Raises:
             ConfigError: if they cannot be had, or are not those of the manifest.
         """
-        return evaluation_clips(
+        clips = evaluation_clips(
             where,
             frames=frames,
             height=self.height,
@@ -54,12 +60,21 @@ class DrawingConfig(FrameSize, RunConfig):
             num=self.num,
             seed=self.seed,
             frame_stride=frame_stride,
-            random_start=random_start,
+            random_start=random_start or bool(self.added_camera_motion),
             manifest=Path(self.manifest or Path(self.run) / MANIFEST),
             workers=self.workers or 0,
             fps=fps,
             windows=self.windows,
+            camera_motion=self.added_camera_motion or 0.0,
         )
+        least = with_room(self.height, self.width)
+        if self.added_camera_motion and (small := clips.smaller_than(*least)):
+            say(
+                f"added_camera_motion: {len(small)} of {len(clips)} clips of {where} leave a crop "
+                f"of {self.width} x {self.height} no room to pan and zoom; prepare the videos with "
+                f"--short-side {ENLARGEMENT * max(self.height, self.width)}"
+            )
+        return clips
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -71,6 +86,8 @@ class EvaluationConfig(DrawingConfig):
     measures them again."""
     fvd_frames: Literal["all", "first16"] = "all"
     """Frames that I3D sees."""
+    fvd_side: Side | None = None
+    """Pixels a side at which I3D sees frames; null is 224, as in published FVDs. Less is faster."""
     judges: tuple[str, ...] | None = None
     """Further Fréchet distances: ``motion`` for optical flow, or the hub name or folder of a vision
     Transformer."""
@@ -79,6 +96,11 @@ class EvaluationConfig(DrawingConfig):
     def features_folder(self) -> Path | None:
         """Where ``real_features`` are."""
         return None if self.real_features is None else Path(self.real_features)
+
+    @property
+    def i3d_side(self) -> int:
+        """``fvd_side``, or I3D's own."""
+        return self.fvd_side or SIDE
 
     def check_length(self, frames: int, *, where: str) -> None:
         """Refuse clips that are too short for I3D, before any is read.

@@ -104,6 +104,20 @@ SCORES: Mapping[str, ScoreEntry] = {
         form=".2f",
         parts=("prediction",),
     ),
+    "steadiness": ScoreEntry(
+        label="Steadiness",
+        in_study="steadiness",
+        better="higher",
+        form=".2f",
+        parts=("steadiness",),
+    ),
+    "speed": ScoreEntry(
+        label="Speed of motion",
+        in_study="speed",
+        unit="px a frame",
+        form=".2f",
+        parts=("steadiness",),
+    ),
     "psnr_lost": ScoreEntry(label="PSNR lost", unit="dB", better="lower", form="+.2f"),
     "linear_share": ScoreEntry(label="Share of latents linear in the control's", form=".3f"),
     "seam_ratio": ScoreEntry(label="Seam ratio", form=".2f", parts=("psnr",)),
@@ -165,6 +179,7 @@ HELD_OUT: Mapping[str, ScoreEntry] = {
     "prediction_ratio": ScoreEntry(
         label="Prediction error over that of repeating", better="lower", form=".3f"
     ),
+    "predicted_motion_explained": SCORES["predicted_motion_explained"],
     "latent_rank": ScoreEntry(label="Effective rank of latents", form=".2f"),
     "latent_sec": ScoreEntry(label="SEC of latents", better="lower", form=".3f"),
     "latent_ltd": ScoreEntry(label="Latent temporal distance", better="lower", form=".3f"),

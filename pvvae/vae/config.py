@@ -168,7 +168,7 @@ class VAETrainingConfig(RunConfig):
             train=TrainingClips(
                 self.data, steps=self.steps, seed=self.seed, mixed=not self.objective.by_slot
             ),
-            held_out=self.held_out.open(self.data),
+            held_out=self.data.with_camera_motion(self.held_out.open(self.data)),
         )
 
     def check_processes(self, processes: int) -> None:

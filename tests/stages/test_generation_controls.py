@@ -5,11 +5,13 @@ import json
 import numpy as np
 import pytest
 import torch
+from safetensors.torch import load_file
 
 from pvvae.data.clips import held_out_clips, to_pixels, to_uint8
 from pvvae.denoiser import generator
 from pvvae.errors import ConfigError
 from pvvae.evaluation.generation_controls import Controls
+from pvvae.evaluation.learned_clips import learned_clips
 from pvvae.evaluation.nearest_clips import nearest_path, read_nearest, write_nearest
 from pvvae.pretrained.denoisers import denoiser_config
 from pvvae.pretrained.vae_source import open_vae
@@ -149,3 +151,38 @@ def test_samples_of_another_program_have_no_controls(measure, tmp_path):
         np.save(tmp_path / f"other/clips/{i:06d}.npy", np.zeros((17, 32, 32, 3), np.uint8))
     with pytest.raises(ConfigError, match=r"^controls: .*other is no run of stage generate"):
         measure("controls=true", f"samples={tmp_path}/other")
+
+
+def test_steadiness_and_speed_are_measured_for_the_samples_and_each_control(
+    measure, runs, tmp_path
+):
+    sample(runs, tmp_path / "frozen")
+    for path in (tmp_path / "frozen/clips").glob("*.npy"):
+        np.save(path, np.load(path)[[0] * 17])
+    words = ["controls=true", f"samples={tmp_path}/frozen", "added_camera_motion=1"]
+    found, without = measure(*words, "steadiness=true"), measure(*words, name="without")
+    assert found.pop("speed") == 0 and found.pop("steadiness") is None
+    for control in ("real", "untrained", "reconstruction"):
+        assert found.pop(f"{control}_speed") > 0
+        assert -1 <= found.pop(f"{control}_steadiness") <= 1
+    assert found == without
+
+
+def test_steadiness_refuses_short_samples(measure, runs, tmp_path):
+    sample(runs, tmp_path / "short", "frames=13")
+    with pytest.raises(ConfigError, match=r"^steadiness: needs samples of 16 frames or more"):
+        measure("steadiness=true", f"samples={tmp_path}/short")
+
+
+def test_copies_are_looked_for_among_the_moving_crops_that_were_learned(runs, shards, tmp_path):
+    words = ["height=32", "width=32", "camera_motion=1", "crops=2", "flips=false", "seed=3"]
+    cache(shards, tmp_path, runs / "decoder_finetune", *words)
+    run_stage("latte", shards, tmp_path, *SMALL, "steps=1")
+    sample(runs, tmp_path / "samples", f"latte={tmp_path}/latte")
+    searched = learned_clips(tmp_path / "samples").searched((17, 32, 32))
+    x = torch.cat([to_pixels(clip.frames) for clip in searched])
+    with torch.inference_mode():
+        means = open_vae(f"{runs}/decoder_finetune").backbone.encode(x).mean
+    files = sorted(tmp_path.glob("*/train/*[0-9].safetensors"))
+    stored = torch.cat([load_file(file)["mean"] for file in files])
+    torch.testing.assert_close(stored.float(), means, atol=0.01, rtol=0.01)

@@ -30,6 +30,7 @@ CROP_RESIZE = (
     "largest centre crop of shards, then to size by Pillow's bicubic with antialiasing, uint8"
 )
 RESIZE = "to cover, by Pillow's bicubic with antialiasing; then centre crop, uint8"
+MOVING_CROP = "random crop that may pan and zoom, by Pillow's bicubic with antialiasing, uint8"
 
 
 class EvaluationClips(FixedClips):
@@ -84,6 +85,7 @@ class EvaluationClips(FixedClips):
             "seed": self.draw.seed,
             "frame_stride": self.draw.frame_stride,
             **({"fps": self.draw.fps} if self.draw.fps else {}),
+            **({"camera_motion": self.draw.camera_motion} if self.draw.camera_motion else {}),
             "start": "random, by seed and id" if self.draw.random_start else "first frame",
             "resize": self._resize(),
             "sha256": set_digest(clip.sha256 for clip in self.chosen),
@@ -91,11 +93,21 @@ class EvaluationClips(FixedClips):
 
     def _resize(self) -> str:
         """What is done to frames: those of shards are cropped, and larger ones made smaller."""
+        if self.draw.camera_motion:
+            return MOVING_CROP
         if not self._candidates.resized:
             return RESIZE
         sizes = {tuple(map(int, clip.source_size.split("x"))) for clip in self.chosen}
         fits = all(h == self.draw.height or w == self.draw.width for h, w in sizes)
         return CROP if fits else CROP_RESIZE
+
+    def smaller_than(self, height: int, width: int) -> list[Chosen]:
+        """The clips that are stored with fewer rows or columns; videos would be enlarged."""
+        if not self._candidates.resized:
+            return []
+        sizes = (map(int, clip.source_size.split("x")) for clip in self.chosen)
+        pairs = zip(self.chosen, sizes, strict=True)
+        return [clip for clip, (rows, columns) in pairs if rows < height or columns < width]
 
     def plain(self) -> dict[str, Any]:
         """This clip as an entry of eval_manifest.json."""
@@ -123,6 +135,7 @@ def evaluation_clips(
     workers: int = 0,
     fps: float | None = None,
     windows: Windows = "all",
+    camera_motion: float = 0.0,
 ) -> EvaluationClips:
     """``num`` clips drawn by ``seed``, fewer if there are no more; a collective call.
 
@@ -139,6 +152,7 @@ def evaluation_clips(
         workers: processes that read clips here, for each that calls; with 0 that one does.
         fps: frames a second, in place of the stride.
         windows: whether stored videos give all their clips if there are fewer than ``num``.
+        camera_motion: see :class:`ClipDraw`.
 
     Raises:
         ConfigError: if there is nothing that can be used, or ``manifest`` is of other clips.
@@ -153,6 +167,7 @@ def evaluation_clips(
         frame_stride=frame_stride,
         random_start=random_start,
         fps=fps,
+        camera_motion=camera_motion,
     )
     candidates = open_candidates(where) if candidates is None else candidates
     cut = partial(candidates.in_windows, frames=frames, stride=frame_stride, fps=fps)
@@ -196,7 +211,8 @@ def _read_manifest(
         return None
     known = formats.check(read_object(path), path)
     with expected_form(path):
-        then = {"fps": None, "windows": "first"} | known["draw"] | {"where": draw.where}
+        earlier = {"fps": None, "windows": "first", "camera_motion": 0.0}
+        then = earlier | known["draw"] | {"where": draw.where}
         if "windows" not in known["draw"] and draw.fps:
             say(f"{path}: an earlier release drew these clips at their own rate; they are kept")
             draw = replace(draw, fps=None)

@@ -15,6 +15,7 @@ from pvvae import distributed, seeding
 from pvvae.data.evaluation.candidates import Candidates
 from pvvae.data.loading.ahead import look_ahead
 from pvvae.data.shards.samples import Reject
+from pvvae.data.video.camera_motion import ENLARGEMENT, random_crop
 from pvvae.data.video.crops import Crop
 from pvvae.data.video.frames import resize_to_cover
 from pvvae.data.video.pixels import clip_digest
@@ -44,6 +45,8 @@ class ClipDraw:
     """Frames a second, in place of the stride."""
     windows: Windows = "first"
     """Whether stored videos are cut into all their clips."""
+    camera_motion: float = 0.0
+    """Share of the clips that pan and zoom. Above 0, all are random crops, by seed and id."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -134,11 +137,15 @@ def read_drawn(candidates: Candidates, place: int, draw: ClipDraw) -> tuple[Fram
         choose=choose if draw.random_start else None,
     )
     size, covering = "", list[Frames]()
+    times = ENLARGEMENT if draw.camera_motion else 1
     for frame in frames:
         size = size or f"{frame.shape[0]}x{frame.shape[1]}"
         if not candidates.resized:
-            frame = resize_to_cover(frame, height=draw.height, width=draw.width)
+            frame = resize_to_cover(frame, height=times * draw.height, width=times * draw.width)
         covering.append(frame)
     where = f"{draw.where}: {candidates.ids[place]}"
-    clip = Crop(height=draw.height, width=draw.width, where=where)(np.stack(covering))
-    return clip, size
+    clip, crop = np.stack(covering), Crop(height=draw.height, width=draw.width, where=where)
+    if not draw.camera_motion:
+        return crop(clip), size
+    generator = seeding.numpy_generator(draw.seed, "camera motion", candidates.ids[place])
+    return random_crop(clip, crop, camera_motion=draw.camera_motion, generator=generator), size

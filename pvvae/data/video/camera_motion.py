@@ -10,6 +10,23 @@ from pvvae.data.video.video import Frames
 
 PAN, ZOOM = 0.02, 0.005
 """Standard deviations per frame, as shares of the room around the crop and of its side."""
+MIN_SCALE = 0.7
+"""Smallest side of an evaluation's moving crop, relative to the largest that fits."""
+ENLARGEMENT = 2
+"""How many times as large as a moving crop its frames should be, since it is never enlarged."""
+
+
+def random_crop(
+    clip: Frames, like: Crop, *, camera_motion: float, generator: np.random.Generator
+) -> Frames:
+    """A random crop of ``clip`` at the size of ``like``, which moves with that probability."""
+    scale, left, top, motion = generator.random(4).tolist()
+    crop = replace(like, scale=MIN_SCALE + scale * (1 - MIN_SCALE), left=left, top=top)
+    if motion >= camera_motion:
+        return crop(clip)
+    out = np.empty((len(clip), crop.height, crop.width, 3), np.uint8)
+    write_moving(clip, out, crop=crop, generator=generator, mirrored=False)
+    return out
 
 
 def write_moving(

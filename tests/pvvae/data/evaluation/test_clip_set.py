@@ -86,6 +86,26 @@ def test_a_frame_covers_the_crop_and_its_centre_is_taken(tmp_path: Path) -> None
     assert large.frames.shape == (1, 64, 80, 3)  # enlarged, and the manifest says from what
 
 
+def test_camera_motion_moves_still_pictures_in_the_same_way_every_time(tmp_path: Path) -> None:
+    folder, path = tmp_path / "stills", tmp_path / "manifest.json"
+    folder.mkdir()
+    for i in range(8):
+        frame = np.random.default_rng(i).integers(0, 255, (40, 60, 3), dtype=np.uint8)
+        np.save(folder / f"{i}.npy", np.stack([frame] * 3))
+
+    def draw(share, **more):
+        return evaluation_clips(str(folder), **SHAPE, num=8, seed=0, camera_motion=share, **more)
+
+    def moving(clips):
+        return sum(not np.array_equal(clip.frames[0], clip.frames[2]) for clip in clips)
+
+    assert 0 == moving(draw(0)) < moving(draw(0.5)) < moving(draw(1, manifest=path)) == 8
+    assert draw(1).protocol() == draw(1, manifest=path).protocol()
+    assert draw(1).protocol()["camera_motion"] == 1 and "camera_motion" not in draw(0).protocol()
+    with pytest.raises(ConfigError, match=r"other settings \(camera_motion: 1"):
+        draw(0, manifest=path)
+
+
 def test_the_manifest_proves_the_pixels_and_answers_the_same_question(
     arrays: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
