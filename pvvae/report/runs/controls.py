@@ -14,11 +14,19 @@ CONTROLS = {
     "frozen_": "Frozen frame",
     "reconstruction_": "Reconstructions",
     "copied_": "Training clips",
+    "real_": "Real clips",
 }
 """The name of each control's row, by the prefix of its metrics."""
 CONTROLLED = {
-    RECONSTRUCTION: ("psnr", "ssim", "lpips", "rfvd", "predicted_mse"),
-    GENERATION: ("fvd", "held_out_fvd"),
+    RECONSTRUCTION: (
+        "psnr",
+        "ssim",
+        "lpips",
+        "rfvd",
+        "predicted_mse",
+        "predicted_motion_explained",
+    ),
+    GENERATION: ("fvd", "held_out_fvd", "steadiness", "speed"),
     CONTINUATION: ("motion_explained", "fvd"),
 }
 """By stage, the metrics that can have controls."""
@@ -63,7 +71,7 @@ def control_verdicts(found: Found, *, only_losses: bool = False) -> list[str]:
 
 def _verb(score: Score, found: Found, control: Found) -> str:
     ours, theirs = score.value(found), score.value(control)
-    if ours is None or theirs is None:
+    if ours is None or theirs is None or score.better is None:
         return ""
     if score.text(found) == score.text(control):
         return "only ties"

@@ -68,6 +68,8 @@ def _captions(groups: Sequence[RunGroup]) -> list[str]:
         parts.append(f"LPIPS: {protocol['lpips']['network']}.")
     if protocol.get("fvd", {}).get("features"):
         parts.append(f"FVD and KVD: {protocol['fvd']['features']}.")
+    if any(r.results and r.config.get("fvd_side") for group in groups for r in group.records):
+        parts.append("FVD depends on fvd_side; published numbers have 224 pixels.")
     if clips is not None and clips < FEW_CLIPS:
         parts.append(
             f"FVD depends on the number of clips: with fewer than the paper’s {FEW_CLIPS:,} it is "

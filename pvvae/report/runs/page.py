@@ -50,7 +50,17 @@ def report_page(runs: Path) -> str:
     """
     groups, title = find_groups(runs), runs.resolve().name
     leading, further = generated.samples(groups)
+    predictions = Section(
+        key="predictions",
+        head="Predicted futures",
+        lead="The encoder sees the first frames of a held-out clip; the decoder makes the whole "
+        f"clip. Amber marks what it had to predict.{_synthetic_motion(groups)}",
+        body=clips.predictions(groups),
+    )
+    # Camera motion is added so that a small VAE learns to predict, which is then the main result.
+    opens = any(group.has_synthetic_motion for group in groups)
     videos = [
+        *([predictions] if opens else []),
         Section(key="samples", head="Generated videos", body=leading),
         Section(
             key="continued",
@@ -85,13 +95,7 @@ def report_page(runs: Path) -> str:
             "and after its training on video.",
             body=before_and_after(groups),
         ),
-        Section(
-            key="predictions",
-            head="Predicted futures",
-            lead="The encoder sees the first frames only; the decoder makes the whole clip. "
-            "Amber marks what it had to predict.",
-            body=clips.predictions(groups),
-        ),
+        *([] if opens else [predictions]),
         Section(
             key="reconstructions",
             head="Reconstructions",
@@ -122,6 +126,14 @@ def report_page(runs: Path) -> str:
         f"{FILTER if len(groups) > 1 else ''}",
         controls=controls(),
     )
+
+
+def _synthetic_motion(groups: Sequence[RunGroup]) -> str:
+    names = [group.name for group in groups if group.has_synthetic_motion]
+    if not names:
+        return ""
+    whose = "" if len(names) == len(groups) else f" of {', '.join(names)}"
+    return f" The camera motion{whose} is synthetic: a crop pans and zooms over the real video."
 
 
 def _headlines(groups: Sequence[RunGroup]) -> str:

@@ -201,6 +201,16 @@ class RunGroup:
         return (frames - 1) // intervals if frames and intervals else None
 
     @property
+    def has_synthetic_motion(self) -> bool:
+        """Whether pans and zooms were added to the clips that it shows."""
+        shown = (r.config for r in self.records if self.clips == r.folder / "clips")
+        return any(
+            config.get("added_camera_motion")
+            or (config.get("data") or {}).get("held_out_camera_motion")
+            for config in shown
+        )
+
+    @property
     def clips(self) -> Path | None:
         """Folder of the clips that the evaluation of reconstruction kept.
 

@@ -5,6 +5,7 @@ from html.parser import HTMLParser
 from pathlib import Path
 
 import pytest
+import yaml
 
 from pvvae.errors import ConfigError
 from pvvae.report import build_report, without_times
@@ -100,3 +101,15 @@ def test_a_folder_with_a_single_run_makes_a_page(
 def test_a_folder_without_runs_is_the_users_mistake(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="runs"):
         build_report(tmp_path, tmp_path / "report")
+
+
+def test_with_synthetic_camera_motion_the_page_opens_with_predictions_and_says_so(
+    runs: Path, page: str, tmp_path: Path
+) -> None:
+    folder = shutil.copytree(runs, tmp_path / "runs")
+    path = folder / "vit/evaluate_reconstruction/config.yaml"
+    path.write_text(yaml.safe_dump(yaml.safe_load(path.read_text()) | {"added_camera_motion": 1}))
+    moving = build_report(folder, tmp_path / "report").read_text()
+    found = re.findall(r'<section id="(\w+)">', moving)
+    assert found[:3] == ["predictions", "samples", "summary"] and found.count("predictions") == 1
+    assert "The camera motion of vit is synthetic" in moving and "is synthetic" not in page
