@@ -35,6 +35,11 @@ sizes:                           # as in optimizers.yaml
       loop.evaluate_every: 40
   cnn_tiny:
     vae: {backbone.encoder_channels: [4, 16, 32, 64, 128], backbone.decoder_channels: [8, 16, 32, 64, 64]}
+  mini:
+    clips: {num_held_out: 256}
+    vae: {objective.weight_lpips: 1.0, objective.lpips_frames: 2}
+  mini_muon: {vae: {optimizer.lr: auto}}
+with_size: {mini: {variables: {camera_motion: 1.0}}}
 factors:
   backbone:
     Transformer:

@@ -48,6 +48,13 @@ sizes:
     continued: {num: 256, height: 32, width: 32, fvd_side: 64, sampler.steps: 10}
   cnn_tiny:                      # room for 64 latent channels, and 8 channels for the last norm, which over 4 costs 0.8 dB
     vae: {backbone.encoder_channels: [4, 16, 32, 64, 128], backbone.decoder_channels: [8, 16, 32, 64, 64]}
+  mini:                          # the size has Muon and no LPIPS, but the first row needs AdamW, and LPIPS is a measure
+    clips: {num_held_out: 256}
+    vae: {optimizer.name: adamw, optimizer.lr: 1e-3, objective.weight_lpips: 1.0, objective.lpips_frames: 2}
+    latte: {optimizer.name: adamw, optimizer.lr: 1e-3, early.num: 64, early.fvd_side: 64, early.sampler.steps: 10}
+    continued: {num: 256, sampler.steps: 10}
+  mini_muon: {vae: &auto {optimizer.name: muon, optimizer.lr: auto}, latte: *auto}
+with_size: {mini: {variables: {camera_motion: 1.0}}}
 factors:
   optimizer:
     AdamW: {}

@@ -1,6 +1,7 @@
 # The paper's claim on your videos: does a denoiser learn the latents of a predictive VAE better? Nothing is fitted or built in.
 # Run: pvvae study configs/studies/prediction.yaml videos=DIR size=small
 # backbone=vit takes the Transformer. camera_motion=1 adds pans and zooms, which videos from a fixed camera need.
+# size=mini follows another design, which is at the end of this file.
 title: "Does prediction make latents easier to learn?"
 folder: runs/studies/prediction
 note: >-
@@ -65,3 +66,72 @@ claims:
   - {subject: The paper's objective, measure: motion, arm: Paper's objective}
   - {subject: The paper's objective, measure: gfvd, arm: Paper's objective}
   - {subject: recoding the latents, measure: motion, arm: Recoded control, expected: worse}
+with_size:
+  # The paper's own protocol: fine-tuned decoders, and samples from noise. It takes about 12 core-hours.
+  # Rows, measures, claims and seeds are fixed. NOT FIXED YET is Latte's recipe (the keys of stages latte, samples and latents), which is
+  # the size's. Choose it on the first row's latents alone, write it here, remove `inconclusive`, and commit that before the one attempt.
+  mini:
+    note: >-
+      Each row trains the paper's VAE from random weights, and fine-tunes its decoder in the same way. The same Latte then learns its latents,
+      without classes or given frames. Every seed has its own VAE. The clips have 32 pixels, and any camera motion that was added is synthetic.
+      The main measure is gFVD; read it beside the FVD of reconstructions. Steadiness is 1 if samples keep their velocity; read it beside their
+      speed. The positive control has the latents of the first row, recoded losslessly but nonlinearly. The last row drops the same groups as the
+      paper's objective, but its loss ignores their frames.
+    inconclusive: Latte's recipe for this size has not been chosen yet, and the present one gives poor samples on any latents.
+    variables: {backbone: vit, camera_motion: 1.0}
+    seeds: [0, 1, 2, 3]
+    pipelines: [runs/vit]        # the second row's VAE of seed 0 is the pipeline's
+    sizes: null
+    stages:
+      clips: null
+      continued: null
+      images:
+        set: {data.held_out: "{held_out}"}
+      vae:
+        set: &moving {data.held_out: "{held_out}", data.camera_motion: "{camera_motion}", data.held_out_camera_motion: "{camera_motion}"}
+      decoder:
+        config: configs/cnn/decoder_finetune.yaml
+        set: {<<: *moving, init: $vae}
+      rebuilt:
+        config: configs/cnn/evaluate_reconstruction.yaml
+        set: {vae: $decoder, predictor: $vae, controls: true, added_camera_motion: "{camera_motion}"}
+      latents:
+        set: {known: null}
+      latte:
+        set: {history: 0.0, history_groups: null, early: {num: 0, known: null, real: null}}
+      samples:
+        config: configs/cnn/generate.yaml
+        set: {latte: $latte, vae: $decoder, num: 512}
+      generated:
+        config: configs/cnn/evaluate_generation.yaml
+        set: {samples: $samples, num: 512, controls: true, added_camera_motion: "{camera_motion}", real_features: runs/studies/features}
+    factors:
+      latents:
+        Paper's objective: {continued: null}
+        Dropped but not predicted:
+          vae: {objective.weight_predicted: 0.0}
+    answer: {y: gfvd}
+    measures:
+      gfvd: {stage: generated, value: fvd}
+      steadiness: {stage: generated, value: steadiness}
+      real_steadiness: {stage: generated, value: real_steadiness, label: steadiness of real clips, better: higher}
+      speed: {stage: generated, value: speed, better: higher}   # as long as it is below that of real clips
+      real_speed: {stage: generated, value: real_speed, label: speed of real clips, better: higher}
+      prediction: {stage: rebuilt, value: predicted_motion_explained}
+      psnr: {stage: rebuilt, of: null, value: psnr}
+      pca: {stage: rebuilt, of: null, value: pca_psnr}
+      motion: null
+      ceiling: null
+      frozen: null
+      early_motion: null
+      early_gfvd: null
+    claims:
+      - {subject: The paper's objective, measure: gfvd, arm: Paper's objective}
+      - {subject: The paper's objective, measure: steadiness, arm: Paper's objective}
+      - {subject: The paper's objective, measure: speed, arm: Paper's objective}
+      - {subject: Predicting the dropped groups, measure: gfvd, arm: Paper's objective, against: Dropped but not predicted}
+      - {subject: Predicting the dropped groups, measure: steadiness, arm: Paper's objective, against: Dropped but not predicted}
+      - {subject: Predicting the dropped groups, measure: speed, arm: Paper's objective, against: Dropped but not predicted}
+      - {subject: recoding the latents, measure: gfvd, arm: Recoded control, expected: worse}
+      - {subject: recoding the latents, measure: steadiness, arm: Recoded control, expected: worse}
+      - {subject: recoding the latents, measure: speed, arm: Recoded control, expected: worse}

@@ -67,6 +67,9 @@ sizes:
     tokenizer: {optimizer.lr: auto}
   cnn_tiny:                      # 4 channels at full resolution cannot shrink, and rounding would give narrower networks more
     vae: {backbone.encoder_channels: [16, 16, 32, 64, 64], backbone.decoder_channels: [16, 16, 32, 64, 64]}
+  mini:
+    clips: {camera_motion: 1.0}  # as in its training clips
+  mini_muon: {vae: {optimizer.lr: auto}, tokenizer: {optimizer.lr: auto}, latte: {optimizer.lr: auto}}
 laws:
   VAE: {stage: vae, widths: [1/4, 2/5, 5/8], videos: [1/243, 1/81, 1/27, 1/9, 1/3]}
   Latte: {stage: latte, widths: [1/4, 2/5, 5/8], videos: [1/48, 1/24, 1/12, 1/6, 1/3]}   # a video gives few latents, which are soon memorised

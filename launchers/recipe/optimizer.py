@@ -17,6 +17,20 @@ def chosen_optimizer(variables: Mapping[str, str]) -> str | None:
     return None if name == PAPERS else name
 
 
+def rates_of_another(
+    variables: Mapping[str, str], size: Size, keys: Mapping[str, Any]
+) -> list[str]:
+    """A line if AdamW would get the learning rates that the size has for another optimizer."""
+    own = size.keys(None).get("optimizer.name", PAPERS)
+    asked = keys.get("optimizer.name", variables.get("optimizer"))
+    if asked != PAPERS or own == PAPERS or any(key.endswith("optimizer.lr") for key in keys):
+        return []
+    return [
+        f"optimizer: this size has the learning rates of {own}, which may be too high for AdamW; "
+        "consider optimizer.lr=1e-3"
+    ]
+
+
 def with_optimizer(stage: Stage, name: str, size: Size, keys: Mapping[str, Any]) -> Stage:
     """A training stage with that optimizer, at the rate of its rule if one applies.
 

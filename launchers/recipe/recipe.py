@@ -9,10 +9,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from launchers.recipe import clip_keys
+from launchers.recipe.camera import CAMERA_MOTION, camera_sets
 from launchers.recipe.fast import with_cheaper_pixels, with_larger_slots
 from launchers.recipe.keys import Stage, check_values, dotted, keys_for, with_keys
 from launchers.recipe.latent import LATENT, check_latents, latent_label, read_latent, with_latent
-from launchers.recipe.optimizer import chosen_optimizer, with_optimizer
+from launchers.recipe.optimizer import chosen_optimizer, rates_of_another, with_optimizer
 from launchers.recipe.own_data import OwnData
 from launchers.recipe.resolutions import (
     clip_resolutions,
@@ -25,6 +26,7 @@ from launchers.recipe.resolutions import (
 from launchers.recipe.sizes import LADDER, MOST_GPUS, Size, read_size, size_label
 from pvvae import config as codec
 from pvvae.config.shipped import ROOT, find_config
+from pvvae.data.video.camera_motion import ENLARGEMENT
 from pvvae.errors import ConfigError, quoted
 from stages import program
 
@@ -124,9 +126,11 @@ def apply_recipe(
         raise ConfigError(f"size: {size_name} is a test for pipelines; rehearse with size=mini")
     if LATENT in variables:
         stages = [replace(stage, latent=latent_label(variables[LATENT])) for stage in stages]
-    sized = _sized(
-        stages, size, variables.get("backbone"), file=None if size_name in LADDER else size_name
-    )
+    file = None if size_name in (*LADDER, "mini") else size_name
+    sized = _sized(stages, size, variables.get("backbone"), file=file)
+    if size.camera_motion is not None:
+        share = (keys or {}).get(CAMERA_MOTION, size.camera_motion)
+        sized = [s.with_sets(camera_sets(old, share)) for s, old in zip(sized, stages, strict=True)]
     if _wants_text(variables):
         sized = [_with_text(stage, size) for stage in sized]
     if _is_fast(variables):
@@ -177,7 +181,9 @@ def apply_recipe(
     }
     folders, sizes = {} if picked is None else {"videos": picked}, {}
     for name, source in sources.items():
-        folders[name], sizes[name] = _prepare(recipe, source, [draft[i] for i in users[name]])
+        times = ENLARGEMENT if name == "videos" and size.camera_motion is not None else 1
+        readers = [draft[i] for i in users[name]]
+        folders[name], sizes[name] = _prepare(recipe, source, readers, times=times)
     recipe.stages = completed(folders)
     for name, found in sizes.items():
         if found is not None:
@@ -187,6 +193,7 @@ def apply_recipe(
     recipe.stages = [_with_channels(s, backbone.latent_channels, recipe) for s in recipe.stages]
     recipe.stages = [clip_keys.with_size_of_samples(s, recipe.stages) for s in recipe.stages]
     recipe.notes += clip_keys.disagreement(recipe.stages)
+    recipe.notes += rates_of_another(variables, size, keys or {})
     if _is_fast(variables) and size.fast_gpus:
         # Last, so that the clips of a step stay what the user's keys have made them.
         recipe.stages = [with_larger_slots(stage, size.fast_gpus) for stage in recipe.stages]
@@ -339,9 +346,12 @@ def _data_sets(stage: Stage, folders: Mapping[str, str], size: Size) -> dict[str
 
 
 def _prepare(
-    recipe: Recipe, source: OwnData, stages: Sequence[Stage]
+    recipe: Recipe, source: OwnData, stages: Sequence[Stage], *, times: int
 ) -> tuple[str, NDArray[np.int64] | None]:
-    """Plan a source's preparation; return its folder and its frame sizes, if they are usable."""
+    """Plan a source's preparation; return its folder and its frame sizes, if they are usable.
+
+    Its frames are stored at most ``times`` as large as the largest crop.
+    """
     wanted = resolutions(stages).union(*(clip_resolutions(stage).values() for stage in stages))
     sizes: NDArray[np.int64] | None = None
     try:
@@ -350,7 +360,7 @@ def _prepare(
         sizes, wanted = found, {one for one in wanted if fills(found, one)}
     except ConfigError as error:
         recipe.problems.append(str(error))
-    side = max((max(one) for one in wanted), default=1)
+    side = times * max((max(one) for one in wanted), default=1)
     source = _as_stored_before(source, side)
     if (words := source.preparation(side)) is not None:
         recipe.preparations.append(words)

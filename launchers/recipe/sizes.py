@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
 
-from arch.ranges import Count
+from arch.ranges import Count, Share
 from launchers.recipe.keys import dotted
 from pvvae import config as codec
 from pvvae.config.shipped import ROOT, find_config
@@ -27,6 +27,9 @@ class Size:
     """Options of sbatch for its jobs."""
     store: Literal["frames", "video"]
     """How prepared clips are stored, as ``pvvae data prepare --store``."""
+    camera_motion: Share | None = None
+    """Share of the clips that pan and zoom, in every stage that reads videos. These are then
+    prepared at twice the size of the crops, and the key ``camera_motion`` reaches all stages."""
     text: dict[str, Any] = field(default_factory=dict)
     """Latte's key ``text`` under ``text=true``; empty is its default, a T5-XXL."""
     fast_gpus: dict[str, Count] = field(default_factory=dict)

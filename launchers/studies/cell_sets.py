@@ -86,7 +86,9 @@ class CellSets:
         relative = {key: value for key, value in sets.items() if key not in fixed}
         # A factor's multiples start from what the stage or its size has set for the same keys.
         fixed |= {k: v for k, v in entry.set.items() if k in relative and not is_relative(v)}
-        cnn = _cnn_of(self._resolver.whole(stage, fixed)) if WIDTH in relative else {}
+        # Without a width of its own the stage has its file's, which a size's heads may not divide.
+        known = {key: value for key, value in fixed.items() if key != HEADS or WIDTH in fixed}
+        cnn = _cnn_of(self._resolver.whole(stage, known)) if WIDTH in relative else {}
         if cnn and HEADS in relative:
             del relative[HEADS], sets[HEADS]
         sets = sets | {k: self._value(k, v, arm, stage, fixed) for k, v in relative.items()}

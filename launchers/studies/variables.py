@@ -16,13 +16,14 @@ from launchers.recipe.latent import LATENT, latent_label
 from launchers.recipe.prepared import origin_of
 from launchers.recipe.request import RecipeRequest
 from launchers.recipe.resolutions import buckets
-from launchers.recipe.sizes import size_label
+from launchers.recipe.sizes import read_size, size_label
 from launchers.studies.cell_sets import is_relative
 from launchers.studies.subsets import without_empty_subsets
 from launchers.studies.words import is_own
 from pvvae import config as codec
 from pvvae.addresses import is_remote
 from pvvae.data.shards.index import ShardIndex
+from pvvae.data.video.camera_motion import ENLARGEMENT
 from pvvae.errors import ConfigError, quoted
 from pvvae.study.outcomes import MARK, Arm, arm_name
 from pvvae.study.spec.entries import CONFIG, FLOPS, RATE_OF, Sets, StageEntry
@@ -60,9 +61,11 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
     """
     declared = codec.read_yaml(path).get("variables") or ()
     own = [word for word in words if is_own(word) and word.partition("=")[0] not in declared]
-    study = read_study(path, own, adapted=len(own) < len(words))
     request = RecipeRequest.read([word for word in words if word not in own])
     typed, keys = request.variables, request.keys
+    usual = declared.get("size", "full") if isinstance(declared, Mapping) else "full"
+    asked = size_label(typed.get("size", str(usual)))
+    study = read_study(path, own, adapted=len(own) < len(words), size=asked)
     chosen = {name: str(value) for name, value in study.variables.items() if is_variable(name)}
     slots = {
         name: keys.pop(name, value) for name, value in study.variables.items() if name not in chosen
@@ -170,9 +173,10 @@ def _recipe(
     recipe = apply_recipe(stages, variables, keys)
     moves = any(v for sets in recipe.sets for k, v in sets.items() if k.endswith("camera_motion"))
     words = recipe.preparations[0] if recipe.preparations else ()
-    if moves and "--short-side" in words and SHORT_SIDE not in variables:
+    has_room = read_size(variables.get("size", "full")).camera_motion is not None
+    if moves and not has_room and "--short-side" in words and SHORT_SIDE not in variables:
         # Crops are never enlarged, so they can only pan and zoom in larger frames.
-        side = 2 * int(words[words.index("--short-side") + 1])
+        side = ENLARGEMENT * int(words[words.index("--short-side") + 1])
         recipe = apply_recipe(stages, {**variables, SHORT_SIDE: str(side)}, keys)
     recipe = _as_named(recipe, variables.get("videos"))
     names, sets = {name for stage in stages for name in stage.names}, {}

@@ -49,6 +49,9 @@ class DeclaredStudy:
     """Keys that are merged over the others as soon as the command line has a variable or a stage's
     key; null removes a stage, a factor's value, a measure or an option of Slurm. It lets a study on
     the paper's data run on other videos, or at another size."""
+    with_size: dict[str, dict[str, Any]] = field(default_factory=dict)
+    """By size, keys that are merged over the others in the same way, after ``with_variables``. It
+    gives a study other stages, rows or measures at that size."""
     sizes: dict[str, dict[str, Sets]] = field(default_factory=dict)
     """Further overrides at a size, nested by size and stage. Those under a name such as
     ``cnn_tiny`` apply in addition, where ``backbone=`` or a factor chooses that network,

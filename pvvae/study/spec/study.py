@@ -38,14 +38,22 @@ class Study(DeclaredStudy):
         check_study(self)
 
 
-def read_study(path: Path, overrides: Sequence[str] = (), *, adapted: bool = False) -> Study:
-    """A study's file; nothing of what it names is opened. ``adapted`` applies ``with_variables``.
+def read_study(
+    path: Path, overrides: Sequence[str] = (), *, adapted: bool = False, size: str | None = None
+) -> Study:
+    """A study's file; nothing of what it names is opened.
+
+    ``adapted`` applies ``with_variables``, and ``size`` its entry of ``with_size``.
 
     Raises:
         ConfigError: for anything wrong with it.
     """
     data = codec.read_yaml(path)
-    data = codec.apply_overrides(_adapted(data) if adapted else data, overrides)
+    if adapted:
+        data = _merged(data, data.get("with_variables"))
+    if isinstance(by_size := data.get("with_size"), Mapping):
+        data = _merged(data, by_size.get(size))
+    data = codec.apply_overrides(data, overrides)
     data["laws"] = _without_nulls(data.get("laws"), 1)
     if data.get("laws") and any(data.get(key) for key in MADE_BY_LAWS):
         raise ConfigError(f"{path}: laws: make their own {', '.join(MADE_BY_LAWS)}; remove those")
@@ -58,12 +66,11 @@ def read_study(path: Path, overrides: Sequence[str] = (), *, adapted: bool = Fal
         raise ConfigError(f"{path}: {error}") from None
 
 
-def _adapted(data: dict[str, Any]) -> dict[str, Any]:
-    changes = data.get("with_variables")
+def _merged(data: dict[str, Any], changes: Any) -> dict[str, Any]:
     if not isinstance(changes, Mapping):
         return data
     merged = codec.merge(data, changes)
-    depths = {"stages": 1, "measures": 1, "costs": 1, "slurm": 1, "factors": 2}
+    depths = {"stages": 1, "measures": 1, "costs": 1, "slurm": 1, "factors": 3}
     return {key: _without_nulls(value, depths.get(key, 0)) for key, value in merged.items()}
 
 

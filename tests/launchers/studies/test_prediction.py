@@ -49,6 +49,29 @@ def test_rows_differ_in_the_objective_or_the_recoding_and_nothing_is_built_in(si
     assert paper["latte"].plain["denoiser"]["name"] == "latte"
 
 
+def test_at_mini_it_follows_the_papers_protocol_with_a_vae_for_each_seed():
+    asked = ask("size=mini")
+    assert asked.study.folder == "runs/studies/prediction/vit_mini"
+    plain, paper, control, dropped = (cell.runs for cell in cells(asked).values())
+
+    def changed(stage, one, other):
+        lines = codec.differences(one[stage].plain, other[stage].plain)
+        return {line.partition(":")[0] for line in lines}
+
+    assert changed("vae", plain, paper) == {"objective.max_drop_ratio", "objective.weight_diff"}
+    assert changed("vae", dropped, paper) == {"objective.weight_predicted"}
+    assert dropped["vae"].plain["objective"]["weight_predicted"] == 0
+    assert changed("latte", control, plain) == {"recoding"}
+    assert control["decoder"] == plain["decoder"]
+    for stage in ("decoder", "latents", "latte", "samples", "generated"):
+        assert not changed(stage, plain, paper) and not changed(stage, dropped, paper)
+    assert not paper["latte"].plain["history"] and not paper["latents"].plain.get("known")
+    assert paper["samples"].plain["vae"] == "$decoder"
+    assert paper["rebuilt"].plain["predictor"] == "$vae"
+    vaes = {cell.runs["vae"].address for cell in asked.expansion.cells}
+    assert len(vaes) == 3 * len(asked.study.seeds) >= 12
+
+
 def test_videos_are_prepared_first_and_larger_for_a_moving_camera():
     name = "my {clips} 'a' $x"
     write_waves(name, count=3, side=160)

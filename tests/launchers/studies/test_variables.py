@@ -54,7 +54,7 @@ def ask(waves):
 
 
 @pytest.mark.matrix
-@pytest.mark.parametrize("size", LADDER)
+@pytest.mark.parametrize("size", [*LADDER, "mini"])
 @pytest.mark.parametrize("name", [*NAMES, "backbones"])
 def test_every_study_expands_at_every_size_with_text_and_own_data(ask, name, size, monkeypatch):
     monkeypatch.setattr(cell_sets.CellSets, "_flops", lambda *_: 1e15)  # counting takes minutes
