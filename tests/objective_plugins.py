@@ -12,7 +12,8 @@ from arch.interface import import_torchvision
 from pvvae.vae.plugins import MaskingConfig, PixelLossConfig, RegularizerConfig
 
 MANUAL = (Path(__file__).parents[1] / "docs/objective.md").read_text()
-*EXAMPLES, OWN_LOOP = re.findall(r"```python\n(.*?)```", MANUAL, re.DOTALL)
+OF_VAE, OF_DENOISER = MANUAL.split("## The denoiser's loss and sampler")
+*EXAMPLES, OWN_LOOP = re.findall(r"```python\n(.*?)```", OF_VAE, re.DOTALL)
 FAMILIES = {
     "masking": MaskingConfig,
     "regularizers": RegularizerConfig,

@@ -134,6 +134,18 @@ def add(commands: "Commands") -> None:
         help="sampler steps; default: as the generator recommends, or 100",
     )
     sample.add_argument(
+        "--method",
+        metavar="NAME",
+        help="solver: euler, heun, midpoint or a plugin's; default: as recommended, or euler",
+    )
+    sample.add_argument(
+        "--plugins",
+        nargs="+",
+        default=[],
+        metavar="FILE",
+        help="Python files that register a solver, or the networks of an export",
+    )
+    sample.add_argument(
         "--guidance",
         type=number(Annotated[float, Range(0.0, 1_000.0)]),
         metavar="W",
@@ -188,12 +200,14 @@ def _sample(arguments: argparse.Namespace) -> int:
         ours, overwrite = (arguments.out / WORK).is_dir(), arguments.overwrite
         check_claim(arguments.out, made_by, names=NAMES, overwrite=overwrite, ours=ours)
 
+    from pvvae.config import load_plugins
     from pvvae.data.video.writers import CONTACT_SHEET
     from pvvae.denoiser.classes import class_choices
     from pvvae.denoiser.generator import open_as_scored
     from pvvae.denoiser.samples import show_samples
     from stages import generate
 
+    load_plugins({"plugins": arguments.plugins})
     generator = open_as_scored(run, vae=arguments.vae)
     config = _config(arguments, generator)
     class_choices(generator, config.classes)  # a misspelt class must not cost the old samples
@@ -299,9 +313,14 @@ def _config(a: argparse.Namespace, generator: "Generator") -> "Config":
     from pvvae.denoiser.beginnings import media_files
     from pvvae.denoiser.classes import split_classes
     from pvvae.denoiser.prompts import read_prompts
+    from pvvae.denoiser.rectified_flow import SamplerConfig
     from pvvae.denoiser.rollout import default_known
     from stages.generate import Config
 
+    if a.method is not None:
+        recommended = generator.facts.sampler | {"method": a.method}
+        SamplerConfig(method=a.method)  # refuses an unknown name, which a recommendation may have
+        generator = replace(generator, facts=replace(generator.facts, sampler=recommended))
     given = {"steps": a.steps, "guidance": a.guidance, "time_shift": a.time_shift}
     sampler = replace(generator.sampler, **{k: v for k, v in given.items() if v is not None})
     files = None if a.first is None else media_files(a.first)
@@ -316,6 +335,7 @@ def _config(a: argparse.Namespace, generator: "Generator") -> "Config":
         average=generator.average and not a.no_average,
         num=a.num or max(len(files[0]) if files else 0, len(prompts)) or NUM,
         sampler=sampler,
+        plugins=tuple(filter(None, [sampler.solver.plugin])),
         classes=split_classes(a.classes, generator.classes),
         class_shares="data" if generator.facts.class_clips and not a.classes else "equal",
         prompts=prompts,
@@ -353,6 +373,7 @@ def _folder(a: argparse.Namespace, config: "Config") -> Path:
     sampler = config.sampler
     words = [f"n{config.num}", f"steps{sampler.steps}", f"guidance{sampler.guidance:g}"]
     words += [f"seed{config.seed}", *config.classes]
+    words += [a.method] if a.method else []
     words += [f"shift{sampler.time_shift}"] if sampler.time_shift else []
     words += [Path(config.vae).name] if isinstance(config.vae, str) else []
     words += [Path(a.first).resolve().name] if a.first else []

@@ -7,14 +7,16 @@ from pathlib import Path
 
 import torch
 
+from arch import registry
 from arch.interface import Backbone, Denoiser, PeerConfig
 from pvvae import config as codec
 from pvvae.data.latent_scale import LatentScale, encoder_digest
 from pvvae.data.video.video import SAMPLE_FPS
 from pvvae.denoiser.latte_latents import check_decoder, check_guided, latte_vaes
+from pvvae.denoiser.plugins import SolverConfig
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.rollout import frames_of, learned_groups
-from pvvae.errors import ConfigError
+from pvvae.errors import ConfigError, quoted
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import located
 from pvvae.pretrained.denoisers import generator_facts, load_denoiser
@@ -51,10 +53,23 @@ class Sampleable:
         """Playback frame rate of its samples."""
         return self.facts.playback_fps or SAMPLE_FPS
 
-    @property
+    @cached_property
     def sampler(self) -> SamplerConfig:
-        """The recommended sampler."""
-        return codec.decode(SamplerConfig, self.facts.sampler, f"{self.name}: sampler")
+        """The recommended sampler, with the default solver if its own is a plugin that is absent.
+
+        Exports hold only the name and the keys of a solver, and never its code.
+        """
+        settings = dict(self.facts.sampler)
+        method = settings.get("method")
+        name = method.get("name") if isinstance(method, dict) else method
+        if isinstance(name, str) and name not in registry.names(SolverConfig):
+            del settings["method"]
+            say(
+                f"{self.name}: recommends the solver {quoted(name)}, whose plugin is not loaded, "
+                f"so {SamplerConfig.method} is used; name its file with --plugins, or plugins= in "
+                "Python"
+            )
+        return codec.decode(SamplerConfig, settings, f"{self.name}: sampler")
 
     def text_config(self, *, key: str) -> TextConfig:
         """Its text encoder's config; ConfigError, prefixed with ``key``, if it has none."""

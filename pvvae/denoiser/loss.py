@@ -1,7 +1,7 @@
 """The denoiser's loss. Training, validation, planning and the benchmarks all call it."""
 
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 
 import torch
 from torch import Tensor
@@ -9,12 +9,18 @@ from torch import Tensor
 from arch.interface import Text
 from arch.ranges import Share, Weight
 from pvvae.config import check_ranges
+from pvvae.denoiser.plugins import LossTermConfig, Prediction
 from pvvae.denoiser.rectified_flow import (
     flow_loss,
     interpolate,
     known_times,
     velocity,
 )
+from pvvae.errors import ConfigError, quoted
+from pvvae.vae import TERM_PREFIX
+
+FLOW = "flow"
+"""The name under which the flow loss is logged."""
 
 
 @dataclass(frozen=True)
@@ -37,16 +43,46 @@ class Noised:
 
 @dataclass(frozen=True, kw_only=True)
 class LossConfig:
-    """Weights within the flow loss. The defaults are the paper's plain mean squared error."""
+    """The flow loss and further terms. The defaults are the paper's plain mean squared error."""
 
     min_time: Share = 0.0
     """Times t below this count (t / ``min_time``)² as much, which makes the loss there that of the
     clean latent. A denoiser that predicts the clean latent needs it."""
     weight_motion: Weight = 0.0
     """Extra weight of the part of the error that changes from group to group."""
+    weight_flow: Weight = field(default=1.0, metadata={"omit_default": True})
+    """Factor on the flow loss; with 0, only ``terms`` are trained. Validation measures the flow
+    loss in any case."""
+    terms: dict[str, LossTermConfig | None] | None = field(
+        default=None, metadata={"omit_default": True}
+    )
+    """Further losses, under labels of your choice. A null entry removes an inherited one."""
 
     def __post_init__(self) -> None:
         check_ranges(self)
+        for label in self.active_terms:
+            if not label.isidentifier():
+                raise ConfigError(
+                    f"loss.terms: the label {quoted(label)} cannot name a term; use letters, "
+                    "digits and underscores"
+                )
+        if not (self.weight_flow or any(term.weight for term in self.active_terms.values())):
+            raise ConfigError(
+                "loss.weight_flow: is 0, and loss.terms has no weight, so nothing would be "
+                "learned; set one of them"
+            )
+
+    @property
+    def active_terms(self) -> dict[str, LossTermConfig]:
+        """The terms that are not null, sorted so that the order of keys does not matter."""
+        return {label: term for label, term in sorted((self.terms or {}).items()) if term}
+
+    def total(self, losses: Mapping[str, Tensor]) -> Tensor:
+        """The weighted sum () of what :func:`denoising_losses` returns."""
+        total = losses[FLOW] if self.weight_flow == 1 else self.weight_flow * losses[FLOW]
+        for label, term in self.active_terms.items():
+            total = total + term.weight * losses[TERM_PREFIX + label]
+        return total
 
 
 PLAIN = LossConfig()
@@ -59,7 +95,18 @@ def denoising_loss(
     *,
     dtype: torch.dtype = torch.float32,
 ) -> Tensor:
-    """Mean flow loss () over the groups that are not given; the denoiser takes ``dtype``."""
+    """The loss () that is trained; the denoiser takes ``dtype``."""
+    return config.total(denoising_losses(denoiser, batch, config, dtype=dtype))
+
+
+def denoising_losses(
+    denoiser: Callable[..., Tensor], batch: Noised, config: LossConfig, *, dtype: torch.dtype
+) -> dict[str, Tensor]:
+    """The mean flow loss () over the groups that are not given, and each term's unweighted mean.
+
+    Raises:
+        ConfigError: unless each term has one value for each clip.
+    """
     x, noise, known, time = batch.x, batch.noise, batch.known, batch.time
     if known is not None:
         time = known_times(time, known, groups=x.shape[2])
@@ -72,7 +119,33 @@ def denoising_loss(
         losses = losses + config.weight_motion * (losses - steady)
     if config.min_time:
         losses = losses * (batch.time / config.min_time).clamp(max=1.0).square()
-    return losses.mean()
+    return {FLOW: losses.mean(), **_terms(predicted, batch, config)}
+
+
+def _terms(predicted: Tensor, batch: Noised, config: LossConfig) -> dict[str, Tensor]:
+    if not config.active_terms:
+        return {}
+    clips, _, groups = predicted.shape[:3]
+    generated = predicted.new_ones(clips, groups)
+    if batch.known is not None:
+        generated = known_times(generated[:, 0], batch.known, groups=groups)
+    prediction = Prediction(
+        velocity=predicted,
+        x=batch.x.float(),
+        noise=batch.noise.float(),
+        time=batch.time.float()[:, None, None, None, None],
+        generated=generated[:, None, :, None, None],
+    )
+    means = {}
+    for label, term in config.active_terms.items():
+        loss = term.loss(prediction)
+        shape = tuple(loss.shape) if isinstance(loss, Tensor) else None
+        if shape != (clips,):
+            raise ConfigError(
+                f"loss.terms.{label}: the loss has shape {shape}; return one per clip, ({clips},)"
+            )
+        means[TERM_PREFIX + label] = loss.float().mean()
+    return means
 
 
 def _mean_over_groups(error: Tensor, known: Tensor | None) -> Tensor:

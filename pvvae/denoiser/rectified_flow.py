@@ -8,15 +8,17 @@ to noise at 1, as SD3, REPA and minRF write it (Liu et al. and SiT run it the ot
 The paper trains with it and samples with 100 Euler steps (section 4.1).
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Annotated, Literal
+from typing import Annotated, ClassVar, Literal
 
 import torch
 from torch import Tensor
 
+from arch import registry
 from arch.ranges import Count, Range, Share
-from pvvae.config import check_ranges
+from pvvae.config import check_ranges, decode
+from pvvae.denoiser.plugins import Flow, SolverConfig
 from pvvae.denoiser.times import grid, shift_of
 from pvvae.errors import ConfigError
 
@@ -43,8 +45,9 @@ class SamplerConfig:
     steps: Annotated[int, Range(1, 1_000_000)] = 100
     """Number of Euler steps (section 4.1: 100)."""
 
-    method: Literal["euler", "heun", "midpoint"] = "euler"
-    """ODE solver; section 4.1 uses Euler. Heun and midpoint evaluate the network twice a step."""
+    method: str | SolverConfig = "euler"
+    """The solver: euler as in section 4.1, heun, midpoint, or a plugin's. Heun and midpoint
+    evaluate the network twice a step. A solver's own keys are set as ``{name: NAME, KEY: ...}``."""
 
     time_shift: Count | None = None
     """Base dimension of the time shift (RAE: 4,096); null means uniform steps, as in the paper.
@@ -68,8 +71,13 @@ class SamplerConfig:
 
     def __post_init__(self) -> None:
         check_ranges(self)
-        if self.method not in STEPS:
-            raise ConfigError(f"sampler.method must be one of {_list(STEPS)}, got {self.method!r}")
+        known = registry.names(SolverConfig)
+        if self.method not in known and not isinstance(self.method, SolverConfig):
+            raise ConfigError(
+                f"sampler.method must be one of {', '.join(known)}, got {self.method!r}; to add "
+                f"one, name its file under plugins: (see {SolverConfig.manual})"
+            )
+        _ = self.solver  # it may have keys without a default
         low, high = self.guidance_interval
         if low > high:
             raise ConfigError(
@@ -77,9 +85,16 @@ class SamplerConfig:
             )
         if self.guidance_channels not in GUIDED_CHANNELS:
             raise ConfigError(
-                f"sampler.guidance_channels must be one of {_list(GUIDED_CHANNELS)}, "
+                f"sampler.guidance_channels must be one of {', '.join(GUIDED_CHANNELS)}, "
                 f"got {self.guidance_channels!r}"
             )
+
+    @property
+    def solver(self) -> SolverConfig:
+        """The solver that ``method`` names."""
+        if isinstance(self.method, str):
+            return decode(SolverConfig, {"name": self.method}, "sampler.method")
+        return self.method
 
 
 def interpolate(x: Tensor, noise: Tensor, t: Tensor) -> Tensor:
@@ -203,7 +218,7 @@ def sample(
 
     Takes ``config.steps`` uniform steps, or finer ones near the noise with ``time_shift``. Euler
     evaluates the velocity exactly ``steps`` times, where several public samplers do one fewer. The
-    state is float32 and updated in place, and no step synchronizes with the GPU. This function
+    state is float32, and no step of the shipped solvers synchronizes with the GPU. This function
     ignores ``config.guidance``: apply ``guided`` first.
 
     Args:
@@ -211,8 +226,10 @@ def sample(
         noise: standard normal, (B, ...).
         config: number of steps and solver.
         on_step: called after every step.
+
+    Raises:
+        ConfigError: if a plugin's solver does not yield one state for each step.
     """
-    step = STEPS[config.method]
     times = grid(config.steps, shift=shift_of(noise.shape[1:], base=config.time_shift))
     x = noise.to(torch.float32, copy=True)
     if config.temperature is not None:
@@ -221,11 +238,19 @@ def sample(
     def slope(at: Tensor, time: float) -> Tensor:
         return velocity_fn(at, at.new_full((len(at),), time)).float()
 
+    solver, done = config.solver, 0
     with torch.no_grad():
-        for done, (now, after) in enumerate(times, start=1):
-            step(slope, x, now, after)
-            if on_step is not None:
+        for state in solver.solve(x, Flow(velocity=slope, times=times, noise=noise)):
+            if not isinstance(state, Tensor) or state.shape != noise.shape:
+                break
+            x, done = state, done + 1
+            if on_step is not None and done <= config.steps:
                 on_step(done, x)
+    if done != config.steps:
+        raise ConfigError(
+            f"sampler.method: {solver.name} yielded {done} states of shape {tuple(noise.shape)} "
+            f"for {config.steps} steps; yield one after each step"
+        )
     return x
 
 
@@ -252,6 +277,43 @@ STEPS: dict[str, SolverStep] = {"euler": euler_step, "heun": heun_step, "midpoin
 GUIDED_CHANNELS: dict[str, slice] = {"all": slice(None), "first4": slice(4)}
 
 
+@registry.register(SolverConfig, "euler")
+@dataclass(frozen=True, kw_only=True)
+class EulerConfig(SolverConfig):
+    """The first-order solver of section 4.1."""
+
+    def solve(self, x: Tensor, flow: Flow) -> Iterator[Tensor]:
+        return _repeated(STEPS["euler"], x, flow)
+
+
+@registry.register(SolverConfig, "heun")
+@dataclass(frozen=True, kw_only=True)
+class HeunConfig(SolverConfig):
+    """A second-order solver, with the mean of the slopes at both ends of a step."""
+
+    evaluations: ClassVar[int] = 2
+
+    def solve(self, x: Tensor, flow: Flow) -> Iterator[Tensor]:
+        return _repeated(STEPS["heun"], x, flow)
+
+
+@registry.register(SolverConfig, "midpoint")
+@dataclass(frozen=True, kw_only=True)
+class MidpointConfig(SolverConfig):
+    """A second-order solver, with the slope in the middle of a step."""
+
+    evaluations: ClassVar[int] = 2
+
+    def solve(self, x: Tensor, flow: Flow) -> Iterator[Tensor]:
+        return _repeated(STEPS["midpoint"], x, flow)
+
+
+def _repeated(step: SolverStep, x: Tensor, flow: Flow) -> Iterator[Tensor]:
+    for now, after in flow.times:
+        step(flow.velocity, x, now, after)
+        yield x
+
+
 def _per_group(value: Tensor, like: Tensor) -> Tensor:
     """(B, groups) -> (B, 1, groups, 1, 1), on the device of ``like``."""
     return value.to(like.device)[:, None, :, None, None]
@@ -260,7 +322,3 @@ def _per_group(value: Tensor, like: Tensor) -> Tensor:
 def _per_sample(value: Tensor, like: Tensor) -> Tensor:
     """(B,) -> (B, 1, ..., 1), with as many axes as ``like`` and on its device."""
     return value.to(like.device).reshape(-1, *[1] * (like.ndim - 1))
-
-
-def _list(table: dict[str, SolverStep] | dict[str, slice]) -> str:
-    return ", ".join(table)

@@ -19,7 +19,7 @@ from pvvae.denoiser.config import DenoiserTrainingConfig, build_denoiser, open_l
 from pvvae.denoiser.data_fit import DenoiserFit
 from pvvae.denoiser.given_latents import leaking_backbone, with_encoded_prefixes
 from pvvae.denoiser.latent_source import LatentBatch
-from pvvae.denoiser.loss import Noised, denoising_loss
+from pvvae.denoiser.loss import FLOW, Noised, denoising_losses
 from pvvae.denoiser.rectified_flow import drop_labels
 from pvvae.denoiser.steps_to_fvd import steps_to_fvd
 from pvvae.denoiser.text_training import check_captions, say_captions, shuffled, text_gain
@@ -161,6 +161,7 @@ class DenoiserTrainer:
         applied = True
         rate = self.config.optimizer.rate(step, self.config.steps)
         total = torch.zeros((), device=distributed.device())
+        logged: dict[str, Tensor] = {}
         passes, clips = len(self.slots) * self.teams, 0  # forward passes of all teams
         for _ in self.slots:
             with self.wait.measured():
@@ -169,11 +170,14 @@ class DenoiserTrainer:
             with self.work.forward.measured():
                 # DeepSpeed averages over micro-batches, so weight each by its size.
                 counted = len(drawn.x) * batch.counted
-                loss = self._loss(drawn) * (counted * passes / self.config.batch)
+                losses, share = self._losses(drawn), counted * passes / self.config.batch
+                loss = self.config.loss.total(losses) * share
             self.engine.backward(loss)
             clips += counted
             self.work.add(SlotWork((len(drawn.x), *self.latents.scale.shape[1:])))
             total += loss.detach() / passes
+            for name, value in losses.items():
+                logged[name] = logged.get(name, 0.0) + value.detach() * share / passes
             if (
                 drawn.x.device.type != "cpu"
                 and self.engine.at_boundary
@@ -183,7 +187,7 @@ class DenoiserTrainer:
             applied = step_all_or_none({self.engine: rate}, losses=[total])
         if not applied:
             return None
-        values = {"flow": total, "clips": total.new_full((), clips)}
+        values = {**logged, "clips": total.new_full((), clips)}
         return once(values, team=self.config.sequence_parallel)
 
     def _draw_ahead(self, step: int, shape: torch.Size) -> None:
@@ -246,9 +250,9 @@ class DenoiserTrainer:
         config, groups = self.config, self.latents.scale.shape[1]
         return draw_known(generator, config.history, groups=groups, among=config.history_groups)
 
-    def _loss(self, drawn: Noised) -> Tensor:
-        """Mean flow loss of one slot."""
-        return denoising_loss(self.engine, drawn, self.config.loss, dtype=self.engine.dtype)
+    def _losses(self, drawn: Noised) -> dict[str, Tensor]:
+        """The mean flow loss and the unweighted terms of one slot."""
+        return denoising_losses(self.engine, drawn, self.config.loss, dtype=self.engine.dtype)
 
     def _velocity(self, x_t: Tensor, time: Tensor, label: Tensor | None, *text: Text) -> Tensor:
         given = label if self.config.denoiser.num_classes else None
@@ -322,7 +326,8 @@ class DenoiserTrainer:
             for part in (x, noise[None], label, known)
         )
         text = self._text([caption] * len(time))
-        return float(self._loss(replace(self._noised(x, noise, time, label, known), text=text)))
+        drawn = replace(self._noised(x, noise, time, label, known), text=text)
+        return float(self._losses(drawn)[FLOW])
 
     def snapshot(self) -> checkpoints.Write:
         """Copy this process's shard of the network and its optimizer state."""

@@ -16,6 +16,7 @@ from torch import Tensor
 
 from arch.interface import Backbone, Posterior, Text
 from arch.offline import hub_follows_offline
+from pvvae import config as codec
 from pvvae import seeding
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import Frames
@@ -87,12 +88,22 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
             apply_umask(path)
 
     @classmethod
-    def from_pretrained(cls, pretrained_model_name_or_path: str | Path, **options: Any) -> Any:
+    def from_pretrained(
+        cls,
+        pretrained_model_name_or_path: str | Path,
+        *,
+        plugins: Sequence[str | Path] = (),
+        **options: Any,
+    ) -> Any:
         """Load an export, a hub id, a pipeline's folder, a run of stage latte or ``box:NAME``.
+
+        ``plugins`` are Python files that register its networks or its solver; a file that comes
+        with the weights of an export is never run unless it is named here.
 
         ``options`` are those of diffusers. The networks are frozen, as in ``pvvae sample``: torch
         rounds differently with weights that require gradients.
         """
+        codec.load_plugins({"plugins": [str(plugin) for plugin in plugins]})
         name, source = str(pretrained_model_name_or_path), Path(pretrained_model_name_or_path)
         with TemporaryDirectory() as temporary, hub_follows_offline():
             check_complete(folder := located(source))

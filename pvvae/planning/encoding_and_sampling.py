@@ -123,7 +123,7 @@ def denoising(
     one = _part(network, lambda: network(x, torch.empty(rows, device=META), label, *prompts), x)
     low, high = sampler.guidance_interval
     passes = 1 + (high - low) if guided else 1.0
-    evaluations = sampler.steps * (1 if sampler.method == "euler" else 2)
+    evaluations = sampler.steps * sampler.solver.evaluations
     return dataclasses.replace(one, flops=one.flops * passes * evaluations, precision=precision)
 
 

@@ -1,6 +1,7 @@
 """What sampling needs to know of a trained denoiser, apart from its weights and its VAE."""
 
 from dataclasses import dataclass, field
+from typing import Any
 
 from arch.interface import DenoiserConfig
 from arch.ranges import Count, Positive, Share
@@ -8,7 +9,7 @@ from pvvae.data.latent_format import check_facts
 from pvvae.data.latent_scale import LatentScale
 from pvvae.pretrained.text_encoder import TextConfig
 
-Setting = bool | int | float | str | tuple[float, ...] | None
+Setting = bool | int | float | str | tuple[float, ...] | dict[str, Any] | None
 
 
 @dataclass(frozen=True, kw_only=True)

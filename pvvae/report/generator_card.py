@@ -71,6 +71,9 @@ def _facts(generator: Generator, vae: AutoencoderConfig) -> dict[str, str]:
     channels, groups, rows, columns = facts.shape
     frames, space = 1 + (groups - 1) * vae.scale_factor_temporal, vae.scale_factor_spatial
     shift = f", time shift {sampler.time_shift}" if sampler.time_shift else ""
+    method = sampler.solver.name
+    if sampler.solver.plugin:
+        method += f" (with the plugin `{Path(sampler.solver.plugin).name}`; otherwise euler)"
     return {
         "Training clips": f"{frames} frames of {columns * space} x {rows * space} pixels",
         "Frames a second": f"{facts.playback_fps:g}" if facts.playback_fps else "not recorded",
@@ -78,5 +81,5 @@ def _facts(generator: Generator, vae: AutoencoderConfig) -> dict[str, str]:
         **({"Built-in motion": WARP} if codec.encode(facts.denoiser).get("warp") else {}),
         **({"Text encoder": f"`{Path(facts.text.model).name}`"} if facts.text else {}),
         "Continues videos and images": "yes" if facts.history else "no",
-        "Sampler": f"{sampler.steps} {sampler.method} steps, guidance {sampler.guidance:g}{shift}",
+        "Sampler": f"{sampler.steps} {method} steps, guidance {sampler.guidance:g}{shift}",
     }

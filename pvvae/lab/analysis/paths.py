@@ -91,7 +91,7 @@ def analyse_paths(
             },
             protocol={
                 "steps": sampler.steps,
-                "method": sampler.method,
+                "method": sampler.solver.name,
                 "guidance": sampler.guidance,
                 "latent": list(scale.shape),
                 "num": num,

@@ -1,6 +1,5 @@
 """Folders laid out as public data sets are downloaded keep their split, classes and captions."""
 
-import json
 import re
 import shlex
 
@@ -12,19 +11,7 @@ from pvvae.data.packing.pack import pack
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.tars import write_tar
 from pvvae.errors import ConfigError
-
-VIDEOS = {"videos/100.mp4": "", "videos/101.mp4": ""}
-
-
-def write(root, files):
-    for name, content in files.items():
-        (root / name).parent.mkdir(parents=True, exist_ok=True)
-        (root / name).write_text(content if isinstance(content, str) else json.dumps(content))
-    return root
-
-
-def said(found):
-    return [(s.label, s.captions, s.name in found.held_out) for s in found.sources]
+from tests.pvvae.data.packing.layouts.small_sets import VIDEOS, said, write
 
 
 @pytest.mark.parametrize(

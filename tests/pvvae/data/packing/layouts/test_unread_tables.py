@@ -8,7 +8,7 @@ from pvvae.data.packing.layouts.find import find_any
 from pvvae.data.shards.tars import write_tar
 from pvvae.data.tables import reader, text
 from pvvae.errors import ConfigError
-from tests.pvvae.data.packing.layouts.test_public_sets import VIDEOS, said, write
+from tests.pvvae.data.packing.layouts.small_sets import VIDEOS, said, write
 
 TRAILING_COMMA = '[\n{"path": "100.mp4", "label": "a"},\n{"path": "101.mp4", "label": "b",}\n]'
 KINETICS = "label,youtube_id,time_start,time_end\n"
