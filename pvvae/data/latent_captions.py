@@ -18,7 +18,8 @@ from safetensors.numpy import save_file
 
 from pvvae import formats
 from pvvae.config.reading import expected_form
-from pvvae.data.latent_shards import LatentDataset, clip_id
+from pvvae.data.latent_format import clip_id
+from pvvae.data.latent_shards import LatentDataset
 from pvvae.data.shards.captions import SEPARATOR, SEVERAL, packed, unpacked
 from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError

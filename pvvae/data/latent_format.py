@@ -1,4 +1,4 @@
-"""Opening files of cached latents, and refusing those of a wrong format."""
+"""The format of cached latents: their names, and opening and checking their files."""
 
 import math
 from collections.abc import Mapping
@@ -9,14 +9,21 @@ import torch
 from safetensors import SafetensorError, safe_open
 from torch import Tensor
 
+from pvvae import seeding
 from pvvae.config.reading import expected_form
 from pvvae.errors import shown
 
+STATISTICS = "stats.json"
 HEADER = 2**16
 """Bytes at the beginning of a shard that have its header. Ours: with 1,000 channels that is 50 KB
 long."""
 FLOATS = frozenset(("F16", "BF16", "F32", "F64"))
 """Number formats of stored moments, in safetensors' words."""
+
+
+def clip_id(key: str, source: str) -> int:
+    """The number by which a latent names its clip, from the clip's key and source video."""
+    return seeding.key(0, "clip", key, source)
 
 
 def check_facts(facts: Mapping[str, Any]) -> None:

@@ -19,15 +19,16 @@ from safetensors import SafetensorError, safe_open
 from safetensors.torch import load_file, save_file
 from torch import Tensor
 
-from pvvae import formats, seeding
+from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.channel_statistics import ChannelStatistics
+from pvvae.data.latent_format import STATISTICS as STATISTICS
+from pvvae.data.latent_format import clip_id as clip_id
 from pvvae.data.latent_format import open_shard
 from pvvae.data.latent_scale import LatentScale
 from pvvae.errors import ConfigError, shown
 from pvvae.files import write_atomic, write_json
 
-STATISTICS = "stats.json"
 INDEX = "index.safetensors"
 """Labels, sizes and shape of a folder's shards, so that each is opened when it is read. A folder of
 few shards that an earlier version wrote has none: its shards are all looked at first."""
@@ -42,11 +43,6 @@ SUMS = "statistics"
 def shard_path(folder: Path, number: int) -> Path:
     """Where shard ``number`` lies."""
     return folder / f"{number:05d}.safetensors"
-
-
-def clip_id(key: str, source: str) -> int:
-    """The number by which a latent names its clip, from the clip's key and source video."""
-    return seeding.key(0, "clip", key, source)
 
 
 def write_shard(
@@ -232,7 +228,7 @@ class LatentDataset(LatentScale):
         return self.shards - len(filter_names(os.listdir(self.folder), NUMBERED))
 
     def clip_ids(self) -> NDArray[np.int64]:
-        """The :func:`clip_id` of each latent.
+        """The ``clip_id`` of each latent.
 
         Raises:
             ConfigError: if a shard is damaged, or older than these ids.

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from statistics import fmean
 
-from pvvae.data.latent_shards import clip_id
+from pvvae.data.latent_format import clip_id
 from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError
 

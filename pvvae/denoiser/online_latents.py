@@ -21,8 +21,8 @@ from pvvae.data.channel_statistics import ChannelStatistics
 from pvvae.data.clip_shape import ClipShape
 from pvvae.data.clips import DataConfig, HeldOutClips, TrainingClips, to_pixels
 from pvvae.data.held_out import say_left_out
+from pvvae.data.latent_format import clip_id
 from pvvae.data.latent_scale import LatentScale, encoder_digest
-from pvvae.data.latent_shards import clip_id
 from pvvae.data.loading.ahead import read_ahead
 from pvvae.data.schedule import Bucket
 from pvvae.data.validation_clips import ValidationClips, frames_of

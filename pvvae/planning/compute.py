@@ -8,13 +8,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pvvae.data.schedule import Bucket, Schedule
-from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.distributed.slots import turns
 from pvvae.planning.beside import PIXELS_A_SECOND
 from pvvae.planning.floors import Limits, Operator, kernel_seconds
 from pvvae.planning.measure import flops_in, operators_of
 from pvvae.planning.stage import Stage, stage_of
-from pvvae.vae.config import VAETrainingConfig
+from pvvae.planning.training_configs import Training
 
 DRAWN_STEPS = 500
 """Steps of the real schedule that means are taken over. Ours: 8,000 slots of 16, within 1%."""
@@ -183,9 +182,7 @@ def step_flops(
     )
 
 
-def total_flops(
-    config: VAETrainingConfig | DenoiserTrainingConfig, *, freeze_encoder: bool
-) -> float:
+def total_flops(config: Training, *, freeze_encoder: bool) -> float:
     """FLOPs of all steps of a training stage, as ``pvvae plan`` counts them.
 
     Raises:

@@ -16,12 +16,10 @@ from arch.interface import Backbone
 from pvvae import distributed
 from pvvae.config import encode
 from pvvae.config.reading import read_object
-from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.metrics.weight_catalog import default_cache
 from pvvae.planning import FRACTION
-from pvvae.planning.denoiser_rehearsal import latent_bucket
 from pvvae.planning.loader import StoredClips, stored_clips
 from pvvae.planning.measured import device_in, measured_step
 from pvvae.planning.plan import (
@@ -32,6 +30,7 @@ from pvvae.planning.plan import (
     make_plan,
 )
 from pvvae.planning.stage import stage_of
+from pvvae.planning.training_configs import Training
 from pvvae.training.monitoring.flops import DEVICES, peak_flops
 from pvvae.vae.config import VAETrainingConfig
 
@@ -62,7 +61,7 @@ class Cost:
 
 
 def training_cost(
-    config: VAETrainingConfig | DenoiserTrainingConfig,
+    config: Training,
     machines: Machines,
     *,
     freeze_encoder: bool,
@@ -91,7 +90,9 @@ def training_cost(
     """
     plain = {key: value for key, value in encode(config).items() if key not in NO_WORK}
     shapes: object
-    if isinstance(config, DenoiserTrainingConfig):
+    if not isinstance(config, VAETrainingConfig):
+        from pvvae.planning.denoiser_rehearsal import latent_bucket
+
         shapes = latent_bucket(config, encoder=encoder, grid=grid)
         if isinstance(config.latents, str):
             del plain["latents"]
@@ -133,9 +134,7 @@ def training_cost(
     return cost
 
 
-def planned_step(
-    config: VAETrainingConfig | DenoiserTrainingConfig, *, freeze_encoder: bool = False
-) -> float | None:
+def planned_step(config: Training, *, freeze_encoder: bool = False) -> float | None:
     """Seconds of a step on the processes of this run; None if it cannot be planned for them."""
     device, processes = None, distributed.world_size()
     if torch.cuda.is_available():

@@ -17,6 +17,7 @@ from pvvae.denoiser.online_latents import OnlineConfig
 from pvvae.distributed.slots import check_sharing
 from pvvae.engine import share_clips
 from pvvae.errors import ConfigError
+from pvvae.planning import ENCODING
 from pvvae.planning.mixed_precision import cast_parameters
 from pvvae.planning.vae_rehearsal import META, dtype_of, rehearse_recomputing
 from pvvae.pretrained.box import located
@@ -24,8 +25,6 @@ from pvvae.pretrained.text_encoder import encoder_size
 from pvvae.pretrained.vae_folder import is_published
 from pvvae.run.folder import is_run
 
-ENCODING = "encoding"
-"""Phase in which a frozen encoder makes latents of clips, in fp32."""
 PAPER_GRID = (5, 16, 16)
 """Latent (t, h, w) of clips of 17 x 256 x 256 (section 4.1) at strides 4 and 16 (section 3.1)."""
 

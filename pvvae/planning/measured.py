@@ -16,8 +16,7 @@ from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.metrics.weight_catalog import default_cache
-from pvvae.planning.denoiser_rehearsal import latent_bucket
-from pvvae.planning.synthetic_data import Training
+from pvvae.planning.training_configs import Training
 from pvvae.planning.vae_rehearsal import shortens_clips
 from pvvae.training.monitoring.flops import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
@@ -108,6 +107,8 @@ def work_of(config: Training, grid: tuple[int, int, int] | None = None) -> str:
     if isinstance(config, VAETrainingConfig):
         more = config.objective.weight_lpips > 0, config.objective.gan_start < config.steps
     else:
+        from pvvae.planning.denoiser_rehearsal import latent_bucket
+
         more = latent_bucket(config, grid=grid)
     names = _keys(config, ("optimizer.name", "discriminator_optimizer.name"))
     # AdamW is left out, so that measurements from before optimizers had names are still found.

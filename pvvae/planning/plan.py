@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from pvvae.data.idle_teams import enough_teams
 from pvvae.data.schedule import Bucket
 from pvvae.engine import Recomputed
+from pvvae.planning import ENCODING
 from pvvae.planning.beside import Sent, sent_bytes, updated_bytes
 from pvvae.planning.compute import SlotFlops, StepFlops, schedule_of, slot_work, step_flops
 from pvvae.planning.cpus import Cpus
-from pvvae.planning.denoiser_rehearsal import ENCODING
 from pvvae.planning.floors import Limits
 from pvvae.planning.largest_batch import BatchBytes
 from pvvae.planning.measure import MemoryPlan, memory_of

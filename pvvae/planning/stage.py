@@ -4,24 +4,24 @@ import dataclasses
 import functools
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from torch import nn
 
 from arch.interface import Backbone, Network
 from pvvae.data.schedule import Bucket, BucketPer, SlotDraw
-from pvvae.denoiser.config import DenoiserTrainingConfig
-from pvvae.denoiser.online_latents import OnlineConfig
 from pvvae.engine import LEVELS, EngineConfig, Recomputed
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import ConfigError
-from pvvae.planning.denoiser_rehearsal import DenoiserRehearsal, latent_bucket
 from pvvae.planning.loader import StoredClips, clip_seconds, stored_clips
 from pvvae.planning.states import Sizes
+from pvvae.planning.training_configs import Training, is_training
 from pvvae.planning.vae_rehearsal import VAERehearsal
-from pvvae.pretrained.text_encoder import encoder_size
 from pvvae.training.loop import LoopConfig
 from pvvae.vae.config import VAETrainingConfig
+
+if TYPE_CHECKING:
+    from pvvae.denoiser.config import DenoiserTrainingConfig
 
 
 class Rehearsal(Protocol):
@@ -108,18 +108,18 @@ def stage_of(
     Raises:
         ConfigError: for a stage that trains nothing, or more processes than a step has clips.
     """
-    check_shares(config, processes)
+    if not is_training(config):
+        name = type(config).__module__.removeprefix("stages.")
+        raise ConfigError(
+            f"stage {name} trains nothing; name a config of image_pretrain, predictive, "
+            "decoder_finetune or latte (`pvvae plan` also takes extract_latents and generate)"
+        )
+    config.check_processes(processes)
     if isinstance(config, VAETrainingConfig):
         return _vae_stage(
             config, stored or stored_clips(config.data), freeze_encoder=freeze_encoder
         )
-    if isinstance(config, DenoiserTrainingConfig):
-        return _denoiser_stage(config, encoder, grid)
-    name = type(config).__module__.removeprefix("stages.")
-    raise ConfigError(
-        f"stage {name} trains nothing; name a config of image_pretrain, predictive, "
-        "decoder_finetune or latte (`pvvae plan` also takes extract_latents and generate)"
-    )
+    return _denoiser_stage(config, encoder, grid)
 
 
 def usual_machines(config: object) -> tuple[int, int]:
@@ -127,7 +127,7 @@ def usual_machines(config: object) -> tuple[int, int]:
 
     The paper's 16 GPUs as 2 x 8, or as many of one node as can share the config's slots evenly.
     """
-    if isinstance(config, VAETrainingConfig | DenoiserTrainingConfig):
+    if is_training(config):
         team = config.sequence_parallel
         slots = config.data.slots if isinstance(config, VAETrainingConfig) else config.slots
         for nodes, gpus in ((2, 8), (1, 8), (1, 4), (1, 2), (1, 1)):
@@ -142,12 +142,12 @@ def check_shares(config: object, processes: int) -> None:
     Raises:
         ConfigError: naming the key.
     """
-    if isinstance(config, VAETrainingConfig | DenoiserTrainingConfig):
+    if is_training(config):
         config.check_processes(processes)
 
 
 def rehearsal_of(
-    config: object, *, freeze_encoder: bool, encoder: Backbone | None = None
+    config: Training, *, freeze_encoder: bool, encoder: Backbone | None = None
 ) -> Rehearsal:
     """The networks and the work of a stage that trains; ``encoder`` as in :func:`stage_of`.
 
@@ -156,7 +156,8 @@ def rehearsal_of(
     """
     if isinstance(config, VAETrainingConfig):
         return VAERehearsal.of(config, freeze_encoder=freeze_encoder)
-    assert isinstance(config, DenoiserTrainingConfig), "a stage that trains"
+    from pvvae.planning.denoiser_rehearsal import DenoiserRehearsal
+
     return DenoiserRehearsal.of(config, encoder=encoder)
 
 
@@ -200,10 +201,13 @@ def _vae_stage(config: VAETrainingConfig, stored: StoredClips, *, freeze_encoder
 
 
 def _denoiser_stage(
-    config: DenoiserTrainingConfig, encoder: Backbone | None, grid: tuple[int, int, int] | None
+    config: "DenoiserTrainingConfig", encoder: Backbone | None, grid: tuple[int, int, int] | None
 ) -> Stage:
+    from pvvae.planning.denoiser_rehearsal import DenoiserRehearsal, latent_bucket
+    from pvvae.pretrained.text_encoder import encoder_size
+
     rehearsal = DenoiserRehearsal.of(config, encoder=encoder)
-    clips = config.latents if isinstance(config.latents, OnlineConfig) else None
+    clips = None if isinstance(config.latents, str) else config.latents
     return Stage(
         rehearsal=rehearsal,
         rehearsals=_levels(config, rehearsal.denoiser, freeze_encoder=False, encoder=encoder),
@@ -232,7 +236,7 @@ def _denoiser_stage(
 
 
 def _levels(
-    config: VAETrainingConfig | DenoiserTrainingConfig,
+    config: Training,
     network: Network,
     *,
     freeze_encoder: bool,

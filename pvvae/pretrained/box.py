@@ -14,7 +14,7 @@ import os
 from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 import torch
 
@@ -27,10 +27,11 @@ from pvvae.config.reading import file_digest, read_object
 from pvvae.data.latent_scale import LatentScale
 from pvvae.errors import ConfigError, shown
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.generator_facts import GeneratorFacts
-from pvvae.pretrained.pipeline_folder import fetch_pipeline
 from pvvae.pretrained.tensor_files import fill, read_tensors
 from pvvae.pretrained.vae_folder import find_folder, is_published, read_folder
+
+if TYPE_CHECKING:  # a VAE's training locates its weights here, and needs no generator's code
+    from pvvae.pretrained.generator_facts import GeneratorFacts
 
 FORMAT = "pvvae-box-1"
 """Changes when a box of before cannot be read any more."""
@@ -164,6 +165,8 @@ def _from_hub(source: str | Path) -> Path:
     folder = find_folder(name, subfolder=None, revision=revision or None)
     if is_published(folder) or name.count("/") != 1:
         return folder
+    from pvvae.pretrained.pipeline_folder import fetch_pipeline
+
     return fetch_pipeline(name, revision=revision or None)
 
 
@@ -205,12 +208,14 @@ def is_boxed_latte(folder: Path) -> bool:
     return (folder / LATTE).is_file()
 
 
-def latte_facts(folder: Path) -> GeneratorFacts:
+def latte_facts(folder: Path) -> "GeneratorFacts":
     """Network, latents and sampler of a box's denoiser.
 
     Raises:
         ConfigError: if they cannot be read.
     """
+    from pvvae.pretrained.generator_facts import GeneratorFacts
+
     plain = read_object(folder / LATTE)
     if "data_std" not in plain and (about := listed_latte(folder)) is not None:
         plain |= {"history_groups": about.history_groups, "data_std": about.data_std}

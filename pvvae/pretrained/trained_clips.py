@@ -12,8 +12,6 @@ from numpy.typing import NDArray
 from pvvae import config as codec
 from pvvae import distributed
 from pvvae.addresses import is_remote
-from pvvae.data.packing.content import content_key
-from pvvae.data.packing.sources import Source
 from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.shards.samples import load_contents
 from pvvae.errors import ConfigError
@@ -95,6 +93,10 @@ def _overlap(clips: str, shards: str) -> str:
 
 def _packed_videos(folder: Path, trained: Mapping[str, NDArray[Any]]) -> int:
     """Files below ``folder`` that were packed as ``trained``; only those of its names are read."""
+    # Only evaluations take unpacked videos, so a training process does not load the packing code.
+    from pvvae.data.packing.content import content_key
+    from pvvae.data.packing.sources import Source
+
     names = {name.rpartition(b"/")[2] for name in np.unique(trained["source"]).tolist()}
     files = [p for p in folder.rglob("*") if p.name.encode(errors="replace") in names]
     keys = np.array([content_key(Source(path=p, name=p.name)) for p in files], f"S{PREFIX}")

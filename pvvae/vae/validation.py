@@ -12,7 +12,7 @@ from pvvae import distributed
 from pvvae.config import check_ranges
 from pvvae.data.clip_shape import ClipShape
 from pvvae.data.clips import DataConfig, HeldOutClips, to_pixels, to_uint8
-from pvvae.data.latent_shards import clip_id
+from pvvae.data.latent_format import clip_id
 from pvvae.data.validation_clips import ValidationClips, frames_of
 from pvvae.data.validation_split import TEST, ValidationSplit
 from pvvae.data.video.pixels import in_8_bits

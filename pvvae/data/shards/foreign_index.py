@@ -9,7 +9,6 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from pvvae.data.shards import tars
-from pvvae.data.shards.foreign import scan_foreign
 from pvvae.data.shards.samples import Contents, Shard, load_contents, read_index, save_contents
 from pvvae.data.shards.scan_record import ScanRecord, scan_record
 from pvvae.errors import ConfigError
@@ -77,6 +76,8 @@ def _has_headers(folder: Path) -> bool:
 
 def _scanned(folder: Path, record: ScanRecord) -> Contents:
     """Scan foreign shards, and keep the index beside them."""
+    from pvvae.data.shards.foreign import scan_foreign  # most readers find an index
+
     path = folder / FOREIGN_INDEX
     if record.headers and not record.is_kept:
         raise ConfigError(
