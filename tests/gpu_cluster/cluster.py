@@ -15,6 +15,8 @@ from launchers.machines.queue import DESK, job_of
 from tests.gpu_cluster.node import CLUSTER, SETTINGS, TAKEN, VIOLATIONS
 from tests.launchers.slurm_cluster import Cluster, install, until
 
+SIMULATED = "(driver|cuda|cudnn|devices|GPU|processes|attention|slurm|doctor|weights)"
+"""The doctor's lines about what is simulated. The others judge this machine's cores and disk."""
 NVIDIA_SMI = """\
 #!/bin/bash
 gpus=${{SLURM_STEP_GPUS-$SLURM_JOB_GPUS}}

@@ -6,7 +6,7 @@ import re
 import pytest
 import yaml
 
-from tests.gpu_cluster.cluster import Site
+from tests.gpu_cluster.cluster import SIMULATED, Site
 
 pytestmark = [pytest.mark.slurm, pytest.mark.timeout(900)]
 
@@ -63,7 +63,7 @@ def test_a_job_that_asks_for_no_gpu_opens_none(start, toy, stage):
     cluster.type(SUBMIT)
     finish(cluster)
     assert cluster.gpus_taken_by("runs/toy") == set()
-    assert "doctor:" not in re.sub("doctor: n.: cores", "", cluster.logs())
+    assert not re.search(f"doctor: n.: {SIMULATED}", cluster.logs())
 
 
 @pytest.mark.parametrize(("asked", "processes"), [(1, 1), (8, 2)])
@@ -108,7 +108,7 @@ def test_an_old_driver_is_refused_before_the_queue_and_in_a_job(start, toy):
     assert not (cluster.home / "runs").exists()
 
     status, said = cluster.shell("srun --gpus=1 pvvae doctor", check=False)
-    assert status == 1 and re.findall(r"WRONG +(?!cores)(\w+)", said) == ["cuda"]
+    assert status == 1 and re.findall(f"WRONG +{SIMULATED}", said) == ["cuda"]
     status, _ = cluster.shell(f"sbatch --wait --gpus=1 launchers/slurm.sbatch {toy}", check=False)
     assert status == 2 and "is too old" in cluster.logs() and "Traceback" not in cluster.logs()
 
@@ -149,4 +149,4 @@ def test_a_request_is_lowered_to_the_sites_time_and_cores(start, toy, site):
     said = cluster.type(SUBMIT, "--no-check")  # which would plan a shorter time
     assert "time limit of 0-04:00:00" in said and "at most 48 CPUs" in said
     assert finish(cluster) == 2
-    assert "a time limit of 0-04:00:00" in cluster.type("pvvae doctor")
+    assert "a time limit of 0-04:00:00" in cluster.shell("pvvae doctor", check=False)[1]

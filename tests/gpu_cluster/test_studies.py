@@ -12,14 +12,26 @@ from tests.processes import ROOT
 pytestmark = [pytest.mark.slurm, pytest.mark.timeout(5400)]
 
 SMALLEST = (
-    *("--pilot", "seeds=[0]", "slurm.at_once=2", "steps=4", "optimizer.warmup=1"),
+    *("--pilot", "seeds=[0]", "slurm.at_once=1", "steps=4", "optimizer.warmup=1"),
     *("height=32", "width=32", "held_out.height=32", "held_out.width=32", "held_out.clips=2"),
     "data.buckets=[{frames: 17, height: 32, width: 32, batch: 1}]",
     *("data.workers=1", "objective.lpips_net=alex", "objective.lpips_frames=1"),
     *("denoiser.depth=2", "denoiser.width=64", "denoiser.heads=1", "latte.batch=2"),
 )
-VIT = ("backbone.width=64", "backbone.heads=1")
-VIT += ("backbone.encoder_blocks=1", "backbone.decoder_blocks=1")
+NETWORKS = """\
+extends: configs/sizes/small.yaml
+networks:
+  cnn:
+    backbone:
+      latent_channels: 4
+      encoder_channels: [8, 8, 8, 8, 16]
+      decoder_channels: [8, 8, 8, 8, 16]
+      encoder_blocks: [0, 0, 0, 0, 1]
+      decoder_blocks: [0, 0, 0, 0, 1]
+      head_dim: 16
+  vit:
+    backbone: {latent_channels: 4, width: 64, heads: 1, encoder_blocks: 1, decoder_blocks: 1}
+"""
 IMAGES = "images.data.buckets=[{frames: 1, height: 32, width: 32, batch: 1}]"
 SAMPLES = ("num=2", "sampler.steps=1")
 CONTINUED = (*SAMPLES, "clips.num_held_out=4", "fvd_side=64")
@@ -33,12 +45,11 @@ def sweeps(*stages):
 
 STUDIES = {
     "backbones": (4, [IMAGES, *SAMPLES, *sweeps("images", "vae")]),
-    "prediction": (3, ["backbone=vit", *VIT, IMAGES, *CONTINUED]),
-    "optimizers": (6, [*VIT, *CONTINUED, *sweeps("vae", "latte")]),
+    "prediction": (3, [IMAGES, *CONTINUED]),
+    "optimizers": (6, [*CONTINUED, *sweeps("vae", "latte")]),
     "scaling_law": (
         16,
         [
-            *VIT,
             *("clips.num_held_out=8", *sweeps("vae", "latte")),
             *(f"laws.{name}.{key}" for name in ("VAE", "Latte") for key in GRID),
         ],
@@ -60,7 +71,9 @@ def test_these_are_the_studies_of_the_readme():
 def test_a_study_finishes(start, name):
     cluster, (cells, words) = start(Site(has_network=False)), STUDIES[name]
     write_waves(cluster.home / "DIR", count=48, side=32)
-    print(cluster.type(readme_commands()[name], *SMALLEST, *words, "folder=study"))
+    (cluster.home / "smallest.yaml").write_text(NETWORKS)
+    line = readme_commands()[name].replace("size=small", "size=smallest.yaml")
+    print(cluster.type(line, *SMALLEST, *words, "folder=study"))
     cluster.wait_for_all(times=40)
     outcomes = read_outcomes(cluster.home / "study")
     assert [bool(outcome.values) for outcome in outcomes] == [True] * cells, cluster.logs()

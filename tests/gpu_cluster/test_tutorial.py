@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from pvvae.data.packing.sample_videos import sample_videos
-from tests.gpu_cluster.cluster import Site
+from tests.gpu_cluster.cluster import SIMULATED, Site
 from tests.processes import ROOT
 
 pytestmark = [pytest.mark.slurm, pytest.mark.timeout(5400)]
@@ -62,7 +62,9 @@ def test_the_tutorial_works_as_it_is_written(start, site):
         shutil.copy(video.path(), cluster.home / "DIR")
     lines, base = tutorial(), cluster.home / "runs/vit_base"
     assert lines[-1].startswith("pvvae export")
-    for line in lines:
+    said = cluster.shell(lines[0], check=False)[1]
+    assert "slurm: rules" in said and not re.search(f"WRONG +{SIMULATED}", said)
+    for line in lines[1:]:
         is_first_run = "size=base --slurm" in line and not base.exists()
         print(line, cluster.type(reduced(line)), sep="\n", flush=True)
         if is_first_run:
@@ -90,7 +92,6 @@ def check_real_run(cluster, folder):
     assert (folder / "report/index.html").is_file(), logs
     assert len(list(folder.glob("*/finished.json"))) == 8, logs
     assert "stopped and saved at step 1" in logs and "going on from step 1" in logs
-    # The nodes claim more cores than this machine has.
-    assert set(re.findall(r"doctor: [n\d, ]+: ([\w ]+):", logs)) <= {"cores"}
+    assert not re.search(rf"doctor: [n\d, ]+: {SIMULATED}", logs)
     assert len(cluster.gpus_taken_by("runs/vit_base/image_pretrain")) == 2
     assert yaml.safe_load((folder / "samples/config.yaml").read_text())["sampler"]["steps"] == 50
