@@ -25,7 +25,6 @@ TRAINING = ("image_pretrain", "predictive", "decoder_finetune", "latte")
 SHORTER = ("steps=2", "num=2", "sampler.steps=2")
 """A stage without steps has a number of clips instead."""
 REDUCED = {
-    "size=tiny": SHORTER,
     "size=mini": SHORTER,
     "size=base": (
         *("backbone.width=32", "backbone.heads=1", "denoiser.width=32", "denoiser.heads=1"),
