@@ -19,6 +19,7 @@ import subprocess
 import sys
 import threading
 import traceback
+import warnings
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
@@ -59,6 +60,7 @@ def serve(address):
     simulated_gpu.install(node, computes=address.name == "cuda")
     for module in PRELOADED:
         importlib.import_module(module)
+    warnings.filterwarnings("ignore", ".*found in sys.modules")  # runpy, of what is preloaded
     forget_power_loss()
     gc.collect()
     gc.freeze()
@@ -125,7 +127,6 @@ def _run(words, node):
     try:
         node.enter()
         if words[0] == "-m":
-            sys.modules.pop(words[1], None)
             runpy.run_module(words[1], run_name="__main__", alter_sys=True)
         elif words[0] == "-c":
             exec(words[1], {"__name__": "__main__"})
