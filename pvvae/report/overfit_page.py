@@ -27,6 +27,9 @@ header { padding: 2rem 0 0; } #clips { padding-top: 1rem; }
 .memorised .caption { margin-top: .4rem; overflow-wrap: anywhere; }
 .memorised .film.real, #controls label:has(#real) { display: none !important; }
 #stages th, #stages td { padding: .45rem .3rem; } #stages small { display: block; margin: 0; }
+@media (max-width: 30rem) {
+  .memorised .head { font-size: .62rem; } #stages table { font-size: .75rem; }
+}
 </style>"""
 PURPOSE = (
     "These clips are <b>memorised on purpose</b>. The VAE and Latte started from random weights "
@@ -41,7 +44,7 @@ def overfit_page(
     """The whole page; ``packaged`` is as for the verdict."""
     word, _, reason = verdict(outputs, packaged=packaged).partition(": ")
     predictions = "".join(
-        f"For a prediction, the VAE sees a clip only in {first_frames(one.observed)}. "
+        f"The VAE predicts each clip from {first_frames(one.observed)} alone. "
         for one in outputs
         if one.observed
     )

@@ -173,9 +173,10 @@ def verdict(outputs: Sequence[Output], *, packaged: bool = False) -> str:
         )
     last = outputs[-1]
     assert last.worst is not None
+    picture, _, motion = (f"{float(rounded_down(score)):.0%}" for score in last.worst)
     return (
         f"passed: the exported generator gives back all {len(last.clips)} clips, the worst with "
-        f"{last.worst.picture:.0%} of the picture and {last.worst.motion:.0%} of the motion"
+        f"{picture} of the picture and {motion} of the motion"
     ) + "".join(_of_prediction(one) for one in outputs if one.observed is not None)
 
 
