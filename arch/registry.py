@@ -58,6 +58,11 @@ def default_name(family: type[Any]) -> str | None:
     return next((name for name, one in _members.get(family, {}).items() if one is family), None)
 
 
+def file_name(config: type[Any]) -> str:
+    """The name of the project's or the plugin's file that defines a class, without its ending."""
+    return re.sub(r"^(?:plugin_(.*)_[0-9a-f]+$|.*\.)", r"\1", config.__module__)
+
+
 def _kind(family: type[Any]) -> str:
     return re.sub(r"(?<=[a-z])(?=[A-Z])", " ", family.__name__.removesuffix("Config")).lower()
 

@@ -125,14 +125,15 @@ def discard_results(run: Path, *, stage: str) -> None:
         ConfigError: for a training run, a run of another stage, or one that is running.
     """
     from pvvae.run.completeness import recorded_files
+    from pvvae.run.declarations import interface_of
     from pvvae.run.folder import is_run, read_config
     from pvvae.run.process_lifetime import lock_folder
 
     if not is_run(run):
         return
     stored = read_config(run)
-    if "steps" in stored or stored.get("stage") != stage:
-        what = "a training run" if "steps" in stored else f"a run of stage {stored.get('stage')}"
+    if (trains := interface_of(stored, run).trains) or stored.get("stage") != stage:
+        what = "a training run" if trains else f"a run of stage {stored.get('stage')}"
         raise ConfigError(f"--overwrite: {run} is {what}, which is kept; choose another run=...")
     with lock_folder(run):
         # The record of the inputs goes last: until then, what is left is still refused as stale.

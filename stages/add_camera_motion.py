@@ -14,10 +14,16 @@ from pvvae.data.random_crops import RandomCrops
 from pvvae.errors import ConfigError
 from pvvae.evaluation.moving_camera import cramped, no_room, with_room
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
+from pvvae.run.interface import Input, Interface
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run, RunConfig
 
 
+@Interface(
+    inputs={"train": Input("shards"), "held_out": Input("shards", use="validation")},
+    output="crops",
+    hardware="cpus",
+)
 @dataclass(frozen=True, kw_only=True)
 class Config(ClipShape, RunConfig):
     """Each clip gives one random crop, which is stored uncompressed."""

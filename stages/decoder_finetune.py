@@ -13,13 +13,17 @@ from pvvae.planning.cost import planned_step
 from pvvae.planning.flops import slot_counter
 from pvvae.pretrained.inherited import inherited_from
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
-from pvvae.vae.config import VAETrainingConfig
+from pvvae.run.interface import Interface
+from pvvae.vae.config import VAE_INPUTS, VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig
 from pvvae.vae.regularized import refuse_latent_losses
 from pvvae.vae.teacher import paired, teacher_facts
 from pvvae.vae.trainer import train
 
 
+@Interface(
+    inputs=VAE_INPUTS, output="decoder", trains=True, clip_section="data", short_name="decoder"
+)
 @dataclass(frozen=True, kw_only=True)
 class Config(VAETrainingConfig):
     """The encoder is frozen. By default the GAN is on from step 0 and nothing is dropped."""

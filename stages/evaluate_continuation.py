@@ -32,6 +32,7 @@ from pvvae.metrics.i3d import SIDE, Side
 from pvvae.metrics.results import Results
 from pvvae.pretrained.trained_clips import say_if_trained_on
 from pvvae.pretrained.vae_source import check_trained, open_vae
+from pvvae.run.interface import OPTIONAL_WEIGHTS, Input, Interface
 from pvvae.run.item_results import ItemResults
 from pvvae.run.progress_bar import say
 from pvvae.run.resumable_items import ResumableItems
@@ -41,6 +42,17 @@ SHOWN = 8
 """Clips in ``samples.mp4``. Ours: a row that fits a screen."""
 
 
+@Interface(
+    inputs={
+        "clips": Input("clips"),
+        "latte": Input("generator"),
+        "vae": Input("weights"),
+        "predictor": Input("weights"),
+        "judges": OPTIONAL_WEIGHTS,
+    },
+    output="continuation_scores",
+    hardware="one_gpu",
+)
 @dataclass(frozen=True, kw_only=True)
 class Config(MovingCameraConfig):
     """The denoiser gets the first frames of each clip, and no class."""

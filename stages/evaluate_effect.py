@@ -27,11 +27,17 @@ from pvvae.metrics.results import Results, Value
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.trained_clips import say_if_trained_on
 from pvvae.pretrained.vae_source import open_vae
+from pvvae.run.interface import Input, Interface
 from pvvae.run.item_results import ItemResults, ItemRow
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run
 
 
+@Interface(
+    inputs={"clips": Input("clips"), "vae": Input("weights"), "control": Input("weights")},
+    output="scores",
+    hardware="one_gpu",
+)
 @dataclass(frozen=True, kw_only=True)
 class Config(ClipShape, MovingCameraConfig):
     """Two VAEs, and the clips on which they are compared."""

@@ -30,6 +30,7 @@ from pvvae.metrics.released_weights import weights_digest
 from pvvae.metrics.results import FILE, Results, Value
 from pvvae.metrics.weight_catalog import I3D_KINETICS
 from pvvae.run.folder import is_run, read_config, read_metrics
+from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, Input, Interface
 from pvvae.run.item_results import ItemResults, ItemRow
 from pvvae.run.progress_bar import say
 from pvvae.run.resumable_items import ResumableItems
@@ -44,6 +45,16 @@ PREFIXES = {
 """The kinds of clips, and how the names of their steadiness and speed begin."""
 
 
+@Interface(
+    inputs={
+        "samples": Input("samples"),
+        "real": Input("clips", videos="train"),
+        "manifest": OPTIONAL_CLIPS,
+        **dict.fromkeys(("judges", "c3d", "c3d_mean"), OPTIONAL_WEIGHTS),
+    },
+    output="generation_scores",
+    hardware="one_gpu",
+)
 @dataclass(frozen=True, kw_only=True)
 class Config(EvaluationConfig):
     """Compare samples with as many real clips, drawn by ``seed`` (the paper does not say how)."""

@@ -9,11 +9,22 @@ from pvvae.evaluation.overfit.outputs import Chain
 from pvvae.evaluation.overfit.verdict import first_miss, verdict
 from pvvae.files import write_text
 from pvvae.report.overfit_page import overfit_page
+from pvvae.run.interface import Input, Interface
 from pvvae.run.run import Run, RunConfig
 
 PAGE = "index.html"
 
 
+@Interface(
+    inputs={
+        "picked": Input("clips"),
+        **dict.fromkeys(("image_vae", "predictor", "vae", "latte"), Input("weights")),
+        "encoded": Input("files"),
+        "samples": Input("samples"),
+    },
+    output="scores",
+    hardware="one_gpu",
+)
 @dataclass(frozen=True, kw_only=True)
 class Config(RunConfig):
     """Every stage's output is compared with frames that were decoded from the source files."""

@@ -36,6 +36,7 @@ from pvvae.pretrained.encoded_clips import EncodedClips
 from pvvae.pretrained.runs import load_vae
 from pvvae.pretrained.trained_clips import say_if_trained_on
 from pvvae.run.folder import is_run
+from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, Input, Interface
 from pvvae.run.item_results import ItemResults
 from pvvae.run.progress_bar import progress, say
 from pvvae.run.resumable_items import ResumableItems
@@ -48,6 +49,19 @@ MEAN_CLIPS = 2048
 """Training clips that the mean frame is taken over. Ours: sampling them costs about 0.002 dB."""
 
 
+@Interface(
+    inputs={
+        "vae": Input("weights"),
+        "predictor": Input("weights"),
+        "clips": Input("clips", videos="held_out"),
+        "train": Input("shards"),
+        "manifest": OPTIONAL_CLIPS,
+        "judges": OPTIONAL_WEIGHTS,
+    },
+    output="reconstruction_scores",
+    hardware="one_gpu",
+    clip_section="",
+)
 @dataclass(frozen=True, kw_only=True)
 class Config(ClipRate, EncodedClips, EvaluationConfig):
     """Evaluate a VAE's reconstructions of the first frames of each video. Table 2 also has 512 x

@@ -27,6 +27,7 @@ from pvvae.metrics.psnr import frame_psnr
 from pvvae.metrics.results import Results, Value
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.runs import load_vae
+from pvvae.run.interface import Input, Interface
 from pvvae.run.item_results import ItemResults, ItemRow
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run, RunConfig
@@ -37,6 +38,7 @@ RIVALS = ("repeated", "extrapolated")
 """The last observed frame repeated; everything kept the true velocity that it had there."""
 
 
+@Interface(inputs={"vae": Input("weights")}, output="scores", hardware="one_gpu")
 @dataclass(frozen=True, kw_only=True)
 class Config(RunConfig):
     """Scenes 0 .. num - 1 of the run's seed, and the VAE that is shown their beginnings."""

@@ -29,11 +29,13 @@ from pvvae.lab.scenes.moving_shapes import CLASSES, FRAMES, GROUND, SIDE, draw
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.results import Results, Value
 from pvvae.pretrained.runs import load_vae
+from pvvae.run.interface import Input, Interface
 from pvvae.run.item_results import ItemResults, ItemRow
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run, RunConfig
 
 
+@Interface(inputs={"vae": Input("weights")}, output="scores", hardware="one_gpu")
 @dataclass(frozen=True, kw_only=True)
 class Config(RunConfig):
     """New clips like those of ``pvvae data shapes``, and the VAE that is shown their beginnings."""

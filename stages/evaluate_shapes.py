@@ -15,9 +15,11 @@ from pvvae.lab.evaluation.shape_course import Course, course_of
 from pvvae.lab.scenes.moving_shapes import CLASSES
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.results import Results, Value
+from pvvae.run.interface import Input, Interface
 from pvvae.run.run import Run, RunConfig
 
 
+@Interface(inputs={"samples": Input("samples")}, output="scores", hardware="one_gpu")
 @dataclass(frozen=True, kw_only=True)
 class Config(RunConfig):
     """Samples of a denoiser that was trained on clips of ``pvvae data shapes``."""

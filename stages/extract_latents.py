@@ -36,12 +36,18 @@ from pvvae.model import PredictiveVAE
 from pvvae.pretrained.clip_rate import keep_rate
 from pvvae.pretrained.encoded_clips import EncodedClips
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
+from pvvae.run.interface import HELD_OUT, TRAIN, Input, Interface
 from pvvae.run.progress_bar import say
 from pvvae.run.quarantine import MOST_UNUSABLE, Quarantine, Unusable
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run
 
 
+@Interface(
+    inputs={"vae": Input("encoder"), "train": TRAIN, "held_out": HELD_OUT},
+    output="latents",
+    clip_section="",
+)
 @dataclass(frozen=True, kw_only=True)
 class Config(ClipRate, EncodedClips):
     """Each clip is cropped and encoded. Mean and log-variance are stored, for sampling later."""

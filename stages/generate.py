@@ -45,12 +45,22 @@ from pvvae.files import write_array, write_json
 from pvvae.pretrained.clip_rate import stored_rate
 from pvvae.pretrained.vae_source import check_trained
 from pvvae.run.fingerprints import digest_of
+from pvvae.run.interface import Input, Interface
 from pvvae.run.item_results import BackgroundWorker
 from pvvae.run.progress_bar import say
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run, RunConfig
 
 
+@Interface(
+    inputs={
+        "latte": Input("generator"),
+        "vae": Input("weights"),
+        "first": Input("clips"),
+        "nearest": Input("clips"),
+    },
+    output="samples",
+)
 @dataclass(frozen=True, kw_only=True)
 class Config(RunConfig):
     """Sample i depends only on (seed, i), so any number of processes makes the same videos."""

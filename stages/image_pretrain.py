@@ -9,11 +9,15 @@ from pvvae.planning.cost import planned_step
 from pvvae.planning.flops import slot_counter
 from pvvae.pretrained.inherited import inherited_from
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
-from pvvae.vae.config import VAETrainingConfig
+from pvvae.run.interface import Interface
+from pvvae.vae.config import VAE_INPUTS, VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig
 from pvvae.vae.trainer import train
 
 
+@Interface(
+    inputs=VAE_INPUTS, output="image_vae", trains=True, clip_section="data", short_name="images"
+)
 @dataclass(frozen=True, kw_only=True)
 class Config(VAETrainingConfig):
     """Images are one-frame clips, so nothing is dropped and the temporal-difference loss is 0."""

@@ -13,9 +13,28 @@ from pvvae.engine.settings import OptimizerConfig
 from pvvae.planning.cost import planned_step
 from pvvae.planning.flops import slot_counter
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
+from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, UNRECORDED, Input, Interface
 from pvvae.run.progress_bar import say
 
 
+@Interface(
+    inputs={
+        "init": Input("weights", use="start"),
+        "branch": UNRECORDED,
+        "latents": Input("latents"),
+        "latents.vae": Input("encoder"),
+        "latents.train": Input("shards"),
+        "latents.held_out": Input("shards", use="validation"),
+        "subset": OPTIONAL_CLIPS,
+        "validation": OPTIONAL_CLIPS,
+        "text.model": OPTIONAL_WEIGHTS,
+        "early.vae": Input("weights", use="monitoring", required="early.num"),
+        "early.real": Input("clips", use="monitoring", required="early.num"),
+    },
+    output="denoiser",
+    trains=True,
+    clip_section="latents",
+)
 @dataclass(frozen=True, kw_only=True)
 class Config(DenoiserTrainingConfig):
     """The defaults are the paper's, or those of Latte's public code where the paper gives none."""

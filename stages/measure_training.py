@@ -26,8 +26,9 @@ from pvvae.evaluation.timing.latte_steps import (
     noise_like_latents,
 )
 from pvvae.evaluation.timing.load import Load, spread
-from pvvae.evaluation.timing.protocol import SpeedConfig
+from pvvae.evaluation.timing.protocol import SPEED_INPUTS, SpeedConfig
 from pvvae.evaluation.timing.speed import Rounds, now
+from pvvae.run.interface import Interface
 from pvvae.run.progress_bar import progress
 from pvvae.run.run import Run
 
@@ -35,6 +36,7 @@ FIRST_STEPS = 2
 """Steps before memory is measured, since the first one allocates the optimizer's state."""
 
 
+@Interface(inputs=SPEED_INPUTS, output="training_speed", hardware="one_process")
 @dataclass(frozen=True, kw_only=True)
 class Config(SpeedConfig):
     """A denoiser with its optimizer and engine, and the VAE whose latents it is trained on."""

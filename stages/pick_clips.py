@@ -20,6 +20,7 @@ from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.video.frames import crop_resize
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
+from pvvae.run.interface import Input, Interface
 from pvvae.run.run import Run, RunConfig
 
 FEWEST = 3
@@ -30,6 +31,7 @@ HARD = 0.2
 clips reached about half of their motion."""
 
 
+@Interface(inputs={"clips": Input("clips")}, output="picked_clips", hardware="cpus")
 @dataclass(frozen=True, kw_only=True)
 class Config(RunConfig):
     """The clips are cropped to the training size, so that every step sees the same pixels."""

@@ -9,12 +9,15 @@ from types import ModuleType
 from typing import Any
 
 import stages
+from arch.registry import file_name
 from pvvae import config as codec
 from pvvae.config.defaults import with_defaults
 from pvvae.errors import ConfigError, one_line
 from pvvae.run.completeness import FINISHED, lost_weights
+from pvvae.run.declarations import interface_of
 from pvvae.run.folder import is_begun, read_config
 from pvvae.run.inputs import notes_on_inputs
+from pvvae.run.interface import Interface
 from pvvae.run.migrations import former_folders, migrate
 from pvvae.run.request import Request, request_of
 from pvvae.run.resume import check_same_config, is_done
@@ -116,11 +119,8 @@ def decode(plain: Mapping[str, Any], path: Path) -> tuple[Callable[[Any], None],
     Raises:
         ConfigError: for anything wrong with it.
     """
-    data = dict(plain)
-    if "stage" not in data:
-        raise ConfigError(f"{path}: names no stage; known stages: {', '.join(names())}")
-    module = _module(str(data.pop("stage")), path)
-    codec.load_plugins(data)
+    module = stage_module(plain, path)
+    data = {key: value for key, value in plain.items() if key != "stage"}
     try:
         return module.run, codec.decode(module.Config, spelled_out(data))
     except ConfigError as error:
@@ -173,7 +173,7 @@ def _network(key: str, source: Path) -> dict[str, Any]:
 
 def resolved(config: Any) -> dict[str, Any]:
     """A stage's config as plain data, ``stage`` included, that :func:`load` turns back into it."""
-    return {"stage": type(config).__module__.removeprefix("stages."), **codec.encode(config)}
+    return {"stage": file_name(type(config)), **codec.encode(config)}
 
 
 def config_class(name: str) -> type[Any]:
@@ -182,9 +182,21 @@ def config_class(name: str) -> type[Any]:
     return config
 
 
-def _module(name: str, path: Path) -> ModuleType:
-    if name not in names():
-        raise ConfigError(
-            f"{path}: no stage is called {name!r}; known stages: {', '.join(names())}"
-        )
-    return importlib.import_module(f"stages.{name}")
+def interface(plain: Mapping[str, Any], path: Path) -> Interface:
+    """The interface of the stage that a config names; ConfigError if there is no such stage."""
+    stage_module(plain, path)
+    return interface_of(plain)
+
+
+def stage_module(plain: Mapping[str, Any], path: Path) -> ModuleType:
+    """Import the stage that a config names, and the config's plugins.
+
+    Raises:
+        ConfigError: if there is no such stage, or a plugin cannot be imported.
+    """
+    if (name := plain.get("stage")) not in names():
+        problem = f"no stage is called {str(name)!r}" if "stage" in plain else "names no stage"
+        raise ConfigError(f"{path}: {problem}; known stages: {', '.join(names())}")
+    module = importlib.import_module(f"stages.{name}")
+    codec.load_plugins(plain)
+    return module

@@ -18,10 +18,16 @@ from pvvae.errors import ConfigError
 from pvvae.evaluation.stage import DrawingConfig
 from pvvae.files import write_array
 from pvvae.pretrained.encoded_clips import EncodedClips
+from pvvae.run.interface import OPTIONAL_CLIPS, Input, Interface
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run
 
 
+@Interface(
+    inputs={"vae": Input("weights"), "clips": Input("clips"), "manifest": OPTIONAL_CLIPS},
+    output="pictures",
+    hardware="one_gpu",
+)
 @dataclass(frozen=True, kw_only=True)
 class Config(EncodedClips, DrawingConfig):
     """Clips are chosen by their index in an evaluation that has the same settings."""

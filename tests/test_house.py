@@ -65,6 +65,37 @@ def test_nothing_is_there_for_tests_alone() -> None:
     assert {name for name in defined if mentioned[name] == 1} == set(FOR_USERS)
 
 
+NAME_STAGES = {
+    "pvvae/run/undeclared.py": "runs of earlier releases",
+    "pvvae/run/migrations.py": "runs of earlier releases",
+    "pvvae/run/completeness.py": "runs of earlier releases",
+    "pvvae/data/first_windows.py": "runs of earlier releases",
+    "pvvae/study/spec/expansion.py": "addresses of earlier releases",
+    "pvvae/planning/real_steps.py": "`pvvae bench step` runs it against earlier releases",
+    "pvvae/evaluation/overfit/outputs.py": "labels of the overfitting test's verdict",
+    "pvvae/report/overfit_page.py": "labels of the overfitting test's verdict",
+    "pvvae/data/picked_clips.py": "a folder name of the overfitting test",
+    "pvvae/lab/demo/cast.py": "folder names of the quickstart",
+}
+"""The files below the stages that may know one by its name, and why."""
+
+
+def test_the_code_that_runs_and_reads_stages_knows_none_by_its_name() -> None:
+    """The name latte is also a key and a network, so it only counts if compared with a stage."""
+    names = {path.stem for path in sources() if path.parts[0] == "stages"}
+    names -= {"__init__", "__main__", "program", "latte"}
+    names |= {"evaluate_", "measure_", "show_"}
+    found = set()
+    for path, tree in sources().items():
+        if str(path).startswith(("pvvae/", "launchers/machines/")):
+            for node in ast.walk(tree):
+                is_name = isinstance(node, ast.Constant) and node.value in names
+                text = ast.unparse(node) if isinstance(node, ast.Compare) else ""
+                if is_name or ("'latte'" in text and re.search(r"stage|kind", text)):
+                    found.add(str(path))
+    assert found == set(NAME_STAGES)
+
+
 def test_test_files_share_nothing_and_patch_modules() -> None:
     files = {path: path.read_text() for path in sorted((ROOT / "tests").rglob("*.py"))}
     for pattern, why in APART.items():

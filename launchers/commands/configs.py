@@ -11,7 +11,7 @@ from launchers.arguments import add_command
 from launchers.closing import BOLD, fitted
 from launchers.machines.shipped_configs import ROOT, short_name, successor
 from pvvae.errors import ConfigError
-from pvvae.run.stage_order import stage_order
+from pvvae.run.declarations import stage_order
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands

@@ -9,6 +9,7 @@ from arch.ranges import Count
 from launchers.arguments import GOES_ON, add_command, add_overrides, number
 from launchers.machines.shipped_configs import announce_successor, config_named
 from launchers.outputs import discard_results
+from pvvae.run.declarations import interface_of
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
@@ -28,13 +29,13 @@ processes.
 
 VAE = ("pvvae reconstruct IN.mp4 OUT.mp4 --run {run}", "pvvae predict IN.mp4 OUT.mp4 --run {run}")
 NEXT = {
-    "image_pretrain": VAE[:1],
-    "predictive": VAE,
-    "decoder_finetune": VAE,
-    "extract_latents": ("pvvae train LATTE.yaml latents={run}",),
-    "latte": ("pvvae sample --run {run}",),
+    "image_vae": VAE[:1],
+    "video_vae": VAE,
+    "decoder": VAE,
+    "latents": ("pvvae train LATTE.yaml latents={run}",),
+    "denoiser": ("pvvae sample --run {run}",),
 }
-"""What one does with a run of a stage."""
+"""Commands to suggest, by the output of a run."""
 PAGE = "pvvae report {runs}"
 
 
@@ -95,7 +96,7 @@ def _train(arguments: argparse.Namespace) -> int:
     if arguments.overwrite:
         config = command.load()
         plain = program.resolved(config)
-        if "steps" not in plain:  # a training run is refused in any case
+        if not interface_of(plain).trains:  # a training run is refused in any case
             config.check(command.processes_for(config))  # before anything is removed
         discard_results(Path(config.run), stage=plain["stage"])
     status = command.run()
@@ -113,10 +114,11 @@ def _close(run: Path) -> None:
 
     stage, _, steps, _, metrics = describe(run)
     done = "clips" if steps.endswith("clips") else "steps"
+    uses = NEXT.get(interface_of({"stage": stage}, run).output, ())
     closing(
         f"{run}: {stage}, finished",
         [f"{steps.split('/')[0]} {done}" if steps else "", *metrics.split("  ")],
-        then=[command.format(run=run, runs=run.parent) for command in (*NEXT.get(stage, ()), PAGE)],
+        then=[command.format(run=run, runs=run.parent) for command in (*uses, PAGE)],
     )
 
 

@@ -16,8 +16,8 @@ from pvvae.errors import ConfigError
 FOLDER = "folder"
 RESOURCES = ("nodes", "gpus-per-node", "cpus-per-task", "time")
 """Options of sbatch that a size replaces."""
-EVALUATIONS = ("evaluate_reconstruction", "evaluate_generation")
-"""Stages that also measure step 0, since the paper has no figures for other data or sizes."""
+CONTROLLED = ("reconstruction_scores", "generation_scores")
+"""Scores that get a control at step 0, since the paper has no figures for other data or sizes."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -64,7 +64,7 @@ def adapt(
     if chosen:
         target = folder.with_name(recipe_name(stages, chosen))
     if chosen and not size.overfit:  # whose judge measures step 0
-        stages = [s.with_sets({"controls": True}) if s.kind in EVALUATIONS else s for s in stages]
+        stages = [s.with_sets({"controls": True}) if s.output in CONTROLLED else s for s in stages]
     if FOLDER in variables:
         if not variables[FOLDER]:
             raise ConfigError(f"{FOLDER}: needs a value; leave it out for {target}")

@@ -7,10 +7,10 @@ from contextlib import suppress
 
 from launchers.machines.nodes import PROCESSES, most_processes
 from launchers.machines.queue import told
-from launchers.machines.resources import CPU_STAGES
 from launchers.machines.site import gpus_in
 from pvvae.accelerator import GIVEN, VISIBLE, settle_accelerator
 from pvvae.errors import ConfigError
+from pvvae.run.declarations import interface_of
 
 ON_NODE = "SLURM_GPUS_ON_NODE"
 
@@ -30,7 +30,7 @@ def settle_allocation(stage: str, config: object, *, nodes: int) -> None:
     Raises:
         ConfigError: if the job is on a node with GPUs, and seems to have forgotten to ask for one.
     """
-    if stage in CPU_STAGES:  # also where the cluster gives every job a GPU
+    if interface_of({"stage": stage}).hardware == "cpus":  # even if every job gets a GPU
         os.environ[VISIBLE] = os.environ[GIVEN] = ""
         settle_accelerator()
     elif not os.environ.keys() & {VISIBLE, PROCESSES} and (gpus := _gpus_of_node()):

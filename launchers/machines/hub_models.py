@@ -14,7 +14,7 @@ from pvvae.pretrained.box import HUB, located
 from pvvae.pretrained.text_encoder import fetch_encoder
 from pvvae.pretrained.vae_folder import hub_errors
 from pvvae.run.data_seen import value_at
-from pvvae.run.inputs import inputs_named
+from pvvae.run.inputs import inputs_of
 
 PEER_FILES = (
     "config.json",
@@ -26,7 +26,7 @@ PEER_FILES = (
 
 def hub_problems(configs: Sequence[Mapping[str, Any]], *, fetch: bool) -> Iterator[str]:
     """What is wrong with the models that resolved configs name; ``fetch`` downloads them."""
-    named = {item: plain for plain in configs for item in inputs_named(plain).items()}
+    named = {(key, one.name): plain for plain in configs for key, one in inputs_of(plain).items()}
     for (key, name), plain in named.items():
         try:
             if key == "text.model":

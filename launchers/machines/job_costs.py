@@ -31,9 +31,10 @@ from pvvae.planning.loader import StoredClips
 from pvvae.planning.measured import device_in, measured_step
 from pvvae.planning.plan import Machines
 from pvvae.planning.stage import check_shares
+from pvvae.run.declarations import interface_of
 from pvvae.training.monitoring.flops import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
-from stages import decoder_finetune, program
+from stages import program
 
 PAPER_GPU = "h800"
 OF_A_RUN = (
@@ -174,7 +175,7 @@ def job_cost(job: Job, place: Place, earlier: Mapping[Path, Any]) -> JobCost:
         return JobCost(job=job)
     if isinstance(command := job.command, ConsoleCommand):
         return _command_cost(job, place)
-    uses_gpus = place.device is not None and job.plain["stage"] not in resources.CPU_STAGES
+    uses_gpus = place.device is not None and job.interface.hardware != "cpus"
     own = None
     if place.slurm is None:
         nodes, processes = 1, command.processes or _most_sharing(job.config, place.gpus)
@@ -278,7 +279,7 @@ def stage_cost(
         return training_cost(
             config,
             machines,
-            freeze_encoder=isinstance(config, decoder_finetune.Config),
+            freeze_encoder=interface_of(program.resolved(config)).output == "decoder",
             timed=timed,
             measured=measured,
             encoder=clip_encoder(config, path, earlier),

@@ -6,7 +6,7 @@ and ``slurm`` submits it. Folder names and the policy on failures belong to the 
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -15,6 +15,9 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from launchers.machines.command import Command, ConsoleCommand, StageCommand, typed
 from pvvae.errors import ConfigError
+from pvvae.run.declarations import NamedInput, interface_of
+from pvvae.run.inputs import inputs_of
+from pvvae.run.interface import Interface
 from stages import program
 
 if TYPE_CHECKING:
@@ -61,10 +64,15 @@ class Job:
         """Whether it will not run."""
         return self.state in ("finished", "kept")
 
+    @cached_property
+    def interface(self) -> Interface:
+        """What its stage declares."""
+        return interface_of(self.plain)
+
     @property
     def trains(self) -> bool:
         """Whether it is a stage that trains a network."""
-        return "steps" in self.plain
+        return self.interface.trains
 
     @property
     def needs_consent(self) -> bool:
@@ -126,7 +134,7 @@ class Graph(ABC):
 def jobs_of(commands: Sequence[Command]) -> list[Job]:
     """The jobs of commands that were written to run in this order.
 
-    A stage waits for the runs that its config names. Any other command waits for everything above
+    A stage waits for the jobs that write its inputs. Any other command waits for everything above
     it, and everything below waits for it.
     """
     jobs: list[Job] = []
@@ -134,15 +142,19 @@ def jobs_of(commands: Sequence[Command]) -> list[Job]:
         job = stage_job(command) if isinstance(command, StageCommand) else command_job(command)
         if not job.plain and any(other.name == job.name for other in jobs):
             job = replace(job, name=f"{job.name} (command {len(jobs) + 1})")
-        named = {Path(text).absolute() for text in _texts(job.plain)}
-        named |= {path.parent for path in named if path.name in ("train", "held_out")}
-        after = [
-            number
-            for number, other in enumerate(jobs)
-            if not (job.plain and other.plain) or Path(other.name).absolute() in named
-        ]
+        writers = {number for _, number in input_writers(job, jobs)}
+        after = [n for n, one in enumerate(jobs) if n in writers or not (job.plain and one.plain)]
         jobs.append(replace(job, after=tuple(after)))
     return jobs
+
+
+def input_writers(job: Job, earlier: Sequence[Job]) -> list[tuple[NamedInput, int]]:
+    """The inputs that are at or inside an earlier job's folder, each with that job's position."""
+    folders = [(n, other.folder.resolve()) for n, other in enumerate(earlier) if other.folder]
+    paths = {
+        one: Path(one.name).resolve() for one in inputs_of(job.plain, unrecorded=True).values()
+    }
+    return [(one, n) for one, path in paths.items() for n, at in folders if path.is_relative_to(at)]
 
 
 def stage_job(command: StageCommand) -> Job:
@@ -167,12 +179,3 @@ def command_job(command: ConsoleCommand) -> Job:
         return replace(job, state="new" if out and not Path(out).exists() else "repeats")
     changes = found.state == "outdated" and not found.has_new_captions
     return replace(job, preparation=found, state=found.state, why=found.why, changes=changes)
-
-
-def _texts(value: Any) -> Iterator[str]:
-    """All texts in plain data."""
-    if isinstance(value, str):
-        yield value
-    elif isinstance(value, Mapping | Sequence):
-        for part in value.values() if isinstance(value, Mapping) else value:
-            yield from _texts(part)

@@ -31,16 +31,15 @@ from pvvae.errors import ConfigError, one_line
 from pvvae.metrics import weight_catalog
 from pvvae.metrics.released_weights import load
 from pvvae.pretrained.box import HUB, located
-from pvvae.run.data_seen import LATENTS, data_named
+from pvvae.run.data_seen import LATENTS, data_named, value_at
 from pvvae.run.folder import checkpoint_folders
-from pvvae.run.inputs import inputs_named
-from pvvae.run.resume import PASSING, check_latents_current
+from pvvae.run.inputs import inputs_of
+from pvvae.run.resume import NEEDLESS_LATER, check_latents_current
 from pvvae.training.monitoring.flops import DEVICES, usable
 from pvvae.vae.config import VAETrainingConfig
 
-CLIPS = ("clips", "real", "first", "nearest", "early.real")
-MADE = ("vae", "predictor", "latte", "teacher", "init", "samples", "latents.vae", "early.vae")
-"""Keys that name a folder which must be there, beside those of shards and latents."""
+Missing = dict[tuple[str, bool], list[str]]
+"""The keys that name a missing folder, by that folder and by whether it holds clips."""
 
 
 @dataclass(frozen=True)
@@ -69,8 +68,8 @@ def problems_of(
     # Last, since a download may take an hour, and is of no use if nothing can start.
     starts = fetch and not any(one.is_certain for one in found)
     found += map(Problem, hub_problems([one.job.plain for one in left], fetch=starts))
-    latents = (Path(job.config.run) for job in graph.jobs if "windows" in job.plain)
-    overfits = any(job.plain.get("stage") == "pick_clips" for job in graph.jobs)  # on purpose
+    latents = (Path(job.config.run) for job in graph.jobs if job.interface.output == "latents")
+    overfits = any(job.interface.output == "picked_clips" for job in graph.jobs)  # on purpose
     warnings = [
         first_windows_note(latents, remember=starts),
         "" if overfits else memorising_warning({one.job.name: one.use for one in left}),
@@ -87,7 +86,7 @@ def _inputs(graph: Graph, jobs: Sequence[JobCost]) -> Iterator[Problem]:
     """What an earlier command makes counts as present."""
     coming: set[str] = set()
     checked: set[object] = set()  # the seeds of a study share their faults, and its cells mostly
-    missing: dict[str, list[str]] = defaultdict(list)  # STAGE.KEY, by folder
+    missing: Missing = defaultdict(list)
     for placed in jobs:
         job = placed.job
         if job.problem:
@@ -108,9 +107,8 @@ def _inputs(graph: Graph, jobs: Sequence[JobCost]) -> Iterator[Problem]:
                 yield Problem(str(error) if named else f"{job.name}: {error}")
         if not job.done:
             coming |= {f"{path}/" for path in _outputs(job)}
-    for name, users in missing.items():
-        is_run = users[0].endswith((*MADE, LATENTS))
-        remedy = "train it first" if is_run else "make it with `pvvae data prepare`"
+    for (name, holds_clips), users in missing.items():
+        remedy = "make it with `pvvae data prepare`" if holds_clips else "train it first"
         keys = ", ".join(dict.fromkeys(users))
         yield Problem(f"{name}: no such folder; {remedy}, or change {keys}")
 
@@ -146,26 +144,26 @@ def _outputs(job: Job) -> list[Path]:
     return [Path(value).resolve() for value in named if isinstance(value, Path | str) and value]
 
 
-def _check_stage(job: Job, processes: int, coming: set[str], missing: dict[str, list[str]]) -> None:
+def _check_stage(job: Job, processes: int, coming: set[str], missing: Missing) -> None:
     """Add the folders that a stage lacks to ``missing``, and check what it has.
 
     Raises:
         ConfigError: as the stage would.
     """
-    config, plain = job.config, job.plain
-    later = ("subset", "validation", "branch", "manifest", "control")
-    absent = {
-        k for k in later if isinstance(plain.get(k), str) and _is_coming(Path(plain[k]), coming)
-    }
-    for key, name in _needed(config, plain).items():
-        if is_remote(name) or name.startswith(HUB):
+    config, plain, absent = job.config, job.plain, set()
+    resumes = checkpoint_folders(Path(config.run) / "checkpoints")
+    for key, one in inputs_of(plain, unrecorded=True).items():
+        required = value_at(plain, one.required) if isinstance(one.required, str) else one.required
+        is_unused = (one.required and not required) or (resumes and one.use in NEEDLESS_LATER)
+        is_guess = one.holds == "files" and one.use == "unrecorded"
+        if is_unused or is_guess or is_remote(one.name) or one.name.startswith(HUB):
             continue
-        path = located(name)
+        path = located(one.name) if required else Path(one.name)
         if _is_coming(path, coming):
             absent.add(key)
-        elif not path.exists():
+        elif required and not path.exists():
             absent.add(key)
-            missing[name].append(f"{plain['stage']}.{key}")
+            missing[one.name, one.holds in ("clips", "shards")].append(f"{plain['stage']}.{key}")
     if job.state == "new" and LATENTS not in absent:
         check_latents_current(plain)
     if not absent and job.state != "outdated":  # a stage would look at what its folder holds
@@ -180,16 +178,6 @@ def _check_stage(job: Job, processes: int, coming: set[str], missing: dict[str, 
         for key, name in data_named(plain).items():
             if key not in (*absent, LATENTS) and not is_remote(name):
                 ShardIndex.open(name, cut=True)
-
-
-def _needed(config: Any, plain: dict[str, Any]) -> dict[str, str]:
-    """The inputs that a stage will open, by their keys."""
-    keys = {*CLIPS, *MADE, *data_named(plain)}
-    if not plain.get("early", {}).get("num"):
-        keys -= {"early.real", "early.vae"}
-    if checkpoint_folders(Path(config.run) / "checkpoints"):
-        keys -= set(PASSING)
-    return {key: name for key, name in inputs_named(plain).items() if key in keys}
 
 
 def _weights(configs: Sequence[Any], *, fetch: bool) -> Iterator[Problem]:

@@ -10,14 +10,15 @@ from dataclasses import replace
 from pathlib import Path
 
 from launchers.machines.command import StageCommand
-from launchers.machines.job_graph import Job, stage_job
+from launchers.machines.job_graph import Job, input_writers, stage_job
 from launchers.machines.queue import check_free
 from launchers.outputs import discard_results
 from pvvae.errors import ConfigError
 from pvvae.run.completeness import lost_file, lost_weights
 from pvvae.run.data_seen import DIGITS, data_named, index_digest
 from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_config, step_of_folder
-from pvvae.run.inputs import OutOfDateError, changed_captions, in_words, inputs_named, only_encodes
+from pvvae.run.inputs import OutOfDateError, changed_captions, in_words
+from pvvae.run.interface import Input
 from pvvae.run.outdated import matters, outdating
 from pvvae.run.process_lifetime import lock_folder
 from pvvae.run.resume import check_inputs, forbidden_changes, is_done, other_data
@@ -48,8 +49,8 @@ def with_states(jobs: Sequence[Job], *, accept: bool = False, have_run: int = 0)
 def lacking(jobs: Sequence[Job]) -> Iterator[str]:
     """Lines on jobs that cannot run, because they read a run that is kept unfinished."""
     for number, job in enumerate(jobs):
-        for key, maker in _makers(job, jobs[:number]):
-            if not _opens(job, key):
+        for one, maker in _makers(job, jobs[:number]):
+            if not _opens(job, one):
                 continue
             other, run = jobs[maker], Path(jobs[maker].name)
             if (
@@ -91,7 +92,7 @@ def by_progress(job: Job) -> Job:
     if lost := lost_file(run):
         return replace(job, state="continues", why=f"{lost} is missing")
     # Latents and crops that were deleted come out as before, unless their inputs change too.
-    changes = job.trains or job.plain["stage"] == "generate"
+    changes = job.trains or job.interface.output == "samples"
     if not is_begun(run):
         return replace(job, state="new", changes=changes)
     why = "it was interrupted"
@@ -146,13 +147,10 @@ def _in_context(own: Sequence[Job]) -> tuple[list[Job], dict[int, int]]:
             captions[number] = number
         if job.state == "repeats" and any(jobs[k].changes for k in job.after):
             job = replace(job, state="outdated", why="runs before it will change")
-        for key, maker in () if job.state == "kept" else _makers(job, jobs):
+        for one, maker in () if job.state == "kept" else _makers(job, jobs):
             other, why = jobs[maker], ""
-            keeps_encoder = (other.plain.get("stage"), other.state) == (
-                "decoder_finetune",
-                "continues",
-            )
-            if other.changes and not (keeps_encoder and only_encodes(key, job.plain)):
+            keeps_encoder = (other.interface.output, other.state) == ("decoder", "continues")
+            if other.changes and not (keeps_encoder and one.holds == "encoder"):
                 causes[number], why = maker, f"{other.folder} will change"
             elif maker in captions and job.plain.get("text"):
                 causes[number], why = captions[maker], "its captions will change"
@@ -164,27 +162,24 @@ def _in_context(own: Sequence[Job]) -> tuple[list[Job], dict[int, int]]:
                 job = replace(job, changes=True) if job.state == "new" else _outdated(job, why)
                 break
             has_trained = other.trains and other.state == "finished"
-            if _opens(job, key) and has_trained and (lost := lost_weights(Path(other.name))):
+            if _opens(job, one) and has_trained and (lost := lost_weights(Path(other.name))):
                 gone = _outdated(other, f"{lost} is missing, and {job.name} needs its weights")
                 return _in_context([*own[:maker], gone, *own[maker + 1 :]])
         jobs.append(job)
     return jobs, causes
 
 
-def _makers(job: Job, earlier: Sequence[Job]) -> Iterator[tuple[str, int]]:
-    """The keys of a stage's inputs, each with the position of the job that writes it."""
-    for key, name in inputs_named(job.plain).items():
-        path = Path(name).resolve()
-        for number, other in enumerate(earlier):
-            is_maker = other.folder is not None and path.is_relative_to(other.folder.resolve())
-            if is_maker and matters(key, job.plain, finished=job.done):
-                yield key, number
+def _makers(job: Job, earlier: Sequence[Job]) -> Iterator[tuple[Input, int]]:
+    """The inputs that decide a stage's result, each with the position of the job that writes it."""
+    for one, number in input_writers(job, earlier):
+        if one.use != "unrecorded" and matters(one, trains=job.trains, finished=job.done):
+            yield one, number
 
 
-def _opens(job: Job, key: str) -> bool:
+def _opens(job: Job, one: Input) -> bool:
     """Whether a job will read an input; initial weights are needed only at the start."""
     resumes = job.state == "continues" and checkpoint_folders(Path(job.name, "checkpoints"))
-    return not (job.done or (key == "init" and resumes))
+    return not (job.done or (one.use == "start" and resumes))
 
 
 def _outdated(job: Job, why: str) -> Job:

@@ -5,10 +5,10 @@ from collections.abc import Sequence
 from launchers.closing import counted
 from launchers.machines.job_costs import JobCost, Place
 from launchers.machines.job_graph import Job
-from launchers.machines.resources import TRAINING
 from pvvae.data.packing.forecast import in_units
 from pvvae.errors import one_line
 from pvvae.planning.table import GIB, columns
+from pvvae.run.interface import NETWORKS
 
 HEADS = ("Job", "state", "GPUs", "ZeRO", "memory", "hours", "GPU-hours", "disk", "clips", "passes")
 UNKNOWN = "-"
@@ -61,7 +61,7 @@ def job_table(jobs: Sequence[JobCost], place: Place) -> list[str]:
 def cluster_estimate(jobs: Sequence[JobCost], place: Place) -> str:
     """One line on the jobs of a study's arrays, and the GPU-hours of those that train."""
     left = [one for one in jobs if one.job.array and not one.job.done]
-    training = [one for one in left if one.job.plain.get("stage") in TRAINING]
+    training = [one for one in left if one.job.interface.output in NETWORKS]
     arrays = counted(len({one.job.array for one in left}), "array")
     size = f"on Slurm: {counted(len(left), 'job')} in {arrays}"
     for why in filter(None, [*(one.job.problem for one in left), *(one.note for one in training)]):

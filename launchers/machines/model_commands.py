@@ -9,11 +9,11 @@ from launchers.machines.job_graph import Graph
 def model_commands(graph: Graph) -> list[str]:
     """Those that apply to the runs directly in its folder."""
     folder = graph.folder
-    stages = [job.plain.get("stage") for job in graph.jobs if Path(job.name).parent == folder]
+    outputs = [job.interface.output for job in graph.jobs if Path(job.name).parent == folder]
     name = f"./{folder}" if str(folder).startswith("-") else str(folder)
     commands = []
-    if stages.count("latte") == 1:
+    if outputs.count("denoiser") == 1:
         commands += [["sample", "--run", name], ["export", name, f"{name}/generator"]]
-    if (stages.count("decoder_finetune") or stages.count("predictive")) == 1:
+    if (outputs.count("decoder") or outputs.count("video_vae")) == 1:
         commands.append(["reconstruct", "IN.mp4", "OUT.mp4", "--run", name])
     return [shlex.join(["pvvae", *words]) for words in commands]

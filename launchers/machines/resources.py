@@ -17,6 +17,7 @@ from launchers.machines.time_limits import minutes_of, time_limit
 from launchers.recipe.sizes import MOST_GPUS
 from pvvae import config as codec
 from pvvae.errors import ConfigError
+from pvvae.run.declarations import interface_of
 
 Options = Mapping[str, Any]
 
@@ -29,8 +30,6 @@ MEMORY = ("mem", "mem-per-cpu", "mem-per-gpu")
 """Options of which sbatch takes only one."""
 OF_PARTITION = ("constraint", "nodelist", "reservation")
 """Options that choose among the nodes of a partition, and do not hold in another."""
-CPU_STAGES = ("add_camera_motion", "pick_clips")
-TRAINING = ("image_pretrain", "predictive", "decoder_finetune", "latte")
 CPU_COMMANDS = ("data", "report", "export", "push", "status", "weights")
 ONE_GPU_COMMANDS = ("probe", "analyze", "sample", "reconstruct", "predict", "metrics", "compare")
 SHORT_COMMANDS = ("report", "status", "data subset", "data list")
@@ -98,20 +97,20 @@ def for_stage(
         hours: that the stage is expected to take. It gets twice as long and one hour more, and
             queues itself again if that is too little.
     """
-    stage, own = str(plain["stage"]), _without(slurm, CPU)
-    if stage in CPU_STAGES and asks_for_gpus(slurm):
+    interface, own = interface_of(plain), _without(slurm, CPU)
+    if interface.hardware == "cpus" and asks_for_gpus(slurm):
         cores = cores_of(slurm)
         processes = min(processes or gpus_per_node(slurm), cores)
         # The doctor would hold it against a GPU node that the job sees no GPU.
         return for_cpus(slurm, cores=cores) | {"doctor": False}, processes
-    if stage.startswith("measure_"):
+    if interface.hardware == "one_process":
         return limited(_one_node(own, gpus=1), EVALUATION_HOURS), 1
-    if stage.startswith(("evaluate_", "show_")):
+    if interface.hardware == "one_gpu":
         gpus = processes or (None if PROCESSES in os.environ else 1)
         return limited(_one_node(own, gpus=gpus), EVALUATION_HOURS), processes
-    if "steps" not in plain and plain.get("sequence_parallel", 1) == 1:
+    if not interface.trains and plain.get("sequence_parallel", 1) == 1:
         own = _one_node(own, gpus=processes)
-    elif (most := most_gpus(slurm).get(stage)) is not None and processes is None:
+    elif (most := most_gpus(slurm).get(plain["stage"])) is not None and processes is None:
         own = _at_most(own, gpus=most)
     return (own if hours is None else limited(own, 2 * hours + 1)), processes
 
@@ -124,10 +123,11 @@ def most_gpus(slurm: Options) -> Mapping[str, int]:
     """
     found = slurm.get(MOST_GPUS) or {}
     if not isinstance(found, Mapping) or not all(
-        stage in TRAINING and type(most) is int and most > 0 for stage, most in found.items()
+        interface_of({"stage": stage}).trains and type(most) is int and most > 0
+        for stage, most in found.items()
     ):
         raise ConfigError(
-            f"slurm.{MOST_GPUS}: takes a number of GPUs for any of {', '.join(TRAINING)}, as in "
+            f"slurm.{MOST_GPUS}: takes a number of GPUs for any stage that trains, as in "
             f"slurm.{MOST_GPUS}.latte=4"
         )
     return found

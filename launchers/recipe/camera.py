@@ -19,7 +19,7 @@ def camera_sets(stage: Stage, share: Any) -> dict[str, Any]:
 
     Evaluation clips that another stage of a study has made are left as they are.
     """
-    if stage.kind == "image_pretrain":
+    if stage.output == "image_vae":
         return {}
     made = {key for key, value in stage.sets.items() if str(value).startswith("$")}
     keys = [key for key, clips in CLIPS_OF.items() if made.isdisjoint(clips)]

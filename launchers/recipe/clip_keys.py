@@ -15,10 +15,6 @@ from pvvae.run.folder import is_begun, read_config
 from pvvae.run.provenance_file import read_provenance
 
 RATES = ("fps", "frame_stride")
-CROPS = "add_camera_motion"
-"""The stage whose clips the others read again, with their own stride."""
-READERS = ("extract_latents", "evaluate_reconstruction")
-"""Stages with a rate of their own. Those that use a generator take its rate."""
 EARLIER_RELEASES = ("0.1.", "0.2.", "0.3.", "0.4.")
 """Versions in which these keys reached only the stages that spell them so."""
 
@@ -62,7 +58,8 @@ def shared_values(*layers: Mapping[str, Any]) -> dict[str, Any]:
 def with_shared(stage: Stage, values: Mapping[str, Any], *, stated: Collection[str]) -> Stage:
     """The stage with the shared ``values`` under its own keys, except those ``stated`` for it."""
     sets = {key: value for key, value in _spelled(stage, values).items() if key not in stated}
-    if stage.kind == CROPS and isinstance(stride := values.get("frame_stride"), int):
+    # Other stages read the crops again with their own stride.
+    if stage.output == "crops" and isinstance(stride := values.get("frame_stride"), int):
         sets["frames"] = Reading(frames=stage.load().frames, stride=stride).span
     stored = _of_earlier_release(stage)
     if stored is not None:  # it continues as it began, and `disagreement` says so
@@ -72,17 +69,12 @@ def with_shared(stage: Stage, values: Mapping[str, Any], *, stated: Collection[s
 
 def reading_of(stage: Stage) -> Reading | None:
     """How a stage reads its longest clips; None if it reads none, or as its generator did."""
-    config = stage.load()
-    if buckets(stage):
-        frames, rate = max(bucket.frames for bucket in config.data.buckets), config.data
-        if config.data.held_out is not None:
-            frames = max(frames, config.held_out.frames)
-    elif stage.kind in READERS or _is_online(stage):
-        rate = config.latents if _is_online(stage) else config
-        frames = rate.frames
-    else:
+    if (section := stage.clip_section) is None:
         return None
-    return Reading(frames=frames, stride=rate.frame_stride, fps=rate.fps)
+    config = stage.load()
+    rate = getattr(config, section) if section else config
+    shapes = [*rate.buckets, *[config.held_out] * bool(rate.held_out)] if buckets(stage) else [rate]
+    return Reading(frames=max(one.frames for one in shapes), stride=rate.frame_stride, fps=rate.fps)
 
 
 def video_readings(stages: Sequence[Stage]) -> dict[str, Reading]:
@@ -110,7 +102,7 @@ def disagreement(stages: Sequence[Stage]) -> Iterator[str]:
 
 def with_size_of_samples(stage: Stage, stages: Sequence[Stage]) -> Stage:
     """An evaluation of samples at the size that they will have; any other stage as it is."""
-    samples = _maker(stage, "samples", stages) if stage.kind == "evaluate_generation" else None
+    samples = _maker(stage, "samples", stages) if stage.output == "generation_scores" else None
     latte = samples and _maker(samples, "latte", stages)
     latents = latte and _maker(latte, "latents", stages)
     if samples is None or latents is None:
@@ -129,12 +121,12 @@ def with_frames(bucket: Mapping[str, Any], frames: int) -> dict[str, Any]:
 
 def _spelled(stage: Stage, values: Mapping[str, Any]) -> dict[str, Any]:
     rates = {name: values[name] for name in RATES if name in values}
-    if stage.kind in READERS:
+    if (section := stage.clip_section) == "":  # ``frames`` reaches it like any other key
         return rates
-    if stage.kind == CROPS:
+    if stage.output == "crops":
         return {"fps": rates["fps"]} if "fps" in rates else {}
-    if _is_online(stage):
-        return {f"latents.{name}": value for name, value in values.items()}
+    if section and not buckets(stage):
+        return {f"{section}.{name}": value for name, value in values.items()}
     if not (values and buckets(stage)) or all(b.is_image for b in stage.load().data.buckets):
         return {}
     sets = {f"data.{name}": value for name, value in rates.items()}
@@ -143,10 +135,6 @@ def _spelled(stage: Stage, values: Mapping[str, Any]) -> dict[str, Any]:
         changed = [with_frames(one, frames) if one["frames"] > 1 else one for one in buckets(stage)]
         sets |= {"data.buckets": changed, "held_out.frames": frames}
     return sets
-
-
-def _is_online(stage: Stage) -> bool:
-    return stage.kind == "latte" and isinstance(stage.plain.get("latents"), Mapping)
 
 
 def _maker(stage: Stage, key: str, stages: Sequence[Stage]) -> Stage | None:

@@ -14,10 +14,9 @@ from arch import ranges, registry
 from pvvae import config as codec
 from pvvae.config.overrides import dotted as dotted
 from pvvae.errors import ConfigError, quoted
+from pvvae.run.interface import Interface, Output
 from stages import program
 
-SHORT_NAMES = {"image_pretrain": "images", "decoder_finetune": "decoder"}
-"""Further names of stages, as the studies call them."""
 ANY = "*"
 """Last part of the path of a mapping whose keys the user chooses."""
 
@@ -43,11 +42,27 @@ class Stage:
         """The value of its key ``stage``."""
         return str(self.plain.get("stage"))
 
+    @cached_property
+    def interface(self) -> Interface:
+        """What its stage declares."""
+        return program.interface(self.plain, self.config)
+
+    @property
+    def output(self) -> Output:
+        """What its run folder holds."""
+        return self.interface.output
+
+    @property
+    def clip_section(self) -> str | None:
+        """The section that says how it reads clips; None if it has none, as with cached latents."""
+        section = self.interface.clip_section
+        return section if not section or isinstance(self.plain.get(section), Mapping) else None
+
     @property
     def names(self) -> set[str]:
         """What ``NAME.key=value`` may call it: its stage, its run folder or its label."""
         run = Path(str(self.plain.get("run", ""))).name
-        return {self.kind, SHORT_NAMES.get(self.kind, ""), run, self.label} - {""}
+        return {self.kind, self.interface.short_name, run, self.label} - {""}
 
     def with_sets(self, sets: Mapping[str, Any]) -> "Stage":
         """The stage with further overrides, which are applied after those that it has."""
@@ -137,12 +152,10 @@ def _reaching(stage: Stage, keys: Mapping[str, Any], names: set[str]) -> dict[st
 
 
 def _known_paths(plain: Mapping[str, Any], stage: Stage) -> set[str]:
-    if stage.kind not in program.names():
-        stage.load()  # raises, and lists the stages
-    codec.load_plugins(plain)
+    config = program.stage_module(plain, stage.config).Config
     # `lr: auto` cannot be resolved yet: ``plain`` may hold other stages' keys, or lack its own.
     networks = program.spelled_out({k: v for k, v in plain.items() if k != "optimizer"})
-    return set(_paths(program.config_class(stage.kind), {**plain, **networks}, ""))
+    return set(_paths(config, {**plain, **networks}, ""))
 
 
 def _paths(target: Any, plain: Any, prefix: str) -> Iterator[str]:

@@ -5,7 +5,6 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from arch import registry
-from launchers.recipe.clip_keys import READERS
 from launchers.recipe.keys import Stage
 from pvvae.errors import ConfigError, quoted, said_of
 
@@ -108,7 +107,5 @@ def _clip_shapes(stage: Stage) -> Iterator[tuple[str, Any]]:
     if "backbone" in stage.plain and hasattr(config, "held_out"):
         yield from ((f".data.buckets[{i}]", one) for i, one in enumerate(config.data.buckets))
         yield ".held_out", config.held_out
-    elif stage.kind in READERS:
-        yield "", config
-    elif stage.kind == "latte" and isinstance(stage.plain.get("latents"), Mapping):
-        yield ".latents", config.latents
+    elif (section := stage.clip_section) is not None:
+        yield (f".{section}", getattr(config, section)) if section else ("", config)

@@ -13,17 +13,18 @@ from launchers.recipe.sizes import read_size
 from pvvae.config import read_overrides
 from pvvae.config.shipped import ROOT
 from pvvae.errors import ConfigError
+from pvvae.run.interface import Output
 
 PICK, JUDGE = "pick_clips", "evaluate_overfit"
-JUDGED = {
-    "image_vae": "image_pretrain",
-    "predictor": "predictive",
-    "vae": "decoder_finetune",
-    "encoded": "extract_latents",
-    "latte": "latte",
-    "samples": "generate",
+JUDGED: Mapping[str, Output] = {
+    "image_vae": "image_vae",
+    "predictor": "video_vae",
+    "vae": "decoder",
+    "encoded": "latents",
+    "latte": "denoiser",
+    "samples": "samples",
 }
-"""The judge's keys, and the stages whose run folders they name."""
+"""The last stage's keys, and the outputs that they name."""
 RATES = ("fps", "frame_stride", "data.fps", "data.frame_stride")
 """Keys that only the first stage takes, since it stores the clips at their final rate."""
 
@@ -54,8 +55,8 @@ def overfit_recipe(
         raise ConfigError(
             f"{name}: the overfitting test takes only clips and classes; leave it out"
         )
-    if absent := set(JUDGED.values()) - {stage.kind for stage in stages}:
-        raise ConfigError(f"size: the overfitting test needs stage {min(absent)}; add it")
+    if absent := set(JUDGED.values()) - {stage.output for stage in stages}:
+        raise ConfigError(f"size: the overfitting test needs a stage for the {min(absent)}; add it")
     size, picked = read_size(variables["size"]), str(folder / PICK)
     of_source = {k: v for k, v in variables.items() if k == "videos" or k.startswith(PREPARE)}
     of_pick = {k: v for k, v in keys.items() if k in RATES or k.startswith(f"{PICK}.")}
@@ -66,11 +67,11 @@ def overfit_recipe(
         | {key: value for key, value in keys.items() if key not in of_pick},
         picked=picked,
     )
-    plains = {stage.kind: stage.plain for stage in recipe.stages}
-    shape = {key: plains["extract_latents"][key] for key in ("frames", "height", "width")}
+    plains = {stage.output: stage.plain for stage in recipe.stages}
+    shape = {key: plains["latents"][key] for key in ("frames", "height", "width")}
     first = _shared(PICK, {"run": picked} | shape | _source_keys(of_source))
     (first,) = with_keys([first], {k.removeprefix("data."): v for k, v in of_pick.items()})
-    runs = {key: plains[kind]["run"] for key, kind in JUDGED.items()}
+    runs = {key: plains[output]["run"] for key, output in JUDGED.items()}
     last = _shared(JUDGE, {"run": str(folder / JUDGE), "picked": picked} | runs)
     return replace(
         recipe, stages=[first, *recipe.stages, last], gpu=size.gpu if has_gpus else "cpu"

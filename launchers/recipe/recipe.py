@@ -35,15 +35,6 @@ PREPARE = "prepare."
 """Prefix of the options of ``pvvae data prepare``, as in ``prepare.fps=10``."""
 NETWORKS = ("cnn", "vit")
 """The paper's backbones, which ``backbone=`` takes by name and every size scales."""
-DATA_KEYS: Mapping[str, Mapping[str, str]] = {
-    "image_pretrain": {"data.train": "train", "data.held_out": "held_out"},
-    "predictive": {"data.train": "train", "data.held_out": "held_out"},
-    "decoder_finetune": {"data.train": "train", "data.held_out": "held_out"},
-    "extract_latents": {"train": "train", "held_out": "held_out"},
-    "evaluate_reconstruction": {"clips": "held_out"},
-    "evaluate_generation": {"real": "train"},
-}
-"""By stage, the keys that name clips, and which side of the prepared folder each takes."""
 WIDTH_PER_CHANNEL = 4
 """Least width of Latte for each latent channel. Ours: it learned motion at 6, and none at 2."""
 
@@ -252,9 +243,9 @@ def _wants_text(variables: Mapping[str, str]) -> bool:
 
 
 def _with_text(stage: Stage, size: Size) -> Stage:
-    if stage.kind == "extract_latents":
+    if stage.output == "latents":
         return stage.with_sets({"flips": False})  # captions say left and right
-    if stage.kind == "latte":
+    if stage.output == "denoiser":
         return stage.with_sets({"text": size.text, "denoiser.num_classes": None})
     return stage
 
@@ -330,17 +321,18 @@ def _storing(size: Size, rates: set[float | None], options: Mapping[str, str]) -
 
 
 def _source_of(stage: Stage, given: Mapping[str, object]) -> str:
-    return "images" if stage.kind == "image_pretrain" and "images" in given else "videos"
+    return "images" if stage.output == "image_vae" and "images" in given else "videos"
 
 
 def _data_sets(stage: Stage, folders: Mapping[str, str], size: Size) -> dict[str, Any]:
     folder = folders.get(_source_of(stage, folders))
     if folder is None:
         return {}
-    if stage.kind == "latte":
+    if stage.output == "denoiser":
         return {"denoiser.num_classes": None}  # as many as the latents have
-    sets = {key: f"{folder}/{side}" for key, side in DATA_KEYS.get(stage.kind, {}).items()}
-    if stage.kind == "image_pretrain" and "images" not in folders and size.store == "video":
+    inputs = stage.interface.inputs.items()
+    sets = {key: f"{folder}/{one.videos}" for key, one in inputs if one.videos}
+    if stage.output == "image_vae" and "images" not in folders and size.store == "video":
         return sets | {"data.key_frames": True}  # or the GPUs would wait for decoding
     return sets
 

@@ -8,11 +8,12 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from launchers.studies.flops import TRAINING
 from launchers.studies.resolver import Resolver
 from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, quoted
+from pvvae.run.declarations import interface_of
+from pvvae.run.interface import NETWORKS
 from pvvae.study.outcomes import Arm, arm_name
 from pvvae.study.spec.entries import BASELINE, FLOPS, RATE_OF, Sets, budget_of
 from pvvae.study.spec.lengths import at_length, validation_interval
@@ -126,7 +127,7 @@ class CellSets:
         if budget is None:
             return sets
         plain = self._resolver.whole(stage, sets)
-        if plain["stage"] not in TRAINING:
+        if interface_of(plain).output not in NETWORKS:
             raise ConfigError(f"{FLOPS}: is for stages that train, and {plain['stage']} does not")
         if budget == BASELINE:
             baseline = self._study.arm({})
@@ -159,7 +160,7 @@ class CellSets:
             if "denoiser" in plain:
                 made = {at: program.decode(one, path)[1] for at, one in earlier.items()}
                 config, grid = coming_latents(config, path, made)
-            frozen, team = plain["stage"] == "decoder_finetune", config.sequence_parallel
+            frozen, team = interface_of(plain).output == "decoder", config.sequence_parallel
             work = stage_of(config, freeze_encoder=frozen, processes=team, grid=grid)
             slots = [slot_flops(work, bucket) for bucket in work.buckets]
             self.counts[name] = work.steps * step_flops(work, slots, processes=team).all_processes

@@ -6,12 +6,12 @@ from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
+from pvvae.run.declarations import interface_of
+from pvvae.run.interface import NETWORKS
 from pvvae.study.spec.expansion import Task, Trial
 
 FILE = "flops.json"
 """In a study's folder: address to FLOPs."""
-TRAINING = ("image_pretrain", "predictive", "decoder_finetune", "latte")
-"""Stages that train."""
 
 
 class TrainingFlops:
@@ -47,10 +47,10 @@ def flops_of(task: Task) -> float:
     Raises:
         ConfigError: if its config cannot be read.
     """
-    if task.plain.get("stage") not in TRAINING:
+    if (output := interface_of(task.plain).output) not in NETWORKS:
         return 0.0
     from pvvae.planning.compute import total_flops
     from stages import program
 
     _, config = program.load(task.folder / "config.yaml", ())
-    return total_flops(config, freeze_encoder=task.plain["stage"] == "decoder_finetune")
+    return total_flops(config, freeze_encoder=output == "decoder")

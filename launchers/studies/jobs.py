@@ -12,6 +12,7 @@ from launchers.studies.array_task import array_task
 from launchers.studies.request import StudyRequest
 from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
+from pvvae.run.declarations import interface_of
 from pvvae.study.runs.gathering import is_done
 from pvvae.study.spec.expansion import Task
 from stages import program
@@ -94,7 +95,7 @@ class StudyGraph(Graph):
                 return replace(job, state="kept", why=f"{found.why}; {anew}")
             if not job.done and not found.done:
                 job = replace(job, state=found.state, why=found.why)
-        if line.config is None or (job.done and task.plain["stage"] != "extract_latents"):
+        if line.config is None or (job.done and interface_of(task.plain).output != "latents"):
             return job
         try:
             return by_progress(replace(job, config=program.decode(line.config, task.folder)[1]))

@@ -16,6 +16,7 @@ from pvvae import formats
 from pvvae.data.first_windows import comparable_sets
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
+from pvvae.run.declarations import interface_of
 from pvvae.study.outcomes import read_outcomes
 from pvvae.study.runs.journal import Journal
 from pvvae.study.runs.rate_choice import stored_choice
@@ -26,10 +27,8 @@ from pvvae.study.spec.references import referred
 from pvvae.study.spec.study import Study, read_study
 from pvvae.study.spec.sweeps import RATE, with_sweep_stages
 
-GIVES_RESULTS = ("evaluate_", "measure_")
-"""How stages begin that write results.json."""
 COMMANDS_WITH_RESULTS = ("pvvae probe ",)
-"""How commands begin that do."""
+"""Prefixes of the commands that write results.json."""
 UNCHOSEN = "BEST_OF_SWEEP"
 """What a dry run shows for a learning rate that is yet to be chosen."""
 
@@ -248,7 +247,8 @@ def _check_readings(study: Study, whole: Expansion) -> None:
     for name, reading in (*study.measures.items(), *study.costs.items()):
         kind = str(kinds[reading.stage])
         command = study.stages[reading.stage].command or ""
-        gives = kind.startswith(GIVES_RESULTS) or command.startswith(COMMANDS_WITH_RESULTS)
+        is_scored = interface_of({"stage": kind}).output.endswith(("scores", "speed"))
+        gives = is_scored or command.startswith(COMMANDS_WITH_RESULTS)
         if reading.of is None and not gives:
             raise ConfigError(
                 f"{name}: stage {reading.stage!r} ({kind or 'a command'}) writes no results.json; "

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from pvvae import config as codec
+from pvvae.run.declarations import interface_of
 from pvvae.study.spec.expansion import Task
 from pvvae.study.spec.law_study import network_key
 
@@ -39,7 +40,7 @@ def size_of(task: Task) -> float:
     Counting FLOPs would be more exact, but takes seconds for each network.
     """
     plain = task.plain
-    if "steps" not in plain:
+    if not interface_of(plain).trains:
         return float(num) if type(num := plain.get("num")) is int and num > 0 else 1.0
     key = network_key(plain)
     parameters = _parameters(key, json.dumps(plain.get(key), sort_keys=True))

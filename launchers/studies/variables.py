@@ -203,7 +203,7 @@ def _stage(study: Study, variant: Variant, stated: Sets, variables: Mapping[str,
     if CONFIG in shape and (network := stage.plain.get("backbone")):  # a factor chose the network
         size = size_label(variables.get("size", "full"))
         sets |= study.sizes.get(f"{network.get('name')}_{size}", {}).get(name, {})
-    if "images" in variables and stage.kind == "image_pretrain":
+    if "images" in variables and stage.output == "image_vae":
         sets.pop("data.train", None)  # it names a part of the videos
     return stage.with_sets({"run": name} | sets)
 

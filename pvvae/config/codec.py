@@ -247,7 +247,7 @@ def _dataclass(target: Any, data: Any, where: str) -> Any:
 def _called(target: type[Any]) -> str:
     """A config class by name; every stage's is called Config."""
     name = target.__name__
-    return f"stage {target.__module__.rpartition('.')[2]}" if name == "Config" else name
+    return f"stage {registry.file_name(target)}" if name == "Config" else name
 
 
 def _scalar(target: Any, data: Any, where: str) -> Any:

@@ -19,6 +19,7 @@ from pvvae.denoiser.samples import PROMPTS, read_labels
 from pvvae.denoiser.sampling import Generation, Labels
 from pvvae.denoiser.step_zero import untrained_denoiser
 from pvvae.errors import ConfigError
+from pvvae.run.declarations import interface_of
 from pvvae.run.folder import is_run, read_config
 
 
@@ -43,7 +44,7 @@ class Controls:
             ConfigError: if it is no run of stage generate, or its Latte or VAE is gone.
         """
         stored = read_config(samples) if is_run(samples) else {}
-        if stored.get("stage") != "generate":
+        if interface_of(stored, samples).output != "samples":
             raise ConfigError(
                 f"controls: {samples} is no run of stage generate, so its VAE is unknown; set "
                 "controls=false"

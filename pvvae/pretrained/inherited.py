@@ -18,6 +18,7 @@ from pvvae.pretrained.stored_facts import ChannelFacts as ChannelFacts
 from pvvae.pretrained.stored_facts import WeightFacts as WeightFacts
 from pvvae.pretrained.vae_folder import TRAINED_FRAMES, is_published
 from pvvae.run.data_seen import value_at
+from pvvae.run.declarations import interface_of
 from pvvae.run.folder import INHERITED, is_run, read_config
 from pvvae.run.places import path_in_run
 
@@ -71,7 +72,8 @@ def _of_run(run: Path, seen: tuple[Path, ...]) -> WeightFacts:
             facts = codec.decode(WeightFacts, read_object(run / INHERITED), str(run / INHERITED))
         elif plain.get("init"):
             facts = weight_facts(path_in_run(run, plain["init"]), seen=seen)
-            facts = _after_training(facts, frozen_encoder=plain["stage"] == "decoder_finetune")
+            frozen = interface_of(plain, run).output == "decoder"
+            facts = _after_training(facts, frozen_encoder=frozen)
         buckets = value_at(plain, "data.buckets") or ()
         own = max((int(bucket["frames"]) for bucket in buckets), default=TRAINED_FRAMES)
     return replace(facts, trained_frames=max(own, facts.trained_frames))

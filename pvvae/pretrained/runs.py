@@ -28,6 +28,7 @@ from pvvae.pretrained.vae_folder import (
 from pvvae.run import checkpoints
 from pvvae.run.checkpoints import Checkpoint
 from pvvae.run.completeness import FINISHED, lost_file, lost_weights
+from pvvae.run.declarations import interface_of
 from pvvae.run.folder import read_config
 from pvvae.run.inputs import changed_inputs, in_words
 from pvvae.run.places import path_in_run
@@ -143,7 +144,7 @@ def channel_facts(latents: Path, *, vae: PredictiveVAE, run: Path) -> ChannelFac
         ConfigError: if ``latents`` is no such run, unfinished, or of another encoder.
     """
     plain, path = read_config(latents), latents / "train" / STATISTICS
-    if plain.get("stage") != "extract_latents":
+    if interface_of(plain, latents).output != "latents":
         raise ConfigError(
             f"{latents}: is a run of stage {plain.get('stage')}; name one of extract_latents"
         )
@@ -174,7 +175,7 @@ def channel_facts(latents: Path, *, vae: PredictiveVAE, run: Path) -> ChannelFac
             f"{latents}: has latents of another encoder, that of {maker}, not of "
             f"{run}; name the latents that {run} made"
         )
-    if changes := [change for change in changed_inputs(latents) if not change.encoder]:
+    if changes := [change for change in changed_inputs(latents) if change.input.holds != "encoder"]:
         say(f"{latents}: its statistics are out of date: {in_words(changes)}")
     with expected_form(path):
         mean, std = (tuple(map(float, facts[name])) for name in ("mean", "std"))

@@ -6,13 +6,13 @@ from pathlib import Path
 from typing import Any
 
 from pvvae.errors import ConfigError
+from pvvae.run.declarations import interface_of
 from pvvae.run.folder import checkpoint_folders, is_finished, is_run, read_config
 from pvvae.run.inputs import changed_inputs, in_words
+from pvvae.run.interface import VAES, Output
 from pvvae.run.places import path_in_run
 from pvvae.run.progress_bar import say
 
-VAE_STAGES = ("decoder_finetune", "predictive", "image_pretrain")
-"""Last stage first."""
 Runs = dict[Path, dict[str, Any]]
 """Stored configs by run folder."""
 
@@ -45,9 +45,9 @@ def scored_vae(source: Path, *, key: str = "vae") -> Path:
     if not holds_runs(source):
         return source
     runs = _runs_in(source)
-    evaluations = _of_stage(runs, "evaluate_reconstruction")
+    evaluations = _holding(runs, "reconstruction_scores")
     scored = _inputs(evaluations, key) or _inputs(evaluations, "vae")
-    found = scored or next(filter(None, (_trained(runs, stage) for stage in VAE_STAGES)), [])
+    found = scored or next(filter(None, (_trained(runs, output) for output in VAES[::-1])), [])
     vae = _only(found, source, "VAE")
     _say_choice(source, f"the VAE of {vae}", evaluations)
     return vae
@@ -55,7 +55,7 @@ def scored_vae(source: Path, *, key: str = "vae") -> Path:
 
 def latents_in(folder: Path) -> Path | None:
     """A pipeline's finished run of extract_latents, if it has exactly one that is current."""
-    found = _of_stage(_runs_in(folder), "extract_latents")
+    found = _holding(_runs_in(folder), "latents")
     usable = [run for run in found if is_finished(run) and not changed_inputs(run)]
     return usable[0] if len(usable) == 1 else None
 
@@ -67,16 +67,16 @@ def scored_generator(source: Path) -> ScoredGenerator:
         ConfigError: if the pipeline has no trained denoiser, or several.
     """
     if not holds_runs(source):
-        is_latte = is_run(source) and read_config(source).get("stage") == "latte"
+        is_latte = is_run(source) and _holds(source, "denoiser")
         return ScoredGenerator(latte=source, vae=_decoder_of(source) if is_latte else None)
     runs = _runs_in(source)
-    samples = _of_stage(runs, "generate")
-    scored = _inputs(_of_stage(runs, "evaluate_generation"), "samples")
+    samples = _holding(runs, "samples")
+    scored = _inputs(_holding(runs, "generation_scores"), "samples")
     samples = {run: samples[run] for run in scored if run in samples} or samples
-    latte = _only(_inputs(samples, "latte") or _trained(runs, "latte"), source, "denoiser")
+    latte = _only(_inputs(samples, "latte") or _trained(runs, "denoiser"), source, "denoiser")
     if not samples:
         _say_choice(source, f"the denoiser of {latte}", {})
-        tuned = _trained(runs, "decoder_finetune")
+        tuned = _trained(runs, "decoder")
         return ScoredGenerator(latte=latte, vae=tuned[0] if len(tuned) == 1 else None)
     run, stored = next(iter(samples.items()))
     _say_choice(source, f"the weights and the sampler of {run}", {run: stored})
@@ -96,11 +96,11 @@ def _decoder_of(latte: Path) -> Path | None:
         runs = _runs_in(own.parent.parent, pattern="[!.]*/[!.]*")
     samples = {
         run: stored
-        for run, stored in _of_stage(runs, "generate").items()
+        for run, stored in _holding(runs, "samples").items()
         if [path.resolve() for path in _inputs({run: stored}, "latte")] == [own]
     }
     vaes = filter(is_run, _inputs(samples, "vae"))
-    tuned = [vae for vae in vaes if read_config(vae).get("stage") == "decoder_finetune"]
+    tuned = [vae for vae in vaes if _holds(vae, "decoder")]
     if len(tuned) > 1:
         say(f"{latte}: has {len(tuned)} fine-tuned decoders; choose one, as in --vae {tuned[0]}")
     return tuned[0] if len(tuned) == 1 else None
@@ -114,12 +114,16 @@ def _runs_in(folder: Path, *, pattern: str = "[!.]*") -> Runs:
     return runs
 
 
-def _of_stage(runs: Runs, stage: str) -> Runs:
-    return {run: stored for run, stored in runs.items() if stored.get("stage") == stage}
+def _holds(run: Path, output: Output) -> bool:
+    return interface_of(read_config(run), run).output == output
 
 
-def _trained(runs: Runs, stage: str) -> list[Path]:
-    return [run for run in _of_stage(runs, stage) if checkpoint_folders(run / "checkpoints")]
+def _holding(runs: Runs, output: Output) -> Runs:
+    return {run: plain for run, plain in runs.items() if interface_of(plain, run).output == output}
+
+
+def _trained(runs: Runs, output: Output) -> list[Path]:
+    return [run for run in _holding(runs, output) if checkpoint_folders(run / "checkpoints")]
 
 
 def _inputs(runs: Runs, key: str) -> list[Path]:

@@ -80,8 +80,8 @@ def vae_of_latents(run: Path) -> str | PeerConfig:
     plain = read_config(run)
     if "vae" not in plain:
         raise ConfigError(
-            f"{run}: is a run of stage {plain['stage']}, which has no latents; name one of stage "
-            "extract_latents"
+            f"{run}: is a run of stage {plain['stage']}, which has no latents; name one of "
+            "stage extract_latents"
         )
     source = plain["vae"]
     return source if isinstance(source, str) else codec.decode(PeerConfig, source, "vae")

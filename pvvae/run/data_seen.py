@@ -10,16 +10,12 @@ from typing import Any
 from pvvae import formats
 from pvvae.addresses import is_remote, read_address
 from pvvae.errors import ConfigError
+from pvvae.run.declarations import INDEXED, declared_inputs
 
 LATENTS = "latents"
 """Key of a run of extract_latents, where it is none of clips that are encoded on the way."""
-DATA = (
-    *("data.train", "data.held_out", "latents.train", "latents.held_out"),
-    *("train", "held_out", LATENTS),
-)
-"""Paths of keys that name shards or latents, which may lie elsewhere when a run goes on."""
 DATA_SEEN = "data_seen.json"
-"""In the run folder: sha256 of the index of each of them."""
+"""In the run folder: the sha256 of the index of each folder of shards or latents that it reads."""
 INDEXES = ("index.pvvae.json", "index.json", "train/stats.json")
 """Names of an index; the first is that of shards made elsewhere, whose own may be the second. The
 last has the statistics of all latents of a run of extract_latents."""
@@ -81,10 +77,7 @@ def data_seen(folder: Path) -> dict[str, str]:
 
 def data_named(plain: Mapping[str, Any]) -> dict[str, str]:
     """Folders of shards and latents that a config names, by the path of their key."""
-    found = {path: value_at(plain, path) for path in DATA}
-    for i, more in enumerate(value_at(plain, "data.more") or ()):
-        found[f"data.more[{i}].train"] = value_at(more, "train")
-    return {path: where for path, where in found.items() if isinstance(where, str)}
+    return {key: one.name for key, one in declared_inputs(plain).items() if one.holds in INDEXED}
 
 
 def value_at(plain: Mapping[str, Any], path: str) -> Any:

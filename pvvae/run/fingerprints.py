@@ -19,6 +19,7 @@ from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
 from pvvae.run.completeness import FINISHED, lost_file
 from pvvae.run.data_seen import digest_of_index, index_digest
+from pvvae.run.declarations import interface_of
 from pvvae.run.places import peek_config
 
 INPUTS = "inputs.json"
@@ -111,12 +112,12 @@ def _local(name: str) -> Path | None:
 
 def _of_run(run: Path, *, encoder: bool, former: bool) -> Fingerprint | None:
     plain = peek_config(run)
-    stage = plain.get("stage") if isinstance(plain, dict) else None
-    if stage == "extract_latents":
+    output = interface_of(plain, run).output if isinstance(plain, dict) else None
+    if output == "latents":
         return _known(index_digest(run))
-    if stage == "generate":
+    if output == "samples":
         return _of_files(run / "clips", former=former) if (run / FINISHED).exists() else None
-    if encoder and stage == "decoder_finetune":  # its encoder stays as it was given
+    if encoder and output == "decoder":  # its encoder is the one that it started from
         given = [recorded(run).get(key) for key in ("init", "teacher")]
         return _known(digest_of([one and one.digest for one in given]) if any(given) else None)
     for path in sorted(run.glob(f"checkpoints/step_{8 * '[0-9]'}/manifest.json"))[-1:]:

@@ -5,9 +5,9 @@ were computed from an input which has changed are refused as out of date. A fini
 stays what it is, and only says so. An input that is gone has not changed.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -17,43 +17,16 @@ from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.run.completeness import lost_file
-from pvvae.run.data_seen import INDEXES, LATENTS, data_named, data_seen, index_digest
+from pvvae.run.data_seen import INDEXES, LATENTS, data_seen, index_digest
+from pvvae.run.declarations import NamedInput, declared_inputs
 from pvvae.run.fingerprints import INPUTS, Fingerprint, fingerprint, recorded
 from pvvae.run.places import found_at, path_in_run, peek_config
 
 GENERATOR = "generator.json"
 """In a run of stage latte: the latents that it learns, and where their VAE is."""
-WEIGHTS = (
-    "vae",
-    "weights",
-    "predictor",
-    "image_vae",
-    "latte",
-    "teacher",
-    "init",
-    "model",
-    "control",
-    "c3d",
-    "c3d_mean",
-    "judges",
-)
-KEYS = (
-    *WEIGHTS,
-    "clips",
-    "real",
-    "first",
-    "manifest",
-    "samples",
-    "nearest",
-    "subset",
-    "validation",
-    "picked",
-    "encoded",
-)
-"""Keys that name an input, at any depth of a config; so do those of ``data_seen.DATA``."""
 CAPTIONS = "captions"
 """Recorded like an input by a denoiser with text, though no key names them."""
-MADE = (LATENTS, "samples")
+MADE = ("latents", "samples")
 """Inputs that are another run's results, and so can be out of date themselves."""
 
 
@@ -62,22 +35,21 @@ class Change:
     """An input that is no longer what a run recorded."""
 
     key: str
-    name: str
+    input: NamedInput
     then: Fingerprint
     now: Fingerprint
-    encoder: bool = False
-    """Whether only the encoder counts."""
 
     def __str__(self) -> str:
         steps = ""
         if None not in (self.then.step, self.now.step) and self.then.step != self.now.step:
             steps = f" from the checkpoint of step {self.then.step} to that of {self.now.step}"
-        if self.key.rpartition(".")[2].partition("[")[0] in WEIGHTS:
-            what = "the encoder of {} has" if self.encoder else "the weights of {} have"
-        else:
-            what = f"the {self.key if self.key in (*MADE, CAPTIONS) else 'clips'} in {{}} have"
-        name = self.name.removeprefix(f"{Path.cwd()}/")
-        return f"{what.format(name)} changed{steps}"
+        holds, name = self.input.holds, self.input.name.removeprefix(f"{Path.cwd()}/")
+        if holds in ("weights", "generator"):
+            return f"the weights of {name} have changed{steps}"
+        if holds == "encoder":
+            return f"the encoder of {name} has changed{steps}"
+        what = CAPTIONS if self.key == CAPTIONS else holds.replace("shards", "clips")
+        return f"the {what} in {name} have changed{steps}"
 
 
 class OutOfDateError(ConfigError):
@@ -89,33 +61,32 @@ class OutOfDateError(ConfigError):
     """What ``accept_data`` accepts them by."""
 
 
-def inputs_named(plain: Mapping[str, Any], *, run: Path | None = None) -> dict[str, str]:
-    """The inputs of a config, by the path of their key.
+def inputs_of(
+    plain: Mapping[str, Any], *, run: Path | None = None, unrecorded: bool = False
+) -> dict[str, NamedInput]:
+    """The inputs of a resolved config, by key; ``unrecorded`` adds those that it only waits for.
 
-    Args:
-        plain: the resolved config.
-        run: whose stored config it is; paths then hold in the present working folder.
+    If ``plain`` is the stored config of ``run``, the paths are made valid in the working folder.
     """
-    if str(plain.get("stage")).startswith("measure_"):  # speed does not depend on any
-        return {}
-    found = dict(_named(plain, "")) | data_named(plain)
-    if run is not None:
-        local = [key for key, name in found.items() if not is_remote(name)]
-        found |= {key: str(path_in_run(run, found[key])) for key in local}
-    if "latte" in found and plain.get("vae") is None:  # the generator's own VAE decodes
-        latte = Path(found["latte"])
-        with suppress(ConfigError, KeyError, IndexError, TypeError):
-            found["vae"] = found_at(read_object(latte / GENERATOR)["vae"], run=latte)[0]
+    named = declared_inputs(plain, run).items()
+    found = {key: one for key, one in named if unrecorded or one.use != "unrecorded"}
+    for key, one in list(found.items()):
+        if run is not None and not is_remote(one.name):
+            found[key] = one = replace(one, name=str(path_in_run(run, one.name)))
+        if one.holds == "generator" and plain.get("vae") is None:  # its own VAE decodes
+            with suppress(ConfigError, KeyError, IndexError, TypeError):
+                places = read_object(Path(one.name, GENERATOR))["vae"]
+                found["vae"] = NamedInput("weights", name=found_at(places, run=Path(one.name))[0])
     return found
 
 
 def keep_inputs(folder: Path, plain: Mapping[str, Any], *, only_new: bool = False) -> None:
     """Record the inputs of a run; with ``only_new``, those that had no fingerprint before."""
     known = recorded(folder)
-    for key, name in inputs_named(plain).items():
-        if key in known and (only_new or key == "init"):
+    for key, one in inputs_of(plain).items():
+        if key in known and (only_new or one.use == "start"):
             continue
-        if not is_remote(name) and (now := _fingerprint(key, name, plain)) is not None:
+        if not is_remote(one.name) and (now := _fingerprint(one)) is not None:
             known[key] = now
     if not only_new and (captions := _captions(plain)):
         known[CAPTIONS] = captions[1]
@@ -126,8 +97,8 @@ def keep_inputs(folder: Path, plain: Mapping[str, Any], *, only_new: bool = Fals
 
 def has_moved(key: str, folder: Path, plain: Mapping[str, Any]) -> bool:
     """Whether ``key`` names the input that the run recorded, in whatever place."""
-    name, then = inputs_named(plain).get(key), recorded(folder).get(key)
-    now = None if name is None or then is None else _fingerprint(key, name, plain, then=then)
+    one, then = inputs_of(plain).get(key), recorded(folder).get(key)
+    now = None if one is None or then is None else _fingerprint(one, then=then)
     return now is not None and then is not None and now.digest == then.digest
 
 
@@ -138,17 +109,16 @@ def changed_inputs(folder: Path, plain: Mapping[str, Any] | None = None) -> list
         run, stored = folder, peek_config(folder)
         plain = stored if isinstance(stored, dict) else {}
     known, seen, found = recorded(folder), data_seen(folder), []
-    for key, name in inputs_named(plain, run=run).items():
+    for key, one in inputs_of(plain, run=run).items():
         then, now = known.get(key), None
-        if is_remote(name):  # only a run that goes on asks a server (``other_data``)
+        if is_remote(one.name):  # only a run that continues asks a server (``other_data``)
             continue
         if then is not None:
-            now = _fingerprint(key, name, plain, then=then)
-        elif key in seen and (digest := index_digest(name)):  # all that earlier releases recorded
+            now = _fingerprint(one, then=then)
+        elif key in seen and (digest := index_digest(one.name)):  # as earlier releases recorded it
             then, now = Fingerprint(seen[key]), Fingerprint(digest)
         if then is not None and now is not None and now.digest != then.digest:
-            encoder = only_encodes(key, plain)
-            found.append(Change(key=key, name=name, then=then, now=now, encoder=encoder))
+            found.append(Change(key=key, input=one, then=then, now=now))
     return found
 
 
@@ -159,7 +129,7 @@ def changed_captions(folder: Path, plain: Mapping[str, Any] | None = None) -> li
     found = _captions(plain) if plain else _captions(peek_config(folder), folder)
     if found is None or found[1] == then:
         return []
-    return [Change(key=CAPTIONS, name=found[0], then=then, now=found[1])]
+    return [Change(key=CAPTIONS, input=NamedInput("clips", name=found[0]), then=then, now=found[1])]
 
 
 def _captions(plain: Mapping[str, Any], run: Path | None = None) -> tuple[str, Fingerprint] | None:
@@ -167,7 +137,7 @@ def _captions(plain: Mapping[str, Any], run: Path | None = None) -> tuple[str, F
     if not plain.get("text"):
         return None
     with suppress(ConfigError, OSError, LookupError, TypeError):
-        named = inputs_named(plain, run=run)
+        named = {key: one.name for key, one in inputs_of(plain, run=run).items()}
         if (clips := named.get("latents.train")) is None:
             latents = Path(named[LATENTS])
             clips = str(path_in_run(latents, peek_config(latents)["train"]))
@@ -181,10 +151,11 @@ def notes_on_inputs(folder: Path, plain: Mapping[str, Any]) -> list[str]:
     lines = []
     if found := [*changed_inputs(folder, plain), *changed_captions(folder, plain)]:
         lines.append(f"{folder}: since it began, {in_words(found)}; a new run=... starts afresh")
-    for key, name in inputs_named(plain).items():
-        if key == LATENTS and (lost := lost_file(Path(name))):
+    for key, one in inputs_of(plain).items():
+        name = one.name
+        if one.holds == "latents" and (lost := lost_file(Path(name))):
             lines.append(f"{key}: {name}: {lost} is missing; repeat the extraction to restore it")
-        is_made = key in MADE and (Path(name) / "config.yaml").is_file()
+        is_made = one.holds in MADE and (Path(name) / "config.yaml").is_file()
         if is_made and (found := changed_inputs(Path(name))):
             lines.append(f"{key}: {name} is out of date: {in_words(found)}")
     return lines
@@ -195,30 +166,9 @@ def in_words(changes: list[Change]) -> str:
     return ", and ".join(dict.fromkeys(map(str, changes)))
 
 
-def _named(part: Any, where: str) -> Iterator[tuple[str, str]]:
-    if isinstance(part, list | tuple):
-        for i, item in enumerate(part):
-            yield from _named(item, f"{where}[{i}]")
-    for key, value in part.items() if isinstance(part, Mapping) else ():
-        path = f"{where}.{key}" if where else key
-        if key in KEYS and isinstance(value, str) and value:
-            yield path, value
-        elif key == "judges" and isinstance(value, list | tuple):
-            yield from ((f"{path}[{i}]", str(name)) for i, name in enumerate(value))
-        else:
-            yield from _named(value, path)
-
-
-def only_encodes(key: str, plain: Mapping[str, Any]) -> bool:
-    """Whether a key names a VAE of which only the encoder is used."""
-    return key == "latents.vae" or (key, plain.get("stage")) == ("vae", "extract_latents")
-
-
-def _fingerprint(
-    key: str, name: str, plain: Mapping[str, Any], *, then: Fingerprint | None = None
-) -> Fingerprint | None:
+def _fingerprint(one: NamedInput, *, then: Fingerprint | None = None) -> Fingerprint | None:
     """The input's fingerprint now; ``then`` if that is how an earlier release recorded the same."""
-    encoder = only_encodes(key, plain)
+    name, encoder = one.name, one.holds == "encoder"
     now = fingerprint(name, encoder=encoder)
     if None not in (then, now) and now != then:
         return then if fingerprint(name, encoder=encoder, former=True) == then else now

@@ -6,22 +6,24 @@ from pathlib import Path
 from typing import Any
 
 from pvvae.errors import ConfigError
+from pvvae.run.declarations import interface_of
 from pvvae.run.fingerprints import INPUTS
 from pvvae.run.folder import is_begun, is_finished
-from pvvae.run.inputs import MADE, Change, changed_captions, changed_inputs, in_words, inputs_named
+from pvvae.run.inputs import MADE, Change, changed_captions, changed_inputs, in_words, inputs_of
+from pvvae.run.interface import Input
 from pvvae.run.places import peek_config
 
 
-def matters(key: str, plain: Mapping[str, Any], *, finished: bool) -> bool:
+def matters(one: Input, *, trains: bool, finished: bool) -> bool:
     """Whether an input decides a run's result. Weights do not depend on how they were scored."""
-    only_scores = key.startswith("early.") or (finished and key.endswith("held_out"))
-    return not ("steps" in plain and only_scores)
+    return not (trains and (one.use == "monitoring" or (finished and one.use == "validation")))
 
 
 def outdating(run: Path, plain: Mapping[str, Any] | None = None, *, finished: bool) -> list[Change]:
     """The changes that matter to a run; ``plain`` defaults to its stored config."""
     found = [*changed_inputs(run, plain), *changed_captions(run, plain)]
-    return [one for one in found if matters(one.key, plain or peek_config(run), finished=finished)]
+    trains = interface_of(plain or peek_config(run), run).trains
+    return [one for one in found if matters(one.input, trains=trains, finished=finished)]
 
 
 def why_outdated(run: Path) -> str:
@@ -31,8 +33,8 @@ def why_outdated(run: Path) -> str:
             return ""
         if found := outdating(run, finished=is_finished(run)):
             return in_words(found)
-        for key, name in inputs_named(peek_config(run), run=run).items():
-            if key in MADE and is_begun(Path(name)):
-                found += [one for one in changed_inputs(Path(name)) if one.key != "held_out"]
+        for one in inputs_of(peek_config(run), run=run).values():
+            if one.holds in MADE and is_begun(Path(one.name)):
+                found += [c for c in changed_inputs(Path(one.name)) if c.input.use != "validation"]
         return in_words(found)
     return ""

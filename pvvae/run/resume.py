@@ -13,7 +13,8 @@ from pvvae import config as codec
 from pvvae.config.defaults import restricted, with_defaults
 from pvvae.errors import ConfigError
 from pvvae.run.completeness import lost_file
-from pvvae.run.data_seen import DATA, DIGITS, LATENTS, data_named, data_seen, index_digest, value_at
+from pvvae.run.data_seen import DIGITS, LATENTS, data_named, data_seen, index_digest, value_at
+from pvvae.run.declarations import INDEXED, declared_inputs, interface_of
 from pvvae.run.fingerprints import digest_of
 from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_config
 from pvvae.run.inputs import Change, OutOfDateError, changed_inputs, has_moved, in_words
@@ -67,8 +68,8 @@ LENGTH = (
     "loop.patience",
 )
 """Paths of keys that decide when and how a run ends. A branch may differ from its trunk in them."""
-PASSING = ("init", "early.vae", "early.real")
-"""Inputs that do not affect the remaining steps of a training run."""
+NEEDLESS_LATER = ("start", "monitoring")
+"""Uses of inputs that do not affect the remaining steps of a training run."""
 
 
 def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None) -> None:
@@ -146,7 +147,7 @@ def is_done(folder: Path, plain: Mapping[str, Any]) -> bool:
 
 def _recommends(plain: Mapping[str, Any]) -> bool:
     """Whether the key ``sampler`` only recommends one, and so changes no result of the run."""
-    return plain.get("stage") == "latte"
+    return interface_of(plain).output == "denoiser"
 
 
 def is_longer(folder: Path, plain: Mapping[str, Any]) -> bool:
@@ -163,11 +164,11 @@ def _may_change(path: str, folder: Path, plain: Mapping[str, Any]) -> bool:
         return is_longer(folder, plain) and _any_length(plain)
     if path.partition(".")[0] == "sampler" and _recommends(plain):
         return True
-    if path.endswith(".attention_backend") and "steps" in plain:  # it changes only the rounding
+    if path.endswith(".attention_backend") and interface_of(plain).trains:  # only rounding changes
         return True
     if path in MICRO_BATCHES:
         return bool(_clips_per_step(plain) == _clips_per_step(read_config(folder)))
-    if path in DATA:
+    if path in data_named(plain):
         where = value_at(plain, path)
         seen = data_seen(folder).get(path)
         before = value_at(read_config(folder), path)
@@ -246,8 +247,12 @@ def check_inputs(folder: Path, plain: Mapping[str, Any], *, done: bool) -> None:
     Raises:
         OutOfDateError: unless ``accept_data`` has the digest that it names.
     """
-    found = [one for one in changed_inputs(folder, plain) if _binds(one, plain, done=done)]
-    if "steps" in plain:
+    trains, found = interface_of(plain).trains, changed_inputs(folder, plain)
+    if not done:  # ``other_data`` refuses changed shards and latents
+        found = [c for c in found if c.input.use not in NEEDLESS_LATER]
+        found = [c for c in found if c.input.holds not in INDEXED]
+    if trains:
+        found = [] if done else found
         _refuse(found, plain, f"{folder}: since it began", "choose another run=...")
     else:
         _refuse(found, plain, f"{folder}: is out of date", _redo(folder))
@@ -259,27 +264,19 @@ def check_latents_current(plain: Mapping[str, Any]) -> None:
     Raises:
         OutOfDateError: unless ``accept_data`` has the digest that it names.
     """
-    name = plain.get(LATENTS)
-    if isinstance(name, str) and (Path(name) / "config.yaml").is_file():
-        what = f"latents: {name} is out of date"
-        _refuse(changed_inputs(Path(name)), plain, what, _redo(Path(name)))
+    for key, one in declared_inputs(plain).items():
+        if one.holds == "latents" and ((run := Path(one.name)) / "config.yaml").is_file():
+            _refuse(changed_inputs(run), plain, f"{key}: {one.name} is out of date", _redo(run))
 
 
 def check_samples_whole(plain: Mapping[str, Any]) -> None:
     """Refuse to measure samples that have lost a clip or their labels: the score would differ."""
-    name = plain.get("samples")
-    lost = lost_file(Path(name)) if isinstance(name, str) else None
-    if lost and not lost.startswith("samples/"):  # videos for people to look at
-        raise ConfigError(
-            f"samples: {name}: {lost} is missing; repeat the command that generated them"
-        )
-
-
-def _binds(change: Change, plain: Mapping[str, Any], *, done: bool) -> bool:
-    """Whether a change makes the run's results wrong."""
-    if done:
-        return "steps" not in plain
-    return change.key not in (*PASSING, *data_named(plain))  # ``other_data`` refuses those data
+    for key, one in declared_inputs(plain).items():
+        lost = lost_file(Path(one.name)) if one.holds == "samples" else None
+        if lost and not lost.startswith("samples/"):  # those videos are only for viewing
+            raise ConfigError(
+                f"{key}: {one.name}: {lost} is missing; repeat the command that generated them"
+            )
 
 
 def _refuse(found: list[Change], plain: Mapping[str, Any], what: str, remedy: str) -> None:

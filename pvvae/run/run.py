@@ -10,7 +10,7 @@ import platform
 import subprocess
 import sys
 import time
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from functools import cache
 from importlib.metadata import version
 from pathlib import Path
@@ -19,14 +19,17 @@ from typing import Any
 import yaml
 
 from arch.ranges import Seed
+from arch.registry import file_name
 from pvvae import config as codec
 from pvvae import distributed, formats
 from pvvae.files import raise_if_unwritable, write_json, write_text
 from pvvae.run.completeness import FINISHED, lost_file, record_results
 from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, value_at
+from pvvae.run.declarations import INTERFACE
 from pvvae.run.fingerprints import INPUTS
 from pvvae.run.folder import INHERITED, QUARANTINE, is_begun, is_finished, lines_until, read_config
 from pvvae.run.inputs import GENERATOR, keep_inputs, notes_on_inputs
+from pvvae.run.interface import DECLARED
 from pvvae.run.migrations import (
     MIGRATED,
     migrated_settings,
@@ -135,7 +138,9 @@ class Run:
             self._note(changed)
         write_text(self.folder / "config.yaml", yaml.safe_dump(self._plain, sort_keys=False))
         if not (self.folder / "provenance.json").exists():
-            write_json(self.folder / "provenance.json", provenance())
+            interface = DECLARED.get(file_name(type(config)))
+            declared = {INTERFACE: asdict(interface)} if interface else {}
+            write_json(self.folder / "provenance.json", provenance() | declared)
         if not self.finished:  # a run that is complete asks no server
             self._see_data()
             for line in notes_on_inputs(self.folder, self._plain):

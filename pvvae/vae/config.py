@@ -28,6 +28,7 @@ from pvvae.pretrained.single_file import ENDINGS
 from pvvae.pretrained.vae_source import check_foreign, is_foreign, load_foreign
 from pvvae.pretrained.widening import is_narrower, widen
 from pvvae.run.folder import is_run
+from pvvae.run.interface import HELD_OUT, OPTIONAL_CLIPS, TRAIN, UNRECORDED, Input
 from pvvae.run.run import RunConfig
 from pvvae.training.branch import branch_point
 from pvvae.training.loop import LoopConfig
@@ -38,6 +39,16 @@ from pvvae.vae.plugins import Grid
 from pvvae.vae.regularized import regularized
 from pvvae.vae.teacher import TeacherLatentsConfig, check_student
 from pvvae.vae.validation import HeldOutConfig
+
+VAE_INPUTS = {
+    "init": Input("weights", use="start"),
+    "branch": UNRECORDED,
+    "teacher": Input("weights"),
+    "data.train": TRAIN,
+    "data.held_out": HELD_OUT,
+    "data.more.train": Input("shards"),
+    "validation": OPTIONAL_CLIPS,
+}
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -12,6 +12,7 @@ from pvvae.pretrained.scored_runs import folder_named
 from pvvae.pretrained.stored_facts import PredictionFacts
 from pvvae.pretrained.vae_folder import is_published, read_published_config
 from pvvae.run.data_seen import value_at
+from pvvae.run.declarations import interface_of
 from pvvae.run.folder import is_run, read_config
 
 
@@ -72,7 +73,7 @@ def _earlier_predictor(run: Path, plain: dict[str, Any], seen: tuple[Path, ...])
     before = folder_named(run, plain, init)
     if not (init.startswith(PREFIX) or before.exists()):
         # The run has moved without it. A decoder's fine-tuning starts from the predictive stage.
-        return init if plain.get("stage") == "decoder_finetune" and not before.suffix else None
+        return init if interface_of(plain, run).output == "decoder" and not before.suffix else None
     with suppress(ConfigError):  # a damaged earlier run must not keep this one from loading
         facts = prediction_facts(before, seen=seen)
         return _shown(before) if facts.predicts else facts.predictor

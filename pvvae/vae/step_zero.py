@@ -6,6 +6,7 @@ from pvvae import config as codec
 from pvvae.data.clips import TrainingClips
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.runs import load_run_plugins
+from pvvae.run.declarations import interface_of
 from pvvae.run.folder import is_run, read_config
 from pvvae.vae.config import VAETrainingConfig, build_vae
 from pvvae.vae.data_fit import DataFit
@@ -34,22 +35,22 @@ def untrained_vae(run: Path) -> PredictiveVAE:
         ConfigError: if one of these runs, or the clips that its start was fitted to, are gone.
     """
     seen = {run.resolve()}
-    stage, config = _stored(run)
+    output, config = _stored(run)
     while (before := config.init_run) is not None and is_run(before):
         if before.resolve() in seen or config.narrower_init is not None:
             break
         seen.add(before.resolve())
-        stage, config = _stored(before)
+        output, config = _stored(before)
     vae = build_vae(config)
     if config.init is None and vae.backbone.starts_from_data:
         data = TrainingClips(config.data, steps=config.steps, seed=config.seed)
         DataFit(vae.backbone, data).initialise()
-    copy_from_teacher(vae, config, freeze_encoder=stage == "decoder_finetune")
+    copy_from_teacher(vae, config, freeze_encoder=output == "decoder")
     return vae.eval().requires_grad_(False)
 
 
 def _stored(run: Path) -> tuple[str, VAETrainingConfig]:
     plain = read_config(run)
     load_run_plugins(run, plain)
-    stage = plain.pop("stage")
-    return stage, codec.decode(VAETrainingConfig, plain, f"{run}/config.yaml")
+    output = interface_of({"stage": plain.pop("stage")}, run).output
+    return output, codec.decode(VAETrainingConfig, plain, f"{run}/config.yaml")

@@ -14,7 +14,11 @@ from pvvae.errors import ConfigError
 from pvvae.evaluation.timing.speed import Rounds, device_name
 from pvvae.metrics.results import Results, Value
 from pvvae.pretrained.vae_source import fresh_vae
+from pvvae.run.interface import UNRECORDED
 from pvvae.run.run import RunConfig
+
+SPEED_INPUTS = {"vae": UNRECORDED, "vae.weights": UNRECORDED}
+"""Speed depends on the network, but not on its weights."""
 
 
 @dataclass(frozen=True, kw_only=True)

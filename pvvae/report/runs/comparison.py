@@ -20,7 +20,7 @@ from pvvae.report.tables.scores import GENERATION, LAST, REBUILDING, RECONSTRUCT
 from pvvae.report.tables.table import ScoredSubject, make_table
 
 SOURCES = (RECONSTRUCTION, GENERATION, REBUILDING, TRAINING)
-"""Stages whose results are compared."""
+"""Outputs whose results are compared."""
 
 
 class DamagedRunError(ConfigError):
@@ -98,12 +98,12 @@ def _results_below(folder: Path) -> dict[str, dict[str, Any]]:
         if record.damage:
             raise DamagedRunError(one_line(record.damage))
         path = record.folder / FILE
-        if record.stage not in SOURCES or not path.exists():
+        if record.output not in SOURCES or not path.exists():
             continue
-        if record.stage in found:
+        if record.output in found:
             raise ConfigError(f"{folder}: holds several runs of {record.stage}; name one of them")
         try:
-            found[record.stage] = read_results(path)
+            found[record.output] = read_results(path)
         except ConfigError as error:
             raise DamagedRunError(one_line(error)) from None
     if not found and records[0].folder == folder:

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from pvvae.report.tables.scores import GENERATION, RECONSTRUCTION, Found, Score, at, measured
 from pvvae.report.tables.table import ScoredSubject, Table, make_table
 
-CONTINUATION = "evaluate_continuation"
+CONTINUATION = "continuation_scores"
 STEP_ZERO, PCA = "untrained_", "pca_"
 CONTROLS = {
     STEP_ZERO: "At step 0",

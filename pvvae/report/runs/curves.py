@@ -18,7 +18,7 @@ from pvvae.report.runs.hover import with_values
 from pvvae.report.runs.run_records import RunGroup, find_groups
 from pvvae.report.svg import AMBER, INK, STYLE, scale, stand_alone, stand_in, svg_of
 from pvvae.report.tables.scores import RECONSTRUCTION, at
-from pvvae.run.stage_order import stage_order
+from pvvae.run.declarations import stage_order
 from pvvae.vae import TERM_PREFIX
 
 SIZE = (3.1, 2.0)

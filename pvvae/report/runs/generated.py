@@ -32,7 +32,7 @@ def samples(groups: Sequence[RunGroup]) -> tuple[str, str]:
         (group, record, paths)
         for group in groups
         for record in group.records
-        if record.stage == "generate" and not record.damage
+        if record.output == "samples" and not record.damage
         if (paths := sorted((record.folder / "clips").glob("[!.]*.npy")))
     ]
     runs.sort(key=lambda run: not read_nearest(_searcher(*run[:2])))  # stable
@@ -101,7 +101,7 @@ def continuations(groups: Sequence[RunGroup]) -> str:
     for group in groups:
         for record in group.records:
             files = [record.folder / "clips" / f"{kind}.npy" for kind in ("generated", "real")]
-            if record.stage != "evaluate_continuation" or not record.results:
+            if record.output != "continuation_scores" or not record.results:
                 continue
             if not all(file.exists() for file in files):
                 continue

@@ -45,9 +45,9 @@ def control_tables(groups: Sequence[RunGroup]) -> str:
     """For each evaluation that has controls, its scores above theirs."""
     parts = []
     for group in groups:
-        for record in (record for record in group.records if record.stage in CONTROLLED):
+        for record in (record for record in group.records if record.output in CONTROLLED):
             own = ScoredSubject(
-                name=group.name, colour=group.colour, found={record.stage: record.results}
+                name=group.name, colour=group.colour, found={record.output: record.results}
             )
             if (table := control_table(own)) is not None:
                 parts.append(
@@ -114,23 +114,23 @@ def paper_tables(groups: Sequence[RunGroup]) -> str:
 
 def _other_clips(groups: Sequence[RunGroup]) -> tuple[str, ...]:
     """Clips that no name says are those of Table 2."""
-    of = (record for group in groups for record in group.records if record.stage == RECONSTRUCTION)
+    of = (r for group in groups for r in group.records if r.output == RECONSTRUCTION)
     named = dict.fromkeys(str(r.config["clips"]) for r in of if r.results and "clips" in r.config)
     return tuple(f"clips of {name}" for name in named if "kinetics" not in name.lower())
 
 
 def _subject(group: RunGroup, kind: Kind) -> ScoredSubject:
     """A group's results by size or data set, its speed under ``speed``."""
-    stage = RECONSTRUCTION if kind == "reconstruction" else GENERATION
+    output = RECONSTRUCTION if kind == "reconstruction" else GENERATION
     found: dict[str, dict[str, Any]] = {}
     for record in group.records:
-        if record.results and record.stage == stage:
+        if record.results and record.output == output:
             title = (
                 str(record.results["protocol"].get("size", "one size"))
                 if kind == "reconstruction"
                 else str(record.config.get("real", "real clips"))
             )
             found.setdefault(title, record.results)
-        elif record.results and record.stage == TIMED[kind]:
+        elif record.results and record.output == TIMED[kind]:
             found.setdefault(SPEED, record.results)
     return ScoredSubject(name=group.name, colour=group.colour, found=found)

@@ -9,8 +9,8 @@ from pvvae.report.runs import film
 from pvvae.report.runs.player import Screen, player
 from pvvae.report.runs.run_records import RunGroup
 from pvvae.report.runs.summary import name
+from pvvae.run.interface import VAES
 
-VIDEO_STAGES = ("predictive", "decoder_finetune")
 SHOWN = 2
 """Clips of each VAE; the section of reconstructions has more."""
 
@@ -19,7 +19,7 @@ def before_and_after(groups: Sequence[RunGroup]) -> str:
     """One card for each clip and VAE; empty for runs that kept no baseline."""
     cards = []
     for number, group in enumerate(groups):
-        runs = [run.folder for stage in VIDEO_STAGES if (run := group.of(stage)) and run.steps]
+        runs = [run.folder for output in VAES[1:] if (run := group.holding(output)) and run.steps]
         for index in range(SHOWN if runs else 0):
             cards.append(_card(f"b{number}-{index}", group, index, first=runs[0], last=runs[-1]))
     return "".join(cards)

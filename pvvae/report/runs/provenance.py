@@ -11,7 +11,7 @@ import yaml
 from pvvae.errors import one_line
 from pvvae.report.runs.run_records import RunGroup
 from pvvae.report.runs.summary import name
-from pvvae.run.stage_order import stage_order
+from pvvae.run.declarations import stage_order
 
 
 def states(groups: Sequence[RunGroup]) -> str:

@@ -15,13 +15,11 @@ from pvvae.metrics.results import FILE, LOOKED_AT
 from pvvae.report.runs.damage import damage_of
 from pvvae.report.tables.result_files import read_results
 from pvvae.run.completeness import lost_file
+from pvvae.run.declarations import interface_of, stage_order
 from pvvae.run.device_hours import device_hours
 from pvvae.run.folder import is_finished, read_config, read_metrics, runs_below
+from pvvae.run.interface import VAES, Output
 from pvvae.run.outdated import why_outdated
-from pvvae.run.stage_order import STAGES, stage_order
-
-VAE_STAGES = STAGES[:3]
-"""Stages that train a VAE."""
 
 NUM_COLOURS = 6
 """Colours of the page's style sheet; a seventh group takes the first again."""
@@ -48,8 +46,7 @@ class RunRecord:
     @property
     def is_left_out(self) -> bool:
         """Whether it holds samples or scores of other weights or clips than there are now."""
-        is_result = self.stage == "generate" or self.stage.startswith(("evaluate_", "show_"))
-        return is_result and bool(self.outdated)
+        return self.output.endswith(("samples", "scores", "pictures")) and bool(self.outdated)
 
     @cached_property
     def config(self) -> dict[str, Any]:
@@ -103,6 +100,11 @@ class RunRecord:
         with suppress(ConfigError):
             return str(read_config(self.folder)["stage"])
         return "unknown"
+
+    @cached_property
+    def output(self) -> Output:
+        """What its stage declares that the folder holds."""
+        return interface_of({"stage": self.stage}, None if self.damage else self.folder).output
 
     @property
     def network(self) -> str:
@@ -168,9 +170,14 @@ class RunGroup:
         """Registered name of its VAE's network; empty if it trained none."""
         return _backbone(self.records)
 
-    def results(self, stage: str) -> dict[str, Any]:
+    def holding(self, *outputs: str) -> RunRecord | None:
+        """As :meth:`of`, for the first of these outputs that one of its runs holds."""
+        stages = (r.stage for output in outputs for r in self.records if r.output == output)
+        return self.of(next(stages, ""))
+
+    def results(self, output: str) -> dict[str, Any]:
         """Results of an evaluation; empty where there are none yet."""
-        record = self.of(stage)
+        record = self.holding(output)
         return record.results if record else {}
 
     @property
@@ -183,7 +190,7 @@ class RunGroup:
         if looked is not None and looked.exists():
             seen = read_object(looked).get("observed")
             return int(seen) if seen else None
-        results = self.results("evaluate_reconstruction")
+        results = self.results("reconstruction_scores")
         if "prediction" in results:
             return int(results["prediction"]["observed"])
         intervals = len(results.get("latent_distance", {}).get("raw", []))
@@ -195,7 +202,7 @@ class RunGroup:
     @property
     def stride(self) -> int | None:
         """Frames of a group but the first, which has one; from the intervals between latents."""
-        results = self.results("evaluate_reconstruction")
+        results = self.results("reconstruction_scores")
         frames = len(results.get("curves", {}).get("psnr", []))
         intervals = len(results.get("latent_distance", {}).get("raw", []))
         return (frames - 1) // intervals if frames and intervals else None
@@ -216,8 +223,7 @@ class RunGroup:
 
         While there is none, those that the last stage of the VAE's training looked at.
         """
-        for stage in ("evaluate_reconstruction", *reversed(VAE_STAGES)):
-            record = self.of(stage)
+        for record in map(self.holding, ("reconstruction_scores", *reversed(VAES))):
             if record and not record.damage and (record.folder / "clips").is_dir():
                 return record.folder / "clips"
         return None
@@ -262,7 +268,7 @@ def find_groups(folder: Path) -> list[RunGroup]:
 
 
 def _backbone(records: Sequence[RunRecord]) -> str:
-    return next((record.network for record in records if record.stage in VAE_STAGES), "")
+    return next((record.network for record in records if record.output in VAES), "")
 
 
 def _in_full(name: str, backbone: str) -> str:
@@ -280,7 +286,7 @@ def by_training(records: Sequence[RunRecord]) -> list[list[RunRecord]]:
     Args:
         records: of one folder, in the order of the method.
     """
-    trainings = [record for record in records if record.stage in VAE_STAGES]
+    trainings = [record for record in records if record.output in VAES]
     first = [r for r in trainings if "init" in r.config and not _goes_on(r)]
     if len({record.stage for record in trainings}) == len(trainings) and len(first) <= 1:
         return [list(records)]

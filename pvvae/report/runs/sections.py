@@ -12,7 +12,7 @@ from pvvae.report.runs.generated import MOST_SAMPLES as MOST_SAMPLES
 from pvvae.report.runs.player import NARROWEST, Screen, player
 from pvvae.report.runs.run_records import RunGroup
 from pvvae.report.runs.summary import name
-from pvvae.run.stage_order import stage_order
+from pvvae.run.declarations import stage_order
 
 RunSamples = tuple[RunGroup, Frames]
 """A clip (T, H, W, 3) and the group whose VAE made it."""

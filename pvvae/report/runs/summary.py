@@ -28,8 +28,7 @@ TIE = 0.05
 
 def results_of(group: RunGroup) -> Found:
     """Both evaluations of a group, and what was timed."""
-    stages = (RECONSTRUCTION, GENERATION, REBUILDING, TRAINING)
-    return {stage: group.results(stage) for stage in stages}
+    return {one: group.results(one) for one in (RECONSTRUCTION, GENERATION, REBUILDING, TRAINING)}
 
 
 def headline_results(group: RunGroup) -> Found:
@@ -80,19 +79,19 @@ def _best(groups: Sequence[RunGroup]) -> str:
 
 
 def _trained(groups: Sequence[RunGroup]) -> str:
-    vaes = [g for g in groups if any(r.stage != "latte" for r in g.records)] or groups
+    vaes = [g for g in groups if any(r.output != "denoiser" for r in g.records)] or groups
     who = [_introduced(group) for group in vaes]
     phases = {
-        "image_pretrain": "{} steps of images",
-        "predictive": "{} steps of video with the future withheld from the encoder",
-        "decoder_finetune": "{} steps of the decoder alone",
+        "image_vae": "{} steps of images",
+        "video_vae": "{} steps of video with the future withheld from the encoder",
+        "decoder": "{} steps of the decoder alone",
     }
-    done = [text.format(s) for stage, text in phases.items() if (s := _steps(groups, stage))]
+    done = [text.format(s) for output, text in phases.items() if (s := _steps(groups, output))]
     kind = "is a video VAE" if len(vaes) == 1 else "are video VAEs"
     data = f" on {_listed(folders)}" if (folders := _data(groups)) else ""
     trained = f", trained{data} for {_listed(done)}" if done else ""
-    latte = _steps(groups, "latte")
-    kinds = dict.fromkeys(r.network for g in groups for r in g.records if r.stage == "latte")
+    latte = _steps(groups, "denoiser")
+    kinds = dict.fromkeys(r.network for g in groups for r in g.records if r.output == "denoiser")
     which = f" ({escape(named)})" if (named := ", ".join(filter(None, kinds))) else ""
     then = f" A denoiser{which} then learned their latents for {latte} steps." if latte else ""
     return f"{_listed(who)} {kind}{trained}.{then}"
@@ -118,9 +117,7 @@ def _validated(groups: Sequence[RunGroup]) -> str:
     """How each VAE's predictive stage, or else its last one, compares with baseline and start."""
     sentences = []
     for group in groups:
-        record = (
-            group.of("predictive") or group.of("decoder_finetune") or group.of("image_pretrain")
-        )
+        record = group.holding("video_vae", "decoder", "image_vae")
         if record and (outcome := verdict(record.metrics)):
             sentences.append(f"{name(group)}, stage {record.stage}: {outcome}.")
     return " ".join(sentences)
@@ -133,11 +130,10 @@ def _data(groups: Sequence[RunGroup]) -> list[str]:
 
 def _folder(group: RunGroup) -> str:
     """The data of a group's VAE, with its clips where they were counted; empty if it has none."""
-    for stage in ("predictive", "decoder_finetune", "image_pretrain"):  # video before images
-        vae = group.of(stage)
+    for vae in map(group.holding, ("video_vae", "decoder", "image_vae")):  # video before images
         train = (vae.config.get("data") or {}).get("train") if vae else None
         if train:
-            clips = _counted(group.of("extract_latents"), str(train))
+            clips = _counted(group.holding("latents"), str(train))
             return f"{clips}<code>{escape(str(train))}</code>"
     return ""
 
@@ -152,9 +148,9 @@ def _counted(latents: RunRecord | None, train: str) -> str:
     return f"the {counts[0]} clips of " if counts else ""
 
 
-def _steps(groups: Sequence[RunGroup], stage: str) -> str:
-    """Steps taken in a stage, as a range where the groups differ."""
-    records = [record for group in groups if (record := group.of(stage))]
+def _steps(groups: Sequence[RunGroup], output: str) -> str:
+    """Steps that an output was trained for, as a range where the groups differ."""
+    records = [record for group in groups if (record := group.holding(output))]
     steps = sorted({record.steps for record in records} - {0})
     return "" if not steps else "–".join(f"{s:,}" for s in dict.fromkeys((steps[0], steps[-1])))
 

@@ -13,11 +13,11 @@ Found = Mapping[str, Mapping[str, Any]]
 """What was measured of one subject, by source: results.json of a stage, of a size or data set."""
 ReadValue = Callable[[Found], Value | None]
 
-RECONSTRUCTION, GENERATION = "evaluate_reconstruction", "evaluate_generation"
+RECONSTRUCTION, GENERATION = "reconstruction_scores", "generation_scores"
 LAST = "held_out"
 """Source of a training run's last held-out values."""
-REBUILDING, TRAINING = "measure_reconstruction", "measure_training"
-"""Stages, which are sources where runs are compared: quality, then speed and memory."""
+REBUILDING, TRAINING = "reconstruction_speed", "training_speed"
+"""Like the two for quality, these outputs of stages are sources where runs are compared."""
 
 
 @dataclass(frozen=True, kw_only=True)

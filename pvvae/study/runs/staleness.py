@@ -34,7 +34,7 @@ def why_another(cell: Trial) -> str:
                 "it aside and run the study again"
             )
         # Runs of the study itself are known by their addresses.
-        if changes := [one for one in changed_inputs(task.folder) if not A_RUN.match(one.name)]:
+        if changes := [c for c in changed_inputs(task.folder) if not A_RUN.match(c.input.name)]:
             return (
                 f"stage {stage}: since {task.folder} was made, {in_words(changes)}; give the "
                 "study another folder=..., or restore them"

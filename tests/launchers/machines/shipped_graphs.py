@@ -19,14 +19,22 @@ from launchers.studies.request import read
 from pvvae.config import read_yaml
 from pvvae.config.shipped import ROOT
 from pvvae.files import write_json, write_text
+from pvvae.run import inputs
 from pvvae.run.data_seen import data_named
 from pvvae.run.fingerprints import recorded
-from pvvae.run.inputs import inputs_named, keep_inputs
+from pvvae.run.inputs import keep_inputs
 from stages import program
 
 RECORD = Path(__file__).with_name("shipped_graphs.json.xz")
 NODES = {"nodes": 2, "gpus-per-node": 8, "cpus-per-task": 40, "time": "1-00:00:00"}
 VARIABLES = ("size=tiny", "size=small recipe=fast", "size=base fps=8", "size=overfit")
+
+
+def inputs_named(plain):
+    """The names of a config's inputs, by key."""
+    if hasattr(inputs, "inputs_named"):  # before stages declared them
+        return inputs.inputs_named(plain)
+    return {key: one.name for key, one in inputs.inputs_of(plain).items()}
 
 
 def pretend_finished(plain):
@@ -67,9 +75,13 @@ def pipeline_jobs(line):
     """For each job, its folder, the jobs that it waits for, and its request to Slurm."""
     name, *words = line.split()
     return [
-        [str(job.folder), list(job.after), job.trains, *resources.for_job(NODES, job)]
+        [str(job.folder), list(job.after), job.trains, _request(job)]
         for job in jobs_of(read_pipeline(ROOT / name, words).commands)
     ]
+
+
+def _request(job):
+    return list(resources.for_stage(NODES, job.plain, processes=None)) if job.plain else None
 
 
 def study_runs(name):

@@ -13,12 +13,13 @@ from scipy.ndimage import gaussian_filter
 from pvvae import config as codec
 from pvvae.files import write_array, write_json
 from pvvae.metrics.results import FILE, LOOKED_AT, Results, Value
-from pvvae.report.runs.run_records import STAGES
 from pvvae.run.run import Run, RunConfig
 from tests.tiny import CONFIGS
 
 FRAMES, SIDE, OBSERVED = 17, 32, 9
 TRAINING = ("image_pretrain", "predictive", "decoder_finetune", "latte")
+STAGES = (*TRAINING[:3], "extract_latents", "latte", "generate")
+STAGES += ("evaluate_reconstruction", "evaluate_generation")
 
 
 @dataclass(frozen=True, kw_only=True)

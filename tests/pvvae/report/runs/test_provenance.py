@@ -50,7 +50,7 @@ def test_results_of_another_version_are_a_notice_and_no_numbers(runs: Path, tmp_
     path = old / "evaluate_generation" / "results.json"
     path.write_text('{"fvd": 3.0}')
     (group,) = find_groups(tmp_path)
-    assert group.results("evaluate_generation") == {}
+    assert group.results("generation_scores") == {}
     assert f"{path}: not of this version" in incomplete([group])
 
 

@@ -6,8 +6,8 @@ import pytest
 
 from pvvae.files import write_array, write_json
 from pvvae.report.runs.page import report_page
-from pvvae.report.runs.run_records import STAGES, RunRecord, find_groups, short_names
-from tests.pvvae.report.conftest import OBSERVED, clip, write_own, write_run
+from pvvae.report.runs.run_records import RunRecord, find_groups, short_names
+from tests.pvvae.report.conftest import OBSERVED, STAGES, clip, write_own, write_run
 
 
 def test_runs_are_grouped_by_parent_folder_in_the_order_of_the_method(runs: Path) -> None:
