@@ -8,6 +8,7 @@ import re
 import sys
 from collections.abc import Callable
 from pathlib import Path
+from types import ModuleType
 from typing import Any, TypeVar
 
 ConfigClassT = TypeVar("ConfigClassT", bound=type[Any])
@@ -87,8 +88,8 @@ def discover() -> None:
         importlib.import_module(f"arch.{module.name}")
 
 
-def load_plugin(path: Path) -> None:
-    """Import a user's network file, once for each path.
+def load_plugin(path: Path) -> ModuleType:
+    """Import a user's file, once for each path, and return its module.
 
     Raises:
         FileNotFoundError: if there is no such file.
@@ -98,7 +99,7 @@ def load_plugin(path: Path) -> None:
         raise FileNotFoundError(f"no plugin file {path}")
     module_name = f"plugin_{path.stem}_{abs(hash(str(path))):x}"
     if module_name in sys.modules:
-        return
+        return sys.modules[module_name]
     spec = importlib.util.spec_from_file_location(module_name, path)
     assert spec is not None
     assert spec.loader is not None  # a .py path always has one
@@ -109,3 +110,4 @@ def load_plugin(path: Path) -> None:
     except BaseException:
         del sys.modules[module_name]
         raise
+    return module

@@ -180,19 +180,26 @@ def add_no_check(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def add_outdated_choice(parser: argparse.ArgumentParser) -> None:
-    """Declare ``--rerun`` and ``--accept`` for a pipeline or a table."""
+def add_outdated_choice(parser: argparse.ArgumentParser, *, retrain: bool = False) -> None:
+    """Declare ``--rerun`` and ``--accept`` for a pipeline or a table, and perhaps ``--retrain``."""
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument(
         "--rerun",
         action="store_true",
-        help="train outdated runs anew; the old ones are moved aside",
+        help="train outdated runs again; the old ones are kept in .replaced",
     )
     choice.add_argument(
         "--accept",
         action="store_true",
-        help="keep outdated trainings, and what they were made from",
+        help="keep existing checkpoints although their config, data or plugins have changed",
     )
+    if retrain:
+        choice.add_argument(
+            "--retrain",
+            action="store_true",
+            help="train a finished pipeline again, as after editing pvvae's source; an "
+            "interrupted one continues, except with size=overfit",
+        )
 
 
 def given_flags(arguments: argparse.Namespace, *names: str) -> list[str]:

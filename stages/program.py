@@ -9,7 +9,7 @@ from types import ModuleType
 from typing import Any
 
 import stages
-from arch.registry import file_name
+from arch.registry import file_name, load_plugin
 from pvvae import config as codec
 from pvvae.config.defaults import with_defaults
 from pvvae.errors import ConfigError, one_line
@@ -29,7 +29,7 @@ LIKE = "like"
 
 
 def names() -> tuple[str, ...]:
-    """All stages, by file name."""
+    """The project's stages, by file name."""
     found = (module.name for module in pkgutil.iter_modules(stages.__path__))
     return tuple(name for name in found if name not in _NOT_STAGES)
 
@@ -189,14 +189,24 @@ def interface(plain: Mapping[str, Any], path: Path) -> Interface:
 
 
 def stage_module(plain: Mapping[str, Any], path: Path) -> ModuleType:
-    """Import the stage that a config names, and the config's plugins.
+    """Import a config's plugins, and its stage: a file of that name here or among the plugins.
 
     Raises:
         ConfigError: if there is no such stage, or a plugin cannot be imported.
     """
-    if (name := plain.get("stage")) not in names():
-        problem = f"no stage is called {str(name)!r}" if "stage" in plain else "names no stage"
-        raise ConfigError(f"{path}: {problem}; known stages: {', '.join(names())}")
-    module = importlib.import_module(f"stages.{name}")
+    name, plugins = str(plain.get("stage")), plain.get("plugins") or ()
+    shipped = importlib.import_module(f"stages.{name}") if name in names() else None
     codec.load_plugins(plain)
-    return module
+    own = next((Path(one) for one in plugins if Path(one).stem == name), None)
+    module = None if own is None else load_plugin(own)
+    is_stage = hasattr(module, "Config") and hasattr(module, "run")
+    if shipped and is_stage:
+        raise ConfigError(f"plugins: {own}: pvvae has a stage called {name}; rename this file")
+    if module and not (shipped or is_stage):
+        raise ConfigError(f"plugins: {own}: a stage needs a class Config and a function run")
+    if found := shipped or module:
+        return found
+    problem = f"no stage is called {name!r}" if "stage" in plain else "names no stage"
+    raise ConfigError(
+        f"{path}: {problem}; known stages: {', '.join(names())}, and any file under plugins:"
+    )

@@ -29,8 +29,9 @@ only that stage. Before anything starts, its data, metric weights, disk and memo
 a table shows what each job takes. With tune=true, each stage that trains first runs `pvvae plan
 --measure`, once, and keeps the fastest options.
 
-If keys or videos have changed, outdated latents, samples and scores are made again. Outdated
-trainings stop the command until you choose --rerun or --accept.
+If keys, videos or plugins have changed, outdated latents, samples and scores are made again.
+Outdated checkpoints stop the command until you choose --rerun or --accept. To undo --rerun, give
+the earlier settings again.
 
 The paper's pipelines, in configs/cnn and configs/vit, also take these:
   videos=DIR      anything that `pvvae data prepare` reads, or a prepared folder
@@ -85,7 +86,7 @@ def add(commands: "Commands") -> None:
         help="print problems, the table of jobs, and the commands or Slurm's script; start nothing",
     )
     add_no_check(pipeline)
-    add_outdated_choice(pipeline)
+    add_outdated_choice(pipeline, retrain=True)
     pipeline.add_argument(
         "--with-parent", action="store_true", help="end when the calling process does (for make)"
     )
@@ -106,6 +107,7 @@ def _pipeline(arguments: argparse.Namespace) -> int:
         again=("pipeline", typed_name(arguments.file), *arguments.overrides, *flags),
         rerun=arguments.rerun,
         accept=arguments.accept,
+        retrain=arguments.retrain,
     )
     arguments.result, arguments.folder = pipeline.result, pipeline.folder
     if not (arguments.slurm or arguments.dry_run):

@@ -24,8 +24,9 @@ if TYPE_CHECKING:
     from launchers.machines.preparation import Preparation
 
 
-State = Literal["new", "continues", "finished", "outdated", "kept", "repeats"]
-"""A job is ``kept`` though it is outdated; a command ``repeats`` if only it knows what is left."""
+State = Literal["new", "continues", "finished", "outdated", "kept", "restored", "repeats"]
+"""``kept`` is outdated but accepted, and ``restored`` is a finished run that is brought back.
+``repeats`` means that the command always runs, because it tracks its own progress."""
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -47,6 +48,8 @@ class Job:
     why: str = ""
     changes: bool = False
     """Whether running it outdates what was made from its folder."""
+    earlier: Path | None = None
+    """The replaced run that is moved back into its folder before any job starts."""
     array: str = ""
     """Jobs with the same name here form one Slurm array."""
     task: str = ""
@@ -62,7 +65,7 @@ class Job:
     @property
     def done(self) -> bool:
         """Whether it will not run."""
-        return self.state in ("finished", "kept")
+        return self.state in ("finished", "kept", "restored")
 
     @cached_property
     def interface(self) -> Interface:

@@ -105,7 +105,7 @@ def _inputs(graph: Graph, jobs: Sequence[JobCost]) -> Iterator[Problem]:
                 checked.add(job.batch)
                 named = str(error).startswith(f"{job.name}: ")
                 yield Problem(str(error) if named else f"{job.name}: {error}")
-        if not job.done:
+        if job.earlier or not job.done:
             coming |= {f"{path}/" for path in _outputs(job)}
     for (name, holds_clips), users in missing.items():
         remedy = "make it with `pvvae data prepare`" if holds_clips else "train it first"
@@ -166,7 +166,8 @@ def _check_stage(job: Job, processes: int, coming: set[str], missing: Missing) -
             missing[one.name, one.holds in ("clips", "shards")].append(f"{plain['stage']}.{key}")
     if job.state == "new" and LATENTS not in absent:
         check_latents_current(plain)
-    if not absent and job.state != "outdated":  # a stage would look at what its folder holds
+    # The check looks into the run's folder, which an outdated or earlier run does not keep.
+    if not absent and job.state != "outdated" and not job.earlier:
         config.check(processes)
     elif isinstance(config, VAETrainingConfig) and absent <= {"init", "branch"}:
         config.check_processes(processes)

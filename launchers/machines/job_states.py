@@ -1,15 +1,16 @@
 """What repeating a command means for each job: it is finished, continues, is new or is outdated.
 
 A run is outdated if its config or its inputs have changed, or if an earlier job is about to change
-them. Latents, samples and scores are then made again. Trained weights need the user's word.
+them. Latents, samples and scores are then made again. Replacing trained weights needs the user's
+consent, and can be undone: the earlier settings bring the earlier runs back.
 """
 
-import itertools
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
 from launchers.machines.command import StageCommand
+from launchers.machines.earlier_runs import earlier_run
 from launchers.machines.job_graph import Job, input_writers, stage_job
 from launchers.machines.queue import check_free
 from launchers.outputs import discard_results
@@ -20,23 +21,27 @@ from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_con
 from pvvae.run.inputs import OutOfDateError, changed_captions, in_words
 from pvvae.run.interface import Input
 from pvvae.run.outdated import matters, outdating
-from pvvae.run.process_lifetime import lock_folder
+from pvvae.run.replaced import set_aside
 from pvvae.run.resume import check_inputs, forbidden_changes, is_done, other_data
 
-REPLACED = ".replaced"
-"""Beside the runs: trainings that were begun anew. It is hidden, so that reports leave it out."""
+RETRAIN = "--retrain was given"
 
 
-def with_states(jobs: Sequence[Job], *, accept: bool = False, have_run: int = 0) -> list[Job]:
-    """The jobs with their states; so many of them ``have_run`` just now.
+def with_states(
+    jobs: Sequence[Job], *, accept: bool = False, retrain: bool = False, have_run: int = 0
+) -> list[Job]:
+    """The jobs with their states. The first ``have_run`` of them have just been run.
 
     With ``accept``, no trained network stays outdated: a job that would change its inputs is held
-    back, and what has changed already is accepted.
+    back, and what has changed already is accepted. With ``retrain``, all runs of a finished
+    pipeline are outdated.
     """
     own = [replace(job, state="finished", changes=False) for job in jobs[:have_run]]
     own += map(_by_itself, jobs[have_run:])
+    if retrain and not have_run and _starts_over(own):
+        own = [_outdated(j, RETRAIN) if j.plain and is_begun(Path(j.name)) else j for j in own]
     while True:
-        found, causes = _in_context(own)
+        found, causes = _in_context(own, restore=not (accept or retrain))
         number = next((n for n, job in enumerate(found) if job.needs_consent), None)
         if number is None or not accept:
             return found
@@ -44,6 +49,15 @@ def with_states(jobs: Sequence[Job], *, accept: bool = False, have_run: int = 0)
         while root in causes:
             root = causes[root]
         own[root] = _accepted(found[root]) if root == number else _kept(found[root])
+
+
+def _starts_over(jobs: Sequence[Job]) -> bool:
+    """Whether ``--retrain`` starts a pipeline again, or lets an interrupted one continue.
+
+    An overfitting test always starts again, so that all its stages test the same source.
+    """
+    is_test = any(job.interface.output == "picked_clips" for job in jobs)
+    return is_test or not any(job.plain and job.state in ("new", "continues") for job in jobs)
 
 
 def lacking(jobs: Sequence[Job]) -> Iterator[str]:
@@ -62,26 +76,31 @@ def lacking(jobs: Sequence[Job]) -> Iterator[str]:
 
 
 def clear_outdated(jobs: Sequence[Job]) -> None:
-    """Empty the folders of outdated runs; those that train are only moved aside.
+    """Clear the folders of outdated runs, and move earlier runs back into theirs.
+
+    If weights are replaced, all outdated runs are moved aside, so that the weights keep their
+    latents, samples and scores. Otherwise the outdated results are deleted.
 
     Raises:
-        ConfigError: if one is being written.
+        ConfigError: if one of the runs is being written.
     """
-    outdated = [job for job in jobs if job.state == "outdated" and job.plain]
-    for job in outdated:
+    leaving = [job for job in jobs if job.plain and (job.state == "outdated" or job.earlier)]
+    for job in leaving:
         check_free(Path(job.name))
-    for job in reversed(outdated):  # so that what a kill leaves is still found outdated
-        run = Path(job.name)
-        if job.trains:
-            names = (run.parent / REPLACED / f"{run.name}-{n}" for n in itertools.count(1))
-            aside = next(name for name in names if not name.exists())
-            aside.parent.mkdir(exist_ok=True)
-            with lock_folder(run):
-                run.rename(aside)
-            print(f"{run}: begins anew; the earlier run is now {aside}")
+    keeps_all = any(job.trains or job.earlier for job in leaving)
+    for job in reversed(leaving):  # so that the runs which a kill leaves are still outdated
+        if not (run := Path(job.name)).exists():
+            continue
+        # A link to another disk stays, so that the new results go there too.
+        if job.trains or job.earlier or (keeps_all and not run.is_symlink()):
+            print(f"{run}: moved to {set_aside(run, for_good=job.why == RETRAIN)}")
         else:
             discard_results(run, stage=job.plain["stage"])
             (run / "config.yaml").unlink(missing_ok=True)
+    for job in leaving:
+        if job.earlier:
+            job.earlier.rename(job.name)
+            print(f"{job.name}: brought back from {job.earlier}")
 
 
 def by_progress(job: Job) -> Job:
@@ -137,7 +156,7 @@ def _is_accepted(job: Job) -> bool:
     return True
 
 
-def _in_context(own: Sequence[Job]) -> tuple[list[Job], dict[int, int]]:
+def _in_context(own: Sequence[Job], *, restore: bool) -> tuple[list[Job], dict[int, int]]:
     """The jobs once those before them have run, and for some the job that changes them."""
     jobs: list[Job] = []
     causes: dict[int, int] = {}
@@ -150,6 +169,7 @@ def _in_context(own: Sequence[Job]) -> tuple[list[Job], dict[int, int]]:
         for one, maker in () if job.state == "kept" else _makers(job, jobs):
             other, why = jobs[maker], ""
             keeps_encoder = (other.interface.output, other.state) == ("decoder", "continues")
+            keeps_encoder &= other.earlier is None
             if other.changes and not (keeps_encoder and one.holds == "encoder"):
                 causes[number], why = maker, f"{other.folder} will change"
             elif maker in captions and job.plain.get("text"):
@@ -164,9 +184,22 @@ def _in_context(own: Sequence[Job]) -> tuple[list[Job], dict[int, int]]:
             has_trained = other.trains and other.state == "finished"
             if _opens(job, one) and has_trained and (lost := lost_weights(Path(other.name))):
                 gone = _outdated(other, f"{lost} is missing, and {job.name} needs its weights")
-                return _in_context([*own[:maker], gone, *own[maker + 1 :]])
-        jobs.append(job)
+                return _in_context([*own[:maker], gone, *own[maker + 1 :]], restore=restore)
+        jobs.append(_restored(job, jobs) if restore and not captions else job)
     return jobs, causes
+
+
+def _restored(job: Job, before: Sequence[Job]) -> Job:
+    """A new or outdated job with the replaced run that it can take back, if there is one."""
+    if not job.plain or job.state not in ("new", "outdated"):
+        return job
+    writers = (before[number] for _, number in _makers(job, before))
+    if any(other.changes and other.state != "restored" for other in writers):
+        return job
+    if (run := earlier_run(job, before)) is None:
+        return job
+    job = replace(job, earlier=run, changes=True, why=f"{run} has these settings")
+    return replace(job, state="restored" if is_done(run, job.plain) else "continues")
 
 
 def _makers(job: Job, earlier: Sequence[Job]) -> Iterator[tuple[Input, int]]:

@@ -85,13 +85,15 @@ class Pipeline(Graph):
     """The user's command, without ``pvvae``, ``--rerun`` and ``--accept``."""
     rerun: bool = False
     accept: bool = False
+    retrain: bool = False
     have_run: int = 0
     """How many of its jobs this process has dealt with."""
 
     @cached_property
     def jobs(self) -> list[Job]:
         """One for each command."""
-        return with_states(jobs_of(self.commands), accept=self.accept, have_run=self.have_run)
+        jobs = jobs_of(self.commands)
+        return with_states(jobs, accept=self.accept, retrain=self.retrain, have_run=self.have_run)
 
     def refusal(self) -> str:
         """A line on outdated trainings, with the commands that replace and that keep them."""
@@ -100,7 +102,7 @@ class Pipeline(Graph):
         for line in lacking(self.jobs):
             return f"--accept: {line}; {anew}"
         outdated = [job for job in self.jobs if job.needs_consent]
-        if self.rerun or not outdated:
+        if self.rerun or self.retrain or not outdated:
             return ""
         first = next(job for job in self.jobs if job.state == "outdated")
         first = first if first.preparation else outdated[0]
@@ -144,6 +146,7 @@ def run_pipeline(
     path, result, done_file = pipeline.path, pipeline.result, pipeline.folder / "pipeline.json"
     digest = _digest(path, pipeline.commands)
     done = done_file.exists() and f'"{digest}"' in done_file.read_text() and Path(result).exists()
+    done = done and not pipeline.retrain
     # A variable may name a folder that has new files.
     if done and not pipeline.variables and all(map(_stays_done, pipeline.commands)):
         print(f"Nothing left to do: every command of {path} is done. See {result}")

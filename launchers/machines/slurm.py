@@ -31,9 +31,11 @@ from launchers.machines.site_fit import fitted
 from launchers.machines.submission import RESERVED, dispatch
 from launchers.recipe.sizes import MOST_GPUS
 from pvvae.accelerator import GIVEN
+from pvvae.config import apply_values, read_yaml
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_text
 from pvvae.planning.cost import Cost
+from pvvae.run.fingerprints import digest_of
 
 SCRIPT = Path(__file__).parents[1] / "slurm.sbatch"
 DOCTOR = "doctor"
@@ -217,6 +219,8 @@ def _record(job: Job, graph: Graph, index: int) -> Record:
     record = {"name": job.name, "job": "", "needs": [graph.jobs[k].name for k in job.after]}
     stage = job.array or job.plain.get("stage")
     facts = {"stage": stage, "steps": job.plain.get("steps")} if stage else {}
+    if isinstance(command := job.command, StageCommand) and not job.array:
+        facts["settings"] = digest_of(apply_values(read_yaml(command.config), command.sets))
     return record | facts | ({"index": index} if job.array else {})
 
 
@@ -244,6 +248,8 @@ def script(batches: Sequence[Batch], graph: Graph) -> Iterator[str]:
     yield "set -e"
     if outdated := [job.name for job in graph.jobs if job.state == "outdated" and job.plain]:
         yield f"# First move these outdated runs away: {one_line(shlex.join(outdated))}"
+    for job in (job for job in graph.jobs if job.earlier):
+        yield one_line(f"# First move {job.earlier} back, in place of {job.name}")
     yield shlex.join(["mkdir", "-p", str((graph.folder / JOBS).parent)])
     variables: dict[str, str] = {}  # by batch
     tasks: dict[str, dict[str, str]] = {}  # ids, by batch and name

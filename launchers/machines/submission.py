@@ -9,6 +9,7 @@ file is that guard.
 import fcntl
 import hashlib
 import os
+import re
 import shlex
 import sys
 from collections.abc import Iterator, Sequence
@@ -112,7 +113,7 @@ class _Submission:
         for record in map(dict, wanted):
             old = live.pop(name := record["name"], {"job": ""})
             if found := self.queue.get(old["job"]):
-                differs = "index" not in record and old.get("words") != record["words"]
+                differs = "index" not in record and not _is_same_work(old, record)
                 if found.state == "RUNNING" and differs and "stage" in record:
                     raise ConfigError(
                         f"{name}: job {old['job']} is running it with other settings; wait for "
@@ -319,6 +320,26 @@ class _Submission:
     def _save(self) -> None:
         write_json(self.path, list(self.records.values()))
         write_json(self.path.with_name(GUARD), self.guard | formats.stamp())
+
+
+def _is_same_work(queued: Record, wanted: Record) -> bool:
+    """Whether a queued job does what is wanted, even if another checkout of pvvae submitted it."""
+    if queued.get("words") == wanted["words"]:
+        return True
+    python = queued.get("variables", {}).get("PVVAE_PYTHON", sys.executable)
+    return (
+        os.path.exists(python)  # a job of a deleted checkout would fail
+        and _without_checkout(queued) == _without_checkout(wanted)
+        and queued.get("settings") in (None, wanted.get("settings"))  # 0.5 did not record them
+    )
+
+
+def _without_checkout(record: Record) -> list[str]:
+    """A job's command, without the paths of Python, the batch script and the shipped configs."""
+    first, *rest = record.get("words") or [""]
+    if first.startswith("--wrap="):  # "exec PYTHON ..."
+        rest = shlex.split(first)[2:]
+    return [re.sub(r"^/.*/(?=configs/)", "", word) for word in rest]
 
 
 def _array_of(job: str) -> str:

@@ -12,6 +12,7 @@ from pvvae.run.inputs import changed_inputs, in_words
 from pvvae.run.interface import VAES, Output
 from pvvae.run.places import path_in_run
 from pvvae.run.progress_bar import say
+from pvvae.run.replaced import version_read_by
 
 Runs = dict[Path, dict[str, Any]]
 """Stored configs by run folder."""
@@ -129,15 +130,18 @@ def _trained(runs: Runs, output: Output) -> list[Path]:
 def _inputs(runs: Runs, key: str) -> list[Path]:
     """The different folders that ``key`` names, also after their pipeline's was renamed."""
     found = (
-        folder_named(run, stored, stored[key])
+        folder_named(run, stored, key)
         for run, stored in runs.items()
         if isinstance(stored.get(key), str)
     )
     return list(dict.fromkeys(found))
 
 
-def folder_named(run: Path, stored: dict[str, Any], name: str) -> Path:
-    """The folder that a run's ``stored`` config calls ``name``, even if its parent was renamed."""
+def folder_named(run: Path, stored: dict[str, Any], key: str) -> Path:
+    """The folder that ``key`` names in a run's stored config, even after a rename or a rerun."""
+    if version := version_read_by(run, stored, key):
+        return version
+    name = stored[key]
     beside = run.parent / Path(name).name
     was_beside = Path(name).parent == Path(str(stored.get("run"))).parent
     return beside if was_beside and beside.exists() else path_in_run(run, name)

@@ -18,6 +18,7 @@ from pvvae.addresses import is_remote
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
 from pvvae.run.completeness import FINISHED, lost_file
+from pvvae.run.completeness import NOTES as RUN_NOTES
 from pvvae.run.data_seen import digest_of_index, index_digest
 from pvvae.run.declarations import interface_of
 from pvvae.run.places import peek_config
@@ -117,6 +118,8 @@ def _of_run(run: Path, *, encoder: bool, former: bool) -> Fingerprint | None:
         return _known(index_digest(run))
     if output == "samples":
         return _of_files(run / "clips", former=former) if (run / FINISHED).exists() else None
+    if output == "files":
+        return _of_results(run) if (run / FINISHED).exists() else None
     if encoder and output == "decoder":  # its encoder is the one that it started from
         given = [recorded(run).get(key) for key in ("init", "teacher")]
         return _known(digest_of([one and one.digest for one in given]) if any(given) else None)
@@ -125,6 +128,14 @@ def _of_run(run: Path, *, encoder: bool, former: bool) -> Fingerprint | None:
             manifest = read_object(path)
             return Fingerprint(digest_of(manifest["files"]), int(manifest["step"]))
     return None
+
+
+def _of_results(run: Path) -> Fingerprint:
+    """A run of a user's stage, whose results may be small files with any ending."""
+    own = {*RUN_NOTES, "config.yaml", "metrics.jsonl"} - {FINISHED}
+    tables = [path for path in run.glob("[!.]*") if path.suffix in NOTES and path.name not in own]
+    found = (_of_files(path, former=False) for path in (run, *sorted(tables)))
+    return Fingerprint(digest_of([one and one.digest for one in found]))
 
 
 def _of_files(path: Path, *, former: bool) -> Fingerprint | None:

@@ -5,7 +5,7 @@ were computed from an input which has changed are refused as out of date. A fini
 stays what it is, and only says so. An input that is gone has not changed.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
@@ -46,8 +46,8 @@ class Change:
         holds, name = self.input.holds, self.input.name.removeprefix(f"{Path.cwd()}/")
         if holds in ("weights", "generator"):
             return f"the weights of {name} have changed{steps}"
-        if holds == "encoder":
-            return f"the encoder of {name} has changed{steps}"
+        if holds in ("encoder", "code"):
+            return f"the {holds} of {name} has changed{steps}"
         what = CAPTIONS if self.key == CAPTIONS else holds.replace("shards", "clips")
         return f"the {what} in {name} have changed{steps}"
 
@@ -70,6 +70,10 @@ def inputs_of(
     """
     named = declared_inputs(plain, run).items()
     found = {key: one for key, one in named if unrecorded or one.use != "unrecorded"}
+    for name in plain.get("plugins") or ():
+        # The key is the file's name, so that reordering or moving the plugins changes nothing.
+        key = f"plugins[{Path(name).name}]"
+        found[key + "+" * sum(k.startswith(key) for k in found)] = NamedInput("code", name=name)
     for key, one in list(found.items()):
         if run is not None and not is_remote(one.name):
             found[key] = one = replace(one, name=str(path_in_run(run, one.name)))
@@ -80,11 +84,13 @@ def inputs_of(
     return found
 
 
-def keep_inputs(folder: Path, plain: Mapping[str, Any], *, only_new: bool = False) -> None:
-    """Record the inputs of a run; with ``only_new``, those that had no fingerprint before."""
+def keep_inputs(
+    folder: Path, plain: Mapping[str, Any], *, only_new: bool = False, unused: Collection[str] = ()
+) -> None:
+    """Record a run's inputs, except ``unused`` plugins; ``only_new`` keeps existing records."""
     known = recorded(folder)
     for key, one in inputs_of(plain).items():
-        if key in known and (only_new or one.use == "start"):
+        if one.name in unused or (key in known and (only_new or one.use == "start")):
             continue
         if not is_remote(one.name) and (now := _fingerprint(one)) is not None:
             known[key] = now

@@ -28,7 +28,7 @@ class Input:
     """A config key that names a file, a folder or a model which the stage reads."""
 
     holds: Literal[
-        "weights", "encoder", "generator", "clips", "shards", "latents", "samples", "files"
+        "weights", "encoder", "generator", "clips", "shards", "latents", "samples", "files", "code"
     ]
     """``encoder`` is a VAE whose decoder is not used. A ``generator`` brings its own VAE, unless
     the key ``vae`` is set. ``shards`` are prepared clips, and ``clips`` may have any layout."""

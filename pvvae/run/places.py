@@ -2,6 +2,7 @@
 
 import functools
 import os
+import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -10,6 +11,8 @@ from pvvae.config.reading import parse_yaml, read_text
 
 NAMED = ("box:", "hub:")
 """Prefixes of names that are not paths."""
+REPLACED = ".replaced"
+"""The folder beside runs that keeps their replaced versions. Reports skip it, as it is hidden."""
 
 
 _parsed = functools.lru_cache(maxsize=1024)(parse_yaml)
@@ -45,6 +48,27 @@ def places_of(name: str, *, run: Path) -> tuple[str, ...]:
 
 
 def found_at(places: Sequence[str], *, run: Path) -> list[str]:
-    """Those of :func:`places_of` that exist; the last one if none does."""
-    paths = (os.path.normpath(run.resolve() / place) for place in places)
+    """The places from :func:`places_of` that exist, or the last one if none does.
+
+    If ``run`` has been replaced, the replaced versions of these places are candidates too.
+    """
+    run = run.resolve()
+    is_replaced = run.parent.name == REPLACED
+    home = run.parent.with_name(run.name) if is_replaced else run
+    paths = [os.path.normpath(home / place) for place in places]
+    if is_replaced:
+        paths = [str(one) for path in paths for one in (path, *replaced_versions(Path(path)))]
     return list(dict.fromkeys(path for path in paths if os.path.exists(path))) or [places[-1]]
+
+
+def replaced_versions(run: Path) -> list[Path]:
+    """The folders into which earlier runs at this path were moved, the newest first."""
+    own = re.compile(rf"{re.escape(run.name)}-\d+")
+    found = (path for path in (run.parent / REPLACED).glob("*") if own.fullmatch(path.name))
+    return sorted(found, key=version_number, reverse=True)
+
+
+def version_number(replaced: Path) -> int:
+    """The number at the end of a replaced run's name; 0 if the user has renamed it."""
+    number = replaced.name.rpartition("-")[2]
+    return int(number) if number.isdecimal() else 0

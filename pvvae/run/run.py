@@ -36,6 +36,7 @@ from pvvae.run.migrations import (
     numeric_changes,
     set_aside_old_rollouts,
 )
+from pvvae.run.plugin_use import unused_plugins
 from pvvae.run.process_lifetime import lock_folder
 from pvvae.run.progress_bar import say
 from pvvae.run.provenance_file import PROVENANCE, read_provenance
@@ -64,7 +65,8 @@ class RunConfig:
     seed: Seed = 0
     """Seed of all random draws in the run."""
     plugins: tuple[str, ...] = ()
-    """Python files that register networks, relative to the YAML that names them."""
+    """Python files with networks, losses or stages, relative to the YAML that names them. Editing
+    one outdates the runs that used it."""
     tracking: TrackingConfig = TrackingConfig()
     accept_data: str | None = None
     """Digest of changed inputs to go on with; the error that refuses them prints it. Separate
@@ -94,15 +96,18 @@ class RunConfig:
 class Run:
     """One run folder, held by this process for as long as it lives."""
 
-    def __init__(self, config: RunConfig, *, stage: str) -> None:
-        """Open or create the folder. Only the main process writes; all check.
+    def __init__(self, config: RunConfig, *, stage: str | None = None) -> None:
+        """Open or create the folder. All processes check it, and only the main one writes.
+
+        ``stage`` defaults to the name of the file that defines the config's class.
 
         Raises:
             ConfigError: if the folder was made with another config, or another process holds it.
         """
         self.folder = Path(config.run)
-        self.stage = stage
-        self._plain = {"stage": stage, **codec.encode(config)}
+        self.stage = stage or file_name(type(config))
+        self._plain = {"stage": self.stage, **codec.encode(config)}
+        self._unused = unused_plugins(config, self._plain)
         self._tracker: Tracker | None = None
         self._check_held_out = cache(config.check_held_out)  # once
         check_same_config(self.folder, self._plain, config)
@@ -145,7 +150,7 @@ class Run:
             self._see_data()
             for line in notes_on_inputs(self.folder, self._plain):
                 say(line)
-            keep_inputs(self.folder, self._plain)
+            keep_inputs(self.folder, self._plain, unused=self._unused)
         self._tracker = Tracker(config.tracking, folder=self.folder, settings=self._plain)
 
     def _migrate(self, *, goes_on: bool) -> None:
@@ -228,7 +233,8 @@ class Run:
     def finish(self, facts: dict[str, Any]) -> None:
         """Mark the run complete, with the facts worth keeping."""
         if distributed.is_main():
-            keep_inputs(self.folder, self._plain, only_new=True)  # such as downloaded weights
+            # Weights that were downloaded meanwhile had no fingerprint at the start.
+            keep_inputs(self.folder, self._plain, only_new=True, unused=self._unused)
             record_results(self.folder, facts)
             write_json(self.folder / FINISHED, facts)
         self.close()

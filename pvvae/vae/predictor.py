@@ -70,7 +70,7 @@ def _earlier_predictor(run: Path, plain: dict[str, Any], seen: tuple[Path, ...])
     init = plain.get("init")
     if not isinstance(init, str) or init.startswith(HUB):
         return None
-    before = folder_named(run, plain, init)
+    before = folder_named(run, plain, "init")
     if not (init.startswith(PREFIX) or before.exists()):
         # The run has moved without it. A decoder's fine-tuning starts from the predictive stage.
         return init if interface_of(plain, run).output == "decoder" and not before.suffix else None

@@ -1,5 +1,6 @@
 """A pipeline of real stages is repeated after changes, moves, deletions and kills."""
 
+import json
 import os
 import random
 import re
@@ -11,13 +12,19 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from arch import registry
 from launchers import cli
+from launchers.machines import slurm
 from launchers.machines.pipeline import read_pipeline
 from launchers.recipe.prepared import PreparedFolder
 from pvvae.data.video.video import write_video
+from pvvae.denoiser.generator import open_as_scored
 from pvvae.run.folder import read_metrics
+from pvvae.run.outdated import why_outdated
 from pvvae.run.run import Run
+from pvvae.vae.plugins import PixelLossConfig
 from tests.launchers.machines.pipelines import run_stages_here
+from tests.processes import ROOT
 from tests.releases.record_graphs import GRAPHS
 from tests.stages.flat_project import clips
 
@@ -121,6 +128,96 @@ def test_new_videos_change_nothing_until_the_user_has_chosen(started, capsys):
     assert cli.main(advised["--rerun"]) == 0 and len(started) == 5 and not states()
     aside = {path.read_bytes() for path in RUNS.glob(".replaced/*/checkpoints/*/manifest.json")}
     assert set(before.values()) <= aside and weights() != before
+
+
+def test_a_rerun_keeps_a_whole_model_and_the_earlier_settings_bring_it_back(started):
+    first, samples = weights(), clips(RUNS / "samples")
+    assert run("predictive.seed=1", "--rerun") == 0 and len(started) == 5
+    second, aside = weights(), RUNS.resolve() / ".replaced"
+    assert np.array_equal(clips(aside / "samples-1"), samples)
+    assert Path(open_as_scored(aside / "latte-1").own_vae()[0]) == aside / "decoder_finetune-1"
+    shutil.move(aside / "samples-1", "samples")  # earlier releases deleted them
+    assert Path(open_as_scored(aside / "latte-1").own_vae()[0]).name == "predictive-1"
+    shutil.move("samples", aside / "samples-1")
+
+    started.clear()
+    assert run("--dry-run") == 0 and weights() == second
+    assert run() == 0 and weights() == first != second
+    assert np.array_equal(clips(RUNS / "samples"), samples) and not states()
+    assert run("predictive.seed=1") == 0 and weights() == second and not started
+
+
+def test_an_interrupted_rerun_can_be_undone_and_then_continued(started, monkeypatch):
+    first = weights()
+
+    def killed(record, facts):
+        record.close()
+        raise Killed
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Run, "finish", killed)
+        with pytest.raises(Killed):
+            run("predictive.seed=1", "--rerun")
+    assert run() == 0 and weights() == first and started == ["predictive"]
+    assert states("predictive.seed=1")["predictive"] == "continues"
+
+
+def test_retraining_repeats_a_finished_pipeline_and_continues_an_interrupted_one(started):
+    first = weights()
+    assert run("--retrain") == 0 and len(started) == 5 and weights() == first
+    shutil.rmtree(RUNS / "samples")
+    assert states() == {"samples": "new"}  # although the retrained run has the same settings
+    assert run("--retrain") == 0 and started[5:] == ["samples"]
+
+
+LOSS = """
+from dataclasses import dataclass
+import torch
+from arch.registry import register
+from pvvae.vae.plugins import PixelLossConfig
+
+@register(PixelLossConfig, "power")
+@dataclass(frozen=True, kw_only=True)
+class PowerConfig(PixelLossConfig):
+    def build(self):
+        return Power()
+
+class Power(torch.nn.Module):
+    def forward(self, recon, target, draws):
+        return (recon - target).abs().pow(1).flatten(1).mean(1)
+"""
+
+
+def test_editing_a_plugin_outdates_the_runs_that_used_it(monkeypatch, capsys):
+    losses = dict(registry._members[PixelLossConfig])
+    monkeypatch.setitem(registry._members, PixelLossConfig, losses)
+    Path("loss.py").write_text(LOSS)
+    own = "decoder.objective.pixel_losses={own: {name: power, weight: 1}}"
+    words = ["plugins=[loss.py]", own, "latte.seed=1"]  # Latte lists the file, but does not use it
+    assert run(*words, "--rerun") == 0 and not states(*words)
+    Path("loss.py").write_text(LOSS.replace("pow(1)", "pow(4)"))
+    assert states(*words) == {"decoder_finetune": "outdated", "samples": "outdated"}
+    assert why_outdated(RUNS / "decoder_finetune") == "the code of loss.py has changed"
+    assert run(*words) == 2 and "loss.py has changed" in capsys.readouterr().err
+    Path("loss.py").write_text(LOSS)
+    assert not states(*words)
+
+
+def test_the_manuals_stage_is_one_file_that_follows_its_input_and_its_code(started):
+    page = (ROOT / "docs/api.md").read_text().partition("## Add a stage")[2]
+    code, config = re.findall(r"```\w+\n(.*?)```", page, re.DOTALL)[:2]
+    Path("brightness.py").write_text(code)
+    Path("brightness.yaml").write_text(config)
+    Path("pipeline.yaml").write_text(f"{PIPELINE}  - pvvae train brightness.yaml\n")
+    assert run() == 0 and started == ["brightness"]
+    result = json.loads((RUNS / "brightness/finished.json").read_text())
+    assert result == {"brightness": pytest.approx(clips(RUNS / "samples").mean())}
+    words = [*WORDS[1:], "generate.seed=1"]
+    assert states(words[-1]) == {"samples": "outdated", "brightness": "outdated"}
+    last = slurm.plan(read_pipeline(Path(WORDS[0]), words))[-1]
+    assert str(RUNS / "samples") in last.after and last.records[0]["variables"]["PVVAE_PROCESSES"]
+    Path("brightness.py").write_text(f"{code}# edited\n")
+    assert states() == {"brightness": "outdated"}
 
 
 def test_a_deleted_training_outdates_all_that_was_made_from_it():

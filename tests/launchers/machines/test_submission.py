@@ -3,6 +3,7 @@
 import os
 import shlex
 import shutil
+import sys
 from pathlib import Path
 
 import pytest
@@ -80,6 +81,25 @@ def chain(fake, config):
 
 def ids():
     return [int(record["job"]) for record in read_jobs(Path("runs") / JOBS)]
+
+
+@pytest.mark.parametrize("edited", [False, True])
+def test_another_checkout_replaces_only_the_queued_jobs_whose_work_differs(
+    fake, config, tmp_path, monkeypatch, edited
+):
+    def submit_from(checkout, more=""):
+        own = tmp_path.with_name(f"{tmp_path.name}_{checkout}")
+        (own / "configs").mkdir(parents=True)
+        (own / "configs/vae.yaml").write_text(f"extends: {Path(config).absolute()}\n{more}")
+        (own / "python").symlink_to(sys.executable)
+        with monkeypatch.context() as patch:
+            patch.setattr(slurm, "SCRIPT", own / "launchers/slurm.sbatch")
+            patch.setattr(sys, "executable", str(own / "python"))
+            submit(f"pvvae train {own}/configs/vae.yaml run=runs/a", "pvvae report runs")
+        return ids()
+
+    before = submit_from("first")
+    assert (submit_from("second", "seed: 7" * edited) == before) is not edited
 
 
 def test_a_killed_job_is_submitted_again_with_all_that_it_held_up(fake, chain):
