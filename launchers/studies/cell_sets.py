@@ -187,4 +187,6 @@ def _counted(plain: Mapping[str, Any]) -> dict[str, Any]:
     rest = {key: value for key, value in plain.items() if key not in UNCOUNTED}
     if other := rest.get("discriminator_optimizer"):  # budgets of 0.4.0 were stored without a name
         rest["discriminator_optimizer"] = {k: v for k, v in other.items() if k != "name"}
-    return rest | {"data": {**plain.get("data", {}), "train": None, "held_out": None}}
+    # The budgets of 0.5.0 were stored without this key.
+    data = {k: v for k, v in plain.get("data", {}).items() if k != "held_out_camera_motion"}
+    return rest | {"data": {**data, "train": None, "held_out": None}}
