@@ -32,6 +32,7 @@ from arch.layers.streaming import Stream as Stream
 from arch.layers.streaming import check_chunk as check_chunk
 from arch.layers.token_group import TokenGroup as TokenGroup
 from arch.ranges import Channels, Range
+from arch.registry import family_in
 
 
 class Network(nn.Module):
@@ -103,6 +104,7 @@ class _AnywhereAlias:
             setattr(cls, missing, nearest[defined])
 
 
+@family_in("arch")
 @dataclass(frozen=True, kw_only=True)
 class BackboneConfig(_AnywhereAlias, ABC):
     """Base of all backbone configs; the subclass adds the network's own sizes."""
@@ -284,6 +286,7 @@ class Backbone(Shareable, ABC):
                 )
 
 
+@family_in("arch")
 @dataclass(frozen=True, kw_only=True)
 class PeerConfig(ABC):
     """Base of the configs of peers: other projects' VAEs, used for comparison."""
@@ -310,6 +313,7 @@ class PeerConfig(ABC):
         """
 
 
+@family_in("arch")
 @dataclass(frozen=True, kw_only=True)
 class DenoiserConfig(_AnywhereAlias, ABC):
     """Base of all denoiser configs."""
@@ -390,6 +394,7 @@ class Denoiser(Shareable, ABC):
         """
 
 
+@family_in("arch")
 @dataclass(frozen=True, kw_only=True)
 class DiscriminatorConfig(ABC):
     """Base of all discriminator configs."""

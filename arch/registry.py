@@ -1,4 +1,8 @@
-"""The registry of networks, objectives and optimizers: one table per family."""
+"""The registry of networks, objectives and optimizers: one table per family.
+
+A family's modules are imported when they are needed, so that a process loads the networks that it
+uses and no others.
+"""
 
 import functools
 import importlib
@@ -13,7 +17,24 @@ from typing import Any, TypeVar
 
 ConfigClassT = TypeVar("ConfigClassT", bound=type[Any])
 
+SHIPPED = ("arch.", "pvvae.")
+"""How the names of the project's own modules begin."""
+
+_packages: dict[type[Any], str] = {}
+_shipped: dict[type[Any], dict[str, type[Any]]] = {}
 _members: dict[type[Any], dict[str, type[Any]]] = {}
+"""The members that users have registered."""
+
+
+def family_in(package: str) -> Callable[[ConfigClassT], ConfigClassT]:
+    """Class decorator: declare a family, whose members are found in the modules of ``package``."""
+
+    def declare(family: ConfigClassT) -> ConfigClassT:
+        _packages[family] = package
+        _members.setdefault(family, {})
+        return family
+
+    return declare
 
 
 def register(family: type[Any], name: str) -> Callable[[ConfigClassT], ConfigClassT]:
@@ -24,9 +45,13 @@ def register(family: type[Any], name: str) -> Callable[[ConfigClassT], ConfigCla
     """
 
     def add(config: ConfigClassT) -> ConfigClassT:
-        taken = _members.setdefault(family, {}).setdefault(name, config)
+        is_shipped = config.__module__.startswith(SHIPPED)
+        if not is_shipped:
+            _import_members(family)
+        taken = _registered(family).get(name, config)
         if taken is not config:
             raise ValueError(f"{family.__name__} {name!r} is already in {taken.__module__}")
+        (_shipped if is_shipped else _members).setdefault(family, {})[name] = config
         config.name = name
         return config
 
@@ -39,11 +64,12 @@ def lookup(family: type[Any], name: str) -> type[Any]:
     Raises:
         ValueError: for an unknown name; the message lists the known ones.
     """
-    discover()
-    known = _members.get(family, {})
+    _import_members(family, until=name)
+    known = _registered(family)
     if name not in known:
         kind = _kind(family)
-        others = [_kind(other) for other, table in _members.items() if name in table]
+        discover()
+        others = sorted(_kind(other) for other in families() if name in _registered(other))
         but = f" (it is a {others[0]}; only a {kind} can be here)" if others else ""
         shipped = f"write arch/{name}.py or " if family.__module__.startswith("arch.") else ""
         manual = getattr(family, "manual", "docs/api.md")
@@ -56,7 +82,7 @@ def lookup(family: type[Any], name: str) -> type[Any]:
 
 def default_name(family: type[Any]) -> str | None:
     """The name that a config may leave out: the family's own, if it is one of its members."""
-    return next((name for name, one in _members.get(family, {}).items() if one is family), None)
+    return next((name for name, one in _registered(family).items() if one is family), None)
 
 
 def file_name(config: type[Any]) -> str:
@@ -70,22 +96,46 @@ def _kind(family: type[Any]) -> str:
 
 def names(family: type[Any]) -> tuple[str, ...]:
     """All names registered within ``family``, sorted."""
-    discover()
-    return tuple(sorted(_members.get(family, {})))
+    _import_members(family)
+    return tuple(sorted(_registered(family)))
 
 
 def families() -> frozenset[type[Any]]:
-    """The families that have at least one member."""
-    discover()
-    return frozenset(_members)
+    """The families that are declared, or have a member."""
+    importlib.import_module("arch.interface")
+    return frozenset((*_packages, *_shipped, *_members))
+
+
+def discover() -> None:
+    """Import the shipped members of all families."""
+    for family in families():
+        _import_members(family)
+
+
+def _registered(family: type[Any]) -> dict[str, type[Any]]:
+    return _shipped.get(family, {}) | _members.get(family, {})
+
+
+def _import_members(family: type[Any], *, until: str | None = None) -> None:
+    """Import the modules of a family's package, or only as many as it takes to find one name."""
+    if family not in _packages or until in _registered(family):
+        return
+    package = _packages[family]
+    # A module is usually named after a member, like `lapped`, or after its family, like `peers`.
+    beginnings = (until or "", f"{_kind(family)}s")
+    for name in sorted(_modules_in(package), key=lambda name: not _begins_any(name, beginnings)):
+        importlib.import_module(f"{package}.{name}")
+        if until in _registered(family):
+            return
+
+
+def _begins_any(start: str, texts: tuple[str, ...]) -> bool:
+    return any(text.startswith(start) for text in texts)
 
 
 @functools.cache
-def discover() -> None:
-    """Import every module of this package, once, so that all shipped networks are registered."""
-    package = importlib.import_module("arch")
-    for module in pkgutil.iter_modules(package.__path__):
-        importlib.import_module(f"arch.{module.name}")
+def _modules_in(package: str) -> list[str]:
+    return [one.name for one in pkgutil.iter_modules(importlib.import_module(package).__path__)]
 
 
 def load_plugin(path: Path) -> ModuleType:

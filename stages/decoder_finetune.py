@@ -9,8 +9,7 @@ from typing import Any
 
 from arch.ranges import Steps
 from pvvae.errors import ConfigError
-from pvvae.planning.cost import planned_step
-from pvvae.planning.flops import slot_counter
+from pvvae.planning.flops import slot_counter, step_planner
 from pvvae.pretrained.inherited import inherited_from
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
 from pvvae.run.interface import Interface
@@ -60,5 +59,5 @@ def run(config: Config) -> None:
         stage="decoder_finetune",
         count=slot_counter(config, freeze_encoder=True),
         freeze_encoder=True,
-        planned=lambda: planned_step(config, freeze_encoder=True),
+        planned=step_planner(config, freeze_encoder=True),
     )

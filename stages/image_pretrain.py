@@ -5,8 +5,7 @@ from typing import Any
 
 from arch.interface import DiscriminatorConfig
 from arch.ranges import Steps
-from pvvae.planning.cost import planned_step
-from pvvae.planning.flops import slot_counter
+from pvvae.planning.flops import slot_counter, step_planner
 from pvvae.pretrained.inherited import inherited_from
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
 from pvvae.run.interface import Interface
@@ -44,5 +43,5 @@ def run(config: Config) -> None:
         config,
         stage="image_pretrain",
         count=slot_counter(config),
-        planned=lambda: planned_step(config),
+        planned=step_planner(config),
     )

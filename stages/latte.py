@@ -10,8 +10,7 @@ from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.trainer import train_denoiser
 from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
-from pvvae.planning.cost import planned_step
-from pvvae.planning.flops import slot_counter
+from pvvae.planning.flops import slot_counter, step_planner
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
 from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, UNRECORDED, Input, Interface
 from pvvae.run.progress_bar import say
@@ -64,6 +63,4 @@ def run(config: Config) -> None:
     cached = [Path(config.latents)] if isinstance(config.latents, str) else []
     if distributed.is_main() and (note := first_windows_note(cached)):
         say(note)
-    train_denoiser(
-        config, stage="latte", count=slot_counter(config), planned=lambda: planned_step(config)
-    )
+    train_denoiser(config, stage="latte", count=slot_counter(config), planned=step_planner(config))

@@ -4,8 +4,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from arch.ranges import Steps
-from pvvae.planning.cost import planned_step
-from pvvae.planning.flops import slot_counter
+from pvvae.planning.flops import slot_counter, step_planner
 from pvvae.pretrained.inherited import inherited_from
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
 from pvvae.run.interface import Interface
@@ -35,6 +34,4 @@ class Config(VAETrainingConfig):
 
 def run(config: Config) -> None:
     """Train to the last step, resuming from the latest checkpoint if there is one."""
-    train(
-        config, stage="predictive", count=slot_counter(config), planned=lambda: planned_step(config)
-    )
+    train(config, stage="predictive", count=slot_counter(config), planned=step_planner(config))

@@ -1,6 +1,5 @@
 """The wrapper around DeepSpeed. No other package imports DeepSpeed."""
 
-from pvvae.engine import optimizers as optimizers
 from pvvae.engine.activation_checkpointing import LEVELS, Recomputed, recompute
 from pvvae.engine.compile import compile_static, compile_whole
 from pvvae.engine.engine import Engine, step_all_or_none

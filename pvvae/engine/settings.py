@@ -8,13 +8,14 @@ from typing import Annotated, Any, ClassVar, Literal, Self
 from torch import nn
 
 from arch.ranges import Decay, Range, Share, Step, Weight
-from arch.registry import register
+from arch.registry import family_in, register
 from pvvae.config import check_ranges
 from pvvae.engine.activation_checkpointing import Recomputed
 from pvvae.engine.sharding import MOMENTS, Sharding
 from pvvae.engine.update import Update, UpdateCost
 
 
+@family_in("pvvae.engine.optimizers")
 @dataclass(frozen=True, kw_only=True)
 class OptimizerConfig:
     """AdamW: linear warm-up, then a cosine decay or a constant rate, with or without a cooldown.

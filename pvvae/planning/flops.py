@@ -1,10 +1,15 @@
-"""FLOPs of the batches that a stage really had, for its throughput monitor."""
+"""What a training stage asks of the planner: the FLOPs of its batches, and a step's planned time.
+
+The planner is imported when they are first asked for. FLOPs are counted only on a known device, and
+a step is planned only after ten minutes of training.
+"""
 
 from typing import TYPE_CHECKING
 
 from pvvae.data.schedule import Bucket
 from pvvae.planning.training_configs import Training
 from pvvae.training.monitoring.flops import CountFlops, SlotWork
+from pvvae.training.monitoring.slow_steps import Planned
 
 if TYPE_CHECKING:
     from pvvae.planning.stage import Rehearsal
@@ -30,3 +35,14 @@ def slot_counter(config: Training, *, freeze_encoder: bool = False) -> CountFlop
         return sum(phases.values()) + (slot.forward_passes - 1) * phases["forward"]
 
     return count
+
+
+def step_planner(config: Training, *, freeze_encoder: bool = False) -> Planned:
+    """A function that returns the planned seconds of a step, as ``cost.planned_step`` does."""
+
+    def planned() -> float | None:
+        from pvvae.planning.cost import planned_step
+
+        return planned_step(config, freeze_encoder=freeze_encoder)
+
+    return planned

@@ -10,8 +10,8 @@ from arch.interface import BackboneConfig, DiscriminatorConfig
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
+from pvvae.data.latent_format import STATISTICS
 from pvvae.data.latent_scale import encoder_digest
-from pvvae.data.latent_shards import STATISTICS
 from pvvae.errors import ConfigError, shown
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.pretrained.averages import say_if_young

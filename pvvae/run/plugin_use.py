@@ -22,6 +22,8 @@ def unused_plugins(config: Any, plain: Mapping[str, Any]) -> set[str]:
     reads_network = any(one.holds in NETWORK_INPUTS for one in declared_inputs(plain).values())
     if reads_network and not interface_of(plain).trains:
         return set()
+    if interface_of(plain).output == "denoiser" and plain.get("sampler"):
+        config = dataclasses.replace(config, sampler=None)  # training only recommends that one
     used, unused = set(_modules_of(config)), set()
     for name in config.plugins:
         with suppress(FileNotFoundError):

@@ -1,5 +1,7 @@
 """A user's network, in a file of its own, is found by name and held to the same contract."""
 
+import subprocess
+import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -9,6 +11,7 @@ from arch import registry
 from arch.interface import BackboneConfig
 from tests.arch.contract import CONTRACT
 from tests.arch.plugin_text import PLUGIN
+from tests.processes import ROOT
 
 
 @pytest.fixture
@@ -53,3 +56,24 @@ def test_a_name_is_taken_once(plugin: Path) -> None:
     other = type("Other", (BackboneConfig,), {})
     with pytest.raises(ValueError, match=r"BackboneConfig 'cnn' is already in arch\.cnn"):
         registry.register(BackboneConfig, "cnn")(other)
+
+
+IN_A_NEW_PROCESS = """
+import sys
+from arch import registry
+from arch.interface import BackboneConfig, DiscriminatorConfig
+
+registry.lookup(BackboneConfig, "lapped_vit")
+registry.lookup(DiscriminatorConfig, "patchgan2d")
+print(*sorted({"arch.cnn", "arch.lapped", "arch.latte", "arch.vit"} & sys.modules.keys()))
+try:
+    registry.register(BackboneConfig, "cnn")(type("Other", (BackboneConfig,), {}))
+except ValueError as error:
+    print(error)
+"""
+
+
+def test_networks_are_imported_on_demand_and_their_names_are_taken_before() -> None:
+    words = [sys.executable, "-c", IN_A_NEW_PROCESS]
+    lines = subprocess.check_output(words, cwd=ROOT, text=True).splitlines()
+    assert lines == ["arch.lapped", "BackboneConfig 'cnn' is already in arch.cnn"]

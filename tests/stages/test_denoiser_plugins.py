@@ -13,7 +13,7 @@ from arch import registry
 from launchers import cli
 from pvvae.pretrained.denoisers import load_denoiser
 from pvvae.run.folder import read_config, read_metrics
-from stages import program
+from pvvae.run.outdated import why_outdated
 from tests.objective_plugins import OF_DENOISER
 from tests.stages.flat_project import clips, sample, train
 
@@ -28,11 +28,10 @@ def forget_plugins(project, monkeypatch):
     Path("own.yaml").write_text(
         f"extends: latte.yaml\nrun: runs/own\nloop: {{log_every: 1}}\n{keys}"
     )
-    program.load(Path("latte.yaml"), [])  # registers the shipped members
-    shipped = registry._members
+    before = registry._members
 
     def forget():
-        monkeypatch.setattr(registry, "_members", {k: dict(v) for k, v in shipped.items()})
+        monkeypatch.setattr(registry, "_members", {k: dict(v) for k, v in before.items()})
         for name in [name for name in sys.modules if re.match("plugin_(change|renoise)_", name)]:
             del sys.modules[name]
 
@@ -88,3 +87,10 @@ def test_the_solver_works_with_any_denoiser_and_is_euler_without_new_noise(forge
     words = ["run=runs/none", "plugins=[renoise.py]", "sampler.method={name: renoise, share: 0}"]
     train("generate", *words)
     assert np.abs(clips(Path("runs/none")).astype(int) - clips(Path("runs/made"))).max() <= 1
+
+
+def test_editing_the_loss_outdates_the_training_and_editing_the_solver_does_not(forget_plugins):
+    train("own")
+    for name, why in (("renoise.py", ""), ("change.py", "the code of change.py has changed")):
+        Path(name).write_text(f"{Path(name).read_text()}EDITED = True\n")
+        assert (why_outdated(Path("runs/own")) or "") == why

@@ -15,6 +15,7 @@ import torch
 from torch import Tensor
 
 from arch import ranges
+from arch.registry import family_in
 from pvvae import seeding
 
 
@@ -84,6 +85,7 @@ class DenoiserPluginConfig:
         ranges.check(self)
 
 
+@family_in("pvvae.denoiser.plugins")
 @dataclass(frozen=True, kw_only=True)
 class LossTermConfig(DenoiserPluginConfig, ABC):
     """The family of ``loss.terms``."""
@@ -96,6 +98,7 @@ class LossTermConfig(DenoiserPluginConfig, ABC):
         """The unweighted loss (B,) of each clip, which must not depend on the other clips."""
 
 
+@family_in("pvvae.denoiser.plugins")
 @dataclass(frozen=True, kw_only=True)
 class SolverConfig(DenoiserPluginConfig, ABC):
     """The family of ``sampler.method``."""

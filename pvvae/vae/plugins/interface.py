@@ -14,6 +14,7 @@ from torch import Tensor, nn
 from arch import ranges
 from arch.interface import Backbone, LatentFacts, Stride
 from arch.layers.transfer import to_device
+from arch.registry import family_in
 from pvvae import seeding
 from pvvae.errors import ConfigError
 
@@ -138,6 +139,7 @@ class PluginConfig:
         ranges.check(self)
 
 
+@family_in("pvvae.vae.plugins")
 @dataclass(frozen=True, kw_only=True)
 class RegularizerConfig(PluginConfig, ABC):
     """The family of ``objective.regularizers``."""
@@ -163,6 +165,7 @@ class LatentLossConfig(RegularizerConfig):
     """Factor on this loss."""
 
 
+@family_in("pvvae.vae.plugins")
 @dataclass(frozen=True, kw_only=True)
 class PixelLossConfig(PluginConfig, ABC):
     """The family of ``objective.pixel_losses``."""

@@ -9,7 +9,7 @@ from typing import Literal
 import torch
 
 from arch.ranges import Pixels, Share, Weight
-from arch.registry import register
+from arch.registry import family_in, register
 from pvvae import seeding
 from pvvae.model import LatentMask
 from pvvae.vae.plugins.interface import Draws, Grid, PluginConfig
@@ -18,6 +18,7 @@ TRIALS = 200
 """Masks drawn to check a plugin before training, and to estimate the work that it saves."""
 
 
+@family_in("pvvae.vae.plugins")
 @dataclass(frozen=True, kw_only=True)
 class MaskingConfig(PluginConfig, ABC):
     """The family of ``objective.masking``."""
