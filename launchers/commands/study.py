@@ -94,9 +94,11 @@ def add(commands: "Commands") -> None:
         "--pilot", action="store_true", help="run even with too few sizes or seeds for an answer"
     )
     stale = study.add_mutually_exclusive_group()
-    stale.add_argument("--rerun", action="store_true", help="run stale cells again")
     stale.add_argument(
-        "--accept", action="store_true", help="leave stale cells as they are, marked"
+        "--rerun", action="store_true", help="run the cells whose config has changed"
+    )
+    stale.add_argument(
+        "--accept", action="store_true", help="keep such cells' old results, marked as stale"
     )
     add_no_check(study)
     add_overwrite(study)
@@ -191,10 +193,10 @@ def _examine(asked: "StudyRequest", arguments: argparse.Namespace) -> None:
 
 
 def _shortcomings(asked: "StudyRequest", *, pilot: bool) -> list[str]:
-    """Why a pilot, a released study or a begun one cannot answer its questions.
+    """Why the study cannot answer its questions. Only pilots, released and begun ones may run.
 
     Raises:
-        ConfigError: with the first reason, for any other study.
+        ConfigError: with the first reason, if the study is none of those.
     """
     from pvvae.study.answers.answerable import inherited_shortcomings, is_released, shortcomings
 
@@ -208,10 +210,10 @@ def _shortcomings(asked: "StudyRequest", *, pilot: bool) -> list[str]:
 
 
 def _fresh(asked: "StudyRequest", arguments: argparse.Namespace) -> "StudyRequest":
-    """The study without the cells that stay stale.
+    """The study without the stale cells that ``--accept`` keeps.
 
     Raises:
-        ConfigError: if there are stale ones, and nothing was said of them.
+        ConfigError: if there are stale cells, and neither --rerun nor --accept is given.
     """
     from dataclasses import replace
 
@@ -249,8 +251,8 @@ def _run(fresh: "StudyRequest", asked: "StudyRequest", arguments: argparse.Names
 def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = None) -> int:
     """Write the outcomes of runs that have ended, and the page.
 
-    Outcomes of other runs stay as they are, unless ``mark`` says that they are to be marked stale:
-    the page says of them that they are, either way. With ``out``, only the page is written, there.
+    Stale outcomes are marked as such on the page, and with ``mark`` also on disk. With ``out``,
+    only the page is written, to that folder.
     """
     from launchers.studies.flops import TrainingFlops
     from pvvae.addresses import is_remote

@@ -29,13 +29,13 @@ class Adapted:
     variables: Mapping[str, str]
     recipe: Recipe
     result: str | None = None
-    """Its page, if that is not the pipeline's own."""
+    """The page to look at in the end, if it differs from the pipeline's own."""
 
 
 def with_words(
     commands: Sequence[Command], words: Sequence[str], *, variables: Sequence[str]
 ) -> list[Command]:
-    """Any pipeline's commands with ``key.path=value`` words; its ``variables`` are for hints.
+    """Apply ``key.path=value`` overrides to any pipeline. ``variables`` only improve error hints.
 
     Raises:
         ConfigError: for a key that no stage has, or a value that one refuses.
@@ -51,7 +51,7 @@ def adapt(
     folder: Path,
     has_gpus: Callable[[Size], bool],
 ) -> Adapted:
-    """The paper's commands, whose runs are in ``folder``, with variables and keys.
+    """Apply variables and overrides to the paper's commands, whose runs are in ``folder``.
 
     Raises:
         ConfigError: for a wrong variable, key or value.
@@ -63,7 +63,7 @@ def adapt(
     size = read_size(chosen.get("size") or "full")
     if chosen:
         target = folder.with_name(recipe_name(stages, chosen))
-    if chosen and not size.overfit:  # whose judge measures step 0
+    if chosen and not size.overfit:  # that test measures step 0 itself
         stages = [s.with_sets({"controls": True}) if s.output in CONTROLLED else s for s in stages]
     if FOLDER in variables:
         if not variables[FOLDER]:
@@ -72,8 +72,8 @@ def adapt(
     stages = [_moved_stage(stage, folder, target) for stage in stages]
     if size.overfit:
         recipe = overfit_recipe(stages, chosen, keys, folder=target, has_gpus=has_gpus(size))
-        pick, judge = (StageCommand(config=recipe.stages[end].config) for end in (0, -1))
-        commands = [pick, *commands, judge]
+        pick, last = (StageCommand(config=recipe.stages[end].config) for end in (0, -1))
+        commands = [pick, *commands, last]
     else:
         recipe = apply_recipe(stages, chosen, keys)
     rest = [
@@ -92,7 +92,7 @@ def adapt(
 
 
 def moved(text: str, old: Path, new: Path) -> str:
-    """A path within ``old`` as the same path within ``new``; any other text as it is."""
+    """Move a path from inside ``old`` to inside ``new``. Any other text is returned unchanged."""
     if old == new or not Path(text).is_relative_to(old):
         return text
     path = str(new / Path(text).relative_to(old))

@@ -1,7 +1,7 @@
-"""A command as a value: what pipelines, tables, studies and Slurm jobs are made of.
+"""Commands as typed values, from which pipelines, tables, studies and Slurm jobs are built.
 
-A command becomes words here and nowhere else, and words that a person wrote (a pipeline's file, a
-study's ``command:``) become a command here. Nothing in between joins words or takes them apart.
+Only this module converts between a command and its command line, so no other code has to join or
+split arguments.
 """
 
 import argparse
@@ -35,7 +35,7 @@ class StageCommand:
     sets: Mapping[str, Any] = field(default_factory=dict)
     """Values by ``key.path``, in the order in which they are applied."""
     processes: int | None = None
-    """On each machine; None is one for each GPU that can have an equal share, or one."""
+    """Processes on each machine. None uses as many GPUs as can share a step, or one CPU process."""
     hostfile: Path | None = None
 
     @property
@@ -68,7 +68,7 @@ class StageCommand:
         """Processes on this machine: as many as asked for, or the most that a step has clips for.
 
         Raises:
-            ConfigError: for a number that cannot be had.
+            ConfigError: if this machine cannot run that many.
         """
         most = check_machines(processes=self.processes, hostfile=self.hostfile)
         if self.processes is not None or self.hostfile is not None:
@@ -86,7 +86,7 @@ class StageCommand:
 
     @property
     def is_tuned(self) -> bool:
-        """Whether it asks for the fastest options."""
+        """Whether its config asks to measure and use the fastest options."""
         return bool(codec.apply_values(codec.read_yaml(self.config), self.sets).get("tuning"))
 
     def tuned(
@@ -110,10 +110,10 @@ class StageCommand:
         return replace(self, sets={**self.sets, **tuned(self.load(), group)})
 
     def run(self) -> int:
-        """Run the stage to its end, or go on from where it stands; the exit status.
+        """Run or resume the stage, and return its exit status.
 
         Raises:
-            ConfigError: for a config or a number of processes that cannot be.
+            ConfigError: for an invalid config or number of processes.
         """
         is_alone = self.hostfile is None and is_single(self.processes)
         if "torch" not in sys.modules and is_alone and not self.is_tuned:
@@ -136,10 +136,10 @@ class StageCommand:
 
 @dataclass(frozen=True, kw_only=True)
 class ConsoleCommand:
-    """Any other command of the console, which has no run folder."""
+    """Any ``pvvae`` command other than ``train``. It has no run folder."""
 
     words: tuple[str, ...]
-    """Without ``pvvae``."""
+    """The arguments after ``pvvae``."""
 
     @cached_property
     def arguments(self) -> argparse.Namespace:
@@ -157,18 +157,18 @@ class ConsoleCommand:
         return " ".join(self.words[: 2 if self.words[0] == "data" else 1])
 
     def run(self) -> int:
-        """Give the command; the exit status."""
+        """Run the command in this process, and return its exit status."""
         return cli.main(self.words)
 
     @property
     def line(self) -> list[str]:
-        """The command line of a process that gives it."""
+        """The command line that runs it in a new process."""
         return [*python_module("launchers"), *self.words]
 
 
 Command = StageCommand | ConsoleCommand
 Give = Callable[[Command], int]
-"""Runs a command; its exit status."""
+"""A function that runs a command and returns its exit status."""
 
 
 def typed(command: Command) -> str:
@@ -177,10 +177,10 @@ def typed(command: Command) -> str:
 
 
 def read_command(words: Sequence[str]) -> Command:
-    """The command that a person wrote, ``pvvae`` left out.
+    """Parse the arguments that follow ``pvvae``.
 
     Raises:
-        ConfigError: for words that no command has.
+        ConfigError: for an unknown command or option.
     """
     arguments = cli.parse(words)
     if words[0] == "train" and not arguments.dry:
@@ -205,7 +205,7 @@ def shared_stage(
 
 
 def give_status(command: Command) -> int:
-    """Run a command; its exit status, 2 after one line about a mistake of the user's."""
+    """Run a command and return its exit status. A user error prints one line and returns 2."""
     try:
         return command.run()
     except ConfigError as error:

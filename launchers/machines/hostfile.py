@@ -12,10 +12,10 @@ from pvvae.errors import ConfigError
 HOST = re.compile(r"(\S+)\s+slots=([1-9]\d*)\s*(#.*)?")
 """A line of a hostfile, as DeepSpeed reads it: a machine, and how many processes it takes."""
 SSH = "PDSH_SSH_ARGS_APPEND"
-"""pdsh's: more options of ssh."""
+"""The variable through which pdsh passes further options to ssh."""
 ALIVE = "-o ServerAliveInterval=60 -o ServerAliveCountMax=10"
-"""Without these ssh waits for hours for a machine that died. Ours: ten minutes, as a step may take;
-processes whose connection was given up would go on alone."""
+"""Without these options, ssh waits for hours for a machine that has died. We allow ten minutes, the
+time that a step may take, because processes keep running after their connection is dropped."""
 
 
 def check_hostfile(hostfile: Path) -> None:
@@ -35,13 +35,13 @@ def check_hostfile(hostfile: Path) -> None:
 
 
 def processes_here(hostfile: Path) -> int | None:
-    """How many processes it asks of this machine, where it names no other; else None."""
+    """The number of processes, if the hostfile names only this machine; otherwise None."""
     hosts = [found for line in _lines(hostfile) if (found := HOST.fullmatch(line))]
     return int(hosts[0][2]) if len(hosts) == 1 and _is_here(hosts[0][1]) else None
 
 
 def reaching_others(hostfile: Path) -> dict[str, str]:
-    """What the launcher's environment needs besides.
+    """The environment variables that the launcher needs to reach other machines.
 
     Raises:
         ConfigError: if pdsh is not installed.
@@ -55,11 +55,10 @@ def reaching_others(hostfile: Path) -> dict[str, str]:
 
 
 def through_shells(word: str) -> str:
-    """What to give DeepSpeed's launcher, so that a process on another machine gets ``word``.
+    """Escape ``word`` so that it reaches a process on another machine unchanged.
 
-    pdsh replaces what follows a percent sign, and a shell over there takes the command apart. Of a
-    word that has spaces DeepSpeed escapes double quotes and puts it between them, of others
-    nothing.
+    pdsh expands percent signs, and a remote shell splits the command. DeepSpeed quotes a word only
+    if it contains spaces, and then escapes only its double quotes.
     """
     word = word.replace("%", "%%")
     return re.sub(r"([\\$`])", r"\\\1", word) if " " in word else shlex.quote(word)
@@ -72,7 +71,7 @@ def _lines(hostfile: Path) -> list[str]:
 
 
 def _is_here(host: str) -> bool:
-    """Whether a name or an address is this machine's: a socket takes no other's."""
+    """Whether a host name or address is this machine's. A socket can only bind to such a one."""
     with socket.socket() as probe:
         try:
             probe.bind((host, 0))

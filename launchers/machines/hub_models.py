@@ -21,7 +21,8 @@ PEER_FILES = (
     "diffusion_pytorch_model.safetensors*",
     "diffusion_pytorch_model-*[0-9].safetensors",
 )
-"""What a VAE of ``diffusers`` needs of a repository, without its variants in other precisions."""
+"""The files of a repository that a ``diffusers`` VAE needs, without variants in other
+precisions."""
 
 
 def hub_problems(configs: Sequence[Mapping[str, Any]], *, fetch: bool) -> Iterator[str]:

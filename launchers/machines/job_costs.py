@@ -37,11 +37,11 @@ from pvvae.vae.config import VAETrainingConfig
 from stages import program
 
 PAPER_GPU = "h800"
-OF_A_RUN = (
+STEP_NEUTRAL_KEYS = (
     *("run", "seed", "init", "branch", "steps", "subset", "validation", "data.train", "loop."),
     *("optimizer.", "discriminator_optimizer.", "objective.gan_start"),
 )
-"""Beginnings of the keys in which runs with equally long steps differ."""
+"""Prefixes of the keys that do not affect how long one step takes."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -53,7 +53,7 @@ class Place:
     slurm: Mapping[str, Any] | None = None
     """Options of sbatch that describe them; None is this machine."""
     gpus: int = 0
-    """Of this machine."""
+    """The number of GPUs in this machine."""
     is_known: bool = True
     """Whether the device's memory is known, and not assumed."""
     cpus: NodeCpus = field(default_factory=NodeCpus)
@@ -66,14 +66,14 @@ class JobCost:
     job: Job
     nodes: int = 1
     processes: int = 1
-    """On each node."""
+    """Processes on each node."""
     gpus: int = 0
     cost: Cost = Cost()
     note: str = ""
     """Why its cost is not known."""
     use: DataUse | None = None
     tuning: float | None = None
-    """Hours of its search for the fastest options, which its cost includes; 0 if too short."""
+    """Hours of tuning that the cost includes; 0 if the job is too short to be tuned."""
     cpus: Cpus = field(default_factory=Cpus)
     """The CPUs for each process."""
 
@@ -84,7 +84,8 @@ class JobCost:
 
 
 def place_of(graph: Graph, *, slurm: bool, dry_run: bool) -> Place:
-    """Slurm's nodes or this machine; without GPUs, a dry run shows those of the pipeline."""
+    """The machines to plan for. Without GPUs, a dry run assumes those that the pipeline asks
+    for."""
     meant = DEVICES.get(graph.gpu or "")
     if not slurm and torch.cuda.is_available():
         own = torch.cuda.get_device_properties(0)
@@ -115,7 +116,7 @@ def _device_of_partition(slurm: Mapping[str, Any]) -> Device | None:
 
 
 def job_costs(graph: Graph, place: Place) -> list[JobCost]:
-    """One for each job, in order. Nothing is planned for what is finished."""
+    """The cost of each job, in order. Finished jobs cost nothing."""
     earlier = {Path(job.name).absolute(): job.config for job in graph.jobs if job.plain}
     for found in filter(None, (job.preparation for job in graph.jobs)):
         earlier[found.out.absolute() / "train"] = found.clips
@@ -125,11 +126,11 @@ def job_costs(graph: Graph, place: Place) -> list[JobCost]:
         if job.done or not (job.array and job.plain):
             costs.append(job_cost(job, place, earlier))
             continue
-        # The networks of latents and samples may differ, but the first one's stand for all.
+        # Extractions and samplings may use different networks; the first stands for all.
         numbers = [
             value for key, value in job.plain.items() if type(value) is int and key != "seed"
         ]
-        key = _step_of(job.config) if job.trains else repr((job.array, numbers))
+        key = _step_signature(job.config) if job.trains else repr((job.array, numbers))
         if key not in alike:
             alike[key] = job_cost(job, place, earlier)
         costs.append(_scaled(alike[key], job, earlier))
@@ -178,7 +179,7 @@ def job_cost(job: Job, place: Place, earlier: Mapping[Path, Any]) -> JobCost:
     uses_gpus = place.device is not None and job.interface.hardware != "cpus"
     own = None
     if place.slurm is None:
-        nodes, processes = 1, command.processes or _most_sharing(job.config, place.gpus)
+        nodes, processes = 1, command.processes or _most_processes(job.config, place.gpus)
     else:
         own, asked = resources.for_job(place.slurm, job)
         nodes, processes = resources.fewest_nodes(own), asked or resources.processes_per_node(own)
@@ -219,7 +220,7 @@ def _scaled(first: JobCost, job: Job, earlier: dict[Path, Any]) -> JobCost:
 
 
 def _own_steps(config: Any, configs: dict[Path, Any]) -> int:
-    """Those that a run takes itself: a branch starts from a checkpoint of its trunk."""
+    """The steps that a run takes itself. A branch starts from a checkpoint of its trunk."""
     steps: int = config.steps
     if config.branch is None:
         return steps
@@ -229,14 +230,16 @@ def _own_steps(config: Any, configs: dict[Path, Any]) -> int:
     return steps - int(config.optimizer.cooldown_start(steps) or 0)
 
 
-def _step_of(config: Any) -> str:
+def _step_signature(config: Any) -> str:
     keys = dotted(program.resolved(config))
     start = config.objective.gan_start if getattr(config, "discriminator", None) else 0
     before_gan = round(min(start / config.steps, 1), 2)
-    return repr([before_gan, *(item for item in keys.items() if not item[0].startswith(OF_A_RUN))])
+    return repr(
+        [before_gan, *(item for item in keys.items() if not item[0].startswith(STEP_NEUTRAL_KEYS))]
+    )
 
 
-def _most_sharing(config: Any, gpus: int) -> int:
+def _most_processes(config: Any, gpus: int) -> int:
     for number in range(gpus, 1, -1):
         with suppress(ConfigError):
             check_shares(config, number)
@@ -256,9 +259,9 @@ def stage_cost(
     """The cost of a stage; an empty one where ``pvvae plan`` has no model of it.
 
     Args:
-        config: of the stage.
-        path: of its file.
-        machines: that run it.
+        config: the stage's config.
+        path: the config's file.
+        machines: the machines that run the stage.
         earlier: what is known of the folders that earlier commands make.
         timed: whether it runs on GPUs; on CPUs only measured steps give hours.
         is_known: as in ``measured_step``.

@@ -26,7 +26,7 @@ def room_in(folder: Path) -> int | None:
 
 
 def has_locks(folder: Path) -> bool:
-    """Whether runs can be locked there; true if it cannot be tried."""
+    """Whether the folder's file system supports locks. True if that cannot be tested."""
     with suppress(OSError), tempfile.TemporaryDirectory(prefix=".", dir=folder) as probe:
         return not any(one.found.startswith("no file locks") for one in locks(Path(probe)))
     return True

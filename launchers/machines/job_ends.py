@@ -1,4 +1,4 @@
-"""How a Slurm job ended: by what Slurm remembers, or else by what the job left on disk."""
+"""How a Slurm job ended, from Slurm's records or else from the files that the job left."""
 
 import os
 import re
@@ -17,14 +17,14 @@ from pvvae.study.outcomes import is_any_complete
 
 End = Literal["finished", "failed", "killed", "out of time", "forgotten"]
 NOTES = "PVVAE_ENDS"
-"""Variable that names a folder in which a job leaves its id, unless it is killed."""
+"""The variable that names a folder in which each job leaves its id, unless it is killed."""
 LOST = ("NODE_FAIL", "BOOT_FAIL", "PREEMPTED")
 """States of jobs that ended through no fault of their command, and that nobody cancelled."""
 
 
 @contextmanager
 def noting_end(job: str) -> Iterator[None]:
-    """Leave a note if this job ends by itself or is cancelled, so that no guard repeats it."""
+    """Leave a file when this job ends or is cancelled, so that the guard does not resubmit it."""
     path = Path(os.environ[NOTES], job)
 
     def cancelled(number: int, _frame: FrameType | None) -> None:
@@ -42,7 +42,7 @@ def noting_end(job: str) -> Iterator[None]:
 
 
 def has_results(record: Record) -> bool:
-    """Whether the job has a run folder, and that is complete."""
+    """Whether the job's run folder is complete."""
     if "stage" not in record:
         return False
     names_in(run := Path(record["name"]))  # another node has written it

@@ -1,7 +1,8 @@
 """The job graph: what pipelines, tables and studies produce.
 
-``job_problems`` checks a graph, ``job_costs`` estimates it, ``job_runner`` runs it on this machine
-and ``slurm`` submits it. Folder names and the policy on failures belong to the producers.
+``job_problems`` checks a graph, ``job_costs`` estimates its cost, ``job_runner`` runs it on this
+machine, and ``slurm`` submits it. Pipelines, tables and studies choose their own folder names, and
+what happens after a failure.
 """
 
 import re
@@ -41,7 +42,7 @@ class Job:
     folder: Path | None = None
     """Where it writes, if that is known."""
     config: Any = None
-    """Of a stage, unless ``problem`` says why it cannot be loaded."""
+    """The config of a stage. It is None for other commands, or if it cannot be loaded."""
     problem: str = ""
     preparation: "Preparation | None" = None
     state: State = "new"
@@ -84,12 +85,12 @@ class Job:
 
     @property
     def batch(self) -> str:
-        """The name of its array, or else its own."""
+        """The name of its Slurm array, or its own name if it is in none."""
         return self.array or self.name
 
     @property
     def file_name(self) -> str:
-        """Its label as a part of a log's name."""
+        """Its label, made safe for a log's file name."""
         return re.sub(r"[^\w.-]+", "_", self.label)[:60]
 
     @property
@@ -106,7 +107,7 @@ class Graph(ABC):
     path: Path
     """The file that describes them."""
     folder: Path
-    """Where its own files are, and its runs mostly."""
+    """The folder of its logs and records, and usually of its runs."""
     slurm: Mapping[str, Any]
     """Options of sbatch for a training job; ``resources`` derives those of the others."""
     gpu: str | None = None
@@ -114,15 +115,15 @@ class Graph(ABC):
     problems: tuple[str, ...] = ()
     """Faults of the data that were found while it was read."""
     survives_failures: bool = False
-    """Whether a Slurm job starts however those before it end, and checks its inputs itself."""
+    """Whether a Slurm job starts even if earlier ones failed. It then checks its inputs itself."""
 
     @cached_property
     @abstractmethod
     def jobs(self) -> list[Job]:
-        """Each comes after those that it waits for."""
+        """The jobs, each listed after those that it waits for."""
 
     def refusal(self) -> str:
-        """What the user has to decide before it may start, if anything."""
+        """A line about what the user must decide before it can start; empty if there is nothing."""
         return ""
 
     def get_ready(self) -> None:

@@ -1,4 +1,4 @@
-"""What every job graph goes through before it starts: the check, the table and the submission."""
+"""Starting a job graph: checking it, printing its table of jobs, and submitting it."""
 
 import argparse
 import sys
@@ -28,7 +28,7 @@ def examine(
     """
     dry_run = arguments.dry_run
     if arguments.no_check:
-        if graph.problems and not dry_run:  # its commands are no more than a guess
+        if graph.problems and not dry_run:  # without the data, its commands are a guess
             raise ConfigError("; ".join(graph.problems))
         return []
     with redirect_stdout(sys.stderr):  # checks may print
@@ -50,7 +50,7 @@ def examine(
 
 
 def launch_on_slurm(graph: Graph, arguments: argparse.Namespace) -> list[JobCost]:
-    """Check a graph and submit it, or print the script that would."""
+    """Check a graph and submit it. A dry run prints an equivalent shell script instead."""
     if not arguments.dry_run and not graph.problems:
         need_sbatch()
     slurm.check(graph)

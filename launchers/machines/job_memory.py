@@ -9,8 +9,9 @@ from launchers.machines import resources
 from launchers.machines.nodes import gpus_per_node
 
 PER_GPU, PER_LOADER_CORE, PER_CORE = 24, 2, 4
-"""GiB for each GPU, each core beside GPUs, and each core of a job without. Ours: a process builds
-the 1.2B network and copies its checkpoint on the host, and 8 GPUs with 64 cores fit in 384 GiB."""
+"""GiB for each GPU, for each core of a GPU job, and for each core of a CPU job. Ours: a process
+builds the 1.2B network and copies its checkpoint on the host, and 8 GPUs with 64 cores fit in 384
+GiB."""
 UNITS = {"K": 2**-20, "": 2**-10, "M": 2**-10, "G": 1, "T": 2**10}
 
 
@@ -25,7 +26,7 @@ def with_memory(
 
     Args:
         slurm: the options of a training job.
-        own: the job's part of them.
+        own: the options of this job.
         processes: on each node, if the job names a number.
         offloaded: bytes that each process moves from its GPU to the host.
     """

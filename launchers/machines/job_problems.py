@@ -1,4 +1,4 @@
-"""All that would stop a job graph, found before it starts: data, weights, disk and memory."""
+"""Finding what would stop a job graph before it starts: data, weights, disk space and memory."""
 
 import os
 import re
@@ -48,7 +48,7 @@ class Problem:
 
     text: str
     is_certain: bool = True
-    """Whether a job would fail for sure; if not, the pipeline may start."""
+    """Whether a job is sure to fail. Otherwise this is a warning, and the pipeline may start."""
 
 
 def problems_of(
@@ -83,9 +83,9 @@ def problems_of(
 
 
 def _inputs(graph: Graph, jobs: Sequence[JobCost]) -> Iterator[Problem]:
-    """What an earlier command makes counts as present."""
+    """Problems with the jobs' inputs. An input that an earlier job will write counts as present."""
     coming: set[str] = set()
-    checked: set[object] = set()  # the seeds of a study share their faults, and its cells mostly
+    checked: set[object] = set()  # runs of a study that differ only in seed are checked once
     missing: Missing = defaultdict(list)
     for placed in jobs:
         job = placed.job
@@ -93,7 +93,7 @@ def _inputs(graph: Graph, jobs: Sequence[JobCost]) -> Iterator[Problem]:
             yield Problem(job.problem)
         if (found := job.preparation) and found.problem and not job.done:
             is_said = any(str(found.source) in said for said in graph.problems)
-            if not is_said and not _is_coming(found.source, coming):
+            if not is_said and not _will_be_written(found.source, coming):
                 yield Problem(found.problem)
         yield from _annotations(job, coming, is_said=bool(graph.problems))
         kind = job.batch, repr(job.plain | {"run": None, "seed": None})
@@ -118,7 +118,7 @@ def _annotations(job: Job, coming: set[str], *, is_said: bool) -> Iterator[Probl
     command = job.command
     if not (isinstance(command, ConsoleCommand) and command.packs):
         return
-    if _is_coming(command.arguments.source, coming):
+    if _will_be_written(command.arguments.source, coming):
         return
     try:
         problem, warnings = check_annotations(command, is_done=job.done)
@@ -130,13 +130,13 @@ def _annotations(job: Job, coming: set[str], *, is_said: bool) -> Iterator[Probl
     yield from (Problem(text, is_certain=False) for text in warnings)
 
 
-def _is_coming(path: Path, coming: set[str]) -> bool:
+def _will_be_written(path: Path, coming: set[str]) -> bool:
     name = f"{path.resolve()}/"
     return any(name.startswith(out) or out.startswith(name) for out in coming)
 
 
 def _outputs(job: Job) -> list[Path]:
-    """Where a job writes; any path among its options, if it does not say."""
+    """The paths that a job writes. Without ``--out``, any path among its options may be one."""
     named = [job.folder]
     if isinstance(job.command, ConsoleCommand):
         given = vars(job.command.arguments)
@@ -159,7 +159,7 @@ def _check_stage(job: Job, processes: int, coming: set[str], missing: Missing) -
         if is_unused or is_guess or is_remote(one.name) or one.name.startswith(HUB):
             continue
         path = located(one.name) if required else Path(one.name)
-        if _is_coming(path, coming):
+        if _will_be_written(path, coming):
             absent.add(key)
         elif required and not path.exists():
             absent.add(key)
@@ -182,7 +182,7 @@ def _check_stage(job: Job, processes: int, coming: set[str], missing: Missing) -
 
 
 def _weights(configs: Sequence[Any], *, fetch: bool) -> Iterator[Problem]:
-    """Compute nodes are often offline, so the weights are put into the cache from here."""
+    """Problems with metric weights. They are fetched now, since compute nodes are often offline."""
     wanted = (wanted_by(config, processes=1) for config in configs)
     names = {name for each in wanted for name in each.weights or ()}
     if not fetch:
@@ -199,7 +199,7 @@ def _weights(configs: Sequence[Any], *, fetch: bool) -> Iterator[Problem]:
 
 
 def _disk(jobs: Sequence[JobCost], *, probe: bool) -> Iterator[Problem]:
-    """Room for all that the jobs write, on each file system; with ``probe``, its locks too."""
+    """Problems with free space on each file system, and with its locks if ``probe`` is set."""
     sharing: dict[int, list[tuple[Path, JobCost]]] = defaultdict(list)
     for placed in jobs:
         job, out = placed.job, placed.job.folder
@@ -227,7 +227,7 @@ def _disk(jobs: Sequence[JobCost], *, probe: bool) -> Iterator[Problem]:
 
 
 def _written(placed: JobCost) -> int:
-    """Bytes of the checkpoints that a run has already, which later ones replace."""
+    """The size of a run's existing checkpoints, which its later ones will replace."""
     continues = placed.job.trains and placed.job.state == "continues"
     files = Path(placed.job.name, "checkpoints").rglob("*") if continues else ()
     with suppress(OSError):  # a running job removes old ones

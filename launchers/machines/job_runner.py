@@ -15,7 +15,7 @@ T = TypeVar("T")
 
 
 class Order:
-    """Which job can start next, and which never will; jobs are known by their positions."""
+    """Tracks which job can start next and which never will. Jobs are identified by position."""
 
     def __init__(self, jobs: Sequence[Job]) -> None:
         self._jobs = jobs
@@ -24,7 +24,7 @@ class Order:
         self.failed: set[int] = set()
 
     def take(self, running: Collection[int]) -> int | None:
-        """The first job that is ready, unless it may not run beside those that are running."""
+        """Remove and return the first ready job. None if there is none, or if it must run alone."""
         ready = next((n for n in self.left if self.done.issuperset(self._jobs[n].after)), None)
         if ready is None or (running and any(self._jobs[n].alone for n in (ready, *running))):
             return None
@@ -32,7 +32,8 @@ class Order:
         return ready
 
     def end(self, number: int, *, failed: bool = False, again: bool = False) -> None:
-        """A job is over. One that failed comes first ``again``, or fails all that wait for it."""
+        """Record a job's end. Retry a failed job if ``again`` is set, or else fail its
+        dependents."""
         if not failed:
             self.done.add(number)
         elif again:
@@ -46,7 +47,8 @@ class Order:
 
 
 class Runner(ABC, Generic[T]):
-    """Starts each job when it is ready. A producer says how, and what a failure means."""
+    """Starts each job when it is ready. Subclasses define how a job runs and what a failure
+    means."""
 
     def __init__(self, jobs: Sequence[Job], *, at_once: int = 1, processes: int = 1) -> None:
         self.jobs, self.order = jobs, Order(jobs)
@@ -58,7 +60,7 @@ class Runner(ABC, Generic[T]):
 
     @abstractmethod
     def begin(self, number: int) -> T | None:
-        """Get a job ready; a result here takes the place of its attempt."""
+        """Prepare a job. If this returns a result, the job is not run."""
 
     @abstractmethod
     def attempt(self, number: int, environment: dict[str, str]) -> T:
@@ -92,7 +94,7 @@ class Runner(ABC, Generic[T]):
                     return status
 
     def _share(self, number: int) -> dict[str, str]:
-        """The least used GPU and a part of the cores; threads in excess would slow all jobs."""
+        """Environment that gives a job the least used GPU and its share of the cores."""
         from pvvae.distributed import visible_cores
 
         used = [environment.get(VISIBLE) for environment in self.running.values()]

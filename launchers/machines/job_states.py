@@ -37,11 +37,11 @@ def with_states(
     pipeline are outdated.
     """
     own = [replace(job, state="finished", changes=False) for job in jobs[:have_run]]
-    own += map(_by_itself, jobs[have_run:])
+    own += map(_with_own_state, jobs[have_run:])
     if retrain and not have_run and _starts_over(own):
         own = [_outdated(j, RETRAIN) if j.plain and is_begun(Path(j.name)) else j for j in own]
     while True:
-        found, causes = _in_context(own, restore=not (accept or retrain))
+        found, causes = _propagate(own, restore=not (accept or retrain))
         number = next((n for n, job in enumerate(found) if job.needs_consent), None)
         if number is None or not accept:
             return found
@@ -61,12 +61,12 @@ def _starts_over(jobs: Sequence[Job]) -> bool:
 
 
 def lacking(jobs: Sequence[Job]) -> Iterator[str]:
-    """Lines on jobs that cannot run, because they read a run that is kept unfinished."""
+    """A line for each job that cannot run because ``--accept`` keeps its input incomplete."""
     for number, job in enumerate(jobs):
-        for one, maker in _makers(job, jobs[:number]):
-            if not _opens(job, one):
+        for one, writer in _deciding_inputs(job, jobs[:number]):
+            if not _will_read(job, one):
                 continue
-            other, run = jobs[maker], Path(jobs[maker].name)
+            other, run = jobs[writer], Path(jobs[writer].name)
             if (
                 other.state == "kept"
                 and other.plain
@@ -104,7 +104,7 @@ def clear_outdated(jobs: Sequence[Job]) -> None:
 
 
 def by_progress(job: Job) -> Job:
-    """A stage's job with the state that its folder shows, if nothing has changed."""
+    """A stage's job with the state that its folder shows, ignoring changes of config or inputs."""
     run = Path(job.name)
     if is_done(run, job.plain):
         return replace(job, state="finished")
@@ -121,7 +121,7 @@ def by_progress(job: Job) -> Job:
     return replace(job, state="continues", why=why, changes=changes)
 
 
-def _by_itself(job: Job) -> Job:
+def _with_own_state(job: Job) -> Job:
     if not job.plain:
         return job
     run = Path(job.name)
@@ -156,8 +156,8 @@ def _is_accepted(job: Job) -> bool:
     return True
 
 
-def _in_context(own: Sequence[Job], *, restore: bool) -> tuple[list[Job], dict[int, int]]:
-    """The jobs once those before them have run, and for some the job that changes them."""
+def _propagate(own: Sequence[Job], *, restore: bool) -> tuple[list[Job], dict[int, int]]:
+    """Propagate changes along the inputs. Also returns which job outdates which, by position."""
     jobs: list[Job] = []
     causes: dict[int, int] = {}
     captions: dict[int, int] = {}  # jobs that pass on new captions, and where those come from
@@ -166,25 +166,25 @@ def _in_context(own: Sequence[Job], *, restore: bool) -> tuple[list[Job], dict[i
             captions[number] = number
         if job.state == "repeats" and any(jobs[k].changes for k in job.after):
             job = replace(job, state="outdated", why="runs before it will change")
-        for one, maker in () if job.state == "kept" else _makers(job, jobs):
-            other, why = jobs[maker], ""
+        for one, writer in () if job.state == "kept" else _deciding_inputs(job, jobs):
+            other, why = jobs[writer], ""
             keeps_encoder = (other.interface.output, other.state) == ("decoder", "continues")
             keeps_encoder &= other.earlier is None
             if other.changes and not (keeps_encoder and one.holds == "encoder"):
-                causes[number], why = maker, f"{other.folder} will change"
-            elif maker in captions and job.plain.get("text"):
-                causes[number], why = captions[maker], "its captions will change"
-            elif maker in captions and not job.trains:
-                captions[number] = captions[maker]
+                causes[number], why = writer, f"{other.folder} will change"
+            elif writer in captions and job.plain.get("text"):
+                causes[number], why = captions[writer], "its captions will change"
+            elif writer in captions and not job.trains:
+                captions[number] = captions[writer]
             elif other.state == "new" and job.done:
                 job = replace(job, why=f"unless {other.folder} comes out differently this time")
             if why:
                 job = replace(job, changes=True) if job.state == "new" else _outdated(job, why)
                 break
             has_trained = other.trains and other.state == "finished"
-            if _opens(job, one) and has_trained and (lost := lost_weights(Path(other.name))):
+            if _will_read(job, one) and has_trained and (lost := lost_weights(Path(other.name))):
                 gone = _outdated(other, f"{lost} is missing, and {job.name} needs its weights")
-                return _in_context([*own[:maker], gone, *own[maker + 1 :]], restore=restore)
+                return _propagate([*own[:writer], gone, *own[writer + 1 :]], restore=restore)
         jobs.append(_restored(job, jobs) if restore and not captions else job)
     return jobs, causes
 
@@ -193,7 +193,7 @@ def _restored(job: Job, before: Sequence[Job]) -> Job:
     """A new or outdated job with the replaced run that it can take back, if there is one."""
     if not job.plain or job.state not in ("new", "outdated"):
         return job
-    writers = (before[number] for _, number in _makers(job, before))
+    writers = (before[number] for _, number in _deciding_inputs(job, before))
     if any(other.changes and other.state != "restored" for other in writers):
         return job
     if (run := earlier_run(job, before)) is None:
@@ -202,14 +202,14 @@ def _restored(job: Job, before: Sequence[Job]) -> Job:
     return replace(job, state="restored" if is_done(run, job.plain) else "continues")
 
 
-def _makers(job: Job, earlier: Sequence[Job]) -> Iterator[tuple[Input, int]]:
+def _deciding_inputs(job: Job, earlier: Sequence[Job]) -> Iterator[tuple[Input, int]]:
     """The inputs that decide a stage's result, each with the position of the job that writes it."""
     for one, number in input_writers(job, earlier):
         if one.use != "unrecorded" and matters(one, trains=job.trains, finished=job.done):
             yield one, number
 
 
-def _opens(job: Job, one: Input) -> bool:
+def _will_read(job: Job, one: Input) -> bool:
     """Whether a job will read an input; initial weights are needed only at the start."""
     resumes = job.state == "continues" and checkpoint_folders(Path(job.name, "checkpoints"))
     return not (job.done or (one.use == "start" and resumes))
@@ -224,7 +224,7 @@ def _kept(job: Job) -> Job:
 
 
 def _accepted(job: Job) -> Job:
-    """An outdated training that goes on with its own settings, and with its inputs as they are."""
+    """An outdated training job, set to continue with its stored config and its present inputs."""
     run, why, command = Path(job.name), job.why, job.command
     assert isinstance(command, StageCommand)
     if forbidden_changes(run, job.plain, job.config):
@@ -239,7 +239,7 @@ def _accepted(job: Job) -> Job:
 
 
 def _digests(job: Job) -> Iterator[str | None]:
-    """All that a stage may ask its user to accept."""
+    """Every digest that the stage may want to find in ``accept_data``."""
     run, latents = Path(job.name), job.plain.get("latents")
     yield from map(index_digest, data_named(job.plain).values())
     try:

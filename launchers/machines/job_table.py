@@ -15,7 +15,7 @@ UNKNOWN = "-"
 
 
 def job_table(jobs: Sequence[JobCost], place: Place) -> list[str]:
-    """Lines of the table, and of what it rests on."""
+    """The lines of the table, followed by notes on its assumptions."""
     left = [one for one in jobs if not one.job.done]
     timed = [job for job in left if job.cost.hours is not None]
     hours = sum(job.cost.hours or 0.0 for job in timed)
@@ -83,12 +83,12 @@ def _name(job: Job) -> str:
 
 
 def gib(size: int | None) -> str:
-    """Bytes of memory."""
+    """Format a number of bytes in GiB."""
     return UNKNOWN if size is None else f"{size / GIB:,.{1 if size >= GIB else 2}f} GiB"
 
 
 def _row(alike: Sequence[JobCost]) -> list[str]:
-    """Hours and disk are sums; the rest is of the largest job."""
+    """One row for similar jobs. Hours and disk are sums, and the rest describes the largest job."""
     job = max(alike, key=lambda one: one.cost.memory or 0)
     first = [_name(job.job), f"{len(alike)} {job.job.state}" if job.job.array else job.job.state]
     if job.job.done:

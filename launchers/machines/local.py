@@ -24,17 +24,17 @@ from pvvae.run.process_lifetime import hold_lifeline
 from pvvae.run.stop_request import STOPPED
 
 LAUNCHER = "deepspeed.launcher.runner"
-"""Module of the program ``deepspeed``, which may lie elsewhere than Python does, as in NVIDIA's
-containers."""
+"""The module behind the ``deepspeed`` program. The program itself may not be next to Python, as in
+NVIDIA's containers."""
 UNFINISHED = 70
-"""Status of a stage whose launcher says 0 without the run being finished: DeepSpeed's does when a
-signal ends its inner half. Ours, after EX_SOFTWARE of sysexits.h."""
+"""The status of a stage whose launcher exits with 0 although the run is unfinished. DeepSpeed's
+launcher does so when a signal kills its child launcher. The number is EX_SOFTWARE of sysexits.h."""
 
 
 def stage_command(
     config: Path, overrides: Sequence[str], *, processes: int, hostfile: Path | None = None
 ) -> list[str]:
-    """The command line of one stage: deepspeed's, or without it where there is one process."""
+    """The command line of one stage. It uses DeepSpeed's launcher only for several processes."""
     return module_command(
         "stages", [str(config), *overrides], processes=processes, hostfile=hostfile
     )
@@ -48,7 +48,7 @@ def module_command(
         here = processes_here(hostfile)
         processes, hostfile = here or processes, None if here else hostfile
     if hostfile is not None:
-        # One machine alone DeepSpeed would take for this one, whatever its name is.
+        # Without --force_multi, DeepSpeed takes a single host for this machine.
         where = ["--hostfile", str(hostfile), "--force_multi"]
         words = [through_shells(word) for word in words]
     elif processes > 1:
@@ -74,7 +74,7 @@ def check_machines(*, processes: int | None, hostfile: Path | None) -> int:
     """The number of processes on this machine: as asked for, or one for each GPU, or one.
 
     Raises:
-        ConfigError: for a number that cannot be had, or a hostfile that DeepSpeed would not read.
+        ConfigError: for more processes than GPUs, or a hostfile that DeepSpeed would not read.
     """
     import torch
 
@@ -99,7 +99,7 @@ def check_machines(*, processes: int | None, hostfile: Path | None) -> int:
 def run_stage(
     config: Path, overrides: Sequence[str], *, processes: int, hostfile: Path | None = None
 ) -> int:
-    """Run one stage to its end; its exit status, 128 + n for one that signal n ended.
+    """Run one stage, and return its exit status, which is 128 + n if signal n killed it.
 
     The stage's processes die with this one, however it dies.
     """
@@ -115,7 +115,7 @@ def run_to_end(
     processes: int,
     hostfile: Path | None = None,
 ) -> int:
-    """Run one stage as :func:`run_stage` does; UNFINISHED if it says 0 and ``folder`` is not."""
+    """Like :func:`run_stage`, but return UNFINISHED if it succeeds without finishing ``folder``."""
     status = run_stage(config, overrides, processes=processes, hostfile=hostfile)
     return UNFINISHED if status == 0 and not is_finished(folder) else status
 
@@ -144,7 +144,8 @@ def run_command(command: Sequence[str], *, hostfile: Path | None = None) -> int:
 
 
 def explain(status: int, folder: Path) -> None:
-    """One line about a stage that ended badly; a mistake and a stop have said their own."""
+    """Print one line about a failed stage. User errors and requested stops have printed their
+    own."""
     if status in (0, 2, STOPPED):
         return
     if status == UNFINISHED:
@@ -167,7 +168,7 @@ def shown(command: Sequence[str]) -> str:
 def exit_status(returned: int) -> int:
     """Exit status as a shell gives it: 128 + n for a process that signal n ended.
 
-    Popen says -n of such a process, and the deepspeed launcher 256 - n.
+    For such a process, Popen returns -n, and DeepSpeed's launcher returns 256 - n.
     """
     if returned < 0:
         return 128 - returned

@@ -1,4 +1,4 @@
-"""The commands with which a pipeline ends: those that use its folder as a model."""
+"""The commands that a pipeline suggests at its end, for using its folder as a model."""
 
 import shlex
 from pathlib import Path
@@ -7,7 +7,7 @@ from launchers.machines.job_graph import Graph
 
 
 def model_commands(graph: Graph) -> list[str]:
-    """Those that apply to the runs directly in its folder."""
+    """The commands that work with the runs directly inside the graph's folder."""
     folder = graph.folder
     outputs = [job.interface.output for job in graph.jobs if Path(job.name).parent == folder]
     name = f"./{folder}" if str(folder).startswith("-") else str(folder)

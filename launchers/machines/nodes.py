@@ -21,55 +21,56 @@ from pvvae.files import names_in
 from pvvae.vae.config import VAETrainingConfig
 
 SWITCH = "PVVAE_DOCTOR"
-"""Set to 0, a job does not ask whether its nodes are right; ``slurm.doctor: false`` does."""
+"""Setting this variable to 0 skips the check of a job's nodes. ``slurm.doctor: false`` sets it."""
 PROCESSES = "PVVAE_PROCESSES"
 """The number of processes that a job starts on each node."""
 EXAMINE = (
     '"$0" -m pvvae.launch launchers doctor "$@" --json '
     '> "$PVVAE_FOUND/$SLURMD_NODENAME.json"; exit 0'
 )
-"""Run by bash on every node: the doctor, into a file of the node's own; one that finds something
-must not end the others."""
+"""The script that runs ``pvvae doctor`` on each node and writes one file for each. It always exits
+with 0, so that one node's fault does not end the other nodes' checks."""
 LAUNCH = f"""\
 [ -z "${{{VISIBLE}+x}}" ] || export {GIVEN}="${VISIBLE}"
 "$0" -m {LAUNCHER} --node_rank "$SLURM_NODEID" "$@"; status=$?
 [ $status = 0 ] || echo "$SLURMD_NODENAME $status" >> "$PVVAE_FAILED"
 exit $status
 """
-"""Run by bash on every node: deepspeed's launcher, told Slurm's GPUs, and a note if it fails."""
+"""The script that starts DeepSpeed's launcher on each node with Slurm's GPUs, and logs failures."""
 PATIENCE = 600.0
-"""Seconds that all nodes have to answer. Ours: the doctor's ten, and a cold start of torch from a
-file system that all nodes read at once, which may take minutes and is no node's fault."""
+"""Seconds that the nodes have to answer. Ours: the doctor takes ten, but importing torch can take
+minutes when all nodes read one file system at once, which is no node's fault."""
 REPEATED = 2
-"""Times that a node is the first to fail, after which it is done without. Ours: once may be chance,
-or a mistake that any node would have shown."""
+"""A node is excluded once it has been the first to fail this often. Ours: one failure may be
+chance, or a mistake that any node would have shown."""
 MOST_EXCLUDED = 3
-"""Nodes that a run may exclude, or as many as it runs on if that is more. Ours: a fault that
-follows a job further than that is the cluster's or the job's own."""
+"""A run may exclude this many nodes, or as many as it runs on if that is more. Ours: a fault that
+appears on more nodes belongs to the cluster or to the job."""
 ENDING = 60.0
 """Seconds that srun has to end its step before it is killed."""
 OWN = ("driver", "doctor", "attention: sdpa")
-"""Lines that are about the node even where there is no other to compare with."""
+"""The doctor's checks that blame a node even if the job has no other node to compare it with."""
 RATES = ("read rate", "write rate")
-"""Lines that no node is done without for: they change with what all nodes read and write."""
+"""The doctor's checks that never exclude a node, since they depend on the load on the disk."""
 REQUESTS = (
     *("SLURM_CPU_BIND", "SLURM_CPUS_PER_", "SLURM_EXPORT_ENV"),
     *("SLURM_GPU", "SLURM_MEM_", "SLURM_TRES_"),
 )
-"""Beginnings of variables that srun takes for options. A job that was submitted from within another
-has that one's too, and they contradict its own. Without any, a step gets what its job has."""
+"""Prefixes of the variables that srun reads as options. A job that another job submitted inherits
+that one's variables, which contradict its own. Without them, a step gets all of its job's
+resources."""
 COUNT = re.compile(r"(\d+)(?:-(\d+))?")
 """Numbers of nodes as sbatch takes them: 2, or 1-2."""
 
 
 def node_environment(run: Path) -> dict[str, str]:
-    """Where the scripts on nodes leave what they found."""
+    """The variables that tell the scripts on the nodes where to write their findings."""
     desk = (run / DESK).resolve()
     return {"PVVAE_FOUND": str(desk / "found"), "PVVAE_FAILED": str(desk / "failed_now")}
 
 
 def step_environment(more: Mapping[str, str]) -> dict[str, str]:
-    """This process's environment for srun, which asks for nothing but what its words say."""
+    """The environment for srun, without variables that would request resources."""
     kept = {name: value for name, value in os.environ.items() if not name.startswith(REQUESTS)}
     return {**kept, **more}
 
@@ -77,12 +78,12 @@ def step_environment(more: Mapping[str, str]) -> dict[str, str]:
 def examine_nodes(
     nodes: Sequence[str], srun: Sequence[str], words: Sequence[str], run: Path
 ) -> dict[str, str]:
-    """Ask every node of the job; which to do without, and why. The log has what is wrong anywhere.
+    """Check the job's nodes and log all faults. Returns the nodes to exclude, with the reasons.
 
     Args:
-        nodes: of the job.
+        nodes: the names of the job's nodes.
         srun: the words that begin one task on each node.
-        words: after ``pvvae doctor``.
+        words: the arguments of ``pvvae doctor``.
         run: the run folder.
     """
     if os.environ.get(SWITCH, "1") == "0":
@@ -113,7 +114,7 @@ def examine_nodes(
 
 
 def told_of(found: Mapping[str, Sequence[Mapping[str, Any]]]) -> list[str]:
-    """A line for each thing that is wrong, with the nodes where it is."""
+    """One line for each fault, with the nodes that have it."""
     where: dict[tuple[str, str], list[str]] = {}
     for node, findings in found.items():
         for each in findings:
@@ -124,10 +125,9 @@ def told_of(found: Mapping[str, Sequence[Mapping[str, Any]]]) -> list[str]:
 
 
 def wrong_nodes(found: Mapping[str, Sequence[Mapping[str, Any]]]) -> dict[str, str]:
-    """Nodes that a job should do without, and why.
+    """The nodes that a job should exclude, with the reasons.
 
-    What is wrong on all of several nodes is the request's or the cluster's: others would be no
-    better.
+    A fault on all of several nodes is caused by the request or the cluster, so it excludes none.
     """
     wrong = {
         node: {
@@ -147,7 +147,7 @@ def wrong_nodes(found: Mapping[str, Sequence[Mapping[str, Any]]]) -> dict[str, s
 
 
 def failed_first(run: Path, *, but: Sequence[int]) -> str | None:
-    """The node on which this try failed first, ``but`` for statuses that are no fault of a node."""
+    """The node that failed first in this attempt, ignoring the exit statuses in ``but``."""
     path = Path(node_environment(run)["PVVAE_FAILED"])
     if path.name not in names_in(path.parent):
         return None
@@ -159,7 +159,7 @@ def failed_first(run: Path, *, but: Sequence[int]) -> str | None:
 
 
 def note_failed(run: Path, node: str) -> int:
-    """Remember that a node has failed first; how often it has."""
+    """Record that a node was the first to fail, and return how often it has been."""
     path = run / DESK / "failed"
     before = path.read_text().split() if path.is_file() else []
     path.parent.mkdir(parents=True, exist_ok=True)
@@ -174,18 +174,18 @@ def avoided(run: Path) -> list[str]:
 
 
 def not_yet_avoided(run: Path, wrong: Mapping[str, str]) -> dict[str, str]:
-    """Wrong nodes that no job of this run was told to avoid; Slurm gave the others again."""
+    """The faulty nodes that this run has not tried to exclude before."""
     before = avoided(run)
     return {node: why for node, why in wrong.items() if node not in before}
 
 
 def exclude(job: str, nodes: Sequence[str], run: Path) -> None:
-    """Let a pending job begin on none of these nodes, nor on those it avoids already.
+    """Add these nodes to those that a pending job excludes.
 
     Raises:
         ConfigError: if Slurm refuses.
     """
-    with (run / DESK / "avoided").open("a") as file:  # first: what is refused is asked for once
+    with (run / DESK / "avoided").open("a") as file:  # first, so that a refusal is not retried
         file.writelines(f"{node}\n" for node in nodes)
     known = told(["scontrol", "show", "job", job, "--oneliner"])
     before = next((w for w in known.split() if w.startswith("ExcNodeList=")), "").partition("=")[2]
@@ -194,10 +194,10 @@ def exclude(job: str, nodes: Sequence[str], run: Path) -> None:
 
 
 def check_nodes(config: object, slurm: Mapping[str, Any], processes: int | None) -> None:
-    """Refuse a number of nodes that a step has no work for, whichever Slurm gives.
+    """Refuse a request if a step has too few clips for any number of nodes that it allows.
 
     Args:
-        config: the stage's.
+        config: the stage's config.
         slurm: options of sbatch; ``nodes`` may be a range.
         processes: on each node; None is one for each GPU that is asked for.
 
@@ -252,7 +252,7 @@ def cores_option(
 
 
 def gpus_per_node(slurm: Mapping[str, Any]) -> int:
-    """GPUs of a node that options of sbatch ask for, 1 where they ask for none."""
+    """The GPUs on each node that the options of sbatch request, or 1 if they request none."""
     nodes = COUNT.fullmatch(str(slurm.get("nodes", 1)))
     for key in ("gpus-per-node", "gpus-per-task", "gres", "gpus"):
         found = re.search(r"(?:^|gpu(?::[\w.-]+)?:|:)(\d+)$", str(slurm.get(key, "")))

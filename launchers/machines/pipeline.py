@@ -1,13 +1,13 @@
-"""A pipeline: commands that one could type, given one after another, once each.
+"""A pipeline: a list of ``pvvae`` commands that run one after another.
 
     commands:
       - pvvae train configs/lapped/cpu/vae.yaml
       - pvvae report runs/lapped/cpu
 
-Every command goes on from where it stands, so a killed pipeline does too. ``slurm:`` may hold
-options of sbatch, for :mod:`launchers.machines.slurm`. A pipeline that starts from the project's
-box says under ``without_box:`` which one does not; where the box cannot be opened, that is said
-before anything is run. :mod:`launchers.machines.adaptation` applies the command line's keys.
+Every command resumes where it stopped, so a killed pipeline does too. ``slurm:`` may hold options
+of sbatch, for :mod:`launchers.machines.slurm`. A pipeline that needs the bundled weights names a
+fallback under ``without_box:``, which is suggested if they are missing.
+:mod:`launchers.machines.adaptation` applies the overrides of the command line.
 """
 
 import hashlib
@@ -50,7 +50,7 @@ class PipelineFile:
     """Keys of a pipeline's file."""
 
     folder: str
-    """Folder of the pipeline's own files, and mostly of its runs."""
+    """Folder of the pipeline's logs, and usually of its runs."""
     result: str
     """What to look at in the end."""
     commands: tuple[str, ...]
@@ -58,7 +58,7 @@ class PipelineFile:
     slurm: dict[str, Any] = field(default_factory=dict)
     """Options of sbatch for every job."""
     without_box: str | None = None
-    """A pipeline for those who lack the box; null starts from none itself."""
+    """Fallback pipeline if the bundled weights are missing; null if this one needs none."""
     variables: dict[str, str | None] = field(default_factory=dict)
     """Defaults for the words ``{name}`` in the commands, which ``name=value`` on the command line
     replaces; a null one must be given."""
@@ -77,10 +77,10 @@ class Pipeline(Graph):
     result: str
     """What to look at in the end."""
     without_box: str | None = None
-    """A pipeline for those who lack the box; None starts from none itself."""
+    """Fallback pipeline if the bundled weights are missing; None if this one needs none."""
     variables: Mapping[str, str] = field(default_factory=dict)
     notes: tuple[str, ...] = ()
-    """What was changed to suit the data, for the user."""
+    """Messages for the user about settings that were changed to suit the data."""
     again: tuple[str, ...] = ()
     """The user's command, without ``pvvae``, ``--rerun`` and ``--accept``."""
     rerun: bool = False
@@ -115,10 +115,10 @@ class Pipeline(Graph):
         )
 
     def get_ready(self) -> None:
-        """Clear what is outdated.
+        """Clear the folders of outdated runs, and bring earlier runs back.
 
         Raises:
-            ConfigError: if that has trained weights, and the user has not asked for it.
+            ConfigError: if this would replace trained weights without the user's consent.
         """
         if line := self.refusal():
             raise ConfigError(line)
@@ -132,11 +132,11 @@ def run_pipeline(
     give: Give = give_status,
     before: Callable[[Pipeline], object] = lambda pipeline: None,
 ) -> int:
-    """Run what is left of a pipeline; the first failing status, or 0.
+    """Run the unfinished commands of a pipeline. Returns the first failing status, or 0.
 
     Args:
-        pipeline: or its YAML.
-        give: runs a command and says how it ended.
+        pipeline: a pipeline, or the path of its YAML file.
+        give: runs a command, and returns its exit status.
         before: called before the first command, unless nothing is left to do.
 
     Raises:
@@ -166,7 +166,7 @@ def run_pipeline(
 
 
 def _stays_done(command: Command) -> bool:
-    """Whether a command that has succeeded needs no second look; found without importing torch."""
+    """Whether a command that has succeeded is still up to date. This does not import torch."""
     if isinstance(command, ConsoleCommand):
         return not command.packs
     if not command.config.is_file():
@@ -182,16 +182,16 @@ class InOrder(Runner[int]):
         # A job that is finished now may be outdated by its turn.
         super().__init__([replace(job, state="new") for job in pipeline.jobs])
         self._pipeline, self._give, self._began = pipeline, give, time.monotonic()
-        self._is_in_doubt = False
+        self._must_recheck = False
 
     def begin(self, number: int) -> int | None:
         """Skip what is finished. Runs whose inputs were made again are examined first."""
         job = self._pipeline.jobs[number]
-        if self._is_in_doubt and job.plain and job.state not in ("new", "outdated"):
-            self._pipeline, self._is_in_doubt = replace(self._pipeline, have_run=number), False
+        if self._must_recheck and job.plain and job.state not in ("new", "outdated"):
+            self._pipeline, self._must_recheck = replace(self._pipeline, have_run=number), False
             self._pipeline.get_ready()
             job = self._pipeline.jobs[number]
-        # Only a recipe's folder shows by its name that the options of packing are the same.
+        # Only a recipe names the folder after the packing options, so others must check them.
         packs_again = job.preparation and job.state == "finished" and self._pipeline.gpu is None
         return 0 if job.done and not packs_again else None
 
@@ -201,7 +201,7 @@ class InOrder(Runner[int]):
         minutes = (time.monotonic() - self._began) / 60
         name = job.name.removeprefix(f"{self._pipeline.folder}/") if job.plain else job.label
         print(f"[{place}, {minutes:.1f} min] {one_line(name)}", flush=True)
-        self._is_in_doubt |= not job.changes
+        self._must_recheck |= not job.changes
         with _exported({PLACE: place, LOG: str(self._log(number).absolute())}):
             log_line(typed(job.command))
             return self._give(job.command)
@@ -359,7 +359,7 @@ def _filled(word: str, variables: Mapping[str, str]) -> str:
 
 
 def _check_box(without: str | None) -> None:
-    """Refuse to start from a box that cannot be opened, and name what needs none."""
+    """If the bundled weights are needed and missing, raise an error that names the fallback."""
     if without is None:
         return
     from pvvae.pretrained.box import open_box  # with torch, which most pipelines begin without
@@ -371,7 +371,7 @@ def _check_box(without: str | None) -> None:
 
 
 def _digest(path: Path, commands: Sequence[Command]) -> str:
-    """Changes with the pipeline and with any YAML beside or below it."""
+    """A digest of the commands, and of every YAML file beside or below the pipeline's."""
     files = sorted(path.resolve().parent.rglob("[!.]*.yaml"))
     content = hashlib.sha256(repr([["pvvae", *command.words] for command in commands]).encode())
     for file in files:

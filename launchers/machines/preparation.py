@@ -27,12 +27,12 @@ from pvvae.planning.loader import StoredClips
 SAMPLE = 32
 """Sources whose headers are read. Ours: a second or two, however many there are."""
 ENCODING = 4.0
-"""Times as long that packing takes if it encodes video. Measured on H.264 of 1280 x 720."""
+"""How much slower packing is if it encodes video. Measured on H.264 of 1280 x 720."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Preparation:
-    """The work that is left of one command."""
+    """The remaining work of one command that packs clips."""
 
     source: Path
     out: Path
@@ -45,9 +45,9 @@ class Preparation:
     problem: str = ""
     """Why the command would fail."""
     sources: int = 0
-    """Those that are not packed yet."""
+    """The number of sources that are not packed yet."""
     clips: StoredClips | None = None
-    """What they will give."""
+    """The clips that those sources are expected to give."""
     core_hours: float | None = None
     disk: int | None = None
     least_disk: int = 0
@@ -100,7 +100,7 @@ def _surveyed(arguments: argparse.Namespace, found: Preparation) -> Preparation:
 def _expected(
     headers: Sequence[Header], settings: PackSettings, *, scale: float
 ) -> StoredClips | None:
-    """The typical clip that sources give, of which ``headers`` are one in ``scale``."""
+    """The typical clip of all sources, which are ``scale`` times as many as ``headers``."""
     usable = sorted((one for one in headers if one.clips and min(one.size)), key=lambda h: h.size)
     if not usable:
         return None
@@ -118,7 +118,7 @@ def _expected(
 
 
 def _clips(header: Header, settings: PackSettings) -> int:
-    """The consecutive clips of a source, if it has no cut."""
+    """The number of consecutive clips in a source without scene cuts."""
     frames = math.ceil(header.frames / settings.thinning(header.fps))
     if settings.store != "video":
         return min(max(frames // settings.span, 1), settings.max_clips_per_video or frames)
@@ -138,7 +138,7 @@ def _compared(
     arguments: argparse.Namespace,
     sides: Sequence[Path],
 ) -> Preparation:
-    """With the state of a folder that was begun. Where only packing can tell, it continues."""
+    """Find the state of a begun folder. It is ``continues`` if only packing itself can tell."""
     found = replace(found, state="continues")
     lacks_side = (
         len(sides) == 1 and sides != [found.out] and len(listed.sources) > len(folder.names)

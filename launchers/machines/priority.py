@@ -9,9 +9,9 @@ import time
 from pathlib import Path
 
 PAUSE = 0.1
-"""Seconds that Linux wants between two such changes, unless root makes them."""
+"""Seconds that Linux requires between two changes of a session's niceness, except for root."""
 TRIES = 20
-"""Ours: more than the runs that a study starts at the same moment."""
+"""Attempts to change it. Ours: more than the runs that a study starts at the same moment."""
 
 
 def pass_on_niceness(pid: int, *, proc: Path = Path("/proc")) -> None:

@@ -14,15 +14,15 @@ from pvvae.config.reading import read_json, read_text
 from pvvae.errors import ConfigError
 
 DESK = ".slurm"
-"""Folder in a run folder: who writes the run, its hosts, the wish to stop."""
+"""The folder in a run that holds its Slurm job's id, its hosts and any request to stop."""
 JOBS = "slurm/jobs.json"
-"""In a pipeline's folder: what was submitted, for ``pvvae status`` and for the same line again."""
+"""The file in a pipeline's folder that lists the submitted jobs."""
 TIMEOUT = 60.0  # seconds; ours: a controller that does not answer by then is taken for absent
 TRIES = 20
-"""Times that a job asks a controller that does not answer. Ours: with the pauses, longer than a
-controller takes to start anew."""
+"""How often a job asks a controller that does not answer. Ours: with the pauses, this takes longer
+than a restart of the controller."""
 PAUSE = 15.0
-"""Seconds between them."""
+"""Seconds between those attempts."""
 T = TypeVar("T")
 Record = dict[str, Any]
 """A job in ``jobs.json``: ``name``; ``job``, its id, which is empty while it waits for room in the
@@ -33,7 +33,7 @@ queue; the names that it ``needs`` and ``when``; and what submits it: ``sbatch``
 
 @dataclass(frozen=True)
 class Queued:
-    """A job that Slurm has not done with."""
+    """A job that is still in Slurm's queue."""
 
     state: str
     """PENDING, RUNNING, COMPLETING, …"""
@@ -63,7 +63,7 @@ def queued_jobs() -> dict[str, Queued]:
 
 
 def listed(form: str, *options: str) -> list[list[str]]:
-    """Fields of this user's jobs, also in hidden partitions, whatever their shell tells squeue."""
+    """The fields ``form`` of this user's jobs in all partitions, ignoring ``SQUEUE_`` variables."""
     environment = {k: v for k, v in os.environ.items() if not k.startswith("SQUEUE_")}
     command = ["squeue", "--me", "--all", *options, "--noheader", f"--format={form}"]
     rows = (line.split("|", form.count("|")) for line in told(command, environment).splitlines())
@@ -76,7 +76,7 @@ def told(
     *,
     timeout: float = TIMEOUT,
 ) -> str:
-    """What a Slurm command prints, in this process's environment or another.
+    """Run a Slurm command, and return its output.
 
     Raises:
         ConfigError: with its errors, if it fails.
@@ -89,7 +89,7 @@ def told(
         raise ConfigError(f"{command[0]}: {error}") from None
     if done.returncode:
         lines = done.stderr.strip().splitlines() or [f"status {done.returncode}"]
-        # A cluster's own rules speak first, and the last line only says that they did.
+        # A site's own rules print their reason first, and the last line is generic.
         said = [line for line in lines if "error: " in line] or lines[-1:]
         what = "; ".join(line.removeprefix(f"{command[0]}: ") for line in said)
         raise ConfigError(f"{command[0]}: {what}")
@@ -97,10 +97,10 @@ def told(
 
 
 def patiently(ask: Callable[[], T]) -> T:
-    """What ``ask`` gives, asked again while it fails: a controller may be away for minutes.
+    """Call ``ask`` until it succeeds, since Slurm's controller may be down for minutes.
 
     Raises:
-        ConfigError: what it raised last.
+        ConfigError: the error of the last attempt.
     """
     for _ in range(TRIES - 1):
         try:
@@ -152,7 +152,7 @@ def check_free(run: Path, job: str | None = None) -> None:
 
 
 def read_jobs(path: Path) -> list[dict[str, Any]]:
-    """What was submitted, in order; nothing if nothing was."""
+    """The records of the submitted jobs, in order; empty if there are none."""
     if not path.is_file():
         return []
     try:

@@ -1,4 +1,4 @@
-"""What each job asks Slurm for: the part that it uses of a pipeline's or study's ``slurm:``.
+"""What each job requests from Slurm, derived from the ``slurm:`` of its pipeline or study.
 
 The options describe a training job. Other jobs get one node, one GPU or none, and a shorter time
 limit. No job asks for more than the options do, so what fits a partition still fits it.
@@ -47,7 +47,7 @@ def asks_for_gpus(slurm: Options) -> bool:
 
 
 def over_defaults(defaults: Options, given: Options) -> dict[str, Any]:
-    """A size's options under the user's, whose request for GPUs in any form replaces its own."""
+    """Merge the user's options over a size's. Any request for GPUs replaces the size's request."""
     replaced = GPU_REQUESTS if asks_for_gpus(given) else ()
     return codec.merge(
         {k: v for k, v in defaults.items() if k not in replaced or k in given}, given
@@ -94,14 +94,14 @@ def for_stage(
         slurm: the options of the pipeline or study.
         plain: the stage's resolved config.
         processes: on each node, if the command names a number.
-        hours: that the stage is expected to take. It gets twice as long and one hour more, and
+        hours: the stage's expected time. It gets twice as long and one hour more, and
             queues itself again if that is too little.
     """
     interface, own = interface_of(plain), _without(slurm, CPU)
     if interface.hardware == "cpus" and asks_for_gpus(slurm):
         cores = cores_of(slurm)
         processes = min(processes or gpus_per_node(slurm), cores)
-        # The doctor would hold it against a GPU node that the job sees no GPU.
+        # The doctor would report a GPU node as faulty, since this job sees no GPU.
         return for_cpus(slurm, cores=cores) | {"doctor": False}, processes
     if interface.hardware == "one_process":
         return limited(_one_node(own, gpus=1), EVALUATION_HOURS), 1
@@ -173,7 +173,7 @@ def for_cpus(
 
 
 def one_gpu_instead(slurm: Options, own: Options) -> list[str]:
-    """Words that add a GPU to a job that has lost its own, for partitions that insist on one."""
+    """The options that add one GPU to a CPU job, for partitions that require one."""
     if asks_for_gpus(own) or "partition" in slurm.get(CPU, {}):
         return []
     return [f"--{name}={_with_gpus(slurm[name], 1)}" for name in _gpu_requests(slurm)]
@@ -229,7 +229,7 @@ def _with_gpus(request: object, gpus: int) -> int | str:
 
 
 def cores_of(slurm: Options) -> int:
-    """Cores that a training job has on a node, at least."""
+    """The least number of cores that a training job has on a node."""
     if str(slurm.get("cpus-per-task")).isdecimal():
         return int(slurm["cpus-per-task"])
     each = str(slurm.get("cpus-per-gpu"))

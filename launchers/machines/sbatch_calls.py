@@ -40,18 +40,18 @@ def submitted(
     known: Collection[str] = (),
     variables: Mapping[str, str] | None = None,
 ) -> str:
-    """Submit a job once; its id. What a cluster's rules make it change is kept in ``record``.
+    """Submit a job, and return its id. Changes that the site requires are saved in ``record``.
 
     Args:
-        record: what submits it.
+        record: the job's options and command.
         waits: options that say when it starts.
         known: ids of the jobs that were in the queue before.
-        variables: for its environment.
+        variables: further environment variables.
 
     Raises:
         ConfigError: if Slurm refuses the job, or does not answer.
     """
-    # A login node mostly has no GPU, and what was chosen there would go to the job's nodes.
+    # A login node usually has no GPU, so its choice of accelerator must not reach the job.
     environment = {k: v for k, v in os.environ.items() if k != CHOSEN}
     environment |= {**record.get("variables", {}), **(variables or {})}
     tries = 0
@@ -64,7 +64,7 @@ def submitted(
                 print(f"pvvae: {_comply(record, error)} ({error})", file=sys.stderr)
                 continue
             time.sleep(PAUSE)
-            if job := _arrived(record, known):
+            if job := _find_submitted(record, known):
                 return job
             if (tries := tries + 1) == TRIES:
                 raise ConfigError(f"{error}; repeat the command when Slurm answers") from None
@@ -102,7 +102,7 @@ def _job_name(record: Record) -> str:
     return str(names[-1])
 
 
-def _arrived(record: Record, known: Collection[str]) -> str | None:
+def _find_submitted(record: Record, known: Collection[str]) -> str | None:
     """The job's id, if the controller took it although its answer was lost."""
     before = {job.partition("_")[0] for job in known}
     rows = patiently(lambda: listed("%F|%Z %j"))
@@ -111,7 +111,7 @@ def _arrived(record: Record, known: Collection[str]) -> str | None:
 
 
 def _comply(record: Record, error: ConfigError) -> str:
-    """Change a refused job as the cluster demands, and say how; raise unless that is harmless."""
+    """Change a refused job as the site requires, and describe the change. Raise if none is safe."""
     if FULL.search(str(error)):
         raise QueueFullError(str(error))
     if NO_MEMORY.search(str(error)) and (memory := record.get("memory")) in record["sbatch"]:
@@ -131,7 +131,7 @@ def dependency(when: str, after: Sequence[str], *, parts: str = "") -> list[str]
 
 
 def parts_command(record: Record) -> Record:
-    """The array that goes before a preparation."""
+    """The record of the array whose tasks each prepare one part of the data."""
     parts, name = record["parts"], f"{record['name']} --part K/{record['parts']}"
     named = (f"--job-name={name}" if w.startswith("--job-name=") else w for w in record["sbatch"])
     command = [*(re.sub(r"%j\.log$", "%A_%a.log", word) for word in named), f"--array=1-{parts}"]
@@ -142,7 +142,7 @@ def parts_command(record: Record) -> Record:
 def narrowing(
     tasks: Sequence[Record], ids: Mapping[str, str], earlier: Mapping[str, str]
 ) -> Iterator[list[str]]:
-    """Commands that let tasks wait for their own inputs, and not for all ``earlier`` jobs."""
+    """The scontrol commands that make each task wait only for its own inputs."""
     for task in tasks:
         if len(own := [earlier[name] for name in task["needs"] if name in earlier]) < len(earlier):
             waits = f"afterany:{':'.join(own)}" if own else ""
@@ -150,7 +150,7 @@ def narrowing(
 
 
 def array_command(tasks: Sequence[Record]) -> Record:
-    """The array that has just these of its tasks."""
+    """The record of an array that contains only these tasks."""
     numbers = groupby(enumerate(task["index"] for task in tasks), lambda pair: pair[1] - pair[0])
     runs = ([number for _, number in run] for _, run in numbers)
     option = "--array=" + ",".join(f"{run[0]}-{run[-1]}" for run in runs)

@@ -1,4 +1,4 @@
-"""The configs that come with the project, and how one would name them here."""
+"""Finding the configs that come with the project, and naming them in messages."""
 
 import os
 import re
@@ -12,19 +12,19 @@ SUPERSEDED = re.compile(r"# Superseded by (configs/\S+\.yaml)\.")
 
 
 def config_named(name: str) -> Path:
-    """The file that one has typed; away from the project, ``configs/…`` is the project's own."""
+    """The config that the user named. Outside the project, ``configs/…`` means a shipped one."""
     path, shipped = Path(name), ROOT.parent / name
     return shipped if not path.exists() and shipped.is_file() else path
 
 
 def as_typed(path: Path) -> str:
-    """``path`` as one would type it here."""
+    """``path`` relative to the working folder, if it is inside that folder."""
     near = os.path.relpath(path)
     return near if not near.startswith("..") else str(path)
 
 
 def short_name(path: Path) -> str:
-    """One of these configs as one would type it for a command of ``pvvae``."""
+    """The shortest name by which ``pvvae`` finds a shipped config."""
     name = str(path.relative_to(ROOT.parent))
     return name if config_named(name) == path else as_typed(path)
 

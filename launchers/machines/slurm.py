@@ -39,7 +39,7 @@ from pvvae.run.fingerprints import digest_of
 
 SCRIPT = Path(__file__).parents[1] / "slurm.sbatch"
 DOCTOR = "doctor"
-"""Key of ``slurm:`` that is no option of sbatch: whether a job's nodes are examined first."""
+"""The key of ``slurm:`` that says whether a job checks its nodes first. sbatch never sees it."""
 ALWAYS = ("--requeue", "--open-mode=append", "--kill-on-invalid-dep=yes", "--export=ALL")
 """Options of every job. Its variables go into sbatch's environment: naming them under ``--export``
 makes the node start a login shell first, and hold the job if that is slow or fails."""
@@ -48,7 +48,7 @@ MOST_PARTS = 64
 """Tasks of a preparation's array. Ours: 512 cores, and far below Slurm's limit on an array."""
 GUARD_HOURS = 0.5
 AT_ONCE = 8
-"""Tasks of an array at the same time. Ours: a node of eight GPUs, one each."""
+"""Tasks of an array that run at the same time. Ours: one for each GPU of a node."""
 LIMITS = {"at_once": 1, "most_jobs": RESERVED + 1}
 """Keys of ``slurm:`` that limit an array and the user's whole queue, with their least values."""
 
@@ -63,9 +63,9 @@ class Batch:
     after: Sequence[str] = ()
     """Names of the batches that it waits for."""
     slurm: Mapping[str, Any] | None = None
-    """What it uses of the graph's options."""
+    """The options of sbatch that it requests."""
     tasks: str = ""
-    """Of an array: the text of the file that its last word names."""
+    """For an array, the content of its file of tasks, which its last argument names."""
 
 
 def plan(
@@ -180,7 +180,7 @@ def _batch(
         words = [f"--wrap=exec {shlex.join(job.command.line)}"]
     common: Record = {
         "sbatch": sbatch(name, log, resources=asked),
-        "variables": job_variables(own) | _share(job, own, processes, site),
+        "variables": job_variables(own) | _device_variables(job, own, processes, site),
         "longest": _longest(graph.slurm, own, site),
         "words": words,
         **_fallbacks(graph.slurm, own),
@@ -193,7 +193,7 @@ def _batch(
     return Batch(name=job.batch, records=records, slurm=own, tasks=tasks)
 
 
-def _share(
+def _device_variables(
     job: Job, own: Mapping[str, Any], processes: int | None, site: Site | None
 ) -> dict[str, str]:
     """Variables that keep a job to the GPUs and processes that were planned for it.
@@ -241,7 +241,7 @@ def submit(batches: Sequence[Batch], graph: Graph, *, site: Site | None = None) 
 
 
 def script(batches: Sequence[Batch], graph: Graph) -> Iterator[str]:
-    """Lines of a shell script that would submit the same, all at once and without the guard."""
+    """The lines of an equivalent shell script. It submits all jobs at once, and no guard."""
     check(graph)
     yield "#!/usr/bin/env bash"
     yield from (f"# {line}".rstrip() for line in [f"{SCRIPT}:", *SCRIPT.read_text().splitlines()])
@@ -275,7 +275,7 @@ def script(batches: Sequence[Batch], graph: Graph) -> Iterator[str]:
 
 
 def _line(record: Record, waits: Sequence[str]) -> str:
-    """A call of sbatch for a shell, which fills in the variables of ``waits`` and nothing else."""
+    """A shell line that calls sbatch. Only the variables in ``waits`` are left unquoted."""
     variables = [f"{name}={shlex.quote(value)}" for name, value in record["variables"].items()]
     return " ".join([*variables, shlex.join(record["sbatch"]), *waits, shlex.join(record["words"])])
 
@@ -287,7 +287,7 @@ def sbatch(name: str, log: Path, *, resources: Sequence[str]) -> list[str]:
 
 
 def _pattern(log: Path) -> str:
-    """A log's path for sbatch, which is to fill in ``%j`` and the like in the file's name alone."""
+    """Escape a log's path, so that sbatch expands ``%j`` only in the file's name."""
     if re.search(r"[%\\]", str(Path.cwd())):  # Slurm puts it in front before it fills in
         log = log.absolute()
     if "\\" in str(log):  # a backslash turns all filling in off, and must be doubled
@@ -296,10 +296,10 @@ def _pattern(log: Path) -> str:
 
 
 def options(slurm: Mapping[str, Any]) -> list[str]:
-    """The pipeline's ``slurm:`` mapping as words.
+    """Convert a ``slurm:`` mapping to arguments of sbatch.
 
     Raises:
-        ConfigError: for what YAML has made something else of.
+        ConfigError: for a value that YAML has read as a number, a list or null.
     """
     words = []
     for name, value in slurm.items():

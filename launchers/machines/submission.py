@@ -1,9 +1,9 @@
-"""Getting jobs through Slurm's queue: in waves if it is short, and again if they are killed.
+"""Submitting jobs in waves if the queue is limited, and resubmitting those that are killed.
 
-Slurm requeues a job whose node is lost, and a run queues itself again if its processes die. The
-rest is left to a small job, the guard, which starts when a job fails or makes room. It submits
-killed jobs again, with those that they held up, and as many waiting ones as fit. As a program, this
-file is that guard.
+Slurm requeues a job whose node is lost, and a run requeues itself if its processes die. A small
+job, the guard, handles the other cases. It starts when a job fails or frees a place in the queue.
+It resubmits killed jobs and their dependents, and submits as many waiting jobs as fit. Run as a
+program, this file is the guard.
 """
 
 import fcntl
@@ -45,7 +45,7 @@ from pvvae.launch import python_module
 GUARD = "guard.json"
 """Beside ``jobs.json``: the guard's id and options, the queue's limits, and the format of both."""
 REVIVALS = 3
-"""Times that a killed job is submitted again. Ours: more deaths than that have a cause."""
+"""How often a killed job is resubmitted. Ours: more kills than this are not chance."""
 RESERVED = 2
 """Places in the queue that are kept for the guard, and for the one that it submits."""
 MOST_WATCHED = 500
@@ -64,7 +64,7 @@ def locked(path: Path) -> Iterator[None]:
 
 
 def dispatch(path: Path, wanted: Sequence[Record], guard: Record) -> None:
-    """Submit the jobs that are not queued yet, note them in ``path``, and post their guard.
+    """Submit the jobs that are not queued yet, record them in ``path``, and submit a guard.
 
     Raises:
         ConfigError: if sbatch refuses one, or a running job is in its way.
@@ -78,10 +78,10 @@ def dispatch(path: Path, wanted: Sequence[Record], guard: Record) -> None:
 
 
 def revive(path: Path) -> None:
-    """Do the guard's work."""
+    """Run the guard: resubmit killed jobs, and submit waiting ones that now fit."""
     with locked(path):
         jobs = _Submission(path, patiently(queued_jobs))
-        jobs.judge()
+        jobs.mark_killed()
         jobs.advance(at_once=jobs.guard.get("at_once"))
 
 
@@ -105,7 +105,7 @@ class _Submission:
         return [one for one in self.records.values() if not one["job"] and "ended" not in one]
 
     def add(self, wanted: Sequence[Record]) -> None:
-        """Take in jobs. A queued one stays, unless its command or what it needs has changed."""
+        """Add jobs. A queued job is kept, unless its command or its dependencies have changed."""
         live = {name: one for name, one in self.records.items() if one["job"] in self.queue}
         if self.guard["job"] in self.queue:  # other seeds of a study may still wait for room
             live |= {one["name"]: one for one in self.waiting if "index" in one}
@@ -132,8 +132,8 @@ class _Submission:
         for old in replaced:
             self._withdraw(old)
 
-    def judge(self) -> None:
-        """Have killed jobs submitted again, with all that waited for them."""
+    def mark_killed(self) -> None:
+        """Mark killed jobs for resubmission, together with the jobs that waited for them."""
         again: set[str] = set()
         dead: set[str] = set()
         for name, record in self.records.items():
@@ -141,7 +141,7 @@ class _Submission:
             if "ended" in record:
                 continue
             end = end_of(record, self._notes) if job and job not in self.queue else None
-            if end == "forgotten" and "stage" not in record and self._let_others_start(name):
+            if end == "forgotten" and "stage" not in record and self._has_started_dependents(name):
                 end = "finished"
             lost = end in ("killed", "out of time", "forgotten")
             held_up = bool(needs & again) and not has_results(record)
@@ -168,7 +168,7 @@ class _Submission:
             elif end:
                 record["ended"] = end
 
-    def _let_others_start(self, name: str) -> bool:
+    def _has_started_dependents(self, name: str) -> bool:
         """Whether a job has succeeded for sure, since Slurm did not cancel one that needs it."""
         there = self.queue.keys() | names_in(self._notes)
         later = (one for one in self.records.values() if name in one["needs"])
@@ -183,7 +183,7 @@ class _Submission:
                     queued = sum(one.get("stage") == ready[0]["stage"] for one in self._queued())
                     ready = ready[: max(at_once - queued, 0)] if queued else ready
                 self._submit_fitting(ready)
-            self._post_guard()
+            self._submit_guard()
         finally:
             self._save()
 
@@ -199,7 +199,7 @@ class _Submission:
         return most - RESERVED - len(self.queue.keys() - {self.guard.get("job")})
 
     def _submit_fitting(self, ready: list[Record]) -> None:
-        """Halve what Slurm refuses. Where it refuses a single job, its limit is known."""
+        """Submit what fits. Halve a refused array, and record the limit if one job is refused."""
         most = sys.maxsize
         while (
             ready and (most := min(most, self._room(), len(ready) + ready[0].get("parts", 0))) > 0
@@ -258,7 +258,7 @@ class _Submission:
         print(f"{stage}: job {job}, {counted(len(tasks), 'task')}", flush=True)
 
     def _submit_shared(self, record: Record, *, most_parts: int) -> None:
-        """A preparation after its parts, unless another pipeline or study has queued it."""
+        """Submit a preparation and its parts, unless another pipeline or study has queued it."""
         path, name = Path(record["shared"]), record["name"]
         key = hashlib.sha256(os.fsencode(f"{Path.cwd()} {name}")).hexdigest()[:16]
         with locked(path):
@@ -282,8 +282,8 @@ class _Submission:
                 told(["scancel", record["job"]])
         record["job"] = ""
 
-    def _post_guard(self) -> None:
-        """Replace the guard. In a full queue, the last job that was submitted makes way."""
+    def _submit_guard(self) -> None:
+        """Replace the guard. If the queue is full, withdraw the last job to make room for it."""
         if (old := self.queue.get(self.guard.get("job", ""))) and old.state == "PENDING":
             self._withdraw(self.guard)
         if not self.guard.get("can_submit", True):

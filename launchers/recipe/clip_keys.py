@@ -1,4 +1,4 @@
-"""The length, rate and size of clips, which the stages must agree on under their several keys."""
+"""Keeping the length, rate and size of clips equal across stages, whose keys for them differ."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -16,7 +16,7 @@ from pvvae.run.provenance_file import read_provenance
 
 RATES = ("fps", "frame_stride")
 EARLIER_RELEASES = ("0.1.", "0.2.", "0.3.", "0.4.")
-"""Versions in which these keys reached only the stages that spell them so."""
+"""The versions in which ``fps=`` and its like reached only stages with exactly that key."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -29,7 +29,7 @@ class Reading:
 
     @property
     def span(self) -> int:
-        """Stored frames that a clip needs, if they have its rate."""
+        """The number of stored frames that one clip spans, if they are stored at its rate."""
         return (self.frames - 1) * self.stride + 1
 
     @property
@@ -57,7 +57,9 @@ def shared_values(*layers: Mapping[str, Any]) -> dict[str, Any]:
 
 def with_shared(stage: Stage, values: Mapping[str, Any], *, stated: Collection[str]) -> Stage:
     """The stage with the shared ``values`` under its own keys, except those ``stated`` for it."""
-    sets = {key: value for key, value in _spelled(stage, values).items() if key not in stated}
+    sets = {
+        key: value for key, value in _under_own_keys(stage, values).items() if key not in stated
+    }
     # Other stages read the crops again with their own stride.
     if stage.output == "crops" and isinstance(stride := values.get("frame_stride"), int):
         sets["frames"] = Reading(frames=stage.load().frames, stride=stride).span
@@ -68,7 +70,7 @@ def with_shared(stage: Stage, values: Mapping[str, Any], *, stated: Collection[s
 
 
 def reading_of(stage: Stage) -> Reading | None:
-    """How a stage reads its longest clips; None if it reads none, or as its generator did."""
+    """How a stage reads its longest clips. None if it reads none, or follows its generator."""
     if (section := stage.clip_section) is None:
         return None
     config = stage.load()
@@ -78,7 +80,7 @@ def reading_of(stage: Stage) -> Reading | None:
 
 
 def video_readings(stages: Sequence[Stage]) -> dict[str, Reading]:
-    """The readings of more than one frame, by the name of their stage."""
+    """How each stage reads its videos, by stage name. Stages that read images are left out."""
     found: dict[str, Reading] = {}
     for stage in stages:
         name, reading = stage.label or stage.kind, reading_of(stage)
@@ -101,10 +103,12 @@ def disagreement(stages: Sequence[Stage]) -> Iterator[str]:
 
 
 def with_size_of_samples(stage: Stage, stages: Sequence[Stage]) -> Stage:
-    """An evaluation of samples at the size that they will have; any other stage as it is."""
-    samples = _maker(stage, "samples", stages) if stage.output == "generation_scores" else None
-    latte = samples and _maker(samples, "latte", stages)
-    latents = latte and _maker(latte, "latents", stages)
+    """Set an evaluation of samples to the samples' size. Other stages are returned unchanged."""
+    samples = (
+        _stage_named_by(stage, "samples", stages) if stage.output == "generation_scores" else None
+    )
+    latte = samples and _stage_named_by(samples, "latte", stages)
+    latents = latte and _stage_named_by(latte, "latents", stages)
     if samples is None or latents is None:
         return stage
     own, made, learned = stage.load(), samples.load(), latents.load()
@@ -119,7 +123,7 @@ def with_frames(bucket: Mapping[str, Any], frames: int) -> dict[str, Any]:
     return {**bucket, "frames": frames, "batch": batch}
 
 
-def _spelled(stage: Stage, values: Mapping[str, Any]) -> dict[str, Any]:
+def _under_own_keys(stage: Stage, values: Mapping[str, Any]) -> dict[str, Any]:
     rates = {name: values[name] for name in RATES if name in values}
     if (section := stage.clip_section) == "":  # ``frames`` reaches it like any other key
         return rates
@@ -137,8 +141,8 @@ def _spelled(stage: Stage, values: Mapping[str, Any]) -> dict[str, Any]:
     return sets
 
 
-def _maker(stage: Stage, key: str, stages: Sequence[Stage]) -> Stage | None:
-    """The stage whose run ``key`` names, by its folder or as a study does."""
+def _stage_named_by(stage: Stage, key: str, stages: Sequence[Stage]) -> Stage | None:
+    """The stage whose run ``key`` names, either by its folder or as ``$STAGE`` in a study."""
     name = stage.plain.get(key)
     return next((s for s in stages[::-1] if name in (s.plain.get("run"), f"${s.label}")), None)
 

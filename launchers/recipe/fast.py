@@ -7,7 +7,7 @@ from launchers.recipe.keys import Stage
 from launchers.recipe.resolutions import buckets
 
 LPIPS_FRAMES = 4
-"""Ours: each of 17 frames is compared in about every fourth step."""
+"""Frames of a clip that LPIPS compares. Ours: each of 17 frames is in about every fourth step."""
 
 
 def with_cheaper_pixels(stage: Stage) -> Stage:
@@ -22,7 +22,7 @@ def with_cheaper_pixels(stage: Stage) -> Stage:
 
 
 def with_larger_slots(stage: Stage, gpus: Mapping[str, int]) -> Stage:
-    """The same clips in one slot for each of the stage's ``gpus``, if they divide evenly."""
+    """Merge the stage's micro-batches until each of its ``gpus`` has one, if they divide evenly."""
     if stage.kind not in gpus:
         return stage
     config = stage.load()

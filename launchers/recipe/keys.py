@@ -18,7 +18,7 @@ from pvvae.run.interface import Interface, Output
 from stages import program
 
 ANY = "*"
-"""Last part of the path of a mapping whose keys the user chooses."""
+"""The wildcard for the keys of a mapping in which the user chooses the names."""
 
 
 @dataclass(frozen=True)
@@ -84,7 +84,7 @@ def with_keys(
     """Give every key to the stages that it reaches; see :func:`keys_for`.
 
     Args:
-        stages: all that the keys are for.
+        stages: the stages that the keys may reach.
         keys: values by ``key.path`` or ``NAME.key.path``.
         variables: other words that the command takes, for the hint.
 
@@ -115,7 +115,7 @@ def keys_for(stage: Stage, keys: Mapping[str, Any], *, names: set[str]) -> dict[
 
 
 def check_values(stage: Stage, sets: Mapping[str, Any], *, file: str) -> None:
-    """Refuse a value of the wrong type or range in the name of the ``file`` that ``sets`` are from.
+    """Refuse a value in ``sets`` of the wrong type or range, naming the ``file`` that it is from.
 
     Other faults are left for later, since further overrides may mend them.
     """
@@ -131,7 +131,7 @@ def check_values(stage: Stage, sets: Mapping[str, Any], *, file: str) -> None:
 
 
 def _reaching(stage: Stage, keys: Mapping[str, Any], names: set[str]) -> dict[str, str]:
-    """For each key that reaches the stage, its path there; in the order of precedence."""
+    """The keys that apply to the stage, each with its path there. Later ones take precedence."""
     if not keys:
         return {}
     off = tuple(f"{path}." for path, value in dotted(stage.plain).items() if value is None)

@@ -1,4 +1,4 @@
-"""The sources of a preparation. A long list is kept in the user's cache until its folder changes.
+"""Listing the sources of a preparation. Long lists are cached until their folder changes.
 
 Listing opens tables and caption files, which takes a minute for 100,000 videos. To find that
 nothing has changed takes only the names, sizes and times of the files.
@@ -23,16 +23,16 @@ from pvvae.files import write_text
 from pvvae.metrics.weight_catalog import default_cache
 
 MANY = 2000
-"""Sources from which on a list is kept. Ours: fewer take a second."""
+"""A list is cached if it has this many sources. Ours: a shorter one takes a second to make."""
 LISTED: dict[Path, FoundSources] = {}
-"""The long lists of this process, by their files."""
+"""The long lists that this process has read, by the path of their cache file."""
 
 
 def list_sources(arguments: argparse.Namespace) -> FoundSources:
-    """What the ``arguments`` of ``pvvae data prepare`` name.
+    """The sources that the ``arguments`` of ``pvvae data prepare`` name.
 
     Raises:
-        ConfigError: if that is nothing.
+        ConfigError: if there are none.
     """
     place = arguments.source
     options = {name: vars(arguments)[name] for name in ("files", "split", "frame_folders", "only")}

@@ -1,4 +1,4 @@
-"""``size=overfit``: the paper's stages between one that picks a few clips and one that judges."""
+"""``size=overfit``: the paper's stages, after one that picks clips and before one that scores."""
 
 import shlex
 from collections.abc import Mapping, Sequence

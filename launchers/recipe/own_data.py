@@ -22,11 +22,12 @@ from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
 from pvvae.errors import ConfigError
 
 SAMPLE = 256
-"""Sources whose headers are read. Ours: a second or two, and a share of them within 6 points."""
+"""Sources whose headers are read. Ours: this takes two seconds, and estimates a share within 6
+percentage points."""
 FEWEST_CLIPS = 3
 """One clip is held out, and FVD needs two training clips."""
 SPLITTING = ("held-out", "split", "keep-copies")
-"""How the options of ``pvvae data prepare`` begin that change its split."""
+"""Prefixes of the options of ``pvvae data prepare`` that change the held-out split."""
 LISTS = ("columns", "held-out")
 """Options of ``pvvae data prepare`` that take several words."""
 
@@ -58,7 +59,7 @@ class OwnData:
         return None
 
     def folder(self, short_side: int) -> str:
-        """Where its clips are or will be: one folder for the same settings and videos, anywhere."""
+        """The folder of its prepared clips. The same videos and options always get the same one."""
         if self.prepared is not None:
             return self.prepared
         whole = Path(self.source).resolve()

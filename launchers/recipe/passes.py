@@ -23,7 +23,7 @@ DENOISER_PASSES = 300
 VAE_PASSES = 1000
 """The same for a VAE, which sees another crop and start each time. Ours."""
 DRAWN_STEPS = 10_000
-"""Steps whose buckets are drawn; those of a longer run are extrapolated."""
+"""The number of steps whose buckets are simulated. Longer runs are extrapolated."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,7 +31,7 @@ class DataUse:
     """What a stage reads of its training data."""
 
     clips: int
-    """Clips that do not overlap, or single frames; crops and mirror images count once."""
+    """The number of distinct clips or frames. Crops and mirror images do not count again."""
     drawn: int
     most_passes: int | None = None
     """Above this it is likely to memorise; None if it trains nothing."""
@@ -48,7 +48,7 @@ class DataUse:
 
 
 def data_use(config: Any, earlier: Mapping[Path, Any]) -> DataUse | None:
-    """The use of a stage that trains or encodes; None for others, and where it is unknown.
+    """How much data a stage trains on or encodes. None for other stages, or if it is unknown.
 
     ``earlier`` has, by absolute folder, the configs of runs and the ``StoredClips`` that are
     expected of preparations. Until those are done, the number of clips is an estimate.

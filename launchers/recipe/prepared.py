@@ -1,4 +1,4 @@
-"""What a prepared folder holds, beside the sources as they are now, without decoding any."""
+"""Comparing a prepared folder with its present sources, without decoding any of them."""
 
 import argparse
 import re
@@ -41,7 +41,7 @@ CHOICES = (
     "check",
     "drop_copies",
 )
-"""Options of ``pvvae data prepare`` that decide on the clips, and that no index records."""
+"""Options of ``pvvae data prepare`` that affect the clips, but are not recorded in an index."""
 
 
 class Packed(NamedTuple):
@@ -53,12 +53,12 @@ class Packed(NamedTuple):
 
 
 class PreparedFolder:
-    """The finished sides of a folder."""
+    """The finished splits of a folder of prepared clips."""
 
     def __init__(self, out: Path) -> None:
         self.used: dict[str, Packed] = {}
         self.names: set[str] = set()
-        """Of all its sources, also those that gave no clip."""
+        """The names of all its sources, including those that gave no clip."""
         self.indexes: dict[Path, dict[str, Any]] = {}
         self._clips: dict[Path, list[tuple[str, int]]] = {}
         self._divided: dict[str, int] = {}
@@ -83,7 +83,7 @@ class PreparedFolder:
         self.names |= self.used.keys() | {self._whole(one.source) for one in contents.rejects}
 
     def _whole(self, name: str) -> str:
-        """The name of a single video for its end, which was held out."""
+        """For the held-out end of a video that was split in time, the name of the whole video."""
         whole, _, cut = name.rpartition(" from frame ")
         if not (cut.isdecimal() and whole in self.used):
             return name
@@ -91,14 +91,14 @@ class PreparedFolder:
         return whole
 
     def has_settings(self, settings: PackSettings) -> bool:
-        """Whether its clips were made with these."""
+        """Whether its clips were made with these settings."""
         asked, stored = asdict(settings), (index["settings"] for index in self.indexes.values())
         return not any(
             differences({k: one.get(k, asked[k]) for k in asked}, asked) for one in stored
         )
 
     def has_captions_of(self, sources: Sequence[Source]) -> bool:
-        """Whether it has the captions that the same sources have now."""
+        """Whether its captions are those that the sources have now."""
         captions = {source.name: source.captions for source in sources}
         return all(
             has_captions(index, ((captions[name], count) for name, count in self._clips[side]))
@@ -125,7 +125,7 @@ class PreparedFolder:
     def changes(
         self, listed: FoundSources, touched: Sequence[Source], *, own_split: bool
     ) -> Iterator[str]:
-        """Why packing again would give other clips; ``own_split`` if the data set's is used."""
+        """Why packing again would give other clips. ``own_split`` uses the data set's split."""
         names = {source.name for source in listed.sources}
         pairs = [(one, self.used[one.name]) for one in listed.sources if one.name in self.used]
         has_classes = all(one.label is not None for one in listed.sources)
@@ -176,9 +176,9 @@ def note_origin(arguments: argparse.Namespace, *, typed: str) -> None:
 
 
 def prepared_elsewhere(arguments: argparse.Namespace, *, has_choices: bool) -> Path | None:
-    """A recipe's folder of the same videos and options, from when they had another path.
+    """A folder that was prepared from the same videos and options before the videos moved.
 
-    Release 0.4 recorded no origin, so its folders serve only if nothing ``has_choices``.
+    Release 0.4 did not record the options, so its folders only match if ``has_choices`` is false.
     """
     for out in sorted(out for out in Path("data").glob("*") if NAMED.fullmatch(str(out))):
         origin = origin_of(out)

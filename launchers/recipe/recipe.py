@@ -202,7 +202,7 @@ def _is_fast(variables: Mapping[str, str]) -> bool:
 def _sized(
     stages: Sequence[Stage], size: Size, backbone: str | None, *, file: str | None
 ) -> list[Stage]:
-    """The stages with the keys of the size and of the backbone, in place of their own overrides.
+    """Replace the stages' overrides with those of the size and the backbone.
 
     The keys of a user's size ``file`` are checked.
     """
@@ -311,7 +311,7 @@ def _sources(
 
 
 def _storing(size: Size, rates: set[float | None], options: Mapping[str, str]) -> dict[str, str]:
-    """Options of the preparation with which clips can be read at all these ``rates``."""
+    """Options of the preparation that let the stages read clips at all these ``rates``."""
     if not any(rates) or "frames" in options or options.get("store") == "file":
         return {"store": size.store}
     fps = str(float(max(filter(None, rates)))).removesuffix(".0")
@@ -360,7 +360,7 @@ def _prepare(
 
 
 def _as_stored_before(source: OwnData, side: int) -> OwnData:
-    """Keep using videos that were prepared at their own rate, from which stages take any other."""
+    """Reuse videos that were prepared at their own frame rate, since any lower rate can be read."""
     if not source.fps or source.options["store"] != "video" or Path(source.folder(side)).exists():
         return source
     whole = replace(source, options={k: v for k, v in source.options.items() if k != "fps"})
@@ -370,7 +370,7 @@ def _as_stored_before(source: OwnData, side: int) -> OwnData:
 def _require_a_resolution(
     stages: Sequence[Stage], sizes: NDArray[np.int64], source: OwnData
 ) -> None:
-    """Refuse data that fills none of a stage's buckets, and name the largest size that it can."""
+    """Refuse data that is too small for all of a stage's buckets, and suggest a size that fits."""
     for stage in stages:
         own = resolutions([stage])
         if own and not any(fills(sizes, one) for one in own):
@@ -409,7 +409,7 @@ def _drop_resolutions(
 
 
 def _with_channels(stage: Stage, channels: int, recipe: Recipe) -> Stage:
-    """A denoiser's stage for its own latent, or else for ``channels``; any other stage as it is."""
+    """Set a denoiser's channels to those of its ``latent``, or else to ``channels``."""
     denoiser = stage.plain.get("denoiser")
     if not isinstance(denoiser, Mapping):
         return stage

@@ -1,4 +1,4 @@
-"""Dropping the resolutions that the data cannot fill, so that nothing is enlarged."""
+"""Dropping the resolutions that exceed the data's, so that no frame is enlarged."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -11,8 +11,8 @@ from launchers.recipe.keys import Stage
 Resolution = tuple[int, int]
 """Height and width."""
 ENOUGH = 0.5
-"""Share of the videos that must fill a resolution. Ours: every resolution gets an equal share of
-the steps, which a few large videos would otherwise have to themselves."""
+"""The share of the videos that must be as large as a resolution. Ours: each resolution gets an
+equal share of the steps, so a few large videos would otherwise be overused."""
 
 
 def resolutions(stages: Sequence[Stage]) -> set[Resolution]:
@@ -32,7 +32,7 @@ def fills(sizes: NDArray[np.int64], resolution: Resolution) -> bool:
 
 
 def without_unfilled(stage: Stage, sizes: NDArray[np.int64], *, instead: Resolution) -> Stage:
-    """The stage without buckets that are too large; other clips that are become ``instead``."""
+    """Drop the buckets that exceed the data, and set other oversized clips to ``instead``."""
     sets: dict[str, Any] = {}
     kept = [bucket for bucket in buckets(stage) if fills(sizes, _of(bucket))]
     if kept != buckets(stage):
@@ -55,7 +55,7 @@ def clip_resolutions(stage: Stage) -> dict[str, Resolution]:
 
 
 def in_words(found: Sequence[Resolution] | set[Resolution]) -> str:
-    """Such as ``384 x 384, 512 x 512``."""
+    """Format resolutions, as in ``384 x 384, 512 x 512``."""
     return ", ".join(f"{width} x {height}" for height, width in sorted(found))
 
 

@@ -1,4 +1,4 @@
-"""The ladder of sizes: one file each in configs/sizes."""
+"""The sizes that ``size=`` chooses, each of which is a file in configs/sizes."""
 
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -71,5 +71,5 @@ def read_size(name: str) -> Size:
 
 
 def size_label(name: str) -> str:
-    """What folders call a size."""
+    """The name of a size as it appears in folder names."""
     return Path(name).stem

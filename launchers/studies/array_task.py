@@ -1,8 +1,7 @@
-"""One task of a study's Slurm array: its run, read from what was known at submission.
+"""One task of a study's Slurm array, which runs the config that was stored at submission.
 
-A job may wait for days. It runs the config that its address was made of, whatever the YAML says by
-then; it begins only if the runs that it builds on are complete; and it notes what became of it in
-the study's journal.
+A job may wait for days, so it ignores later edits of the study's YAML. It starts only if the runs
+that it builds on are complete, and it records its outcome in the study's journal.
 """
 
 import json
@@ -32,12 +31,12 @@ from pvvae.study.spec.references import referred
 from pvvae.study.spec.sweeps import RATE, Sweep
 
 CONFIGS = "configs"
-"""Folder beside the jobs of a study: what they run."""
+"""The folder, beside a study's Slurm logs, with the configs that its tasks run."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ArrayTask:
-    """One run, from what was asked for."""
+    """Everything that a Slurm task needs in order to make one run."""
 
     study: str
     """The study's folder."""
@@ -47,12 +46,12 @@ class ArrayTask:
     needs: Mapping[str, bool]
     """Folders of the runs that it builds on, and whether a command makes them."""
     config: Mapping[str, Any] | None
-    """Resolved, run folder and seed included; of a command there is none."""
+    """The resolved config, with its run folder and seed. None for a command."""
     words: tuple[str, ...]
     """Words of a command, without ``pvvae``."""
     retries: int
     sweep: Sweep | None = None
-    """What chooses the learning rate of ``config``, when the task begins."""
+    """The sweep that chooses the learning rate of ``config`` when the task starts."""
 
     @property
     def line(self) -> str:
@@ -66,7 +65,7 @@ class ArrayTask:
 
     @property
     def log(self) -> Path:
-        """What Slurm writes of this task."""
+        """The file to which Slurm writes this task's output."""
         return log_path(
             Path(self.study),
             self.stage,
@@ -75,7 +74,7 @@ class ArrayTask:
         )
 
     def check_needs(self) -> None:
-        """Refuse to build on a run that is not complete, such as one that failed on its way.
+        """Refuse to start if a run that this one builds on is incomplete.
 
         Raises:
             ConfigError: naming it.
@@ -89,7 +88,7 @@ class ArrayTask:
                 )
 
     def write_config(self) -> Path:
-        """The YAML that is run.
+        """Write the YAML file to run, and return its path.
 
         Raises:
             ConfigError: if its sweep gives no learning rate.
@@ -107,7 +106,7 @@ class ArrayTask:
         return path
 
     def give(self) -> int:
-        """Give the command until it succeeds, is a mistake, or has been tried often enough."""
+        """Run the command. Retry after a failure, but not after a user error or a stop."""
         for _ in range(self.retries + 1):
             began = time.monotonic()
             self.begin()
@@ -121,11 +120,11 @@ class ArrayTask:
         return status
 
     def begin(self) -> None:
-        """Note that an attempt begins: of one that is killed nothing else is known."""
+        """Record the start of an attempt, since a killed attempt leaves no other record."""
         Journal(Path(self.study)).begin(self.address)
 
     def note(self, status: int, *, seconds: float, stopped: bool = False, why: str = "") -> None:
-        """Add an attempt to the journal; what it said of its failure is in its log."""
+        """Add an attempt to the journal. The reason for a failure is read from its log."""
         failed = (why or last_word(self.log, status)) if status and not stopped else ""
         nodes = int(os.environ.get("SLURM_JOB_NUM_NODES", 1))
         Journal(Path(self.study)).add(
@@ -142,7 +141,7 @@ class ArrayTask:
 
 
 def array_task(asked: StudyRequest, task: Task) -> ArrayTask:
-    """What is to be done for a run."""
+    """The array task that makes one run of a study."""
     command = "command" in task.plain
     tasks = asked.expansion.tasks
     needed = [tasks[address] for address in task.needs.values()]
@@ -160,7 +159,7 @@ def array_task(asked: StudyRequest, task: Task) -> ArrayTask:
 
 
 def read_array_task(path: Path) -> ArrayTask:
-    """The run that this task of an array does: its line of a file.
+    """Read this Slurm task's line from the array's file of tasks.
 
     Raises:
         ConfigError: if there is none.

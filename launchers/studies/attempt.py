@@ -21,17 +21,17 @@ from pvvae.study.runs.rate_choice import DIVERGED
 from pvvae.study.spec.expansion import Task
 
 LOGS = "logs"
-"""Folder in a study's folder: what each run printed."""
+"""The folder in a study with the output of each run."""
 MISTAKE = 2
-"""Status of a run that said in one line what is wrong; another try would say it again."""
+"""The exit status of a user error, which a retry would only repeat."""
 ENDED = (130, STOPPED)
 """Statuses of a run that was ended from outside, which is no failure."""
 SLURM = ("srun: ", "slurmstepd: ")
-"""How lines begin that Slurm adds, after a failure's own last word."""
+"""Prefixes of the lines that Slurm appends after a run's own error message."""
 LOWER_RATE = "a lower optimizer.lr"
 """What a run advises when its steps are not finite, or its network has stopped learning."""
 LONGEST = 240
-"""Characters of a failure. Ours: three lines of the page."""
+"""The most characters of a failure's message that are kept. Ours: three lines of the page."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -42,18 +42,18 @@ class Ended:
     seconds: float
     status: int
     failed: str
-    """Why, if it did."""
+    """The reason for its failure; empty if it succeeded."""
 
 
 def attempt(
     task: Task, asked: StudyRequest, *, processes: int, environment: Mapping[str, str]
 ) -> Ended:
-    """Give the run's command, and wait for its end."""
+    """Run a task's command, and wait for it to end."""
     log = asked.folder / LOGS / f"{task.stage}-{task.folder.name}.log"
     log.parent.mkdir(parents=True, exist_ok=True)
     try:
         command = _command(task, asked, processes=processes, environment=environment)
-    except ConfigError as error:  # from measuring its options, like the next
+    except ConfigError as error:  # tuning may raise this, or be interrupted
         return Ended(task=task, seconds=0.0, status=MISTAKE, failed=str(error))
     except KeyboardInterrupt:
         return Ended(task=task, seconds=0.0, status=ENDED[0], failed="interrupted")
@@ -80,7 +80,7 @@ def attempt(
 
 
 def marked(folder: Path) -> tuple[int, str]:
-    """Mark the folder of a command that succeeded; the status, and why if that failed."""
+    """Mark a command's folder as complete. Returns an exit status, and the reason for a failure."""
     try:
         mark_complete(folder)
     except ConfigError as error:
@@ -99,7 +99,8 @@ def _command(
 
 
 def last_word(log: Path, status: int) -> str:
-    """What a run said of its failure: our own line, else the last one."""
+    """A failed run's error message: pvvae's own line if there is one, or else the log's last
+    line."""
     text = log.read_text(errors="replace") if log.is_file() else ""
     lines = [line.strip() for line in text.splitlines()]
     lines = [line for line in lines if line and not line.startswith(SLURM)]
@@ -110,7 +111,7 @@ def last_word(log: Path, status: int) -> str:
 
 
 def machine() -> str:
-    """What this machine is, as the page says it."""
+    """A description of this machine for the study's page."""
     import torch
 
     if torch.cuda.is_available():

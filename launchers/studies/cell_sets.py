@@ -1,4 +1,4 @@
-"""What a cell sets in a stage, once relative values and budgets have become numbers."""
+"""The overrides of each cell in each stage, with relative values and FLOP budgets resolved."""
 
 import difflib
 import hashlib
@@ -24,9 +24,9 @@ from pvvae.study.spec.widths import near_width, width_of
 RELATIVE = re.compile(r"\{(?:(?P<times>\d*\.?\d+) *\* *|(?=\w+\.))(?P<key>[A-Za-z_][\w.]*)\}")
 """A value such as ``{0.5 * backbone.width}``, ``{0.2 * vae.steps}`` or ``{samples.num}``."""
 WIDTH = "backbone.width"
-"""In a relative value, a CNN has this key too, which scales all its levels."""
+"""A relative value may use this key for a CNN too, where it scales all levels."""
 HEADS = "backbone.heads"
-"""A CNN has none, so it ignores a relative value that accompanies a relative width."""
+"""A CNN has no heads, so a relative value for this key is ignored beside a relative width."""
 BUDGETS = "budgets.json"
 """In a study's folder: the FLOPs that its budgets were counted with. Counting takes seconds, and a
 later release may count otherwise, which would change the steps of a study that has begun."""
@@ -45,7 +45,7 @@ class CellSets:
     def __init__(
         self, study: Study, resolver: Resolver, stated: Callable[[Arm, str], Sets]
     ) -> None:
-        """``stated`` gives them as the study's file and its variables have them."""
+        """``stated`` returns the overrides as the study's file and its variables give them."""
         self._study, self._resolver, self._stated = study, resolver, stated
         self._known: dict[tuple[str, ...], Sets] = {}
         self._open: set[tuple[str, ...]] = set()

@@ -20,13 +20,14 @@ from stages import program
 
 @dataclass(frozen=True, kw_only=True)
 class StudyGraph(Graph):
-    """A changed config has another address, so no job is outdated; its cells are stale instead."""
+    """Runs are keyed by a hash of their config, so a change starts new runs and outdates no job.
+    The old results are marked as stale instead."""
 
     asked: StudyRequest
     survives_failures: bool = True
     on_slurm: bool = False
     processes: int | None = None
-    """Of each run on this machine."""
+    """The number of processes of each run on this machine."""
 
     @classmethod
     def of(
@@ -45,7 +46,7 @@ class StudyGraph(Graph):
 
     @cached_property
     def jobs(self) -> list[Job]:
-        """One for each task, in their order, and the report."""
+        """One job for each task, in order, and a last job that writes the report."""
         jobs: list[Job] = []
         numbers: dict[str, int] = {}
         for address, task in self.asked.expansion.tasks.items():
@@ -60,12 +61,12 @@ class StudyGraph(Graph):
         return [*jobs, Job(name="report", command=report, after=after, state="repeats")]
 
     def get_ready(self) -> None:
-        """Fix the steps of its budgets."""
+        """Store the FLOP counts, so that the steps which follow from budgets stay fixed."""
         self.asked.keep_counts()
         super().get_ready()
 
-    def _anew(self) -> str:
-        """The command that repeats the study without any of the runs that there are."""
+    def _fresh_command(self) -> str:
+        """The command that repeats the study in a new folder, without reusing any run."""
         names = (f"{self.folder}_{number}" for number in itertools.count(2))
         folder = write_override("folder", next(n for n in names if not Path(n).exists()))
         asked = replace(
@@ -91,7 +92,8 @@ class StudyGraph(Graph):
             found = command_job(command)
             job = replace(job, preparation=found.preparation, folder=found.folder)
             if job.done and found.state == "outdated":
-                anew = f"the study keeps its clips, and `{self._anew()}` trains on the new ones"
+                fresh = self._fresh_command()
+                anew = f"the study keeps its clips, and `{fresh}` trains on the new ones"
                 return replace(job, state="kept", why=f"{found.why}; {anew}")
             if not job.done and not found.done:
                 job = replace(job, state=found.state, why=found.why)

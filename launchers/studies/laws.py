@@ -1,4 +1,4 @@
-"""From a study's ``laws`` to its stages, factors and cells."""
+"""Expanding a study's ``laws`` into stages, factors and cells."""
 
 import math
 from collections.abc import Iterator, Mapping
@@ -38,7 +38,7 @@ from pvvae.study.spec.widths import built_width, near_width, width_of
 
 
 def _measure(value: str, label: str, fallback: str | None = None) -> MeasureEntry:
-    """A value of the branch's last validation; one without a fallback is only a VAE's."""
+    """A measure from a branch's last validation. Without a fallback, only VAEs have it."""
     return MeasureEntry(
         stage=BRANCH,
         of="held_out",
@@ -169,7 +169,7 @@ def _parameters(plain: Mapping[str, Any], width: int) -> int:
 def _models(
     design: LawDesign, sets: Sets, plain: Mapping[str, Any]
 ) -> Iterator[tuple[str, dict[str, Sets]]]:
-    """Each value of the factor ``MODEL``."""
+    """The label and the overrides of each value of the factor ``MODEL``."""
     optimizer = codec.decode(OptimizerConfig, plain["optimizer"])
     for label, size in design.models.items():
         *shorter, longest = design.lengths_of(label)

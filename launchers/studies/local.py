@@ -18,12 +18,12 @@ from pvvae.study.spec.expansion import Task, Trial
 
 
 def run_study(asked: StudyRequest, *, at_once: int, processes: int) -> int:
-    """Run what is not finished, and write outcomes as cells are.
+    """Run the unfinished runs, and write each cell's outcome as soon as it is complete.
 
     Args:
         asked: the study.
         at_once: runs at the same time.
-        processes: of each run.
+        processes: the number of processes of each run.
 
     Returns:
         0, 1 if a cell failed, or the status of a run that was ended from outside.
@@ -36,12 +36,12 @@ def run_study(asked: StudyRequest, *, at_once: int, processes: int) -> int:
 
 
 class _Runner(Runner[Ended]):
-    """Runs that fail are tried again, then given up; the others go on."""
+    """Retries a failed run and then gives it up. The other runs continue."""
 
     def __init__(self, asked: StudyRequest, *, at_once: int, processes: int) -> None:
         super().__init__(StudyGraph.of(asked).jobs[:-1], at_once=at_once, processes=processes)
         self._asked, self._machine = asked, machine()
-        self._arithmetic = TrainingFlops(asked.folder)
+        self._flops = TrainingFlops(asked.folder)
         self._tasks = list(asked.expansion.tasks.values())
         self._swept = {a for task in self._tasks if task.sweep for a in task.sweep.addresses}
         self._tries: dict[str, int] = {}
@@ -66,7 +66,7 @@ class _Runner(Runner[Ended]):
         return attempt(task, self._asked, processes=self.processes, environment=environment)
 
     def _choose_rate(self, task: Task) -> str:
-        """Conclude the run's sweep, if it has one that is open; why not, if that fails."""
+        """Choose the run's learning rate if its sweep has none yet. Returns any error's text."""
         if task.sweep is None or stored_choice(task.sweep) is not None:
             return ""
         try:
@@ -106,7 +106,7 @@ class _Runner(Runner[Ended]):
         return 0
 
     def _settle_cells(self) -> None:
-        """Write the outcomes of cells of which no run is left."""
+        """Write the outcomes of the cells whose runs have all ended."""
         done = {self._tasks[number].address for number in self.order.done}
         failed = {self._tasks[number].address for number in self.order.failed}
         for cell in list(self._open):
@@ -116,7 +116,7 @@ class _Runner(Runner[Ended]):
                 self._settle(cell)
 
     def _settle(self, cell: Trial) -> None:
-        outcome = settle(self._asked.study, cell, self._asked.journal, flops=self._arithmetic.of)
+        outcome = settle(self._asked.study, cell, self._asked.journal, flops=self._flops.of)
         if outcome is not None and outcome.failed:
             self._failed += 1
             _say(f"cell {cell.name}: {outcome.failed}")

@@ -23,12 +23,12 @@ class PipelineRuns:
     def __init__(self, folders: Iterable[str]) -> None:
         self._runs: dict[Path, Mapping[str, Any]] = {}
         for path in sorted(p for folder in folders for p in Path(folder).glob("*/config.yaml")):
-            with suppress(ConfigError):  # of another release or a missing plugin: it equals none
+            with suppress(ConfigError):  # a run that cannot be decoded matches nothing
                 if is_finished(run := path.parent) and MIGRATED not in read_provenance(run):
                     self._runs[run] = as_in_study(read_config(run), path)
 
     def find(self, plain: Mapping[str, Any]) -> Path | None:
-        """The run of a resolved config, with its seed and the folders that it reads, if whole."""
+        """A complete, up-to-date run with this config, seed and inputs, if there is one."""
         for folder, stored in self._runs.items():
             if (
                 _is_equal(plain, stored)

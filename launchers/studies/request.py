@@ -35,7 +35,7 @@ UNCHOSEN = "BEST_OF_SWEEP"
 
 @dataclass(frozen=True, kw_only=True)
 class StudyRequest:
-    """What one asked for."""
+    """A study with the overrides, seeds and cells that its command line asks for."""
 
     path: Path
     overrides: tuple[str, ...]
@@ -44,8 +44,8 @@ class StudyRequest:
     expansion: Expansion
     """The cells to run."""
     whole: Expansion
-    """All that the page has: every arm with the seeds asked for and with those ever run. What is
-    stale among them is so whichever cells are asked for."""
+    """All cells on the page: every arm, with the requested seeds and all that were run before.
+    Staleness is judged on these, whichever cells are requested."""
     journal: Journal
     notes: tuple[str, ...] = ()
     """What the user should know about how the variables were applied."""
@@ -85,13 +85,13 @@ class StudyRequest:
         return typed(self.asking(() if set(seeds) == set(self.study.seeds) else seeds))
 
     def asking(self, seeds: Sequence[int], *options: str) -> ConsoleCommand:
-        """The ``pvvae study`` command of this file; no seeds leaves them to the file."""
+        """The ``pvvae study`` command for this request. Without ``seeds``, it uses the file's."""
         chosen = ["--seeds", *map(str, seeds)] if seeds else []
         words = ("study", str(self.path), *self.overrides, *chosen, *options)
         return ConsoleCommand(words=words)
 
     def check_unchanged(self, task: Task) -> None:
-        """Refuse a run whose YAML is no longer what its address was made of.
+        """Refuse a run whose YAML has changed since its address (its config hash) was computed.
 
         Raises:
             ConfigError: naming the first key that has changed since the study was read.
@@ -110,7 +110,7 @@ class StudyRequest:
             )
 
     def command(self, task: Task) -> Command:
-        """What makes a run."""
+        """The command that makes a task's run."""
         entry = self.study.stages[task.stage]
         if entry.command is not None:
             words = command_words(entry, task.sets, run=str(task.folder), seed=task.seed)
@@ -163,7 +163,7 @@ def read(
     Args:
         path: the study's YAML.
         overrides: ``key.path=value`` words for it.
-        seeds: in the place of the file's; None leaves those.
+        seeds: the seeds to run; None takes those of the file.
         only: part of the wanted cells' names, or several such parts; None is all.
 
     Raises:
@@ -257,7 +257,7 @@ def _check_readings(study: Study, whole: Expansion) -> None:
 
 
 def _with_earlier(study: Study, seeds: Sequence[int]) -> tuple[int, ...]:
-    """Seeds, and after them those of which there are outcomes."""
+    """``seeds``, followed by any other seeds that have stored outcomes."""
     earlier = {outcome.seed for outcome in read_outcomes(Path(study.folder))}
     return (*seeds, *sorted(earlier.difference(seeds)))
 

@@ -1,4 +1,4 @@
-"""Decoding what a study's cells make of the stages' configs and commands."""
+"""Resolving the configs and commands of a study's stages under each cell's overrides."""
 
 import io
 import shlex
@@ -18,24 +18,24 @@ from pvvae.study.spec.study import Study
 
 
 def config_path(entry: StageEntry, sets: Sets) -> Path:
-    """A stage's YAML, or a factor's in its place; from here or from the project's own folder."""
+    """The path of a stage's YAML file, or of the file that a factor puts in its place."""
     return config_named(str(sets.get(CONFIG, entry.config)))
 
 
 def command_words(entry: StageEntry, sets: Sets, *, run: str, seed: int | None) -> tuple[str, ...]:
-    """Words of a command with its slots filled, without ``pvvae``.
+    """The arguments of a stage's command, with its ``{placeholders}`` filled in.
 
     Raises:
-        ConfigError: for a slot that ``set`` does not fill, or quotes that do not close.
+        ConfigError: for a placeholder that ``set`` does not fill, or quotes that do not close.
     """
     assert entry.command is not None
-    slots = {**sets, "run": run, "seed": seed}
+    values = {**sets, "run": run, "seed": seed}
     try:
         _, *words = shlex.split(entry.command)
-        return tuple(word.format_map(slots) for word in words)
+        return tuple(word.format_map(values) for word in words)
     except KeyError as error:
         raise ConfigError(
-            f"command: {{{error.args[0]}}} is not a key of its set; there are: {', '.join(slots)}"
+            f"command: {{{error.args[0]}}} is not a key of its set; there are: {', '.join(values)}"
         ) from None
     except ValueError as error:
         raise ConfigError(f"command: {str(error).lower()}") from None
@@ -59,7 +59,7 @@ def as_in_study(data: Mapping[str, Any], path: Path) -> dict[str, Any]:
 
 
 class Resolver:
-    """Decodes what cells make of the stages' configs; each YAML is read once."""
+    """Resolves the stages' configs under a cell's overrides, reading each YAML file once."""
 
     def __init__(self, study: Study) -> None:
         self._study = study
@@ -82,7 +82,7 @@ class Resolver:
         return plain
 
     def whole(self, stage: str, sets: Sets) -> Mapping[str, Any]:
-        """The config of a stage that has one, with the keys that are in no address too."""
+        """A stage's resolved config, including the keys that its address leaves out."""
         from stages import program
 
         entry = self._study.stages[stage]

@@ -13,7 +13,7 @@ from pvvae.study.spec.expansion import Task
 
 
 def plan_lines(asked: StudyRequest, *, commands: bool) -> Iterator[str]:
-    """What there is to do; with ``commands``, each cell and every run's command too."""
+    """The lines of a study's plan. ``commands`` adds each cell, and each run's command."""
     expansion, study = asked.expansion, asked.study
     tasks = expansion.tasks
     done = {address for address, task in tasks.items() if is_done(task)}
@@ -41,7 +41,7 @@ def _shared(asked: StudyRequest) -> Iterator[str]:
 
 
 def estimate(asked: StudyRequest, left: Sequence[Task], *, at_once: int) -> str:
-    """How long the runs that are left may take, each at the pace of finished ones of its size."""
+    """A line with the expected time of the remaining runs, from finished runs of similar size."""
     if not left:
         return "nothing left to run"
     number, tasks = counted(len(left), "run"), asked.whole.tasks

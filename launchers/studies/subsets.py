@@ -53,7 +53,7 @@ def _is_empty(fraction: object, count: int) -> bool:
 
 
 def training_videos(recipe: Recipe) -> int:
-    """Their number; if the study prepares them, an estimate that is the same afterwards."""
+    """The number of training videos. If the study prepares them, this is always an estimate."""
     for words in recipe.preparations:
         if recipe.train == f"{words[3]}/train":
             arguments = cli.parse(words)

@@ -16,7 +16,7 @@ from pvvae.study.spec.law_study import network_key
 def expected_seconds(
     left: Sequence[Task], finished: Sequence[tuple[Task, float]]
 ) -> list[float | None]:
-    """Seconds of each run that is left; None for one of a stage of which no run is finished.
+    """The expected seconds of each remaining run; None if its stage has no finished run.
 
     The finished runs that are nearest in size are scaled to it. They predict it better than all
     sizes together would, since small networks use a machine less fully than large ones.

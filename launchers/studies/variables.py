@@ -1,4 +1,4 @@
-"""A study with ``variables``: its stages on the user's videos, at a size of the ladder."""
+"""Applying a study's ``variables``, such as ``videos=`` and ``size=``, to its stages."""
 
 import json
 import shlex
@@ -31,16 +31,16 @@ from pvvae.study.spec.expansion import SetsOf, Task
 from pvvae.study.spec.study import Study, read_study
 
 PREPARATION = "prepared"
-"""How the names of the stages begin that prepare the data."""
+"""The prefix of the names of the stages that prepare the data."""
 OUT = "out"
 """Key of such a stage that names the prepared folder."""
 SHORT_SIDE = "prepare.short_side"
 SIDES = ("train", "held_out")
 BUCKETS, CLIP_FRAMES = "data.buckets", "clip_frames"
 SHAPING = (CONFIG, BUCKETS, CLIP_FRAMES, LATENT)
-"""Keys of a factor that sizes and data depend on. ``clip_frames`` is no key of a stage: it gives
-every bucket that many frames, and a batch of about as many pixels as it had. Nor is ``latent``:
-in whichever stage a factor sets it, it is the variable of that name for the whole cell."""
+"""The keys of a factor that sizes and data depend on. Two are not config keys. ``clip_frames``
+gives every bucket that many frames, and keeps the pixels of a batch about equal. ``latent`` sets
+the variable of that name for the whole cell, in whichever stage it appears."""
 Variant = tuple[str, str]
 """A stage's name, and as JSON the ``SHAPING`` keys that a cell's factors set in it."""
 PLAIN = "{}"
@@ -67,13 +67,13 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
     asked = size_label(typed.get("size", str(usual)))
     study = read_study(path, own, adapted=len(own) < len(words), size=asked)
     chosen = {name: str(value) for name, value in study.variables.items() if is_variable(name)}
-    slots = {
+    placeholders = {
         name: keys.pop(name, value) for name, value in study.variables.items() if name not in chosen
     }
     variables = chosen | typed
     size = size_label(variables.get("size", "full"))
     labels = (size, f"{variables.get('backbone')}_{size}", f"{size}_{variables.get('optimizer')}")
-    stated = {name: _filled(one.set, slots) for name, one in study.stages.items()}
+    stated = {name: _filled(one.set, placeholders) for name, one in study.stages.items()}
     for label in labels:
         for name, overrides in stated.items():
             overrides.update(study.sizes.get(label, {}).get(name, {}))
@@ -107,7 +107,7 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
 
 
 def _places(study: Study, recipe: Recipe) -> dict[str, Any]:
-    """Its folder, and those whose runs it takes: each has one for every network and size."""
+    """The study's folder, and the folders whose runs it reuses, for this network and size."""
     backbones = [stage.plain.get("backbone") for stage in recipe.stages]
     networks = list(dict.fromkeys(one["name"] for one in backbones if isinstance(one, Mapping)))
     size = recipe.name.removeprefix(f"{[one for one in backbones if one][-1]['name']}_")
@@ -220,7 +220,7 @@ def _with_frames(stage: Stage, sized: Stage, frames: Any) -> Stage:
 
 
 def _as_named(recipe: Recipe, videos: str | None) -> Recipe:
-    """Take missing ``videos`` for a prepared folder, so that stored outcomes keep their runs."""
+    """If ``videos`` is missing, treat it as a prepared folder, so stored outcomes stay valid."""
     if videos is None or recipe.train is None or is_remote(videos) or Path(videos).exists():
         return recipe
     folders = {f"{Path(recipe.train).parent}/{s}": f"{Path(videos)}/{s}" for s in SIDES}
@@ -252,7 +252,8 @@ def preparations_of(recipe: Recipe) -> dict[str, tuple[str, ...]]:
 
 
 def _preparing(words: Sequence[str]) -> StageEntry:
-    """All addresses follow from this stage, so it names moved videos by their former path."""
+    """The stage that prepares data. All addresses depend on it, so it keeps moved videos' old
+    path."""
     data, prepare, source, out, *options = words
     former = origin_of(Path(out)).get("source", source)
     source = source if Path(former).exists() else former
@@ -265,14 +266,14 @@ def _on_clips(sets: Mapping[str, Any], recipe: Recipe) -> dict[str, Any]:
     return _filled(sets, dict(zip(SIDES, (recipe.train, recipe.held_out), strict=True)))
 
 
-def _filled(sets: Mapping[str, Any], slots: Mapping[str, Any]) -> dict[str, Any]:
-    """Overrides in which a value ``{name}`` has become that of the slot."""
-    values = {f"{{{name}}}": value for name, value in slots.items()}
+def _filled(sets: Mapping[str, Any], placeholders: Mapping[str, Any]) -> dict[str, Any]:
+    """Replace each value of the form ``{name}`` with the placeholder of that name."""
+    values = {f"{{{name}}}": value for name, value in placeholders.items()}
     return {k: values.get(v, v) if isinstance(v, str) else v for k, v in sets.items()}
 
 
 def reopen_preparations(tasks: Sequence[Task]) -> None:
-    """Have data prepared again if files of it are gone; it lies outside the study's folder."""
+    """Mark a preparation as unfinished if files are missing from its output folder."""
     for task in tasks:
         out = task.sets.get(OUT) if task.stage.startswith(PREPARATION) else None
         if out and not all(_is_whole(Path(out, side)) for side in SIDES):

@@ -9,7 +9,7 @@ from pvvae.study.spec.study import Study
 
 OWN_KEYS = tuple(one.name for one in fields(Study))
 NEAR_OWN = ("size", "seed")
-"""Names that are no misspelling of one of the study's keys."""
+"""Names that resemble one of the study's keys, but are not misspellings of it."""
 
 
 def is_own(word: str) -> bool:

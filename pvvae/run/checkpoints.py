@@ -1,8 +1,8 @@
 """Writing and reading checkpoints, safe against a kill at any moment.
 
-A checkpoint is written under a temporary name and renamed when it is whole, so a folder called
-``step_`` and eight digits is complete by existing; its manifest says what must be in it. Folders
-of any other name are not ours: none is read, counted or removed.
+A checkpoint is written under a temporary name and renamed when it is complete. So every folder
+called ``step_`` and eight digits was written in full, and its manifest lists its files. Folders
+with other names are never read, counted or removed.
 """
 
 import json
@@ -29,14 +29,14 @@ from pvvae.run.manifest import damage, description, read_manifest, write_manifes
 UNFINISHED = re.compile(r"\.step_\d{8}\.(partial|removed)")
 """Names of folders that are being filled or removed."""
 LISTS = "lists"
-"""Folder in a half-written checkpoint: what each process has written, by rank."""
+"""The folder in an unfinished checkpoint in which each rank lists the files that it has written."""
 LOOK_EVERY = 0.05
-"""Seconds between looks for the other processes' lists. Ours: nothing beside writing a file."""
+"""Seconds between checks for the other processes' lists. Ours: far less than a write takes."""
 SIGN_EVERY = 10.0
-"""Seconds between signs of life while a checkpoint is being written. Ours: far below any limit."""
+"""Seconds between heartbeats while a checkpoint is being written. Ours: far below any timeout."""
 LAST_WAIT = 20.0
-"""Seconds that a failing process waits for a checkpoint that it has begun. Ours: within the 30 that
-launchers leave a process they have told to end."""
+"""Seconds that a failing process waits for a checkpoint that it has begun. Ours: launchers kill a
+process 30 seconds after asking it to end."""
 
 Write = Callable[[Path], list[Path]]
 """Writes into a folder; returns the files it wrote."""
@@ -50,7 +50,7 @@ class Checkpoint:
     step: int
     """Steps done when it was written."""
     facts: dict[str, Any]
-    """What the writer wanted to remember: number of processes, held-out score."""
+    """Facts stored with it, such as the number of processes and the held-out score."""
 
 
 class Writer:
@@ -67,10 +67,10 @@ class Writer:
         """Write into ``folder``.
 
         Args:
-            folder: of the checkpoints.
-            keep_last: number of the newest that stay.
-            marks: steps; the first checkpoint at or after each stays too.
-            best_since: so does the best from this step on.
+            folder: the folder of the checkpoints.
+            keep_last: how many of the newest checkpoints are kept.
+            marks: the first checkpoint at or after each of these steps is kept too.
+            best_since: the best checkpoint from this step on is kept too.
         """
         self._folder, self._rank = folder, distributed.rank()
         self._keep_last, self._marks, self._best_since = keep_last, marks, best_since
@@ -79,18 +79,18 @@ class Writer:
         self._given_up = threading.Event()
 
     def __enter__(self) -> "Writer":
-        """Find out at once whether anything can be written there.
+        """Check at once that the folder can be written.
 
         Raises:
             ConfigError: on the main process, if not.
         """
         if distributed.is_main():
             self._make(0)
-            _sweep(self._folder)
+            _remove_leftovers(self._folder)
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        """Let a begun checkpoint come to its end, also when training has come to a bad one."""
+        """Let a begun checkpoint finish, even if training has failed."""
         if kind is None:
             self.wait()
         elif self._thread is not None:
@@ -125,13 +125,13 @@ class Writer:
         return self._folder / f".step_{step:08d}.partial"
 
     def _make(self, step: int) -> None:
-        """An empty folder to fill, and none that killed runs have left."""
-        _sweep(self._folder)
-        with _disk_trouble(self._partial(step)):
+        """Create an empty temporary folder, and remove any that killed runs have left."""
+        _remove_leftovers(self._folder)
+        with _reporting_disk_errors(self._partial(step)):
             (self._partial(step) / LISTS).mkdir(parents=True)
 
     def check(self) -> None:
-        """Say what has gone wrong in the background, if anything.
+        """Raise the error of the writing thread, if it has had one.
 
         Raises:
             ConfigError: on the process whose disk is full or refuses; older checkpoints stay.
@@ -155,9 +155,9 @@ class Writer:
 
     def _write(self, partial: Path, write: Write, step: int, facts: dict[str, Any]) -> None:
         try:
-            with _disk_trouble(partial):
+            with _reporting_disk_errors(partial):
                 files = {str(p.relative_to(partial)): description(p) for p in write(partial)}
-                _tell(partial / LISTS / f"{self._rank}.json", files)
+                _write_list(partial / LISTS / f"{self._rank}.json", files)
                 if self._rank == 0:
                     self._collect(partial, step, facts)
                     self._prune(step)
@@ -180,17 +180,17 @@ class Writer:
         kept = set(done[-self._keep_last :])
         for mark in self._marks:
             kept.update([path for path in done if step_of_folder(path) >= mark][:1])
-        if champion := best(self._folder, since=self._best_since, until=step):
-            kept.add(champion.folder)
+        if best_one := best(self._folder, since=self._best_since, until=step):
+            kept.add(best_one.folder)
         for path in done:
             if path not in kept:
                 _remove(path)
 
 
 def newest(folder: Path, *, warn: Callable[[str], None]) -> Checkpoint | None:
-    """The newest checkpoint whose files are as its manifest says, None if there is none.
+    """The newest checkpoint that matches its manifest, or None.
 
-    A damaged one is passed over with a word to ``warn``.
+    Each damaged checkpoint is reported to ``warn`` and skipped.
     """
     for path in reversed(checkpoint_folders(folder)):
         problem = damage(path)
@@ -239,8 +239,8 @@ def at_step(folder: Path, step: int) -> Checkpoint:
 
 
 @contextmanager
-def _disk_trouble(partial: Path) -> Iterator[None]:
-    """What a disk raises that is full or refuses, as one line; the space goes back."""
+def _reporting_disk_errors(partial: Path) -> Iterator[None]:
+    """Turn the error of a full or read-only disk into one line, and free the partial checkpoint."""
     try:
         yield
     except Exception as error:
@@ -263,15 +263,15 @@ def _disk_trouble(partial: Path) -> Iterator[None]:
         raise
 
 
-def _sweep(folder: Path) -> None:
+def _remove_leftovers(folder: Path) -> None:
     """Remove what killed runs have left half written or half removed."""
     for path in folder.glob(".step_*"):
         if UNFINISHED.fullmatch(path.name):
             shutil.rmtree(path, ignore_errors=True)
 
 
-def _tell(path: Path, files: dict[str, Any]) -> None:
-    """Say what a process has written, to the process that waits for all lists.
+def _write_list(path: Path, files: dict[str, Any]) -> None:
+    """Write this process's list of files, for the main process to collect.
 
     This fails if another process gave up and removed the checkpoint, even where this one's writes
     have created it again.
@@ -282,7 +282,7 @@ def _tell(path: Path, files: dict[str, Any]) -> None:
 
 
 def _complete(partial: Path, step: int, facts: dict[str, Any], lists: list[Path]) -> None:
-    """Put together what all processes have listed, and give the checkpoint its name."""
+    """Merge all processes' lists into the manifest, and give the checkpoint its final name."""
     files = {name: d for path in lists for name, d in json.loads(path.read_text()).items()}
     shutil.rmtree(partial / LISTS)
     write_manifest(partial, {"step": step, "facts": facts, "files": files})
@@ -293,7 +293,7 @@ def _complete(partial: Path, step: int, facts: dict[str, Any], lists: list[Path]
 
 
 def _remove(folder: Path) -> None:
-    """Out of sight first, so that no half-removed folder ever carries a checkpoint's name."""
+    """Hide a checkpoint and then delete it, so that a half-deleted one is never taken for whole."""
     doomed = folder.with_name(f".{folder.name}.removed")
     os.replace(folder, doomed)
     shutil.rmtree(doomed, ignore_errors=True)
@@ -321,7 +321,7 @@ class CheckpointClock:
         Args:
             minutes: after which a checkpoint is due; with None, none ever is.
             least: minutes after a checkpoint in which another is too early.
-            clock: tells seconds.
+            clock: returns the time in seconds.
         """
         self._minutes, self._least, self._clock = minutes, least, clock
         self._last, self._has_saved = clock(), False
@@ -335,9 +335,10 @@ class CheckpointClock:
         return self._minutes is not None and self._passed(self._minutes)
 
     def too_early(self) -> bool:
-        """Whether the ``least`` minutes since a checkpoint have yet to pass; likewise collective.
+        """Whether fewer than ``least`` minutes have passed since a checkpoint; a collective call.
 
-        The first of a start never is, so a job that keeps failing still makes progress.
+        The first checkpoint after a start is never too early, so a job that keeps failing still
+        advances.
         """
         return self._least is not None and self._has_saved and not self._passed(self._least)
 

@@ -25,7 +25,7 @@ MANIFEST = "manifest.json"
 CHECKPOINT = re.compile(r"step_\d{8}")
 """Name of a checkpoint's folder: its step in eight digits, so that names sort as steps do."""
 RESULTS = ("*.json", "metrics.jsonl", "clips/**/*", "samples/**/*", "train/*", "held_out/*")
-"""What a stage without steps makes."""
+"""Patterns of the files that a stage without training steps produces."""
 NOTES = (FINISHED, "progress.json", "provenance.json", "inputs.json", "data_seen.json", "data.json")
 """Files that describe how a run went, and that no reader of its results needs."""
 

@@ -13,25 +13,26 @@ from pvvae.errors import ConfigError
 from pvvae.run.declarations import INDEXED, declared_inputs
 
 LATENTS = "latents"
-"""Key of a run of extract_latents, where it is none of clips that are encoded on the way."""
+"""The key that names a run of cached latents. It is a section if clips are encoded during
+training."""
 DATA_SEEN = "data_seen.json"
 """In the run folder: the sha256 of the index of each folder of shards or latents that it reads."""
 INDEXES = ("index.pvvae.json", "index.json", "train/stats.json")
-"""Names of an index; the first is that of shards made elsewhere, whose own may be the second. The
-last has the statistics of all latents of a run of extract_latents."""
+"""The names that an index can have. The first is ours for shards that were made elsewhere, which
+may have an ``index.json`` of their own. The last holds the statistics of cached latents."""
 DETAILS = b'"details": '
-"""How the line of an index begins that came later, and without which the clips are the same."""
+"""The prefix of an index line that digests ignore, because it does not affect the clips."""
 STAMPS = tuple(f'"{key}": '.encode() for key in formats.stamp())
-"""How the lines of the version stamp begin: the same data has one digest in every release."""
+"""Prefixes of the version stamp's lines. Digests ignore them, so they are equal across releases."""
 DIGITS = 12
-"""Digits of a digest by which data are accepted. Ours: no two sets of one user's share as many."""
+"""The digits of a digest in ``accept_data``. Ours: enough that a user's data sets never collide."""
 
 
 def index_digest(shards: Path | str) -> str | None:
     """The sha256 of the index of a folder of shards or latents, the same wherever it is copied to.
 
-    None if there is none. An index says of every tar its size, which is looked at when the shards
-    are opened, and of those that were packed here the content.
+    It is None if there is no index. An index has the size of every tar file, which is checked when
+    the shards are opened. For shards that pvvae packed, it also has their checksums.
 
     Raises:
         ConfigError: if ``shards`` is an address that gives none.
@@ -81,7 +82,7 @@ def data_named(plain: Mapping[str, Any]) -> dict[str, str]:
 
 
 def value_at(plain: Mapping[str, Any], path: str) -> Any:
-    """What stands at a path of keys, ``a.b``; None if there is nothing."""
+    """The value at a dotted path of keys, such as ``a.b``; None if there is none."""
     value: Any = plain
     for key in path.split("."):
         value = value.get(key) if isinstance(value, Mapping) else None

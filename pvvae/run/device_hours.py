@@ -1,4 +1,4 @@
-"""What the training steps of a run cost: their time on all processes, each of which has a GPU."""
+"""The GPU-hours that a run has spent in its training steps."""
 
 from pathlib import Path
 
@@ -7,12 +7,12 @@ from pvvae.run.folder import read_metrics
 
 
 def device_hours(folder: Path) -> dict[int, float]:
-    """By logged step, hours that all processes together spent in the training steps up to it.
+    """For each logged step, the hours that all processes together have trained up to it.
 
-    Evaluations, checkpoints, and the time between the parts of a run that was cut are left out.
+    Evaluations, checkpoints and interruptions are left out.
 
     Args:
-        folder: of the run. Lines of its log without a number of processes are by as many as it
+        folder: the run. A line of its log that gives no number of processes gets the number it
             was begun with.
 
     Raises:

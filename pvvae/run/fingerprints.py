@@ -1,4 +1,4 @@
-"""A digest of what a name stands for, the same wherever that is copied to.
+"""Digests that identify a run's inputs by content, wherever they are copied to.
 
 Checkpoints, packed shards and latents are known by their manifest or index. Other files have none,
 and are known by their names, their sizes and a bounded sample of their bytes.
@@ -27,15 +27,15 @@ INPUTS = "inputs.json"
 """In a run folder: the fingerprint of each input, by the key that names it."""
 BOXES = Path(__file__).parents[1] / "pretrained" / "models"
 SAMPLED, BLOCK = 2**23, 2**12
-"""Bytes that are read of one input, and at a time. Ours: milliseconds of work, and blocks so dense
-in a file of weights that training any part of the network changes some."""
+"""The bytes that are read of one input, and the size of each block. Ours: this takes milliseconds,
+and samples a file of weights so densely that training any part of the network changes a block."""
 FEWEST = 3
-"""Blocks that are read of each file, however many there are: its first, middle and last. Samples
-all have one size, and continuations of the same clips also begin alike."""
+"""The least number of blocks that are read of each file: its first, middle and last. Samples all
+have the same size, and continuations of the same clips also begin alike."""
 NOTES = (".json", ".jsonl", ".txt", ".md", ".yaml", ".csv", ".html", ".log", ".samples", ".details")
 """Endings of files that may come and go beside clips or weights without changing them."""
 SETTINGS = ("config.json", "latte.json")
-"""Files with such an ending that do count."""
+"""Files with such an ending that are part of the fingerprint nevertheless."""
 
 
 @dataclass(frozen=True)
@@ -44,7 +44,7 @@ class Fingerprint:
 
     digest: str
     step: int | None = None
-    """Of the checkpoint, if the input is a training run."""
+    """The step of the checkpoint, if the input is a training run."""
 
 
 def fingerprint(name: str, *, encoder: bool = False, former: bool = False) -> Fingerprint | None:
@@ -94,7 +94,7 @@ def _known(digest: str | None) -> Fingerprint | None:
 
 
 def _local(name: str) -> Path | None:
-    """Where a name leads, without asking a server."""
+    """The local path behind a name, found without contacting a server."""
     kind, _, rest = name.partition(":")
     if kind == "box":
         return next((p for box in (BOXES, *BOXES.iterdir()) if (p := box / rest).is_dir()), None)

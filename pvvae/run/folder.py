@@ -21,7 +21,7 @@ READ_BY_OTHERS: Mapping[str, tuple[type, str]] = {
     "data": (dict, "a mapping"),
     "sampler": (dict, "a mapping"),
 }
-"""Keys of a run's config that more than its own stage reads, and what they are there."""
+"""The keys of a run's config that other code reads too, with the types that they must have."""
 INHERITED = "inherited.json"
 """In the run folder: facts that came with the weights that the run began with."""
 BEGUN = (
@@ -37,7 +37,7 @@ STAGE = re.compile(rb"^stage:", re.MULTILINE)
 
 
 def checkpoint_folders(folder: Path) -> list[Path]:
-    """Checkpoints in a ``checkpoints/``, oldest first; folders of other names are not ours."""
+    """The checkpoints in a ``checkpoints/`` folder, oldest first."""
     found = (p for p in folder.glob("step_*") if CHECKPOINT.fullmatch(p.name))
     return sorted(path for path in found if path.is_dir())
 
@@ -150,7 +150,7 @@ def lines_until(path: Path, step: int) -> str:
 
 
 def is_begun(folder: Path) -> bool:
-    """Whether a run is there that has written more than what it writes when it begins."""
+    """Whether the folder holds a run that has written more than its initial files."""
     if not is_run(folder):
         return False
     return any(p.name not in BEGUN and not p.name.startswith(".") for p in folder.iterdir())
@@ -175,15 +175,15 @@ def runs_below(folder: Path) -> list[Path]:
 
 
 def _is_shown(path: Path, folder: Path) -> bool:
-    """Whether no folder on the way is hidden, as that is in which a command keeps its work."""
+    """Whether the path has no hidden folder. Commands keep their temporary work in those."""
     return not any(part.startswith(".") for part in path.relative_to(folder).parts)
 
 
 def _may_be_run(folder: Path) -> bool:
-    """Whether its config names a stage, or does not let itself be read."""
+    """Whether the folder's config names a stage, or is too damaged to tell."""
     with suppress(OSError):
         if STAGE.search((folder / "config.yaml").read_bytes()):
-            return True  # every run's own has it; what shows the run reads the rest
+            return True  # the rest of the config is parsed only if the run is shown
     try:
         return "stage" in read_config(folder)
     except ConfigError:

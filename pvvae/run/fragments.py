@@ -1,9 +1,9 @@
 """Sharded checkpoints: pieces of flattened parameters, loadable by any number of processes.
 
-Every process writes the stretches it optimizes, each with its optimizer's moments, under a key that
-says of which parameter and from which element on. So a file can be read by any number of processes
-under any ZeRO stage: each asks for the stretches it needs, and only those are read. The main
-process adds what is not trained, so that the files together hold the whole network.
+Each process writes the slices of the parameters that it optimizes, with their optimizer state. A
+slice's key gives its parameter and its first element. So any number of processes, under any ZeRO
+stage, can read just the slices that they need. The main process adds the tensors that are not
+trained, so the files together hold the whole network.
 """
 
 import json
@@ -21,10 +21,10 @@ from pvvae.config.reading import expected_form
 from pvvae.files import apply_umask
 
 WEIGHT, AVERAGE = "weight", "average"
-"""Kinds of values of a parameter: fp32 weights and their moving average; the others are the
-optimizer's, by its names."""
+"""Keys for a parameter's fp32 weights and their moving average. The optimizer names its own
+states."""
 UNTRAINED = "untrained"
-"""Begins the keys of whole tensors, frozen parameters and buffers."""
+"""The prefix of the keys of frozen parameters and buffers, which are stored whole."""
 
 
 @dataclass(frozen=True)
@@ -49,10 +49,10 @@ def write_fragments(
 
     Args:
         path: a file of its own in the folder that all processes write to.
-        fragments: none twice in the whole folder.
+        fragments: this process's slices, which no other process writes.
         untrained: the network's other tensors, whole; empty on all processes but one.
         steps: updates that the optimizer has made.
-        shapes: of all whole parameters that are trained.
+        shapes: the full shapes of all trained parameters.
     """
     tensors = {f"{kind}/{f.name}/{f.start}": v for f in fragments for kind, v in f.values.items()}
     tensors |= {f"{UNTRAINED}/{name}": tensor for name, tensor in untrained.items()}
@@ -63,7 +63,7 @@ def write_fragments(
 
 
 class FragmentReader:
-    """Reads any stretch of any parameter out of a folder of parts."""
+    """Reads any slice of any parameter from the files that the processes wrote."""
 
     def __init__(self, folder: Path) -> None:
         """Open the parts of ``folder``; nothing is read but their headers."""
@@ -84,7 +84,7 @@ class FragmentReader:
             """Shapes of the whole parameters that are trained."""
 
     def _add(self, path: Path) -> dict[str, Any]:
-        """Note what a part holds; what it says of all of them."""
+        """Index the slices in one file, and return its metadata."""
         part: Any = safe_open(path, framework="pt")
         for key in part.keys():  # noqa: SIM118 - not a dict
             kind, _, name = key.partition("/")
@@ -100,7 +100,7 @@ class FragmentReader:
 
     @property
     def kinds(self) -> set[str]:
-        """What is known of each parameter."""
+        """The kinds of values that are stored for each parameter."""
         return {kind for kind, _ in self._parts}
 
     def read(self, kind: str, name: str, start: int, length: int) -> Tensor:

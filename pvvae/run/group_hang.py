@@ -20,22 +20,22 @@ from pvvae.distributed import life
 HUNG = 1
 """Exit status of a process that hung."""
 STEPS = 2.0
-"""Time without a sign of life that ends a run, in longest steps. Ours: a single call, such as
-reading a file, may take longer than any step; three would be the half hour after which collective
-calls give up, and take the stacks along."""
+"""A run is ended after this many times its longest step without a heartbeat. Ours: a single call,
+such as reading a file, may take longer than any step. Three would reach the half hour after which
+collective calls time out, and the stack traces would be lost."""
 PULSE = ".alive"
-"""In the run folder: touched by every process that has done something."""
+"""The heartbeat file in the run folder, which every active process touches."""
 LOOKS = 10
-"""Looks in that time. Ours: a hang is noticed a tenth later than it could be."""
+"""The number of checks within that time. Ours: a hang is noticed at most a tenth late."""
 SAMPLE_EVERY = 1.0
 """Seconds between samples of where the main thread is. Ours: each takes microseconds."""
 
 
 class Movement:
-    """Gives a sign of life whenever a thread is at another place in the code than last time.
+    """Sends a heartbeat whenever a thread's stack has changed since the last sample.
 
-    So hashing, fitting or measuring counts as life without having to say so. A thread that hangs in
-    a collective call, on its GPU or on a lock stays at one instruction.
+    So hashing, fitting and measuring need no heartbeats of their own. A thread that hangs in a
+    collective call, on its GPU or on a lock stays at one instruction.
     """
 
     def __init__(self, thread: threading.Thread) -> None:
@@ -58,10 +58,10 @@ class Movement:
 
 
 class GroupHang:
-    """Watches one process of several: ends it when none of them has shown a sign of life for long.
+    """Ends this process if no process of its run has sent a heartbeat for too long.
 
-    A process that waits for a busy one gives no signs. So those that do touch a file in the run
-    folder, and all look at it.
+    A process that waits for a busy one sends none. So active processes touch a file in the run
+    folder, which all processes watch.
     """
 
     def __init__(
@@ -77,27 +77,28 @@ class GroupHang:
 
         Args:
             run: its folder, in which ``stalls/stacks_RANK.txt`` is appended to.
-            rank: of this process.
-            seconds: without a sign of any process that are too many.
-            clock: tells seconds.
+            rank: the rank of this process.
+            seconds: the longest allowed time without a heartbeat from any process.
+            clock: returns the time in seconds.
             leave: ends the process with a status.
         """
         self.path, self._pulse = run / "stalls" / f"stacks_{rank:05d}.txt", run / PULSE
         self._rank, self._seconds, self._clock, self._leave = rank, seconds, clock, leave
-        self._last, self._signs, self._touched = clock(), life.signs(), self._look()
+        self._last, self._signs, self._touched = clock(), life.signs(), self._last_heartbeat()
         self._written = False
         self._end = threading.Event()
 
     def check(self) -> None:
-        """Look for signs; without any for long write the stacks, and a look later end.
+        """After too long without a heartbeat, write the stack traces, and exit at the next check.
 
-        In between the other processes write theirs: once one has ended, a launcher ends all.
+        The delay lets the other processes write theirs, since the launcher kills all when one
+        exits.
         """
-        signs, touched = life.signs(), self._look()
+        signs, touched = life.signs(), self._last_heartbeat()
         if signs != self._signs:
             with suppress(OSError):  # before the run has its folder there is nothing to tell
                 self._pulse.touch()
-            touched = self._look()
+            touched = self._last_heartbeat()
         if (signs, touched) != (self._signs, self._touched):
             self._last, self._signs, self._touched = self._clock(), signs, touched
             self._written = False
@@ -116,8 +117,8 @@ class GroupHang:
         )
         self._leave(HUNG)
 
-    def _look(self) -> int:
-        """When any process touched the file."""
+    def _last_heartbeat(self) -> int:
+        """The time at which any process last touched the heartbeat file."""
         try:
             return self._pulse.stat().st_mtime_ns
         except OSError:
@@ -140,13 +141,13 @@ class GroupHang:
         threading.Thread(target=watch, name="group", daemon=True).start()
 
     def stop(self) -> None:
-        """Watch no longer."""
+        """Stop watching."""
         self._end.set()
 
 
 @contextmanager
 def ended_if_hung(run: Path, *, longest_step: float | None) -> Iterator[None]:
-    """Watch while this lasts, on several GPUs; without a ``longest_step`` nothing is ended."""
+    """End the run if it hangs inside this block. This needs several GPUs and a ``longest_step``."""
     if longest_step is None or not torch.cuda.is_available() or distributed.world_size() == 1:
         yield
         return

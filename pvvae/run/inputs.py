@@ -1,8 +1,8 @@
 """The inputs of a run, known by content: recording them, and finding those that have changed.
 
-An input is whatever a key of the config names: weights, clips, latents or samples. Results that
-were computed from an input which has changed are refused as out of date. A finished training run
-stays what it is, and only says so. An input that is gone has not changed.
+An input is a file or folder that the stage declares: weights, clips, latents, samples or a plugin's
+code. Results of an input that has changed are refused as out of date. A finished training run is
+kept, and only prints a note. An input that is missing does not count as changed.
 """
 
 from collections.abc import Collection, Mapping
@@ -53,12 +53,12 @@ class Change:
 
 
 class OutOfDateError(ConfigError):
-    """Results are of inputs that have changed since."""
+    """The inputs of some results have changed since they were computed."""
 
     changes: str
-    """Which ones, in words."""
+    """A description of the changed inputs."""
     digest: str
-    """What ``accept_data`` accepts them by."""
+    """The value of ``accept_data`` that accepts these changes."""
 
 
 def inputs_of(
@@ -102,7 +102,7 @@ def keep_inputs(
 
 
 def has_moved(key: str, folder: Path, plain: Mapping[str, Any]) -> bool:
-    """Whether ``key`` names the input that the run recorded, in whatever place."""
+    """Whether ``key`` names an input with the content that the run recorded, at any path."""
     one, then = inputs_of(plain).get(key), recorded(folder).get(key)
     now = None if one is None or then is None else _fingerprint(one, then=then)
     return now is not None and then is not None and now.digest == then.digest

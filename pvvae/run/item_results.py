@@ -14,9 +14,9 @@ from pvvae.files import write_atomic
 
 
 class BackgroundWorker:
-    """Does a piece of work in a thread while its caller gets the next one ready.
+    """Runs one function at a time in a thread, while the caller prepares the next.
 
-    At most one piece is under way, so that no more than two are in memory.
+    So the data of at most two calls is in memory.
     """
 
     def __init__(self) -> None:
@@ -24,12 +24,12 @@ class BackgroundWorker:
         self._last: Future[None] | None = None
 
     def submit(self, work: Callable[[], None]) -> None:
-        """Begin ``work`` once the piece before is done; raises what that one raised."""
+        """Start ``work`` once the previous call is done, and raise that call's error, if any."""
         self.settle()
         self._last = self._pool.submit(work)
 
     def settle(self) -> None:
-        """Wait for the piece under way; raises what it raised."""
+        """Wait for the running call, and raise its error, if any."""
         if self._last is not None:
             last, self._last = self._last, None
             last.result()
@@ -40,13 +40,13 @@ ItemRow = Mapping[str, Tensor]
 
 
 class ItemResults:
-    """A folder with one file for each clip, whole or absent."""
+    """A folder with one file for each clip. Each file is written atomically."""
 
     def __init__(self, folder: Path, *, remember: bool = True) -> None:
         """Use a folder, which is made when the first row is kept.
 
         Args:
-            folder: of the files.
+            folder: where the files are kept.
             remember: also hold the rows of this start in memory, so that no process needs to read
                 another one's files. If False, memory does not grow with the clips, and only one
                 process may use the folder.
@@ -55,7 +55,7 @@ class ItemResults:
         self._mine: dict[int, ItemRow] = {}
 
     def has(self, index: int) -> bool:
-        """Whether the clip was measured, now or before the run was cut."""
+        """Whether the clip has been measured, now or before an interruption."""
         return self._path(index).exists()
 
     def keep(self, index: int, row: ItemRow) -> None:
@@ -76,8 +76,8 @@ class ItemResults:
     def rows(self, indices: Iterable[int]) -> list[ItemRow]:
         """Rows of all these clips, in this order; a collective call.
 
-        Those of this start come from memory: a network file system may hide for a while what
-        another machine has just written. Those of earlier ones come from the disk.
+        Rows that were computed since this start are gathered from memory, because a network file
+        system may hide another machine's new files for a while. Earlier rows are read from disk.
         """
         now: dict[int, ItemRow] = {}
         for part in distributed.gather_objects(self._mine):
@@ -86,7 +86,7 @@ class ItemResults:
         return [now[i] if i in now else load_file(self._path(i)) for i in indices]
 
     def discard(self) -> None:
-        """Remove the folder: the conclusion is written."""
+        """Remove the folder, once the final results are written."""
         if distributed.is_main():
             shutil.rmtree(self._folder, ignore_errors=True)
 

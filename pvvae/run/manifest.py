@@ -26,7 +26,7 @@ def read_manifest(path: Path) -> dict[str, Any] | None:
 
 
 def write_manifest(path: Path, manifest: dict[str, Any]) -> None:
-    """Write the manifest of the checkpoint ``path``; it is on disk afterwards."""
+    """Write the manifest of the checkpoint ``path``, and flush it to disk."""
     with (path / MANIFEST).open("w") as file:
         json.dump(manifest | formats.stamp(), file, indent=1)
         file.flush()
@@ -34,14 +34,14 @@ def write_manifest(path: Path, manifest: dict[str, Any]) -> None:
 
 
 def description(path: Path) -> list[Any]:
-    """Size and SHA-256 of a file, which then is on disk."""
+    """Flush a file to disk, and return its size and SHA-256."""
     with path.open("rb") as file:
         os.fsync(file.fileno())
         return [path.stat().st_size, file_digest(path)]
 
 
 def damage(path: Path) -> str | None:
-    """What of the checkpoint ``path`` is not as it was written; None if all is."""
+    """How the checkpoint ``path`` differs from its manifest; None if it does not."""
     manifest = read_manifest(path)
     if manifest is None:
         return f"no readable {MANIFEST}"

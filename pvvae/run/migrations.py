@@ -1,4 +1,4 @@
-"""What it takes to continue a run of the first release, where training has changed since."""
+"""Settings that let a run of an earlier release continue as it began."""
 
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -13,7 +13,7 @@ from pvvae.run.provenance_file import PROVENANCE, read_provenance
 MIGRATED = "migrated"
 """Key in provenance.json: the settings that were migrated, by path."""
 RESTARTED = "rollouts_restarted"
-"""Key in provenance.json: all samples are of the current method."""
+"""Key in provenance.json that says that all samples were made by the current method."""
 RESHUFFLED_ABOVE = 2**20
 TINY_RUNS, FORMER_TINY_RUNS = "runs/quickstart_scratch/", "runs/quickstart/"
 

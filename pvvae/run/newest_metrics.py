@@ -15,12 +15,12 @@ COUNTED = ("skipped", "spikes")
 
 @dataclass(frozen=True)
 class NewestMetrics:
-    """How a run stands, by its metrics.jsonl."""
+    """The latest state of a run, from its metrics.jsonl."""
 
     lines: dict[str, dict[str, Any]]
     """The last line of each kind, by kind, in the order in which these stand in the file."""
     trouble: dict[str, int]
-    """Steps skipped, rollbacks and spikes in all of it."""
+    """The numbers of skipped steps, rollbacks and spikes in the whole run."""
 
     @property
     def step(self) -> int:

@@ -1,6 +1,6 @@
-"""Locks and signals: processes that must not run beside, or outlive, one another.
+"""Locks that keep two processes out of one run, and end child processes with their parent.
 
-Both use the kernel's file locks, which vanish with their holder however it dies.
+Both use the kernel's file locks, which are released however their holder dies.
 """
 
 import fcntl
@@ -21,7 +21,7 @@ PATIENCE = 15.0  # seconds; ours: longer than a killed run's processes take to n
 
 @contextmanager
 def hold_lifeline() -> Iterator[dict[str, str]]:
-    """Environment for child processes that shall die, grandchildren too, when this process does.
+    """Hold a lock, and yield the environment with which all descendants exit when it is released.
 
     Raises:
         ConfigError: where the folder for temporary files has no locks.
@@ -42,7 +42,7 @@ def hold_lifeline() -> Iterator[dict[str, str]]:
 
 
 def follow_lifeline() -> None:
-    """End this process the moment the holder of its lifeline is gone; no lifeline, no effect."""
+    """Exit as soon as the lock of :func:`hold_lifeline` is released, if there is such a lock."""
     path = os.environ.get(VARIABLE)
     if path is None:
         return

@@ -13,13 +13,13 @@ from pvvae import distributed
 from pvvae.distributed import life
 
 PLACE = "PVVAE_PLACE"
-"""Variable that says which command of how many this is, such as 3/21, for the bar to say it too."""
+"""The variable with this command's position in its pipeline, such as 3/21, which the bar shows."""
 LOG = "PVVAE_LOG"
 """Variable that names a file for all messages; the lines of steps then go only there."""
 
 
 class Bar(tqdm):  # type: ignore[misc]  # its types are not known
-    """A bar whose every move is a sign of life of its process, shown or not."""
+    """A progress bar that also sends a heartbeat on every update, even if it is hidden."""
 
     def update(self, n: float | None = 1) -> None:
         """Move by ``n``."""
@@ -80,13 +80,13 @@ def progress(title: str, total: int, *, start: int = 0) -> "tqdm[None]":
 
 
 def say(text: str) -> None:
-    """One line to the user, from the main process, without tearing a bar."""
+    """Print one line from the main process, without breaking a progress bar."""
     if distributed.is_main():
         say_here(text)
 
 
 def say_here(text: str) -> None:
-    """One line to the user about what this process alone has met, without tearing a bar."""
+    """Print one line from this process, whatever its rank, without breaking a progress bar."""
     log_line(text)
     # The bar is the main process's; another process cannot take it away, and begins a new line.
     tears = sys.stderr.isatty() and not distributed.is_main()
@@ -94,13 +94,13 @@ def say_here(text: str) -> None:
 
 
 def say_step(text: str) -> None:
-    """A line on a step of training; to the user only if there is no log."""
+    """Write a line about a training step to the log, or print it if there is no log."""
     if distributed.is_main() and not log_line(text):
         say_here(text)
 
 
 def log_line(text: str) -> bool:
-    """Append a line to the log; whether there is one that can be written."""
+    """Append a line to the log. Returns False if there is none, or it cannot be written."""
     with suppress(KeyError, OSError):
         path = Path(os.environ[LOG])
         path.parent.mkdir(parents=True, exist_ok=True)

@@ -1,7 +1,7 @@
 """Progress of a run without steps, in a small file of its folder.
 
-A run with steps has ``metrics.jsonl`` for that. Nothing but ``pvvae status`` reads this file, and
-it counts as no result: a killed run looks at what it has kept, not at what it has noted.
+A training run has ``metrics.jsonl`` instead. Only ``pvvae status`` reads this file. A resumed run
+ignores it, and looks at which results are on disk.
 """
 
 import math
@@ -19,7 +19,7 @@ class ItemProgress:
     """What the file holds."""
 
     done: int
-    """Clips of which everything is kept, by all processes together."""
+    """The number of clips whose results are on disk, from all processes."""
     total: int
     begun: int
     """Clips that were already done when the run was started last."""
@@ -34,7 +34,7 @@ class ItemProgress:
 
     @classmethod
     def read(cls, run: Path) -> "ItemProgress | None":
-        """What a run has noted; None if it has not, or not in a way that can be read."""
+        """Read a run's progress; None if the file is missing or damaged."""
         try:
             found = cls(**read_object(run / FILE))  # the codec would import torch
         except (ConfigError, TypeError):

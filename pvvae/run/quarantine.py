@@ -1,6 +1,6 @@
 """Unusable clips: replaced by others, and listed in ``quarantine.jsonl``.
 
-A run that goes on forgets what it found after its checkpoint, and finds it again.
+A resumed run forgets the clips that it found after its checkpoint, and finds them again.
 """
 
 import json
@@ -16,10 +16,9 @@ from pvvae.run.folder import QUARANTINE, step_of
 from pvvae.run.progress_bar import say_here
 
 MOST_UNUSABLE = 0.01
-"""Part of the clips that may be unusable, unless a config says another. Ours: with more it is
-another data set."""
+"""The default share of clips that may be unusable. Ours: with more, it is a different data set."""
 SAID = 10
-"""Clips that a process names on the terminal. Ours: a screen stays readable; the file has all."""
+"""The most clips that a process names on the terminal. The file lists all of them."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -30,13 +29,13 @@ class Unusable:
     shard: str
     reason: str
     position: int
-    """Place among all clips of the run."""
+    """Its position in the run's sequence of clips."""
     instead: str
-    """Key of the clip that stands there now; empty if none does."""
+    """The key of the clip that replaced it; empty if none did."""
 
 
 class Quarantine:
-    """Unusable clips of all processes: counted, written down, and bounded."""
+    """Counts and records the unusable clips of all processes, and fails if there are too many."""
 
     def __init__(
         self,
@@ -46,7 +45,7 @@ class Quarantine:
         bound: str = "watch.max_unusable",
         unit: str = "clips",
     ) -> None:
-        """Nothing has been met yet of ``samples`` different clips, ``gone`` of which are lost.
+        """Start counting for ``samples`` distinct clips, of which ``gone`` are already missing.
 
         ``bound`` is the config's key for the share that may be unusable; ``unit`` is what is
         counted, where that is not clips.
@@ -57,7 +56,7 @@ class Quarantine:
         self._known: set[tuple[str, str]] | None = None
 
     def add(self, clips: Iterable[Unusable]) -> None:
-        """Places of this process whose clips others stand in for; says so, once for each clip."""
+        """Add clips that this process could not use, and print each one once."""
         for clip in clips:
             self._new.append(clip)
             name = (clip.shard, clip.key)
@@ -70,7 +69,7 @@ class Quarantine:
                 say_here(f"left out{what}: {clip.reason}{more}")
 
     def restart(self, *, share: float) -> None:
-        """The run goes on from a checkpoint: what the file says now is what is known.
+        """Forget all clips that are not in the file, because the run resumes from a checkpoint.
 
         Raises:
             ConfigError: if a larger part than ``share`` of the clips is lost from the beginning.
@@ -84,7 +83,7 @@ class Quarantine:
             )
 
     def is_overrun(self, folder: Path, *, share: float) -> bool:
-        """Whether the file of a run names more clips than may be unusable: it ended for that."""
+        """Whether the run's file lists more clips than ``share`` allows."""
         names = {(line["shard"], line["key"]) for line in _read(folder / QUARANTINE)}
         return len(names) > self._allowed(share)
 
@@ -92,15 +91,15 @@ class Quarantine:
         return max(1, int(share * self._samples))
 
     def settle(self, folder: Path, step: int, *, share: float) -> int:
-        """Write down what all processes have met since the last call; a collective call.
+        """Record the clips that all processes have found since the last call; a collective call.
 
         Args:
-            folder: of the run.
+            folder: the run folder.
             step: steps that have been taken.
             share: part of the clips that may be unusable; one always may.
 
         Returns:
-            Places at which another clip stood in.
+            The number of positions at which a clip was replaced.
 
         Raises:
             ConfigError: on all processes, if too large a part of the clips is unusable.

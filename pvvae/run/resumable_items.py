@@ -18,15 +18,15 @@ from pvvae.run.stop_request import Stopped, stop_asked
 
 T = TypeVar("T")
 NOTE_EVERY = 5.0
-"""Seconds between notes of how far the run is. Ours: `pvvae status` needs no fresher one."""
+"""Seconds between updates of the progress file. Ours: often enough for `pvvae status`."""
 
 
 class ResumableItems(Generic[T]):
-    """Shares items out among the processes: iterate over it for this process's.
+    """Divides items among the processes. Iterating over it yields this process's items.
 
-    A process keeps the result of an item before it asks for the next, so a run that is killed or
-    asked to leave goes on from what is kept, with any number of processes. Each process takes one
-    item in a turn, and between two turns all agree on whether to leave.
+    A process saves each result before it takes the next item, so a killed or stopped run resumes
+    with any number of processes. In each round, every process takes one item. Between rounds, they
+    agree on whether to stop.
     """
 
     def __init__(
@@ -43,13 +43,13 @@ class ResumableItems(Generic[T]):
         """Nothing happens before the iteration, or before :meth:`mine` is asked for.
 
         Args:
-            record: the run, which is closed when it is left.
+            record: the run, which is closed if it is asked to stop.
             items: equal on all processes.
             kept: whether all of an item is on disk; the main process asks, once.
-            clips: in an item.
+            clips: returns the number of clips in an item.
             settle: waits for results that are being kept in the background.
             turned: is called after each turn by all processes, which may communicate in it.
-            team: consecutive processes that take each item together.
+            team: the size of a sequence-parallel group, whose processes share each item.
         """
         self._settle, self._turned, self._team = settle, turned, team
         self._record, self._items, self._kept = record, items, kept
@@ -61,7 +61,7 @@ class ResumableItems(Generic[T]):
 
     @cached_property
     def _left(self) -> list[int]:
-        """Numbers of the items that were not kept when this was first asked for."""
+        """The positions of the items that had no result at the first call."""
         return distributed.from_main(
             lambda: [n for n, item in enumerate(self._items) if not self._kept(item)]
         )
@@ -81,7 +81,7 @@ class ResumableItems(Generic[T]):
         mine, teams = teams_of(self._team)
         self._done = self._begun = self._total - sum(self._clips[n] for n in left)
         with progress(self._record.folder.name, self._total, start=self._done) as self._bar:
-            self._note()
+            self._write_progress()
             for first in range(0, len(left), teams):
                 turn = left[first : first + teams]
                 self._turn = sum(self._clips[n] for n in turn)
@@ -91,21 +91,21 @@ class ResumableItems(Generic[T]):
                 self._done += self._turn
                 self._show(self._done)
                 if first + teams < len(left) and stop_asked():
-                    self._leave()
+                    self._stop()
             self._settle()
-            self._note()
+            self._write_progress()
         distributed.barrier()
 
     def part(self, share: float) -> None:
-        """``share`` of the current item is done: for the bar alone, nothing of it is kept."""
+        """Show that ``share`` of the current item is done. This only moves the progress bar."""
         self._show(self._done + int(share * self._turn))
 
     def _show(self, clips: int) -> None:
         self._bar.update(clips - self._bar.n)
         if time.monotonic() - self._noted >= NOTE_EVERY:
-            self._note()
+            self._write_progress()
 
-    def _note(self) -> None:
+    def _write_progress(self) -> None:
         self._noted = time.monotonic()
         if not distributed.is_main():
             return
@@ -117,9 +117,9 @@ class ResumableItems(Generic[T]):
         )
         write_json(self._record.folder / FILE, asdict(standing))
 
-    def _leave(self) -> NoReturn:
+    def _stop(self) -> NoReturn:
         self._settle()
-        self._note()
+        self._write_progress()
         distributed.barrier()
         self._record.close()
         distributed.barrier()  # the launcher kills all processes once the first one has ended

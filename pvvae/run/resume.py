@@ -24,8 +24,8 @@ FREE_KEYS = (
     *("run", "tracking", "plugins", "watch", "sequence_parallel", "real_features"),
     *("accept_data", "controls", "tuning"),
 )
-"""Keys that may differ between the runs of one folder: they change no result, or (as the number of
-processes) nothing but its rounding. ``controls`` only adds metrics."""
+"""Keys that may change when a run resumes, because they affect results by rounding at most.
+``controls`` only adds metrics."""
 FREE_WITHIN: Mapping[str, Sequence[str]] = {
     **dict.fromkeys(
         ("engine", "discriminator_engine"),
@@ -38,8 +38,8 @@ FREE_WITHIN: Mapping[str, Sequence[str]] = {
     "early": ("real_features",),
     "loop": ("min_checkpoint_minutes", "keep_older"),
 }
-"""By part of a config, its keys that only say where things are, or how the same is computed: a run
-goes on under others. They change results by rounding at most."""
+"""The same for keys inside a section. They choose a location, or how the same result is
+computed."""
 FREE_GOING_ON = (
     "workers",
     "data.workers",
@@ -54,8 +54,8 @@ FREE_GOING_ON = (
     "loop.keep_steps",
     "branch",
 )
-"""Paths of keys that decide what a run writes and when, not what it learns: it may go on with
-others, but they are part of what a run of a study is found again by."""
+"""Keys that decide what a run writes and when, but not what it learns. They may change when a run
+resumes, but they are part of its address in a study."""
 MICRO_BATCHES = ("slots", "data.slots", "data.buckets")
 """Paths of keys that cut a step into micro-batches. They may change if the step keeps its size."""
 LENGTH = (
@@ -159,9 +159,9 @@ def is_longer(folder: Path, plain: Mapping[str, Any]) -> bool:
 
 
 def _may_change(path: str, folder: Path, plain: Mapping[str, Any]) -> bool:
-    """Whether a run goes on as it would have with the old value of a key."""
+    """Whether changing the key ``path`` leaves the rest of the run as it would have been."""
     if path == "steps":
-        return is_longer(folder, plain) and _any_length(plain)
+        return is_longer(folder, plain) and _has_constant_rates(plain)
     if path.partition(".")[0] == "sampler" and _recommends(plain):
         return True
     if path.endswith(".attention_backend") and interface_of(plain).trains:  # only rounding changes
@@ -192,8 +192,8 @@ def _clips_per_step(plain: Mapping[str, Any]) -> Any:
     return plain.get("batch")
 
 
-def _any_length(plain: Mapping[str, Any]) -> bool:
-    """Whether no learning rate depends on how many steps there will be."""
+def _has_constant_rates(plain: Mapping[str, Any]) -> bool:
+    """Whether the learning rates are independent of the total number of steps."""
     names = ["optimizer"]
     if plain.get("discriminator") is not None:
         names.append("discriminator_optimizer")
@@ -201,7 +201,7 @@ def _any_length(plain: Mapping[str, Any]) -> bool:
 
 
 def bound(plain: Mapping[str, Any]) -> dict[str, Any]:
-    """A config without the keys that may change from one start of a run to the next."""
+    """A config with null for each key that may change when its run resumes."""
     fixed = {**plain, **dict.fromkeys(FREE_KEYS)}
     for name, keys in FREE_WITHIN.items():
         if isinstance(fixed.get(name), dict):
@@ -210,7 +210,7 @@ def bound(plain: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def other_data(folder: Path, plain: Mapping[str, Any]) -> dict[str, str]:
-    """Digests, by the path of their key, of shards that are not those a run began with.
+    """The digests, by key, of the shards that differ from those that a run began with.
 
     Raises:
         ConfigError: for the first that the config does not accept.

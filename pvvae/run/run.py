@@ -1,8 +1,8 @@
 """The run folder: config, metrics and checkpoints; the same command resumes the run.
 
-config.yaml  metrics.jsonl  checkpoints/  samples/  provenance.json  inputs.json  finished.json
-and, where there was reason, data.json, progress.json, quarantine.jsonl, measured/, stalls/ and
-profile/
+Every run has config.yaml, metrics.jsonl, provenance.json, inputs.json and, in the end,
+finished.json. Some also have checkpoints/, samples/, data.json, progress.json, quarantine.jsonl,
+measured/, stalls/ or profile/.
 """
 
 import json
@@ -74,19 +74,19 @@ class RunConfig:
 
     @property
     def longest_step(self) -> float | None:
-        """Seconds from which follows how long nothing at all may happen on several GPUs; None is
-        for ever."""
+        """Seconds that a step may take before a run on several GPUs counts as hung; None is no
+        limit."""
         return HANG_SECONDS
 
     def check(self, processes: int) -> None:
-        """Refuse, before anything is launched or built, what this many processes cannot run.
+        """Refuse a config that this many processes cannot run, before anything is launched.
 
         Raises:
             ConfigError: naming the key or the folder.
         """
 
     def check_held_out(self) -> None:
-        """Say what is wrong with the held-out clips; called at a start's first score of them."""
+        """Warn of problems with the held-out clips. It is called before their first score."""
 
     def inherited(self) -> dict[str, Any] | None:
         """Facts about the initial weights that the run folder has to keep, if there are any."""
@@ -140,14 +140,14 @@ class Run:
         changed = changes(self.folder, self._plain)
         changed += [f"{path}: other data, {digest}" for path, digest in self._other.items()]
         if changed:
-            self._note(changed)
+            self._record_changes(changed)
         write_text(self.folder / "config.yaml", yaml.safe_dump(self._plain, sort_keys=False))
         if not (self.folder / "provenance.json").exists():
             interface = DECLARED.get(file_name(type(config)))
             declared = {INTERFACE: asdict(interface)} if interface else {}
             write_json(self.folder / "provenance.json", provenance() | declared)
         if not self.finished:  # a run that is complete asks no server
-            self._see_data()
+            self._record_data()
             for line in notes_on_inputs(self.folder, self._plain):
                 say(line)
             keep_inputs(self.folder, self._plain, unused=self._unused)
@@ -165,8 +165,8 @@ class Run:
         for reason in numeric_changes(self.folder, stored, self._plain) if goes_on else ():
             say(f"{self.folder}: numbers will differ from the release that began it: {reason}")
 
-    def _note(self, changed: list[str]) -> None:
-        """Keep, with the run's provenance, that it goes on under another config."""
+    def _record_changes(self, changed: list[str]) -> None:
+        """Record in the provenance that the run continues with a changed config."""
         path = self.folder / "provenance.json"
         known = json.loads(path.read_text()) if path.exists() else provenance()
         line = {"command": " ".join(sys.argv), "at": _clock(), "keys": changed}
@@ -176,8 +176,8 @@ class Run:
         if is_longer(self.folder, self._plain):
             (self.folder / FINISHED).unlink(missing_ok=True)
 
-    def _see_data(self) -> None:
-        """Note which shards these are, so that the run knows them again elsewhere."""
+    def _record_data(self) -> None:
+        """Record the digests of the shards, so that the run recognises them after a move."""
         seen = data_seen(self.folder)
         named = data_named(self._plain).items()
         new = {path: index_digest(where) for path, where in named if path not in seen}
@@ -196,7 +196,7 @@ class Run:
         return is_finished(self.folder)
 
     def log(self, step: int, kind: str, values: dict[str, Any], *, times: dict[str, float]) -> None:
-        """Append one line to metrics.jsonl; what depends on the clock goes into ``times``."""
+        """Append one line to metrics.jsonl. Values that depend on the clock go into ``times``."""
         if not distributed.is_main():
             return
         if kind == "held_out":
@@ -215,12 +215,12 @@ class Run:
         )
 
     def log_video(self, step: int, name: str, path: Path) -> None:
-        """Mirror a sample video."""
+        """Send a sample video to the trackers, such as wandb."""
         if self._tracker is not None:
             self._tracker.video(step, name, path)
 
     def rewind(self, step: int) -> None:
-        """Forget the metrics and unusable clips after ``step``: they will be met again."""
+        """Delete the metrics and unusable clips after ``step``, since those steps are repeated."""
         for path in (self.folder / "metrics.jsonl", self.folder / QUARANTINE):
             if distributed.is_main() and path.exists():
                 write_text(path, lines_until(path, step))
@@ -240,7 +240,7 @@ class Run:
         self.close()
 
     def close(self) -> None:
-        """Let go of the folder and of wandb."""
+        """Release the folder's lock, and close the trackers."""
         if self._tracker is not None:
             self._tracker.close()
             self._lock.close()

@@ -1,8 +1,8 @@
 """A request from outside to save and stop, made by creating a file.
 
-A signal will not do: the launcher dies of it, one process may get it a step before another, and
-a handler would save in the middle of something. So the program that gets the signal (the batch
-script, on Slurm) makes a file, and the loop looks for it where it may stop.
+A signal would not work: it kills the launcher, it may reach the processes in different steps, and
+its handler could save in the middle of one. So the program that gets the signal, such as Slurm's
+batch script, creates a file, and the loop checks for that file where it is safe to stop.
 """
 
 import os
@@ -12,18 +12,18 @@ from pvvae import distributed
 
 VARIABLE = "PVVAE_STOP_FILE"
 STOPPED = 75
-"""Status of a stage that has saved and left because it was asked to: EX_TEMPFAIL of sysexits.h."""
+"""The exit status of a stage that saved and stopped on request: EX_TEMPFAIL of sysexits.h."""
 
 
 class Stopped(Exception):  # noqa: N818 - no error
-    """The run was asked to leave, and has saved everything: the same command goes on from there."""
+    """The run was asked to stop, and has saved its state. The same command resumes it."""
 
 
 def stop_asked() -> bool:
-    """Whether the file that the environment names is there; a collective call, one answer for all.
+    """Whether the stop file exists; a collective call that gives all processes the same answer.
 
-    The main process looks: it is where the file is made, so no network file system hides it for a
-    while. Nothing to look for costs nothing.
+    Only the main process checks, because the file is created on its node, where a network file
+    system cannot hide it. Without the variable, nothing is communicated.
     """
     name = os.environ.get(VARIABLE)
     if not name:

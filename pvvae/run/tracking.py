@@ -1,12 +1,10 @@
 """Logging to wandb and trackio, beside ``metrics.jsonl``.
 
-A run that goes on from a checkpoint, or back to one, makes lines of steps that it has been at
-before. wandb's own step only grows, and what comes with a lower one is dropped; so ours is a value
-like others, named as the axis of all of them. A curve then shows every attempt: what a resumed run
-repeats lies on what was there, and where a run went back to a checkpoint it forks.
+A run that resumes or rolls back logs some steps again. wandb drops values whose own step goes
+backwards, so we log the step as an ordinary value and make it the x-axis. A curve then shows every
+attempt: repeated steps overlap, and a rollback forks the curve.
 
-These are copies, and no run ends for want of them: one whose place cannot be reached goes on, and
-says so.
+Trackers only hold copies. If one cannot be reached, the run says so and continues.
 """
 
 import sys
@@ -25,7 +23,7 @@ from pvvae.run.progress_bar import say
 FILE = "wandb_id"
 """In the run folder: the id by which wandb and trackio know the run."""
 STEP = "step"
-"""What wandb is told to draw everything over."""
+"""The name of the value that wandb uses as its x-axis."""
 SENDING = 300.0
 """Seconds that wandb has at the end of a run to send the rest. Ours: the other processes wait for
 it, and a server that is away would hold them for hours."""
@@ -46,23 +44,23 @@ class TrackingConfig:
 
 
 class Mirror(Protocol):
-    """What keeps a copy."""
+    """A service that keeps a copy of the metrics."""
 
     key: str
-    """The config's, that asks for it."""
+    """The config key that enables it."""
 
     def log(self, step: int, values: dict[str, Any]) -> None:
-        """Numbers of one step; of a list its histogram."""
+        """Log the values of one step. A list is logged as a histogram."""
 
     def video(self, step: int, name: str, path: Path) -> None:
         """A video file as a sample of one step."""
 
     def close(self) -> None:
-        """End the run there."""
+        """Finish the run in this service."""
 
 
 class Tracker:
-    """Mirrors metrics and videos wherever the config says so; does nothing when that is nowhere."""
+    """Sends metrics and videos to the services that the config enables, if any."""
 
     def __init__(self, config: TrackingConfig, *, folder: Path, settings: dict[str, Any]) -> None:
         """Open (or go on with) the copies of the run in ``folder``.
@@ -77,7 +75,7 @@ class Tracker:
         ]
 
     def log(self, step: int, values: dict[str, Any]) -> None:
-        """Numbers of one step; of a list its histogram."""
+        """Log the values of one step. A list is logged as a histogram."""
         self._copy(lambda mirror: mirror.log(step, values))
 
     def video(self, step: int, name: str, path: Path) -> None:
@@ -89,11 +87,11 @@ class Tracker:
         self._copy(lambda mirror: mirror.close())
 
     def _copy(self, act: Callable[[Mirror], None]) -> None:
-        """Do without a mirror that fails: its own process may have died, or its disk be full."""
+        """Call each service, and drop one that fails, since its process may have died."""
         for mirror in tuple(self._mirrors):
             try:
                 act(mirror)
-            except Exception as error:  # theirs have no kind in common
+            except Exception as error:  # their errors have no common base class
                 self._mirrors.remove(mirror)
                 why = one_line(f"{type(error).__name__}: {error}")
                 say(f"{mirror.key}: this run is copied there no longer ({why})")
@@ -157,7 +155,7 @@ class _Wandb:
 
 
 def _check_account() -> None:
-    """Refuse to go on without one, and never ask for it.
+    """Refuse to continue without a wandb account. This never prompts for one.
 
     Raises:
         ConfigError: saying how to log in.
@@ -219,9 +217,9 @@ def _with_histograms(values: dict[str, Any], histogram: Any) -> dict[str, Any]:
 
 
 def _identity(folder: Path) -> str:
-    """The id of a run: drawn once and kept in its folder, so that it moves with the run.
+    """The id of a run. It is drawn once and stored in the run's folder, so it moves with the run.
 
-    A path says nothing: another run may have been there before, or be there on another machine.
+    The path cannot serve as an id, since other runs may have had it, here or on another machine.
     """
     path = folder / FILE
     if path.exists():

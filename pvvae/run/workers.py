@@ -14,11 +14,11 @@ from pvvae.run.process_lifetime import end_with_parent
 J = TypeVar("J")
 R = TypeVar("R")
 WorkUnit = Callable[[J, Callable[[int], None]], R]
-"""What is done with a job; it may tell how far it is."""
+"""A function that does one job, and may report its progress through its second argument."""
 
 
 def _again(job: J, at: int, status: int) -> J:
-    """The job as it was."""
+    """Retry the job unchanged."""
     return job
 
 
@@ -30,17 +30,17 @@ def work_off(
     heard: Callable[[J, int], None] = lambda job, at: None,
     after_death: Callable[[J, int, int], J] = _again,
 ) -> Iterator[tuple[J, R]]:
-    """Each job with its result, in the order of their ends.
+    """Yield each job with its result, in the order in which they finish.
 
-    Processes end with this one, however it does, and when the iterator is closed.
+    The workers exit when this process does, and when the iterator is closed.
 
     Args:
         jobs: taken one by one, when a process is free.
-        work: called with a job and a function that tells ``heard`` how far it is.
-        processes: beside this one; 0 does all work here.
-        heard: called here with the job and what was told.
-        after_death: given a job whose process died, what it told last and the exit status (minus
-            the signal), the job to do instead.
+        work: called with a job and a function that reports its progress to ``heard``.
+        processes: the number of workers; 0 does all work in this process.
+        heard: called in this process with a job and its reported progress.
+        after_death: takes a job whose worker died, its last progress and the exit status (minus
+            the signal), and returns the job to do instead.
 
     Raises:
         Exception: whatever ``work`` raises.
