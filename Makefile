@@ -37,8 +37,10 @@ endif
 
 train: export TRAIN_VIDEOS := $(value VIDEOS)
 train: export TRAIN_SIZE := $(or $(value SIZE),overfit)
+# The overfitting test starts again every time, so that it tests the present source.
 train: $(READY)
-	@$(BIN)/pvvae pipeline configs/vit/pipeline.yaml "size=$$TRAIN_SIZE" $${TRAIN_VIDEOS:+"videos=$$TRAIN_VIDEOS"} --with-parent
+	@$(BIN)/pvvae pipeline configs/vit/pipeline.yaml "size=$$TRAIN_SIZE" $${TRAIN_VIDEOS:+"videos=$$TRAIN_VIDEOS"} \
+		$$([ "$$TRAIN_SIZE" != overfit ] || echo --retrain) --with-parent
 
 # Each worker has one thread and takes whole files, whose tests share their trained fixtures.
 # Bytecode is always written, so that the next run starts sooner.

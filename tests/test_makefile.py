@@ -31,7 +31,8 @@ def test_train_runs_the_overfitting_test_unless_it_is_given_a_size(tmp_path, mon
         ["pipeline", "configs/vit/pipeline.yaml"],
         'Ann\'s "best"; $HOME $(shell date) *',
     )
-    assert quickstart(tmp_path, target="train") == [*start, "size=overfit", "--with-parent"]
+    words = quickstart(tmp_path, target="train")
+    assert words == [*start, "size=overfit", "--retrain", "--with-parent"]
     words = quickstart(tmp_path, f"VIDEOS={folder}", "SIZE=small", target="train")
     assert words == [*start, "size=small", f"videos={folder}", "--with-parent"]
 
