@@ -36,8 +36,3 @@ class PickedClips:
             return cls(dict(origins), np.load(run / FRAMES))
         except (OSError, ValueError, EOFError):
             raise ConfigError(f"{run / FRAMES}: cannot be read; delete {run} and repeat") from None
-
-
-def is_in_overfitting_test(run: Path) -> bool:
-    """Whether a run is a stage of an overfitting test, whose picked clips lie beside it."""
-    return (run.parent / "pick_clips" / ORIGINS).is_file()

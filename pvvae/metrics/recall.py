@@ -42,7 +42,8 @@ def rough_recall(source: NDArray[np.uint8]) -> Recall:
     They are low if the clip has much fine detail, little contrast or faint motion, which makes it
     hard for a small VAE.
     """
-    blurred = truth = source.astype(np.float32)
+    truth = source.astype(np.float32)
+    blurred: NDArray[np.floating] = truth
     for axis, side in enumerate(BLOCK):
         starts = np.arange(0, source.shape[axis], side)
         lengths = np.diff(starts, append=source.shape[axis])
