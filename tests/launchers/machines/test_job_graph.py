@@ -111,3 +111,11 @@ def test_latents_of_the_baseline_wait_for_the_run_that_fits_it_and_follow_its_co
     assert with_states(jobs)[0].state == "finished"
     write_json(Path("runs/cnn/predictive/baseline/config.json"), {"fitted": 2})
     assert with_states(jobs)[0].state == "outdated"
+
+
+@pytest.mark.parametrize(("size", "state"), [("overfit", "outdated"), ("tiny", "finished")])
+def test_retraining_starts_an_unfinished_pipeline_again_only_if_it_is_the_test(size, state):
+    jobs = jobs_of(read_pipeline(ROOT / "vit/pipeline.yaml", [f"size={size}"]).commands)[:3]
+    for job in jobs[:2]:
+        pretend_finished(job.plain)
+    assert [job.state for job in with_states(jobs, retrain=True)] == [state, state, "new"]
