@@ -274,7 +274,7 @@ def _conclude(
 
 def _steadiness(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
     """Steadiness and speed of every kind of clip that was measured."""
-    metrics = {}
+    metrics: dict[str, Value] = {}
     for kind, prefix in PREFIXES.items():
         if found := [row[key] for row in rows if (key := f"{kind}_velocities") in row]:
             scores = steadiness.steadiness_and_speed(torch.cat(found), seed=seed)

@@ -74,7 +74,7 @@ NAME_STAGES = {
     "pvvae/planning/real_steps.py": "`pvvae bench step` runs it against earlier releases",
     "pvvae/evaluation/overfit/outputs.py": "labels of the overfitting test's verdict",
     "pvvae/report/overfit_page.py": "labels of the overfitting test's verdict",
-    "pvvae/data/picked_clips.py": "a folder name of the overfitting test",
+    "pvvae/run/overfitting.py": "a folder name of the overfitting test",
     "pvvae/lab/demo/cast.py": "folder names of the quickstart",
 }
 """The files below the stages that may know one by its name, and why."""

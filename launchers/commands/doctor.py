@@ -1,6 +1,9 @@
 """``pvvae doctor``: checks this machine before a long run."""
 
 import argparse
+import os
+from collections.abc import Iterator
+from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -12,6 +15,7 @@ from pvvae.errors import ConfigError
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
+    from launchers.doctor.machine.finding import Finding
     from launchers.doctor.machine.wanted import Wanted
 
 EXAMPLE = """\
@@ -173,7 +177,7 @@ def _doctor(arguments: argparse.Namespace) -> int:
 
     findings, out = [], sys.stdout
     with redirect_stdout(sys.stderr):  # DeepSpeed prints as it is imported
-        for finding in examine(_wanted(arguments)):
+        for finding in chain(examine(_wanted(arguments)), _site_rules()):
             findings.append(finding)
             if not arguments.json:
                 with redirect_stdout(out):
@@ -183,6 +187,15 @@ def _doctor(arguments: argparse.Namespace) -> int:
         print(json.dumps(data(findings), indent=1))
     arguments.planned = arguments.config or "CONFIG"
     return 0 if is_right(findings) else 1
+
+
+def _site_rules() -> Iterator["Finding"]:
+    """The rules of each Slurm partition; not in a job, where every node would ask for them."""
+    from launchers.doctor.machine.finding import Finding
+    from launchers.machines.site import describe_site
+
+    if "SLURM_JOB_ID" not in os.environ:
+        yield from (Finding(name="slurm: rules", found=line) for line in describe_site())
 
 
 def _bundle(arguments: argparse.Namespace) -> int:

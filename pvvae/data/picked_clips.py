@@ -10,8 +10,9 @@ from pvvae.config.reading import read_object
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 from pvvae.files import write_array, write_json
+from pvvae.run.overfitting import ORIGINS
 
-FRAMES, ORIGINS = "clips/source.npy", "clips/source.json"
+FRAMES = "clips/source.npy"
 
 
 @dataclass(frozen=True)

@@ -7,7 +7,8 @@ from typing import Any
 from pvvae.metrics.results import FILE
 from pvvae.metrics.score_catalog import SCORES, ScoreEntry
 from pvvae.metrics.verdict import verdict
-from pvvae.run.folder import is_run, read_metrics
+from pvvae.run.folder import read_metrics
+from pvvae.run.overfitting import is_in_overfitting_test
 
 Line = Mapping[str, Any]
 
@@ -41,7 +42,7 @@ def closing_line(folder: Path) -> str:
 def _result(lines: Sequence[Line], folder: Path) -> tuple[str, Path]:
     last = lines[-1]
     # An overfitting test memorises its clips on purpose, so scores on others would only alarm.
-    memorises = is_run(folder.parent / "pick_clips")
+    memorises = is_in_overfitting_test(folder)
     match last["kind"]:
         case "train" | "held_out" | "best":
             return _count(last["step"], "step") if memorises else _training(lines), folder

@@ -1,15 +1,12 @@
 """Slurm: whether it answers, and defaults that would end a long run."""
 
-import os
 import re
 import shutil
 import subprocess
 from collections.abc import Iterator
 
-from launchers.doctor.machine.devices import IN_JOB
 from launchers.doctor.machine.finding import Finding, register_check
 from launchers.doctor.machine.wanted import Wanted
-from launchers.machines.site import describe_site
 
 PATIENCE = 3.0
 """Seconds that a controller has to answer. Ours: the whole command has ten."""
@@ -34,9 +31,6 @@ def slurm(wanted: Wanted) -> Iterator[Finding]:
         )
         return
     yield from defaults(settings, partitions)
-    if IN_JOB not in os.environ:  # every node of every job would ask the controller
-        for line in describe_site():
-            yield Finding(name="slurm: rules", found=line)
 
 
 def defaults(settings: str, partitions: str) -> Iterator[Finding]:
