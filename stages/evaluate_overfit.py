@@ -9,10 +9,20 @@ from pvvae.evaluation.overfit.outputs import Chain
 from pvvae.evaluation.overfit.verdict import first_miss, verdict
 from pvvae.files import write_text
 from pvvae.report.overfit_page import overfit_page
-from pvvae.run.interface import Input, Interface
+from pvvae.run.interface import Input, Interface, Output
 from pvvae.run.run import Run, RunConfig
 
 PAGE = "index.html"
+STAGES: dict[Output, str] = {
+    "picked_clips": "pick_clips",
+    "image_vae": "image_pretrain",
+    "video_vae": "predictive",
+    "decoder": "decoder_finetune",
+    "latents": "extract_latents",
+    "denoiser": "latte",
+    "samples": "generate",
+}
+"""The stages that the verdict can blame, by their output."""
 
 
 @Interface(
@@ -63,6 +73,7 @@ def run(config: Config) -> None:
         latte=Path(config.latte),
         samples=Path(config.samples),
         export=record.folder / "export",
+        stages=STAGES,
     )
     outputs, controls = distributed.from_main(chain.outputs), chain.controls()
     packaged = chain.is_packaged

@@ -72,10 +72,6 @@ NAME_STAGES = {
     "pvvae/data/first_windows.py": "runs of earlier releases",
     "pvvae/study/spec/expansion.py": "addresses of earlier releases",
     "pvvae/planning/real_steps.py": "`pvvae bench step` runs it against earlier releases",
-    "pvvae/evaluation/overfit/outputs.py": "labels of the overfitting test's verdict",
-    "pvvae/report/overfit_page.py": "labels of the overfitting test's verdict",
-    "pvvae/run/overfitting.py": "a folder name of the overfitting test",
-    "pvvae/lab/demo/cast.py": "folder names of the quickstart",
 }
 """The files below the stages that may know one by its name, and why."""
 

@@ -14,9 +14,16 @@ from pvvae.errors import ConfigError
 if TYPE_CHECKING:
     from launchers.arguments import Commands
     from pvvae.pretrained.box import Box
+    from pvvae.run.interface import Output
 
 MORE = "runs/index.html"
 """Where `pvvae report --out FOLDER/runs` writes; linked if it is there."""
+TRAINED_ON: "dict[Output, str]" = {
+    "video_vae": "predictive",
+    "decoder": "decoder_finetune",
+    "denoiser": "latte",
+}
+"""The quickstart's run folders, which ``--after`` shows, by what they hold."""
 
 EXAMPLE = """\
 examples:
@@ -49,7 +56,7 @@ def add(commands: "Commands") -> None:
         "--after",
         type=Path,
         metavar="RUNS",
-        help="also show the fine-tuned networks in RUNS/NAME/predictive, decoder_finetune, latte",
+        help=f"also show the fine-tuned networks in RUNS/NAME/{', '.join(TRAINED_ON.values())}",
     )
     demo.add_argument(
         "--out",
@@ -89,7 +96,7 @@ def _page(box: "Box", arguments: argparse.Namespace) -> int:
     about = _named(arguments) if after is None else after.resolve()
     made_by = f"pvvae demo of {about}"
     claim_folder(out, made_by, names=["index.html"], overwrite=arguments.overwrite)
-    cast = cast_of(box) if after is None else cast_after(box, after)
+    cast = cast_of(box) if after is None else cast_after(box, after, folders=TRAINED_ON)
     more = MORE if (out / MORE).is_file() else None
     fewer = {} if after is None else {"measured": 10, "real": 6}  # of twice as many networks
     for head in demonstrate(cast, path, more=more, **fewer):

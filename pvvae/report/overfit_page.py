@@ -10,6 +10,7 @@ from pvvae.evaluation.overfit.verdict import (
     first_frames,
     first_loss,
     first_miss,
+    last_vae,
     rounded_down,
     verdict,
 )
@@ -17,7 +18,6 @@ from pvvae.metrics.recall import Recall
 from pvvae.report.html_shell import Section, shell
 from pvvae.report.runs import player
 
-SHOWN = {"decoder_finetune": "Reconstruction", "prediction": "Prediction", "export": "Sample"}
 STYLE = """<style>
 header { padding: 2rem 0 0; } #clips { padding-top: 1rem; }
 .memorised { grid-template-columns: repeat(auto-fit, minmax(min(100%, 26rem), 1fr)); }
@@ -75,15 +75,17 @@ def overfit_page(
 
 def _cards(outputs: Sequence[Output]) -> list[str]:
     picked, lost, cards = outputs[0].picked, first_loss(outputs), []
-    shown = [one for name in SHOWN for one in outputs if one.name == name]
-    if lost and lost.name not in (*SHOWN, "image_pretrain"):
-        shown.append(lost)
+    prediction = next((one for one in outputs if one.observed is not None), None)
+    shown = {"Reconstruction": last_vae(outputs), "Prediction": prediction, "Sample": outputs[-1]}
+    if lost and not any(one is lost for one in shown.values()):
+        shown[lost.name] = lost
     for number, (name, origin) in enumerate(picked.origins.items()):
         source = player.Screen(head="Source", words=origin, clip=picked.frames[number])
         made = [
-            player.Screen(head=SHOWN.get(one.name, one.name), words=one.what, clip=clip)
-            for one in shown
-            if (clip := dict(one.clips).get(name)) is not None
+            player.Screen(head=head, words=one.what, clip=clip)
+            for head, one in shown.items()
+            if one and (clip := dict(one.clips).get(name)) is not None
+            if len(clip) > 1  # single frames are not played
         ]
         films = player.player(f"clip{number}", source, made, observed=None, stills=())
         caption = f'<figcaption class="caption">{escape(f"{name}: {origin}")}</figcaption>'

@@ -8,6 +8,7 @@ import pytest
 import torch
 
 from launchers import cli
+from launchers.commands.demo import TRAINED_ON
 from launchers.machines.command import StageCommand
 from launchers.machines.pipeline import read_pipeline
 from pvvae.lab.demo.cast import cast_after
@@ -95,7 +96,7 @@ def test_the_decoder_is_fine_tuned_with_the_encoder_as_it_was(finished: Path) ->
 
 
 def test_what_they_became_is_shown_beside_what_they_were(finished: Path) -> None:
-    cast = cast_after(open_box(), Path("runs/quickstart"))
+    cast = cast_after(open_box(), Path("runs/quickstart"), folders=TRAINED_ON)
     assert list(cast.groups) == ["Transformer"]
     assert list(cast.everyone) == ["Transformer, before", "Transformer, after"]
     labels = [sampler.label for sampler in cast.samplers]

@@ -2,7 +2,7 @@
 
 import json
 import shutil
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from pathlib import Path
@@ -32,6 +32,7 @@ from pvvae.evaluation.overfit.verdict import (
 )
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.runs import load_vae
+from pvvae.run import interface
 from pvvae.run.folder import read_config
 from pvvae.vae.step_zero import untrained_vae
 
@@ -55,6 +56,8 @@ class Chain:
     samples: Path
     export: Path
     """Where the generator is exported to, as ``pvvae export`` does with the pipeline's folder."""
+    stages: Mapping[interface.Output, str]
+    """The name of the stage that makes each kind of output, for the verdict and the page."""
 
     @cached_property
     def picked(self) -> PickedClips:
@@ -68,14 +71,15 @@ class Chain:
 
     def outputs(self) -> list[Output]:
         """What each stage makes of the clips, in the order of the stages."""
-        stored = self._output("pick_clips", "clips, read from the shards", self._stored)
-        images = self._output("image_pretrain", "first frames, reconstructed", self._images)
+        name = self.stages
+        stored = self._output(name["picked_clips"], "clips, read from the shards", self._stored)
+        images = self._output(name["image_vae"], "first frames, reconstructed", self._images)
         images = replace(images, needed=NEEDED_OF_IMAGES, trains_vae=True)
-        predictor = self._reconstructions("predictive", self.predictor)
-        vae = replace(self._reconstructions("decoder_finetune", self.vae), before=predictor)
-        latents = self._output("extract_latents", "stored latents, decoded", self._decoded, vae)
-        latte = self._output("latte", "a sample of each class", self._learned, latents)
-        samples = self._output("generate", "the report's samples", self._generated, latte)
+        predictor = self._reconstructions(name["video_vae"], self.predictor)
+        vae = replace(self._reconstructions(name["decoder"], self.vae), before=predictor)
+        latents = self._output(name["latents"], "stored latents, decoded", self._decoded, vae)
+        latte = self._output(name["denoiser"], "a sample of each class", self._learned, latents)
+        samples = self._output(name["samples"], "the report's samples", self._generated, latte)
         export = self._output("export", "a sample of each class", self._exported, latte)
         drawn = (replace(one, tolerance=SAMPLING) for one in (latte, samples))
         return [stored, images, predictor, self._predictions(), vae, latents, *drawn, export]
@@ -108,12 +112,13 @@ class Chain:
         except ConfigError as error:
             return replace(output, fault=str(error))
         frames, *rest = self.picked.frames.shape[1:]
-        shape = (1 if stage == "image_pretrain" else frames, *rest)
+        shape = (1 if stage == self.stages["image_vae"] else frames, *rest)
         for name, clip in clips:
             if name not in self.picked.origins or clip.shape != shape:
                 fault = f"it has class {name!r} in shape {clip.shape}, which no source clip has"
                 return replace(output, fault=fault)
-        if stage != "generate" and (missing := self.picked.origins.keys() - dict(clips).keys()):
+        missing = self.picked.origins.keys() - dict(clips).keys()
+        if missing and stage != self.stages["samples"]:
             return replace(output, fault=f"{min(missing)} is missing")
         return replace(output, clips=clips)
 
@@ -133,15 +138,16 @@ class Chain:
         return replace(output, trains_vae=True)
 
     def _predictions(self) -> Output:
-        output = Output(stage="predictive", what="predictions", picked=self.picked, observed=0)
+        stage = self.stages["video_vae"]
+        output = Output(stage=stage, what="predictions", picked=self.picked, observed=0)
         try:
             task = PredictionTask.of(self.predictor, frames=self.picked.frames.shape[1])
         except ConfigError as error:
             return replace(output, fault=str(error))
         if task is None:
-            return replace(output, untested="predictive was not trained to predict dropped groups")
+            return replace(output, untested=f"{stage} was not trained to predict dropped groups")
         output = self._output(
-            "predictive",
+            stage,
             f"each clip, predicted from {first_frames(task.observed)}",
             lambda: self._named(task.predict(self.picked.frames)),
         )

@@ -145,10 +145,15 @@ def first_loss(outputs: Sequence[Output]) -> Output | None:
     return None
 
 
+def last_vae(outputs: Sequence[Output]) -> Output | None:
+    """The reconstructions of the last stage that trains the VAE."""
+    return next((output for output in reversed(outputs) if output.trains_vae), None)
+
+
 def first_miss(outputs: Sequence[Output]) -> Output | None:
     """The first output that keeps the test from passing. Of the VAE's stages, the last counts."""
-    last_vae = next((output for output in reversed(outputs) if output.trains_vae), None)
-    counted = (one for one in outputs if one.fault or one is last_vae or not one.trains_vae)
+    last = last_vae(outputs)
+    counted = (one for one in outputs if one.fault or one is last or not one.trains_vae)
     return next((output for output in counted if output.loss), None)
 
 

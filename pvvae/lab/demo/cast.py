@@ -15,6 +15,7 @@ from pvvae.pretrained.box import Box, latte_facts
 from pvvae.pretrained.denoisers import load_denoiser
 from pvvae.pretrained.runs import load_vae
 from pvvae.run.folder import is_run, read_config
+from pvvae.run.interface import Output
 
 
 @dataclass(frozen=True)
@@ -106,28 +107,28 @@ def cast_of(box: Box) -> Cast:
 BEFORE, AFTER = "before", "after"
 
 
-def cast_after(box: Box, runs: Path) -> Cast:
+def cast_after(box: Box, runs: Path, *, folders: Mapping[Output, str]) -> Cast:
     """Networks of a box, each beside what became of it in ``runs``/NAME.
 
-    There, as the quickstart lays them, are ``predictive``, ``decoder_finetune`` and ``latte``; what
-    has no folder is left out.
+    ``folders`` names the runs there that hold the video VAE, its fine-tuned decoder and the
+    denoiser. A network without a run is left out.
 
     Raises:
         ConfigError: if none has one, or a network does not load.
     """
-    names = [name for name in _in_order(box) if is_run(runs / name / "predictive")]
+    names = [name for name in _in_order(box) if is_run(runs / name / folders["video_vae"])]
     if not names:
-        those = ", ".join(f"{runs}/{name}/predictive" for name in _in_order(box))
+        those = ", ".join(f"{runs}/{name}/{folders['video_vae']}" for name in _in_order(box))
         raise ConfigError(f"--after: {runs}: nothing of the box was trained on there: no {those}")
     groups: dict[str, Group] = {}
     samplers: list[Sampler] = []
     for name in names:
         label = box.vaes[name].label
-        before, after = _boxed(box, name), _trained(runs / name)
+        before, after = _boxed(box, name), _trained(runs / name, folders)
         groups[label] = {f"{label}, {BEFORE}": before, f"{label}, {AFTER}": after}
         for latte in _denoisers(box, name):
             samplers.append(_boxed_sampler(box, latte, f"{label}, {BEFORE}", before.rebuilds))
-        latte_run = runs / name / "latte"
+        latte_run = runs / name / folders["denoiser"]
         if is_run(latte_run):
             denoiser, scale = load_denoiser(latte_run), latte_scale(latte_run)
             shift = read_config(latte_run).get("time_shift")
@@ -165,8 +166,8 @@ def _boxed(box: Box, name: str) -> Actor:
     return Actor(rebuilds=vae, predicts=vae)
 
 
-def _trained(folder: Path) -> Actor:
-    predicts = load_vae(folder / "predictive").to(distributed.device())
-    tuned = folder / "decoder_finetune"
+def _trained(folder: Path, folders: Mapping[Output, str]) -> Actor:
+    predicts = load_vae(folder / folders["video_vae"]).to(distributed.device())
+    tuned = folder / folders["decoder"]
     rebuilds = load_vae(tuned).to(distributed.device()) if is_run(tuned) else predicts
     return Actor(rebuilds=rebuilds, predicts=predicts)

@@ -1,5 +1,6 @@
 """Whom the overfitting test blames, for outputs whose scores are known."""
 
+import re
 from dataclasses import replace
 
 import numpy as np
@@ -76,6 +77,18 @@ def test_hard_clips_and_small_losses_blame_no_stage_and_do_not_pass(source, scor
 
 def test_a_later_stage_of_the_vae_makes_up_for_an_earlier_one():
     assert verdict(chain(SMOOTH, vae=0.2, finetuned=0.9)).startswith("passed")
+
+
+def test_the_page_also_plays_the_stage_that_lost_the_clips_unless_it_has_single_frames():
+    def heads(outputs):
+        return re.findall(r'class="head">(\w+)<', overfit_page(outputs, []))
+
+    usual = ["Source", "Reconstruction", "Prediction", "Sample"]
+    assert heads(chain(SMOOTH, prediction=0.1)) == usual
+    assert heads(chain(SMOOTH, latents=0.2)) == [*usual, "extract_latents"]
+    first, *rest = chain(SMOOTH)
+    images = replace(first, stage="image_pretrain", clips=[("clip1", NOISE[:1])], fault="a fault")
+    assert heads([images, first, *rest]) == usual
 
 
 def test_a_repeated_frame_is_no_prediction():

@@ -9,7 +9,9 @@ import pytest
 
 import stages.__main__
 from pvvae import engine
+from pvvae.files import write_text
 from pvvae.metrics.closing_line import HEADLINES, closing_line
+from pvvae.run.overfitting import ORIGINS, is_in_overfitting_test
 from stages import program
 from tests.processes import ROOT
 from tests.stages.short import CONFIGS, overrides
@@ -90,3 +92,10 @@ def test_it_is_the_last_line_that_a_stage_prints(
     last = capsys.readouterr().err.splitlines()[-1]
     assert last.startswith("Finished: 2 steps; held-out PSNR is ")
     assert last.endswith(f". See {tmp_path / 'image_pretrain'}")
+
+
+@pytest.mark.parametrize(("folder", "is_test"), [("pick_clips", True), ("mine", False)])
+def test_only_the_tests_own_picked_clips_make_a_run_part_of_it(folder, is_test, tmp_path):
+    write_text(tmp_path / folder / ORIGINS, "{}")
+    write_text(tmp_path / folder / "config.yaml", "stage: pick_clips")
+    assert is_in_overfitting_test(tmp_path / "predictive") is is_test

@@ -5,6 +5,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from launchers.commands.demo import TRAINED_ON
 from pvvae.errors import ConfigError
 from pvvae.lab.demo.cast import cast_after, cast_of
 from pvvae.lab.demo.clips import FRAMES, SIDE, real_clips
@@ -43,7 +44,7 @@ def test_the_page_grows_part_by_part(box: Path, tmp_path: Path) -> None:
 
 
 def test_what_was_trained_on_stands_beside_what_it_was(box: Path, tmp_path: Path) -> None:
-    cast = cast_after(open_box(box), trained_on(box, tmp_path / "runs"))
+    cast = cast_after(open_box(box), trained_on(box, tmp_path / "runs"), folders=TRAINED_ON)
     heads = list(
         demonstrate(cast, tmp_path / "index.html", measured=2, real=2, more="runs/index.html")
     )
@@ -66,7 +67,7 @@ def test_where_nothing_was_trained_on_one_line_says_what_would_be_shown(
     with pytest.raises(
         ConfigError, match=r"nothing of the box was trained on there: no .*/vit/pre"
     ):
-        cast_after(open_box(box), tmp_path)
+        cast_after(open_box(box), tmp_path, folders=TRAINED_ON)
 
 
 def test_real_clips_are_square_and_move_and_none_is_cut() -> None:
