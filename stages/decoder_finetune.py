@@ -57,7 +57,7 @@ def run(config: Config) -> None:
     train(
         config,
         stage="decoder_finetune",
-        count=slot_counter(config, freeze_encoder=True),
+        count=slot_counter(config),
         freeze_encoder=True,
-        planned=step_planner(config, freeze_encoder=True),
+        planned=step_planner(config),
     )
