@@ -1,6 +1,7 @@
 """First stage of the overfitting test: choose clips that are easy to learn, each as a class."""
 
 from dataclasses import dataclass, field
+from functools import cached_property
 from pathlib import Path
 from typing import Annotated
 
@@ -14,13 +15,14 @@ from pvvae.data.packing.moving_clips import MOST_CLIPS, MOST_VIDEOS, moving_clip
 from pvvae.data.packing.pack import pack
 from pvvae.data.packing.sample_videos import sample_videos
 from pvvae.data.packing.settings import PackSettings
-from pvvae.data.packing.sources import Source
+from pvvae.data.packing.sources import FoundSources, Source
 from pvvae.data.picked_clips import PickedClips
 from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.video.frames import crop_resize
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.run.interface import Input, Interface
+from pvvae.run.progress_bar import say
 from pvvae.run.run import Run, RunConfig
 
 FEWEST = 3
@@ -63,8 +65,13 @@ class Config(RunConfig):
 
     def sources(self) -> list[Source]:
         """All videos; ConfigError if there are none."""
+        return list(self.listing.sources)
+
+    @cached_property
+    def listing(self) -> FoundSources:
+        """The videos, and the faults of their annotations, which a pipeline's check reports."""
         if self.clips is None:
-            return [Source(path=video.path(), name=video.name) for video in sample_videos()]
+            return FoundSources(tuple(Source(path=v.path(), name=v.name) for v in sample_videos()))
         place = Path(self.clips)
         if any((folder / PACKED_INDEX).is_file() for folder in (place, place / "train")):
             raise ConfigError(
@@ -72,8 +79,13 @@ class Config(RunConfig):
                 "files; name the original videos"
             )
         files = None if self.files is None else Path(self.files)
-        found = find_any(place, files=files, columns=self.columns, frame_folders=self.frame_folders)
-        return list(found.sources)
+        return find_any(
+            place,
+            files=files,
+            columns=self.columns,
+            frame_folders=self.frame_folders,
+            skip_unreadable=True,
+        )
 
 
 def run(config: Config) -> None:
@@ -89,6 +101,9 @@ def run(config: Config) -> None:
 
 def _pick(config: Config, folder: Path) -> dict[str, int]:
     height, width = config.height, config.width
+    for fault in config.listing.faults:
+        if fault.severity != "warning":
+            say(f"{fault.text} (the file is skipped)")
     found = moving_clips(
         config.sources(),
         PackSettings(frames=config.frames, stride=config.frame_stride, fps=config.fps),

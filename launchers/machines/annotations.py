@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from launchers.machines.command import ConsoleCommand
 from launchers.machines.skip_unreadable import VARIABLE
 from launchers.recipe.listing import list_sources
+from pvvae.data.packing.sources import Fault
 
 SHOWN = 3
 """Files that are named; the others are counted."""
@@ -19,9 +20,14 @@ def check_annotations(command: ConsoleCommand, *, is_done: bool) -> tuple[str, l
         ConfigError: if the videos cannot be listed at all.
     """
     faults = list_sources(command.arguments).faults
+    return check_faults(faults, skips=command.arguments.skip_unreadable, is_done=is_done)
+
+
+def check_faults(faults: Sequence[Fault], *, skips: bool, is_done: bool) -> tuple[str, list[str]]:
+    """As :func:`check_annotations`, for the faults of any listing of videos."""
     unreadable = [fault.text for fault in faults if fault.severity != "warning"]
     warnings = [fault.text for fault in faults if fault.severity == "warning"]
-    if unreadable and not (is_done or command.arguments.skip_unreadable):
+    if unreadable and not (is_done or skips):
         remedy = f"to go on without {'them' if unreadable[1:] else 'it'}, add {VARIABLE}=true"
         return "; ".join([*_first_few(unreadable), remedy]), _first_few(warnings)
     outcome = "the clips are prepared already" if is_done else "the file is skipped"

@@ -116,6 +116,8 @@ class Graph(ABC):
     """Faults of the data that were found while it was read."""
     survives_failures: bool = False
     """Whether a Slurm job starts even if earlier ones failed. It then checks its inputs itself."""
+    skips_unreadable: bool = False
+    """Whether a stage that picks clips may go on without annotations that cannot be read."""
 
     @cached_property
     @abstractmethod

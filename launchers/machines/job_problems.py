@@ -14,7 +14,7 @@ from launchers.doctor.machine.file_system import nearest
 from launchers.doctor.machine.memory import MEMINFO, available
 from launchers.doctor.machine.wanted import Wanted
 from launchers.doctor.machine.weights import weights
-from launchers.machines.annotations import check_annotations
+from launchers.machines.annotations import check_annotations, check_faults
 from launchers.machines.command import ConsoleCommand
 from launchers.machines.hub_models import hub_problems
 from launchers.machines.job_costs import JobCost, Place
@@ -95,7 +95,7 @@ def _inputs(graph: Graph, jobs: Sequence[JobCost]) -> Iterator[Problem]:
             is_said = any(str(found.source) in said for said in graph.problems)
             if not is_said and not _will_be_written(found.source, coming):
                 yield Problem(found.problem)
-        yield from _annotations(job, coming, is_said=bool(graph.problems))
+        yield from _annotations(graph, job, coming)
         kind = job.batch, repr(job.plain | {"run": None, "seed": None})
         if job.plain and not (job.done or job.problem or {kind, job.array} & checked):
             checked.add(kind)
@@ -113,17 +113,22 @@ def _inputs(graph: Graph, jobs: Sequence[JobCost]) -> Iterator[Problem]:
         yield Problem(f"{name}: no such folder; {remedy}, or change {keys}")
 
 
-def _annotations(job: Job, coming: set[str], *, is_said: bool) -> Iterator[Problem]:
-    """Annotation files that a job cannot read; ``is_said`` if the data has other problems."""
+def _annotations(graph: Graph, job: Job, coming: set[str]) -> Iterator[Problem]:
+    """Annotation files that cannot be read, among the videos that a job packs or picks from."""
     command = job.command
-    if not (isinstance(command, ConsoleCommand) and command.packs):
-        return
-    if _will_be_written(command.arguments.source, coming):
-        return
     try:
-        problem, warnings = check_annotations(command, is_done=job.done)
+        if job.interface.output == "picked_clips" and hasattr(type(job.config), "listing"):
+            faults, skips = job.config.listing.faults, graph.skips_unreadable
+            problem, warnings = check_faults(faults, skips=skips, is_done=job.done)
+        elif isinstance(command, ConsoleCommand) and command.packs:
+            if _will_be_written(command.arguments.source, coming):
+                return
+            problem, warnings = check_annotations(command, is_done=job.done)
+        else:
+            return
     except (ConfigError, OSError) as error:
-        if not (is_said or job.done or job.preparation):  # a preparation has it as its problem
+        # A preparation, a stage's own check or the graph may report the same error.
+        if not (graph.problems or job.done or job.preparation or job.plain):
             yield Problem(str(error))
         return
     yield from [Problem(problem)] if problem else []

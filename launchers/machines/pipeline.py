@@ -289,7 +289,8 @@ def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool =
         stated = codec.apply_overrides({"slurm": {}}, own)["slurm"]
         pipeline = _adapted(pipeline, others, sized=file.sized, slurm=stated, on_slurm=on_slurm)
     if skips:
-        pipeline = replace(pipeline, commands=list(map(skipping_unreadable, pipeline.commands)))
+        commands = list(map(skipping_unreadable, pipeline.commands))
+        pipeline = replace(pipeline, commands=commands, skips_unreadable=True)
     return _tuned(pipeline) if file.tune else pipeline
 
 

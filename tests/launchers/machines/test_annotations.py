@@ -8,6 +8,8 @@ import pytest
 from launchers import cli
 from launchers.machines import job_launch
 from launchers.machines.annotations import check_annotations
+from launchers.machines.job_costs import JobCost, Place
+from launchers.machines.job_problems import problems_of
 from launchers.machines.pipeline import read_pipeline
 from launchers.studies.request import read
 from tests.launchers.recipe.conftest import paper, write_videos
@@ -39,9 +41,10 @@ def _videos(tmp_path, monkeypatch):
     [
         ["pipeline", "pipeline.yaml"],
         ["pipeline", str(CONFIGS / "cnn/pipeline.yaml"), "videos=videos", "size=tiny"],
+        ["pipeline", str(CONFIGS / "vit/pipeline.yaml"), "videos=videos", "size=overfit"],
         ["study", str(STUDY), "videos=videos", "size=tiny", "--seeds", "0", "--pilot"],
     ],
-    ids=["commands", "recipe", "study"],
+    ids=["commands", "recipe", "overfit", "study"],
 )
 def test_nothing_starts(command, flags, capsys):
     status = cli.main([*command, *flags])
@@ -62,6 +65,20 @@ def test_the_option_changes_only_the_commands_that_pack():
     assert after.commands[0].words == (*before.commands[0].words, "--skip-unreadable")
     assert after.commands[1:] == before.commands[1:]
     assert read_pipeline(Path("pipeline.yaml"), [SKIP]).commands[0].arguments.skip_unreadable
+
+
+@pytest.mark.parametrize("table", ["annotations.json", "train.csv"])
+def test_the_option_lets_the_overfitting_test_go_on_with_the_same_runs(table):
+    if table == "train.csv":  # Kinetics' table, without which `data prepare` stops too
+        Path("videos/annotations.json").unlink()
+        Path("videos/train.csv").write_text('label,youtube_id,time_start,time_end\na,b,c,"')
+    before, after = (paper("videos=videos", "size=overfit", *more) for more in ([], [SKIP]))
+    assert after.commands == before.commands
+    for pipeline, stops in ((before, True), (after, False)):
+        jobs = [JobCost(job=pipeline.jobs[0])]
+        found = problems_of(pipeline, jobs, Place(device=None), fetch=False)
+        (problem,) = (one for one in found if f"videos/{table}" in one.text)
+        assert problem.is_certain is stops and (SKIP in problem.text) is stops
 
 
 def test_the_option_keeps_the_addresses_of_a_study():
