@@ -1,4 +1,9 @@
-"""Looking up a stage's interface and inputs from plain data, without importing the stage."""
+"""Looking up what a stage has declared, without importing the stage.
+
+The functions take a config as a dictionary, ``plain``, whose key ``stage`` names the stage. If this
+process has imported that stage, its declaration is used. Otherwise the copy that is stored in the
+run folder ``run`` is used. If there is neither, ``undeclared.py`` guesses from the names.
+"""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -12,9 +17,10 @@ from pvvae.run.provenance_file import read_provenance
 from pvvae.run.undeclared import guessed_input, guessed_interface
 
 INTERFACE = "interface"
-"""Key in provenance.json: what the run's stage declared."""
+"""The key under which a run's provenance.json stores the declaration of its stage."""
 INDEXED = ("shards", "latents")
-"""Inputs that are identified by their index, and so may move while a run continues."""
+"""The kinds of input that have an index file. A run recognises them by that file's digest, so it
+can resume after they have been moved."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -25,21 +31,25 @@ class NamedInput(Input):
 
 
 def interface_of(plain: Mapping[str, Any], run: Path | None = None) -> Interface:
-    """The interface of a config's stage: as imported, as stored in ``run``, or else guessed."""
+    """The interface of the stage that a config names. It is guessed if none was declared."""
     return _declared(plain, run) or guessed_interface(plain)
 
 
 def stage_order(stage: str) -> tuple[int, str]:
-    """A sort key that puts the method's stages in order, and all others last by name."""
+    """A key that sorts the paper's stages in pipeline order, followed by all others by name."""
     outputs = get_args(Output)
     last = outputs.index("continuation_scores")
     return min(outputs.index(interface_of({"stage": stage}).output), last), stage
 
 
 def declared_inputs(plain: Mapping[str, Any], run: Path | None = None) -> dict[str, NamedInput]:
-    """The inputs that a config sets, by key. Their order decides the digest of ``accept_data``.
+    """The inputs to which a config gives a value, by the path of their key.
 
-    A stage cannot know the keys of registered networks and losses, so those are guessed.
+    A stage cannot declare the keys of a registered network or loss, which may come from a plugin.
+    Inputs in such sections are therefore guessed from the names of their keys.
+
+    Shards and latents come last. Do not change this order: the digests that users have given as
+    ``accept_data`` were computed from the inputs in this order.
     """
     interface, found = _declared(plain, run), {}
     for key, text, is_registered in _strings(plain, ""):
@@ -63,7 +73,10 @@ def _declared(plain: Mapping[str, Any], run: Path | None) -> Interface | None:
 
 
 def _strings(value: Any, key: str, is_registered: bool = False) -> Iterator[tuple[str, str, bool]]:
-    """Each string that can be a path, its key, and whether it is in a section with a ``name``."""
+    """Yield ``(key, text, is_registered)`` for each string in ``value`` that could be a path.
+
+    ``is_registered`` is true inside a section that chooses a network or a loss by its ``name``.
+    """
     if isinstance(value, str) and value and "\0" not in value:
         yield key, value, is_registered
     for i, item in enumerate(value if isinstance(value, list | tuple) else ()):

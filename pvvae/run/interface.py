@@ -1,7 +1,12 @@
 """What a stage declares about itself: its inputs, its output, and what it needs in order to run.
 
-Dependencies between jobs, outdated runs, ``videos=``, requests to Slurm and the sections of the
-report all follow from these declarations.
+A stage declares these by decorating its ``Config`` class::
+
+    @Interface(inputs={"vae": Input("weights")}, output="scores", hardware="one_gpu")
+
+From this, the launchers know which jobs the stage must wait for, when its results are outdated,
+which of its keys ``videos=`` sets, and what to request from Slurm. The report uses it to decide
+where a run is shown.
 """
 
 from collections.abc import Mapping
@@ -16,7 +21,7 @@ Output = Literal[
     "reconstruction_scores", "generation_scores", "continuation_scores", "scores",
     "reconstruction_speed", "training_speed", "pictures", "crops", "picked_clips", "files", "other",
 ]  # fmt: skip
-"""What a run folder can hold, in the order of the method."""
+"""The kinds of result that a stage can write, in the order in which a pipeline makes them."""
 VAES: tuple[Output, ...] = ("image_vae", "video_vae", "decoder")
 NETWORKS: tuple[Output, ...] = (*VAES, "denoiser")
 DECLARED: dict[str, "Interface"] = {}
@@ -30,17 +35,30 @@ class Input:
     holds: Literal[
         "weights", "encoder", "generator", "clips", "shards", "latents", "samples", "files", "code"
     ]
-    """``encoder`` is a VAE whose decoder is not used. A ``generator`` brings its own VAE, unless
-    the key ``vae`` is set. ``shards`` are prepared clips, and ``clips`` may have any layout."""
+    """What the stage expects to find there.
+
+    ``weights`` is any trained network. ``encoder`` is a VAE of which only the encoder is used, so
+    training its decoder outdates nothing. ``generator`` is a denoiser together with the VAE that
+    made its latents; if the config sets the key ``vae``, that VAE is the input instead. ``shards``
+    are clips from ``pvvae data prepare``, while ``clips`` are videos in any layout. ``latents`` and
+    ``samples`` are the run folders that hold them. ``code`` is a plugin's file, and ``files`` is
+    anything else.
+    """
     _: KW_ONLY
     use: Literal["result", "start", "validation", "monitoring", "unrecorded"] = "result"
-    """Training reads a ``start`` input only before its first step, and its weights do not depend
-    on ``validation`` or ``monitoring``. A job waits for an ``unrecorded`` input, but ignores its
-    changes."""
+    """What the stage uses the input for, which decides whether a change to it outdates a run.
+
+    ``result``: the results depend on it, so any change outdates the run.
+    ``start``: like ``result``, but it is read only before the first step, as initial weights are.
+    ``validation``: training is scored on it. A change does not outdate finished training.
+    ``monitoring``: it only serves to watch training. A change never outdates training.
+    ``unrecorded``: the job waits until it has been written, but its changes are not tracked.
+    """
     required: bool | str = True
-    """Whether the path must exist before the job starts, or the key that makes it necessary."""
+    """Whether the path must exist before the job starts. If this is the name of another config
+    key, the path must exist only when that key is set and not zero."""
     videos: Literal["train", "held_out"] | None = None
-    """The split of a pipeline's ``videos=`` that the key is set to."""
+    """Which split of the prepared videos a pipeline assigns to the key, if given ``videos=``."""
 
     def __post_init__(self) -> None:
         _check_choices(self)
@@ -48,20 +66,28 @@ class Input:
 
 @dataclass(frozen=True, kw_only=True)
 class Interface:
-    """Declares a stage's interface, as a decorator of its ``Config``. Subclasses inherit none."""
+    """A decorator for a stage's ``Config`` class, which declares what the stage reads and writes.
+
+    The declaration is not inherited: a stage that subclasses another's ``Config`` needs its own.
+    """
 
     inputs: Mapping[str, Input] = field(default_factory=dict)
-    """By ``key.path``, without list indices."""
+    """The config keys that name inputs. A nested key is written with dots and without list
+    indices, so ``data.more.train`` stands for the key ``train`` in every item of ``data.more``."""
     output: Output = "files"
+    """The kind of result that the stage writes into its run folder."""
     trains: bool = False
-    """Whether it takes ``steps`` and keeps checkpoints. Such a run is never replaced unasked."""
+    """Whether the stage trains a network for ``steps`` steps and saves checkpoints. The run of
+    such a stage is replaced only if the user asks for that."""
     hardware: Literal["gpus", "one_gpu", "one_process", "cpus"] = "gpus"
-    """What its Slurm job asks for. ``gpus`` is all nodes if it trains, and otherwise one node."""
+    """What the stage's Slurm job requests. With ``gpus``, a stage that trains gets all of the
+    pipeline's nodes, and any other stage gets one node."""
     clip_section: str | None = None
-    """The section whose ``frames``, ``fps`` and ``frame_stride`` say how it reads clips, so that a
-    pipeline can set them for all stages. The empty string is the top level."""
+    """The config section that has the keys ``frames``, ``fps`` and ``frame_stride``. A pipeline
+    sets them there, so that all its stages read clips alike. The empty string means that the keys
+    are at the top level of the config, and None means that the stage has none."""
     short_name: str = ""
-    """A second name by which ``NAME.key=value`` addresses the stage."""
+    """Another name for the stage on the command line, as in ``decoder.steps=100``."""
 
     def __post_init__(self) -> None:
         _check_choices(self)
