@@ -49,7 +49,7 @@ def rough_recall(source: NDArray[np.uint8]) -> Recall:
         lengths = np.diff(starts, append=source.shape[axis])
         sums = np.add.reduceat(blurred, starts, axis=axis)
         means = sums / lengths.reshape(-1, *[1] * (3 - axis)).astype(np.float32)
-        blurred = means.repeat(lengths, axis=axis).astype(np.float32)
+        blurred = means.repeat(lengths, axis=axis)
     return _scores(blurred - truth, truth, noise=NOISE)
 
 

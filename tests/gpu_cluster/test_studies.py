@@ -50,7 +50,7 @@ STUDIES = {
     "scaling_law": (
         16,
         [
-            *("clips.num_held_out=8", *sweeps("vae", "latte")),
+            *("clips.num_held_out=8", "held_out.clips=8", *sweeps("vae", "latte")),
             *(f"laws.{name}.{key}" for name in ("VAE", "Latte") for key in GRID),
         ],
     ),
