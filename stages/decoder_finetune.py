@@ -57,7 +57,7 @@ def run(config: Config) -> None:
     train(
         config,
         stage="decoder_finetune",
-        count=slot_counter(config),
+        count=slot_counter(config, freeze_encoder=True),
         freeze_encoder=True,
-        planned=step_planner(config),
+        planned=step_planner(config, freeze_encoder=True),
     )

@@ -11,7 +11,7 @@ from pvvae.planning.plan import Machines, make_plan
 from pvvae.planning.stage import stage_of
 from pvvae.planning.states import FP32, states
 from pvvae.training.monitoring.flops import DEVICES, device_named, usable
-from stages import program
+from stages import decoder_finetune, program
 from tests.tiny import CONFIGS
 
 GPUS = {
@@ -46,7 +46,9 @@ def test_every_config_promises_a_gpu_or_none() -> None:
 def test_a_config_fits_its_gpu(name: str) -> None:
     """By the bytes of ``pvvae plan``, counted for nothing but what the config chooses."""
     _, config = program.load(CONFIGS / f"own/{name}.yaml", [])
-    stage = stage_of(config, processes=8)
+    stage = stage_of(
+        config, freeze_encoder=isinstance(config, decoder_finetune.Config), processes=8
+    )
     work, (bucket,) = stage.rehearsal, stage.buckets
     needed = memory_of(lambda: work.phases(bucket), work.networks).peak
     assert stage.helper is not None
@@ -78,7 +80,8 @@ def test_the_manual_has_the_hours_of_the_plan(name: str, one: str, gpu: str, eig
     _, config = program.load(CONFIGS / f"own/{name}.yaml", [])
     said = []
     for gpus in (1, 8):
-        stage = stage_of(config, processes=gpus)
+        freeze = isinstance(config, decoder_finetune.Config)
+        stage = stage_of(config, freeze_encoder=freeze, processes=gpus)
         machines = Machines(nodes=1, gpus=gpus, device=device_named(gpu.lower()), fraction=FRACTION)
         # Time does not depend on memory, which takes longest to measure.
         hours = make_plan(replace(stage, rehearsals={}), machines).hours

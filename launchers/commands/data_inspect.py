@@ -123,12 +123,13 @@ def _priced(path: Path) -> "tuple[DataConfig, list[PricedBucket], str]":
     from pvvae.planning.stage import stage_of
     from pvvae.report.data_set.buckets import PricedBucket
     from pvvae.vae.config import VAETrainingConfig
-    from stages import program
+    from stages import decoder_finetune, program
 
     _, config = program.load(path, [])
     if not isinstance(config, VAETrainingConfig):
         raise ConfigError(f"{path}: has no buckets of clips; name a config that trains a VAE")
-    stage = stage_of(config, processes=config.sequence_parallel)
+    freeze = isinstance(config, decoder_finetune.Config)
+    stage = stage_of(config, freeze_encoder=freeze, processes=config.sequence_parallel)
     flops = [slot_flops(stage, bucket) for bucket in stage.buckets]
     buckets = [
         PricedBucket(bucket, of.total) for bucket, of in zip(stage.buckets, flops, strict=True)

@@ -266,12 +266,13 @@ def _wanted(arguments: argparse.Namespace) -> "Wanted":
     from launchers.doctor.machine.devices import processes_here
     from launchers.planned_items import clip_encoder
     from pvvae.planning import FRACTION
-    from stages import program
+    from stages import decoder_finetune, program
 
     _, config = program.load(arguments.config, arguments.overrides)
     number = processes or processes_here(Wanted())
     wanted = wanted_by(config, processes=number, nodes=arguments.nodes)
+    freeze = isinstance(config, decoder_finetune.Config)
     if not arguments.no_plan:
         encoder = clip_encoder(config, arguments.config)
-        wanted = with_plan(wanted, fraction=FRACTION, encoder=encoder)
+        wanted = with_plan(wanted, freeze_encoder=freeze, fraction=FRACTION, encoder=encoder)
     return wanted if run is None else replace(wanted, run=run)

@@ -61,13 +61,14 @@ def _dry(arguments: argparse.Namespace) -> int:
     from pvvae.planning.dry_run import dry_run
     from pvvae.planning.stage import stage_of
     from pvvae.planning.table import dry_run_text
-    from stages import program
+    from stages import decoder_finetune, program
 
     _, config = program.load(arguments.config, arguments.overrides)
-    stage = stage_of(config, processes=arguments.processes)
+    freeze = isinstance(config, decoder_finetune.Config)
+    stage = stage_of(config, freeze_encoder=freeze, processes=arguments.processes)
     pretend(arguments.processes)
     # DeepSpeed prints as it builds; what is printed here is the table alone.
     with TemporaryDirectory() as folder, redirect_stdout(sys.stderr):
-        found = dry_run(config, stage, folder=Path(folder))
+        found = dry_run(config, stage, freeze_encoder=freeze, folder=Path(folder))
     print(dry_run_text(found, title=str(arguments.config), processes=arguments.processes))
     return 0

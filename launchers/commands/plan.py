@@ -196,7 +196,7 @@ def _plan(arguments: argparse.Namespace) -> int:
     from pvvae.planning.measured import measured_step
     from pvvae.planning.plan import make_plan
     from pvvae.planning.stage import stage_of
-    from stages import program
+    from stages import decoder_finetune, program
 
     _, config = program.load(arguments.config, arguments.overrides)
     if arguments.measure:
@@ -210,8 +210,9 @@ def _plan(arguments: argparse.Namespace) -> int:
         page = encoding_and_sampling.text(items, title=str(arguments.config))
         print(plain if arguments.json else _fitted(page))
         return 0
+    freeze = isinstance(config, decoder_finetune.Config)
     encoder = clip_encoder(config, arguments.config)
-    stage = stage_of(config, processes=machines.processes, encoder=encoder)
+    stage = stage_of(config, freeze_encoder=freeze, processes=machines.processes, encoder=encoder)
     measured = None
     if arguments.fraction is None:
         measured = measured_step(

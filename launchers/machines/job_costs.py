@@ -31,6 +31,7 @@ from pvvae.planning.loader import StoredClips
 from pvvae.planning.measured import device_in, measured_step
 from pvvae.planning.plan import Machines
 from pvvae.planning.stage import check_shares
+from pvvae.run.declarations import interface_of
 from pvvae.training.monitoring.flops import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
 from stages import program
@@ -281,6 +282,7 @@ def stage_cost(
         return training_cost(
             config,
             machines,
+            freeze_encoder=interface_of(program.resolved(config)).output == "decoder",
             timed=timed,
             measured=measured,
             encoder=clip_encoder(config, path, earlier),

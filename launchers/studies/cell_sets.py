@@ -146,7 +146,8 @@ class CellSets:
     def _flops(self, arm: Arm, stage: str, sets: Sets) -> float:
         """FLOPs of all steps of a stage with these overrides."""
         from launchers.planned_items import coming_latents
-        from pvvae.planning.compute import total_flops
+        from pvvae.planning.compute import slot_flops, step_flops
+        from pvvae.planning.stage import stage_of
         from stages import program
 
         plain = self._resolver.whole(stage, sets)
@@ -159,7 +160,10 @@ class CellSets:
             if "denoiser" in plain:
                 made = {at: program.decode(one, path)[1] for at, one in earlier.items()}
                 config, grid = coming_latents(config, path, made)
-            self.counts[name] = total_flops(config, grid=grid)
+            frozen, team = interface_of(plain).output == "decoder", config.sequence_parallel
+            work = stage_of(config, freeze_encoder=frozen, processes=team, grid=grid)
+            slots = [slot_flops(work, bucket) for bucket in work.buckets]
+            self.counts[name] = work.steps * step_flops(work, slots, processes=team).all_processes
         return self.counts[name]
 
     def _encoders(self, arm: Arm, value: Any) -> dict[Path, Mapping[str, Any]]:

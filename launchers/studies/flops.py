@@ -47,10 +47,10 @@ def flops_of(task: Task) -> float:
     Raises:
         ConfigError: if its config cannot be read.
     """
-    if interface_of(task.plain).output not in NETWORKS:
+    if (output := interface_of(task.plain).output) not in NETWORKS:
         return 0.0
     from pvvae.planning.compute import total_flops
     from stages import program
 
     _, config = program.load(task.folder / "config.yaml", ())
-    return total_flops(config)
+    return total_flops(config, freeze_encoder=output == "decoder")

@@ -37,7 +37,7 @@ from pvvae.planning.stage import stage_of
 from pvvae.planning.synthetic_data import Training
 from pvvae.run.process_lifetime import lock_folder
 from pvvae.training.monitoring.flops import RESERVED
-from stages import program
+from stages import decoder_finetune, program
 
 FOLDER = "tuning"
 """In the folder of a pipeline or a study."""
@@ -123,7 +123,8 @@ def _planned_hours(config: Training, group: Group) -> float | None:
     machines = Machines(nodes=group.nodes, gpus=group.processes, device=device, fraction=FRACTION)
     with suppress(Exception):  # a network that only runs on real tensors still trains
         measured = measured_step(config, processes=group.size, device=device)
-        return training_cost(config, machines, measured=measured).hours
+        freeze = isinstance(config, decoder_finetune.Config)
+        return training_cost(config, machines, freeze_encoder=freeze, measured=measured).hours
     return None
 
 
@@ -142,12 +143,13 @@ def _fitting(config: Training, sets: dict[str, Any], group: Group) -> dict[str, 
     keys = [key for key in MEMORY if key in sets]
     if not keys:
         return sets
+    freeze = isinstance(config, decoder_finetune.Config)
     room = (1 - RESERVED) * torch.cuda.get_device_properties(0).total_memory
     tried = []
     for left_out in (some for n in range(len(keys) + 1) for some in combinations(keys, n)):
         kept = {key: value for key, value in sets.items() if key not in left_out}
         with suppress(ConfigError):  # these options do not go together
-            stage = stage_of(_changed(config, kept), processes=group.size)
+            stage = stage_of(_changed(config, kept), freeze_encoder=freeze, processes=group.size)
             if (memory := configured_memory(stage, processes=group.size)[0]) <= room:
                 return kept
             tried.append((memory, kept))

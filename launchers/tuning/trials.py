@@ -16,7 +16,7 @@ from pvvae.files import names_in, write_text
 from pvvae.planning.synthetic_data import Training, on_made_up_data
 from pvvae.planning.trial import Trial, for_trials
 from pvvae.run.run import HANG_SECONDS
-from pvvae.vae.config import freezes_encoder
+from stages import decoder_finetune
 
 SECONDS = 8.0
 """Of the timed steps. Ours: 30 to 100 steps at the paper's size."""
@@ -111,7 +111,7 @@ def trials_of(
             prepared = on_made_up_data(prepared, folder, processes=group.size)
         yield Trials(
             config=prepared,
-            freeze_encoder=freezes_encoder(config),
+            freeze_encoder=isinstance(config, decoder_finetune.Config),
             group=group,
             folder=folder,
             seconds=seconds,

@@ -182,13 +182,13 @@ def step_flops(
     )
 
 
-def total_flops(config: Training, *, grid: tuple[int, int, int] | None = None) -> float:
-    """FLOPs of all steps of a stage, as ``pvvae plan`` counts them; ``grid`` as in ``stage_of``.
+def total_flops(config: Training, *, freeze_encoder: bool) -> float:
+    """FLOPs of all steps of a training stage, as ``pvvae plan`` counts them.
 
     Raises:
         ConfigError: for shapes that do not fit the network.
     """
     team = config.sequence_parallel
-    stage = stage_of(config, processes=team, grid=grid)
+    stage = stage_of(config, freeze_encoder=freeze_encoder, processes=team)
     slots = [slot_flops(stage, bucket) for bucket in stage.buckets]
     return stage.steps * step_flops(stage, slots, processes=team).all_processes

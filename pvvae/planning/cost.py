@@ -32,7 +32,7 @@ from pvvae.planning.plan import (
 from pvvae.planning.stage import stage_of
 from pvvae.planning.training_configs import Training
 from pvvae.training.monitoring.flops import DEVICES, peak_flops
-from pvvae.vae.config import VAETrainingConfig, freezes_encoder
+from pvvae.vae.config import VAETrainingConfig
 
 NO_WORK = ("run", "init", "tracking", "seed", "tuning")
 """Keys of a config that change no cost, or only the draws that it is a mean of."""
@@ -64,6 +64,7 @@ def training_cost(
     config: Training,
     machines: Machines,
     *,
+    freeze_encoder: bool,
     timed: bool = True,
     with_memory: bool = True,
     measured: float | None = None,
@@ -76,6 +77,7 @@ def training_cost(
     Args:
         config: of the stage.
         machines: that run it.
+        freeze_encoder: whether a VAE's decoder is trained alone.
         timed: false leaves out the hours, which take longest to count, and mean nothing on a CPU.
         with_memory: false leaves out the memory, which takes almost as long to count.
         measured: as in ``make_plan``; with it there are always hours.
@@ -98,7 +100,7 @@ def training_cost(
         shapes = stored = stored or stored_clips(config.data)
         plain["data"] |= {"train": None, "held_out": None}
     plugins = [_written(Path(name)) for name in plain.get("plugins") or ()]
-    asked = [plain, machines, freezes_encoder(config), timed, measured, encoder, shapes, plugins]
+    asked = [plain, machines, freeze_encoder, timed, measured, encoder, shapes, plugins]
     asked += [with_memory, _source_state()]
     digest = hashlib.sha256(json.dumps(asked, sort_keys=True, default=repr).encode())
     path = default_cache() / "plans" / f"{digest.hexdigest()[:32]}.json"
@@ -107,6 +109,7 @@ def training_cost(
     processes = machines.processes
     stage = stage_of(
         config,
+        freeze_encoder=freeze_encoder,
         processes=processes,
         encoder=encoder,
         grid=grid,
@@ -131,7 +134,7 @@ def training_cost(
     return cost
 
 
-def planned_step(config: Training) -> float | None:
+def planned_step(config: Training, *, freeze_encoder: bool = False) -> float | None:
     """Seconds of a step on the processes of this run; None if it cannot be planned for them."""
     device, processes = None, distributed.world_size()
     if torch.cuda.is_available():
@@ -146,7 +149,7 @@ def planned_step(config: Training) -> float | None:
         assumed = machines.device if torch.cuda.is_available() else None
         measured = measured_step(config, processes=processes, device=assumed, is_known=bool(device))
         if timed or measured is not None:
-            cost = training_cost(config, machines, measured=measured)
+            cost = training_cost(config, machines, freeze_encoder=freeze_encoder, measured=measured)
             return 3600 * (cost.hours or 0.0) / config.steps
     return None
 

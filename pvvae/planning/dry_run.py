@@ -20,7 +20,6 @@ from pvvae.planning.stage import Stage
 from pvvae.planning.states import FP32
 from pvvae.planning.synthetic_data import from_scratch, on_made_up_data
 from pvvae.training.monitoring.flops import GB
-from pvvae.vae.config import freezes_encoder
 
 STEPS = 2
 """The first makes the optimizer's state, the second uses it."""
@@ -59,12 +58,13 @@ class DryRun:
     """Why no step was taken, if none was."""
 
 
-def dry_run(config: object, stage: Stage, *, folder: Path) -> DryRun:
+def dry_run(config: object, stage: Stage, *, freeze_encoder: bool, folder: Path) -> DryRun:
     """Build the engines of ``config`` and take its first steps, in a group that is pretended.
 
     Args:
         config: of a stage that trains.
         stage: the same, as a plan sees it.
+        freeze_encoder: whether the stage trains the decoder alone.
         folder: for made-up data and the run.
 
     Raises:
@@ -76,7 +76,7 @@ def dry_run(config: object, stage: Stage, *, folder: Path) -> DryRun:
     made_up = dataclasses.replace(
         made_up, engine=dataclasses.replace(made_up.engine, compile=False)
     )
-    trainer = trainer_of(made_up, freeze_encoder=freezes_encoder(config))
+    trainer = trainer_of(made_up, freeze_encoder=freeze_encoder)
     engines, schedule = engines_of(trainer), schedule_in(trainer)
     skipped, steps = _too_much(stage), range(min(STEPS, stage.steps))
     if skipped is None:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from pvvae.planning.stage import Rehearsal
 
 
-def slot_counter(config: Training) -> CountFlops:
+def slot_counter(config: Training, *, freeze_encoder: bool = False) -> CountFlops:
     """Count as ``pvvae plan`` does: the slot's work on tensors without memory.
 
     The networks are built (without weights) at the first count, so without a count they
@@ -28,7 +28,7 @@ def slot_counter(config: Training) -> CountFlops:
         from pvvae.planning.stage import rehearsal_of
 
         if not built:
-            built.append(rehearsal_of(config))
+            built.append(rehearsal_of(config, freeze_encoder=freeze_encoder))
         batch, frames, height, width = slot.shape
         bucket = Bucket(frames=frames, height=height, width=width, batch=batch)
         phases = flops_of(lambda: built[0].phases(bucket, dropped=slot.dropped, gan=slot.gan))
@@ -37,12 +37,12 @@ def slot_counter(config: Training) -> CountFlops:
     return count
 
 
-def step_planner(config: Training) -> Planned:
+def step_planner(config: Training, *, freeze_encoder: bool = False) -> Planned:
     """A function that returns the planned seconds of a step, as ``cost.planned_step`` does."""
 
     def planned() -> float | None:
         from pvvae.planning.cost import planned_step
 
-        return planned_step(config)
+        return planned_step(config, freeze_encoder=freeze_encoder)
 
     return planned

@@ -88,6 +88,7 @@ class Stage:
 def stage_of(
     config: object,
     *,
+    freeze_encoder: bool,
     processes: int,
     encoder: Backbone | None = None,
     grid: tuple[int, int, int] | None = None,
@@ -97,6 +98,7 @@ def stage_of(
 
     Args:
         config: of the stage.
+        freeze_encoder: whether a VAE's decoder is trained alone.
         processes: that share the work.
         encoder: the VAE's network on the meta device, for a denoiser that has clips encoded on the
             way; without it that work counts nothing.
@@ -114,7 +116,9 @@ def stage_of(
         )
     config.check_processes(processes)
     if isinstance(config, VAETrainingConfig):
-        return _vae_stage(config, stored or stored_clips(config.data))
+        return _vae_stage(
+            config, stored or stored_clips(config.data), freeze_encoder=freeze_encoder
+        )
     return _denoiser_stage(config, encoder, grid)
 
 
@@ -142,21 +146,23 @@ def check_shares(config: object, processes: int) -> None:
         config.check_processes(processes)
 
 
-def rehearsal_of(config: Training, *, encoder: Backbone | None = None) -> Rehearsal:
+def rehearsal_of(
+    config: Training, *, freeze_encoder: bool, encoder: Backbone | None = None
+) -> Rehearsal:
     """The networks and the work of a stage that trains; ``encoder`` as in :func:`stage_of`.
 
     Raises:
         ConfigError: for shapes that do not fit the backbone.
     """
     if isinstance(config, VAETrainingConfig):
-        return VAERehearsal.of(config)
+        return VAERehearsal.of(config, freeze_encoder=freeze_encoder)
     from pvvae.planning.denoiser_rehearsal import DenoiserRehearsal
 
     return DenoiserRehearsal.of(config, encoder=encoder)
 
 
-def _vae_stage(config: VAETrainingConfig, stored: StoredClips) -> Stage:
-    rehearsal = VAERehearsal.of(config)
+def _vae_stage(config: VAETrainingConfig, stored: StoredClips, *, freeze_encoder: bool) -> Stage:
+    rehearsal = VAERehearsal.of(config, freeze_encoder=freeze_encoder)
     engines = {"vae": (Sizes.of(rehearsal.vae, config.engine, config.optimizer), config.engine)}
     optimizers: dict[str, tuple[OptimizerConfig, nn.Module]] = {}
     optimizers["vae"] = (config.optimizer, rehearsal.vae)
@@ -172,7 +178,7 @@ def _vae_stage(config: VAETrainingConfig, stored: StoredClips) -> Stage:
     lpips = rehearsal.perceptual
     return Stage(
         rehearsal=rehearsal,
-        rehearsals=_levels(config, rehearsal.vae),
+        rehearsals=_levels(config, rehearsal.vae, freeze_encoder=freeze_encoder),
         buckets=config.data.buckets,
         image_ratio=config.data.image_ratio,
         slots=config.data.slots,
@@ -204,7 +210,7 @@ def _denoiser_stage(
     clips = None if isinstance(config.latents, str) else config.latents
     return Stage(
         rehearsal=rehearsal,
-        rehearsals=_levels(config, rehearsal.denoiser, encoder=encoder),
+        rehearsals=_levels(config, rehearsal.denoiser, freeze_encoder=False, encoder=encoder),
         buckets=(latent_bucket(config, encoder=encoder, grid=grid),),
         image_ratio=0.0,
         slots=config.slots,
@@ -230,12 +236,16 @@ def _denoiser_stage(
 
 
 def _levels(
-    config: Training, network: Network, *, encoder: Backbone | None = None
+    config: Training,
+    network: Network,
+    *,
+    freeze_encoder: bool,
+    encoder: Backbone | None = None,
 ) -> dict[Recomputed, Callable[[], Rehearsal]]:
     def at(level: Recomputed) -> Rehearsal:
         engine = dataclasses.replace(config.engine, activation_checkpointing=level)
         changed = dataclasses.replace(config, engine=engine)
-        return rehearsal_of(changed, encoder=encoder)
+        return rehearsal_of(changed, freeze_encoder=freeze_encoder, encoder=encoder)
 
     levels = LEVELS if network.segments else LEVELS[:1]
     return {level: functools.partial(at, level) for level in levels}

@@ -12,7 +12,7 @@ from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.planning.meta_attention import FusedAttention
 from pvvae.planning.mixed_precision import cast_parameters
-from pvvae.vae.config import VAETrainingConfig, freezes_encoder
+from pvvae.vae.config import VAETrainingConfig
 from pvvae.vae.losses.adversarial import discriminator_loss
 from pvvae.vae.objective import Objective, draw_mask, draw_slot, reconstruct
 from pvvae.vae.plugins import Draws, Grid
@@ -31,14 +31,13 @@ class VAERehearsal:
     objective: Objective
 
     @classmethod
-    def of(cls, config: VAETrainingConfig) -> "VAERehearsal":
+    def of(cls, config: VAETrainingConfig, *, freeze_encoder: bool) -> "VAERehearsal":
         """Build the networks as the stage does.
 
         Raises:
             ConfigError: for shapes that do not fit the backbone, or a network without segments.
         """
         config.check_shapes()
-        freeze_encoder = freezes_encoder(config)
         config = config.with_teacher_loss(freeze_encoder=freeze_encoder)
         discriminator: nn.Module | None = None
         with META:

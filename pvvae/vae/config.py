@@ -7,7 +7,6 @@ import torch
 
 from arch.interface import Backbone, BackboneConfig, DiscriminatorConfig, PeerConfig
 from arch.ranges import Count, Steps, Weight
-from arch.registry import file_name
 from pvvae import seeding
 from pvvae.config import check_ranges
 from pvvae.data.clip_shape import latent_grid
@@ -29,7 +28,7 @@ from pvvae.pretrained.single_file import ENDINGS
 from pvvae.pretrained.vae_source import check_foreign, is_foreign, load_foreign
 from pvvae.pretrained.widening import is_narrower, widen
 from pvvae.run.folder import is_run
-from pvvae.run.interface import DECLARED, HELD_OUT, OPTIONAL_CLIPS, TRAIN, UNRECORDED, Input
+from pvvae.run.interface import HELD_OUT, OPTIONAL_CLIPS, TRAIN, UNRECORDED, Input
 from pvvae.run.run import RunConfig
 from pvvae.training.branch import branch_point
 from pvvae.training.loop import LoopConfig
@@ -261,12 +260,6 @@ def _check_before(run: Path, backbone: BackboneConfig) -> None:
             "(init=RUN, or a .safetensors file), or start from scratch with init=null"
         )
     check_vae_run(backbone, run)
-
-
-def freezes_encoder(config: object) -> bool:
-    """Whether a config's stage, or a stage that it extends, declares that it trains a decoder."""
-    declared = (DECLARED.get(file_name(base)) for base in type(config).__mro__)
-    return any(one.output == "decoder" for one in declared if one)
 
 
 def build_vae(config: VAETrainingConfig) -> PredictiveVAE:

@@ -148,7 +148,7 @@ def compiled_shares(stage, monkeypatch):
 
 
 def planned(one, gpus):
-    stage = stage_of(one.load(), processes=gpus)
+    stage = stage_of(one.load(), freeze_encoder=one.kind == "decoder_finetune", processes=gpus)
     machines = Machines(nodes=max(gpus // 8, 1), gpus=min(gpus, 8), device=H800, fraction=OF_PEAK)
     return stage, make_plan(replace(stage, rehearsals={}), machines)
 

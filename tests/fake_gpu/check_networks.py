@@ -50,7 +50,7 @@ def test_every_size_takes_a_step(network, run, size, monkeypatch):
     config, grid = configs[(pipeline.folder / run).absolute()], None
     if run == "latte":
         config, grid = coming_latents(config, pipeline.path, configs)
-    stage = stage_of(config, processes=1, grid=grid)
+    stage = stage_of(config, freeze_encoder=False, processes=1, grid=grid)
     take_a_step(*moved_stage(stage, monkeypatch), dtype_of(config.engine))
 
 

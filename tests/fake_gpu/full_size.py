@@ -53,7 +53,8 @@ def one_for_each_architecture():
 def planned(name):
     """The stage as `pvvae plan` builds it: on the meta device, with the engine's precision."""
     config = program.load(ROOT / name, [])[1]
-    return stage_of(config, processes=1)
+    frozen = training_runs(name)[0]["stage"] == "decoder_finetune"
+    return stage_of(config, freeze_encoder=frozen, processes=1)
 
 
 def moved_rehearsal(name, monkeypatch):

@@ -38,7 +38,7 @@ config = program.load(Path(path), overrides)[1]
 assert flops.slot_counter(config)(SlotWork((1, 5, 32, 32))) > 0
 cost.planned_step(config)
 machines = cost.Machines(nodes=1, gpus=1, device=DEVICES["h800"], fraction=0.3)
-assert cost.training_cost(config, machines, with_memory=False).hours > 0
+assert cost.training_cost(config, machines, freeze_encoder=False, with_memory=False).hours > 0
 Path(out).write_text(json.dumps([trained, loaded()]))
 """
 

@@ -80,7 +80,7 @@ def test_external_plugins_are_planned(words):
 
 def test_a_plan_counts_frozen_networks_and_what_a_mask_saves(words):
     plain, future, mixture, tubes = (
-        total_flops(config_of("tiny/vit/predictive.yaml", *extra, "steps=50"))
+        total_flops(config_of("tiny/vit/predictive.yaml", *extra, "steps=50"), freeze_encoder=False)
         for extra in (SMALL, words["future"], words["mixture"], words["tubes"])
     )
     assert plain < future < mixture < tubes

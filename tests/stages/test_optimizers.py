@@ -85,7 +85,7 @@ def test_the_manuals_optimizer_is_trained_saved_and_planned(whole, shards, tmp_p
     assert_same(resumed_copy("latte", shards, whole, run, words), run)
     (saved,) = state(run).values()
     assert any("momentum" in key for key in saved) and not any("exp_avg" in key for key in saved)
-    planned = checkpoint_bytes(stage_of(config, processes=1))
+    planned = checkpoint_bytes(stage_of(config, freeze_encoder=False, processes=1))
     assert planned == pytest.approx(sum(one.nbytes for one in saved.values()), rel=0.01)
 
 

@@ -282,7 +282,7 @@ def test_a_plan_counts_the_attention_to_text_and_the_encoder_without_a_download(
         words = ("denoiser.depth=2", "denoiser.num_classes=0", *words)
         config = program.load(ROOT / "cnn/latte.yaml", words)[1]
         flops = slot_counter(config)(SlotWork((1, 5, 16, 16)))
-        return flops, stage_of(config, processes=16).text_bytes
+        return flops, stage_of(config, freeze_encoder=False, processes=16).text_bytes
 
     (plain, nothing), (flops, held) = planned(), planned("text.model=google/flan-t5-xxl")
     queries_and_output = 3 * 2 * (5 * 16 * 16) * 2 * 1152**2  # forward and backward, of one block

@@ -53,11 +53,14 @@ def wanted_by(config: RunConfig, *, processes: int, nodes: int = 1) -> Wanted:
     )
 
 
-def with_plan(wanted: Wanted, *, fraction: float, encoder: Backbone | None = None) -> Wanted:
+def with_plan(
+    wanted: Wanted, *, freeze_encoder: bool, fraction: float, encoder: Backbone | None = None
+) -> Wanted:
     """Memory, disk and hours besides, as ``pvvae plan`` counts them; of a stage that trains.
 
     Args:
         wanted: with the stage's config.
+        freeze_encoder: whether the stage's encoder learns nothing.
         fraction: of a GPU's peak that training reaches.
         encoder: the network that encodes a denoiser's clips on the way, on the meta device.
 
@@ -74,7 +77,9 @@ def with_plan(wanted: Wanted, *, fraction: float, encoder: Backbone | None = Non
         device=known or DEVICES["h800"],
         fraction=fraction,
     )
-    cost = training_cost(config, machines, timed=known is not None, encoder=encoder)
+    cost = training_cost(
+        config, machines, freeze_encoder=freeze_encoder, timed=known is not None, encoder=encoder
+    )
     needed, host = cost.memory or 0, cost.host_memory
     on_gpu = torch.cuda.is_available()
     return replace(

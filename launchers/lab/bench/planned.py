@@ -73,7 +73,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
                 processes=1,
                 grid=GRID,
             )
-            stage = stage_of(config, processes=1)
+            stage = stage_of(config, freeze_encoder=False, processes=1)
             plan = make_plan(replace(stage, rehearsals={}, readers=0), machines)
             trainer, real = trainer_of(config), []
             trainer.start(0, rollbacks=0)

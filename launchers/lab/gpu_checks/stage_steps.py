@@ -57,7 +57,7 @@ def stage_steps(path: Path, overrides: Sequence[str], divisor: int) -> StageStep
         return None
     if isinstance(found, str):
         raise ConfigError(f"{path}: no steps could be taken: it {found}")
-    stage = stage_of(config, processes=1)
+    stage = stage_of(config, freeze_encoder=False, processes=1)
     level = config.engine.activation_checkpointing
     machines = Machines(nodes=1, gpus=1, device=DEVICES["h100"], fraction=FRACTION)
     plan = make_plan(replace(stage, rehearsals={level: stage.rehearsals[level]}), machines)

@@ -46,7 +46,7 @@ def test_full_size_trains_as_the_pipeline_without_variables(network):
 def test_both_networks_get_about_equal_training_flops(size):
     def flops(network):
         configs = configs_of(paper(f"size={size}", network=network))
-        return sum(total_flops(configs[s]) for s in VAE)
+        return sum(total_flops(configs[s], freeze_encoder=s == "decoder_finetune") for s in VAE)
 
     assert flops("cnn") == pytest.approx(flops("vit"), rel=0.1)
 

@@ -28,13 +28,13 @@ def test_arms_get_the_baseline_s_flops_and_keep_the_shares_of_their_steps(ask):
     assert first.steps == 1000 and second.steps == pytest.approx(500, abs=10)
     shares = second.optimizer.warmup, second.objective.gan_start, second.loop.evaluate_every
     assert shares == tuple(round(share * second.steps) for share in (0.1, 0.8, 0.2))
-    spent = [total_flops(config) for config in (first, second)]
+    spent = [total_flops(config, freeze_encoder=False) for config in (first, second)]
     assert spent[1] == pytest.approx(spent[0], rel=1 / 500)
 
 
 def test_a_budget_can_be_a_number_and_a_factor_s(ask):
     asked = ask("stages.vae.flops=1e9", "factors.objective.baseline={vae: {flops: 3e9}}")
-    spent = [total_flops(config) for config in configs(asked)]
+    spent = [total_flops(config, freeze_encoder=False) for config in configs(asked)]
     assert spent == pytest.approx([3e9, 1e9], rel=0.02)
 
 

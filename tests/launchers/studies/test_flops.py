@@ -8,7 +8,6 @@ import yaml
 from launchers.studies.flops import TrainingFlops, flops_of
 from pvvae.planning.compute import total_flops
 from pvvae.study.spec.expansion import Task, Trial
-from pvvae.vae.config import VAETrainingConfig
 from stages import program
 
 
@@ -33,7 +32,7 @@ def test_twice_the_steps_are_twice_the_flops(config: Path, tmp_path: Path) -> No
 def test_a_frozen_encoder_is_spared_its_backward_pass(tmp_path: Path) -> None:
     config = Path(__file__).parents[3] / "configs/tiny/cnn/decoder_finetune.yaml"
     _, found = program.load(config, ["steps=10"])
-    spared, whole = total_flops(found), total_flops(VAETrainingConfig(**vars(found)))
+    spared, whole = (total_flops(found, freeze_encoder=freeze) for freeze in (True, False))
     assert flops_of(trained(config, tmp_path / "run", "steps=10")) == spared < whole
 
 

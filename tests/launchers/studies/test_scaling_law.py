@@ -298,7 +298,9 @@ def test_the_tiny_forecast_is_of_a_run_with_ten_times_the_flops():
     trunks = {cell.arm["model"]: cell.runs["trunk"] for cell in asked.whole.cells}
     assert {trunk.plain["optimizer"]["name"] for trunk in trunks.values()} == {"muon"}
     fitted, withheld = (
-        total_flops(program.decode({**trunks[model].plain, "run": "run"}, FILE)[1])
+        total_flops(
+            program.decode({**trunks[model].plain, "run": "run"}, FILE)[1], freeze_encoder=False
+        )
         for model in ("VAE 160", "VAE 256")
     )
     assert withheld >= 10 * fitted > 0

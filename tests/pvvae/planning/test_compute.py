@@ -12,8 +12,7 @@ from pvvae.planning.plan import Machines, make_plan
 from pvvae.planning.stage import Rehearsal, Stage, stage_of
 from pvvae.training.loop import LoopConfig
 from pvvae.training.monitoring.flops import device_named
-from pvvae.vae.config import VAETrainingConfig, freezes_encoder
-from stages import decoder_finetune, predictive, program
+from stages import program
 from tests.pvvae.planning.stages import config_of, stage
 
 TINY = Path(__file__).parents[3] / "configs/tiny"
@@ -30,12 +29,12 @@ WHOLE = (PLAIN, "objective.max_drop_ratio=0")
 """Nothing dropped: one rehearsal of a bucket, not one for each number of groups."""
 
 
-@pytest.mark.parametrize("name", ["predictive", "decoder_finetune"])
-def test_it_is_what_the_plan_says(name: str) -> None:
-    _, config = program.load(TINY / f"cnn/{name}.yaml", ["steps=40", SHORT, *WHOLE])
+@pytest.mark.parametrize("freeze", [False, True], ids=["whole", "decoder alone"])
+def test_it_is_what_the_plan_says(freeze: bool) -> None:
+    _, config = program.load(TINY / "cnn/predictive.yaml", ["steps=40", SHORT, *WHOLE])
     machines = Machines(nodes=1, gpus=1, device=device_named("h800"), fraction=0.4)
-    plan = make_plan(stage_of(config, processes=1), machines)
-    assert total_flops(config) == 40 * plan.step.all_processes > 0
+    plan = make_plan(stage_of(config, freeze_encoder=freeze, processes=1), machines)
+    assert total_flops(config, freeze_encoder=freeze) == 40 * plan.step.all_processes > 0
 
 
 def test_dropping_groups_saves_the_encoder_s_work() -> None:
@@ -46,15 +45,9 @@ def test_dropping_groups_saves_the_encoder_s_work() -> None:
     assert flops.total == pytest.approx(sum(flops.by_dropped) / 5)
 
 
-def test_a_stage_that_extends_the_decoders_fine_tuning_is_planned_with_a_frozen_encoder() -> None:
-    for base, frozen in ((decoder_finetune.Config, True), (predictive.Config, False)):
-        assert freezes_encoder(object.__new__(type("Config", (base,), {}))) is frozen
-
-
 def test_a_frozen_encoder_costs_no_backward_pass() -> None:
-    config = config_of("tiny/cnn/decoder_finetune.yaml", SHORT, PLAIN)
-    trained = stage_of(VAETrainingConfig(**vars(config)), processes=1)
-    frozen = stage_of(config, processes=1)
+    name = "tiny/cnn/decoder_finetune.yaml"
+    trained, frozen = (stage(name, SHORT, PLAIN, freeze_encoder=freeze) for freeze in (False, True))
     one, other = (slot_flops(each, each.buckets[0]).phases for each in (trained, frozen))
     assert one["forward"] == other["forward"]
     assert one["backward"] > other["backward"]

@@ -23,7 +23,7 @@ def test_too_little_memory_is_said_before_anything_is_built(
     with pytest.raises(
         ConfigError, match=r"needs about 0 GB of memory, and 0 GB are free; `pvvae pl"
     ):
-        dry_run.dry_run(config_of(name), stage(name), folder=tmp_path)
+        dry_run.dry_run(config_of(name), stage(name), freeze_encoder=False, folder=tmp_path)
     assert list(tmp_path.iterdir()) == []
 
 

@@ -73,7 +73,7 @@ MILLISECONDS = {
 def test_the_paper_s_pipeline_writes_under_a_terabyte_of_checkpoints(network):
     total = 0
     for name, milliseconds in MILLISECONDS[network].items():
-        planned = stage(f"{network}/{name}.yaml")
+        planned = stage(f"{network}/{name}.yaml", freeze_encoder=name == "decoder_finetune")
         loop, now, saves = planned.loop, [0.0], 1  # that of the last step
         assert loop.checkpoint_minutes is None and loop.keep_older >= 3
         clock = checkpoints.CheckpointClock(

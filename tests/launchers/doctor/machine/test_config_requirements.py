@@ -41,6 +41,7 @@ def test_memory_and_disk_are_those_of_a_plan():
     planned, alone = (
         with_plan(
             wanted_by(_config(TINY, *SMALL), processes=processes),
+            freeze_encoder=False,
             fraction=FRACTION,
         )
         for processes in (2, 1)
