@@ -9,6 +9,7 @@ from torch import Tensor
 from pvvae.data.clips import to_uint8
 from pvvae.metrics.motion_explained import LAST, future_flow_errors
 from pvvae.run.folder import read_metrics
+from pvvae.run.overfitting import is_in_overfitting_test
 
 EXPLAINED, FROZEN = "predicted_motion_explained", "frozen_motion_explained"
 ERROR, LENGTH = "flow_error", "flow_length"
@@ -36,6 +37,8 @@ def motion_line(values: Mapping[str, float], *, run: Path, step: int, withheld: 
 
     Why there is no score is said only at step 0. Later steps read that step's score from ``run``.
     """
+    if is_in_overfitting_test(run):
+        return None
     if EXPLAINED in values:
         lines = read_metrics(run, "held_out") if step else []
         start = [line[EXPLAINED] for line in lines if line["step"] == 0 and EXPLAINED in line]

@@ -19,6 +19,8 @@ from pvvae.denoiser import generator
 from pvvae.errors import ConfigError
 from pvvae.metrics.closing_line import closing_line
 from pvvae.model import LatentMask, PredictiveVAE
+from pvvae.run.folder import read_metrics
+from pvvae.vae.held_out_motion import motion_line
 from pvvae.vae.plugins.masking import FutureConfig
 from tests.launchers.recipe.conftest import paper
 from tests.stages.flat_project import train
@@ -95,6 +97,9 @@ def test_no_stage_prints_scores_of_other_clips(passed):
     lines = {run.name: closing_line(run).partition("See ")[0] for run in runs}
     assert lines["predictive"] == "Finished: 200 steps. "
     assert lines["evaluate_generation"] == lines["evaluate_reconstruction"] == "Finished. "
+    last = read_metrics(passed / RUNS / "predictive", "held_out")[-1]
+    assert motion_line(last, run=passed / RUNS / "predictive", step=200, withheld=8) is None
+    assert "explains" in motion_line(last, run=passed / "elsewhere", step=0, withheld=8)
 
 
 @pytest.mark.parametrize("fault", FAULTS)
