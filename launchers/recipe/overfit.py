@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from launchers.recipe.keys import Stage, dotted, with_keys
+from launchers.recipe.latent import LATENT
 from launchers.recipe.optimizer import PAPERS
 from launchers.recipe.recipe import PREPARE, Recipe, apply_recipe
 from launchers.recipe.sizes import read_size
@@ -67,6 +68,10 @@ def overfit_recipe(
         | {key: value for key, value in keys.items() if key not in of_pick},
         picked=picked,
     )
+    typed = {key.removeprefix("predictive.") for key in keys}
+    if LATENT in variables and typed.isdisjoint(("steps", "objective.gan_start")):
+        predictor = JUDGED["predictor"]
+        recipe.stages = [_longer(s) if s.output == predictor else s for s in recipe.stages]
     plains = {stage.output: stage.plain for stage in recipe.stages}
     shape = {key: plains["latents"][key] for key in ("frames", "height", "width")}
     first = _shared(PICK, {"run": picked} | shape | _source_keys(of_source))
@@ -76,6 +81,16 @@ def overfit_recipe(
     return replace(
         recipe, stages=[first, *recipe.stages, last], gpu=size.gpu if has_gpus else "cpu"
     )
+
+
+def _longer(stage: Stage) -> Stage:
+    """A VAE's stage with twice the steps, of which as many as before train with the GAN.
+
+    The size's steps are just enough for the paper's latent. Smaller patches say less about which
+    clip they are from, so the VAE takes longer to learn what follows them.
+    """
+    steps, gan_start = stage.plain["steps"], stage.plain["objective"]["gan_start"]
+    return stage.with_sets({"steps": 2 * steps, "objective.gan_start": steps + gan_start})
 
 
 def _shared(kind: str, sets: Mapping[str, Any]) -> Stage:

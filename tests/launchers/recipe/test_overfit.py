@@ -79,6 +79,14 @@ def test_adamw_has_its_own_rates_steps_and_folder(network, word):
         assert own[name].objective.gan_start == own[name].steps - 3
 
 
+@pytest.mark.parametrize(
+    ("words", "expected"), [([], (400, 397)), (["predictive.steps=250"], (250, 197))]
+)
+def test_another_latent_learns_to_predict_for_longer_unless_steps_are_given(words, expected):
+    own = configs_of(paper("size=overfit", "latent=t4s8c16", *words))["predictive"]
+    assert (own.steps, own.objective.gan_start) == expected
+
+
 def test_the_users_keys_come_before_those_for_adamw():
     own = configs_of(paper("size=overfit", "optimizer=adamw", "optimizer.lr=1e-5", network="vit"))
     assert {own[name].optimizer.lr for name in ("predictive", "decoder_finetune", "latte")} == {
