@@ -30,7 +30,7 @@ COMMANDS = tuple(name for names in GROUPS.values() for name in names)
 
 START = """\
 three ways in:
-  a rehearsal    pvvae pipeline configs/cnn/pipeline.yaml videos=DIR size=mini
+  a rehearsal    pvvae pipeline configs/vit/pipeline.yaml videos=DIR size=mini
   a cluster      pvvae pipeline configs/vit/pipeline.yaml videos=DIR size=base --slurm
   a comparison   pvvae study configs/studies/prediction.yaml videos=DIR size=small
 """

@@ -1,4 +1,4 @@
-# size=tiny: a rehearsal of the paper's pipeline in about 20 minutes on two CPU cores. Every number is ours.
+# size=tiny: the paper's pipeline with its own compression, in about 20 minutes on two CPU cores. Every number is ours.
 # Networks this small, trained this briefly, lose to a PCA of patches.
 gpu: cpu
 slurm: {nodes: 1, cpus-per-task: 2, time: 0-02:00:00}

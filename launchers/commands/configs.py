@@ -24,7 +24,7 @@ examples:
 """
 
 FEATURED = {
-    "a rehearsal": ("cnn/pipeline.yaml",),
+    "a rehearsal": ("vit/pipeline.yaml", "cnn/pipeline.yaml"),
     "a cluster": ("vit/pipeline.yaml", "own/wan2.2.yaml"),
     "a comparison": ("studies/prediction.yaml", "studies/backbones.yaml", "studies/table4.yaml"),
     "a scaling law": ("studies/scaling_law.yaml",),

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 EXAMPLE = """\
 examples:
-  pvvae pipeline configs/cnn/pipeline.yaml videos=DIR size=mini
+  pvvae pipeline configs/vit/pipeline.yaml videos=DIR size=mini
   pvvae pipeline configs/vit/pipeline.yaml videos=DIR size=base --slurm slurm.partition=gpu
   pvvae pipeline configs/cnn/pipeline.yaml videos=DIR engine.compile=true predictive.steps=1000
   pvvae pipeline configs/cnn/pipeline.yaml --slurm --dry-run
