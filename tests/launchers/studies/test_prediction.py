@@ -172,3 +172,19 @@ def test_a_study_finds_a_planted_effect_and_none_between_identical_rows(monkeypa
     assert [claim["verdict"] for claim in found["claims"]] == ["no effect", "worse"]
     assert len({run["runs"]["latte"] for run in found["runs"]}) == 9
     assert "Twin at step 0" in Path("study/study.md").read_text()
+
+
+@pytest.mark.matrix
+@pytest.mark.usefixtures("group")
+def test_at_mini_every_row_runs_and_gives_every_measure(monkeypatch):
+    run_in_this_process(monkeypatch)
+    write_waves("videos", count=24, side=64)
+    words = ["videos=videos", "size=mini", "folder=study", "steps=2", "num=4", "sampler.steps=2"]
+    words += ["held_out.clips=2", "data.workers=0", "--seeds", "0", "--pilot"]
+    with small_i3d():
+        assert cli.main(["study", str(STUDY), *words]) == 0
+    outcomes = [json.loads(path.read_text()) for path in Path("study/outcomes").glob("*.json")]
+    wanted = {"gfvd", "gfvd_reconstruction", "steadiness", "speed", "prediction", "psnr", "pca"}
+    assert len(outcomes) == 4
+    for outcome in outcomes:
+        assert wanted | {"gfvd_untrained", "speed_untrained"} <= outcome["values"].keys()
