@@ -67,9 +67,9 @@ claims:
   - {subject: The paper's objective, measure: gfvd, arm: Paper's objective}
   - {subject: recoding the latents, measure: motion, arm: Recoded control, expected: worse}
 with_size:
-  # The paper's own protocol: fine-tuned decoders, and samples from noise. It takes about 12 core-hours.
+  # The paper's own protocol: fine-tuned decoders, and samples from noise. Allow about 12 core-hours.
   # Rows, measures, claims and seeds are fixed. NOT FIXED YET is Latte's recipe (the keys of stages latte, samples and latents), which is
-  # the size's. Choose it on the first row's latents alone, write it here, remove `inconclusive`, and commit that before the one attempt.
+  # the size's. Choose it with docs/results/ongoing/prediction-mini/latte_recipe.yaml, write it here, remove `inconclusive`, and commit that before the one attempt.
   mini:
     note: >-
       Each row trains the paper's VAE from random weights, and fine-tunes its decoder in the same way. The same Latte then learns its latents,
@@ -77,7 +77,7 @@ with_size:
       The main measure is gFVD; read it beside the FVD of reconstructions. Steadiness is 1 if samples keep their velocity; read it beside their
       speed. The positive control has the latents of the first row, recoded losslessly but nonlinearly. The last row drops the same groups as the
       paper's objective, but its loss ignores their frames.
-    inconclusive: Latte's recipe for this size has not been chosen yet, and the present one gives poor samples on any latents.
+    inconclusive: Latte's recipe for this size has not been chosen yet.
     variables: {backbone: vit, camera_motion: 1.0}
     seeds: [0, 1, 2, 3]
     pipelines: [runs/vit]        # the second row's VAE of seed 0 is the pipeline's
