@@ -8,13 +8,12 @@ note: Every row learns the latents of one VAE, which was trained without predict
 variables: {videos: data/mine, size: mini}
 seeds: [0]
 stages:
-  images: {config: configs/vit/image_pretrain.yaml, common: true}
+  images: {config: configs/vit/image_pretrain.yaml}
   vae:
     config: configs/vit/predictive.yaml
     set: {init: $images, objective.max_drop_ratio: 0.0, objective.weight_diff: 0.0}
-    common: true
-  decoder: {config: configs/vit/decoder_finetune.yaml, set: {init: $vae}, common: true}
-  latents: {config: configs/vit/extract_latents.yaml, set: {vae: $vae, held_out: null}, common: true}
+  decoder: {config: configs/vit/decoder_finetune.yaml, set: {init: $vae}}
+  latents: {config: configs/vit/extract_latents.yaml, set: {vae: $vae, held_out: null}}
   latte: {config: configs/vit/latte.yaml, set: {latents: $latents, denoiser.num_classes: 0}}
   samples: {config: configs/vit/generate.yaml, set: {latte: $latte, vae: $decoder, num: 256}}
   generated:
