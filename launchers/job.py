@@ -20,7 +20,7 @@ from typing import Any
 
 from arch.ranges import Positive
 from launchers.arguments import number
-from launchers.machines.allocation import processes_per_node, settle_allocation
+from launchers.machines.allocation import count_step_gpus, processes_per_node, settle_allocation
 from launchers.machines.job_ends import NOTES, noting_end
 from launchers.machines.local import UNFINISHED, exit_status
 from launchers.machines.nodes import (
@@ -94,7 +94,9 @@ def _measure(arguments: argparse.Namespace) -> int:
     from launchers.tuning.overrides_file import measure_into_file
 
     _id()
-    group, out, minutes = _group(_nodes()), arguments.out, arguments.minutes
+    nodes = _nodes()
+    count_step_gpus(_srun(nodes))
+    group, out, minutes = _group(nodes), arguments.out, arguments.minutes
     measure_into_file(arguments.config, arguments.overrides, group, out=out, minutes=minutes)
     return 0
 
@@ -110,6 +112,7 @@ def _array_task(task: ArrayTask) -> int:
 def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) -> int:
     job = _id()
     nodes = _nodes()
+    count_step_gpus(_srun(nodes))
     run, plain = _run(path, overrides, task, nodes=len(nodes))
     if is_done(run, plain):
         return _say(f"{run}: finished already", 0)

@@ -3,9 +3,10 @@
 import os
 import re
 import sys
+from collections.abc import Sequence
 from contextlib import suppress
 
-from launchers.machines.nodes import PROCESSES, most_processes
+from launchers.machines.nodes import PROCESSES, most_processes, step_environment
 from launchers.machines.queue import told
 from launchers.machines.site import gpus_in
 from pvvae.accelerator import GIVEN, VISIBLE, settle_accelerator
@@ -22,6 +23,25 @@ def processes_per_node() -> int:
         raise ConfigError(f"{PROCESSES}: must be a positive number, got {planned!r}")
     gpus = int(given) if given.isdecimal() and os.environ.get(VISIBLE) != "" else 0
     return min(filter(None, (int(planned or 0), gpus)), default=1)
+
+
+def count_step_gpus(srun: Sequence[str]) -> None:
+    """Record how many GPUs the job's steps get, unless its processes were planned.
+
+    On a whole node, the batch script sees all GPUs, but a step only those that were requested.
+    """
+    if ON_NODE not in os.environ or PROCESSES in os.environ:
+        return
+    try:
+        said = told([*srun, "bash", "-c", f'echo "gpus=${{{ON_NODE}:-0}}"'], step_environment({}))
+    except ConfigError:
+        return  # the stage's own step will say what is wrong
+    if (gpus := min(map(int, re.findall(r"gpus=(\d+)", said)), default=None)) is None:
+        return
+    os.environ[ON_NODE] = str(gpus)
+    if not gpus:
+        os.environ.pop(VISIBLE, None)
+        settle_accelerator()
 
 
 def settle_allocation(stage: str, config: object, *, nodes: int) -> None:

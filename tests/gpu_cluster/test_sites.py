@@ -53,15 +53,19 @@ def test_the_simulation_notices_a_gpu_that_is_not_a_process_s_own(start, program
     assert [line.endswith(violation) for line in cluster.violations()] == [True]
 
 
-@pytest.mark.parametrize("stage", ["pick_clips", "toy"])
-def test_a_job_that_asks_for_no_gpu_opens_none(start, toy, stage):
-    cluster = start(Site())
+@pytest.mark.parametrize(
+    ("stage", "site"),
+    [("pick_clips", Site()), ("toy", Site()), ("toy", WHOLE)],
+    ids=["pick_clips", "shared", "whole"],
+)
+def test_a_job_that_asks_for_no_gpu_opens_none(start, toy, stage, site):
+    cluster = start(site)
     if stage == "toy":
         write_pipeline(cluster, f"pvvae train {toy} engine.precision=fp32", {"cpus-per-task": 2})
     else:
         write_pipeline(cluster, "pvvae train configs/shared/pick_clips.yaml run=runs/toy")
     cluster.type(SUBMIT)
-    finish(cluster)
+    assert finish(cluster) == 1 or stage == "pick_clips"
     assert cluster.gpus_taken_by("runs/toy") == set()
     assert not re.search(f"doctor: n.: {SIMULATED}", cluster.logs())
 
@@ -78,13 +82,14 @@ def test_a_whole_node_starts_only_the_planned_processes(start, toy, asked, proce
 @pytest.mark.parametrize("site", [Site(), WHOLE], ids=["shared", "whole"])
 def test_the_batch_script_trains_on_two_nodes(start, toy, site):
     cluster = start(site)
-    cluster.type(f"sbatch --nodes=2 --gpus-per-node=1 launchers/slurm.sbatch {toy}")
+    cluster.type(f"sbatch --nodes=2 --gpus-per-node=1 launchers/slurm.sbatch {toy} data.slots=4")
     assert finish(cluster) == 2
     assert cluster.gpus_taken_by("pvvae") == {("n1", 0), ("n2", 0)}
 
 
-def test_the_batch_script_without_gpus_says_how_to_get_them(start, toy):
-    cluster = start(Site())
+@pytest.mark.parametrize("site", [Site(), WHOLE], ids=["shared", "whole"])
+def test_the_batch_script_without_gpus_says_how_to_get_them(start, toy, site):
+    cluster = start(site)
     assert cluster.shell(f"sbatch --wait launchers/slurm.sbatch {toy}", check=False)[0] == 2
     assert "none of its node's 8 GPUs; add --gpus-per-node=8" in cluster.logs()
 
