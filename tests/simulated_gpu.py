@@ -53,6 +53,7 @@ class PlacementError(RuntimeError):
 class Machine:
     """A machine with one GPU, which is always free."""
 
+    gpu_name = "Simulated GPU"
     index = 0
     """Of the GPU that holds this process's tensors."""
 
@@ -320,7 +321,7 @@ def _patch_cuda() -> None:
     }
     for name, answer in answers.items():
         setattr(torch.cuda, name, _returning(answer))
-    name = "Simulated H800"
+    name = _machine.gpu_name
     properties = SimpleNamespace(name=name, major=9, minor=0, total_memory=memory)
     torch.cuda.get_device_name = _asking(name)
     torch.cuda.get_device_capability = _asking((9, 0))

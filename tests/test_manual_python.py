@@ -5,19 +5,29 @@ import re
 import pytest
 import torch
 
+from pvvae.autoencoder import Autoencoder
 from pvvae.pretrained.box import open_box, shipped_folders
+from tests.launchers.conftest import toy_vae_run
 from tests.processes import ROOT
 
 BLOCKS = re.findall(r"```python\n(.*?)```", (ROOT / "docs/using.md").read_text(), re.DOTALL)
 BOXES = [open_box(folder) for folder in shipped_folders()]
-ENCODE, WAN, GENERATE = (
+ENCODE, PREDICT, WAN, GENERATE = (
     next(block for block in BLOCKS if word in block)
-    for word in (".encode(x)", "WanPipeline", "PVPipeline")
+    for word in (".encode(x)", ".predict(", "WanPipeline", "PVPipeline")
 )
 
 
 def test_no_block_is_left_out():
-    assert sorted(BLOCKS) == sorted([ENCODE, WAN, GENERATE])
+    assert sorted(BLOCKS) == sorted([ENCODE, PREDICT, WAN, GENERATE])
+
+
+def test_a_run_predicts_from_five_frames(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    toy_vae_run(tmp_path / "runs/cnn/predictive")
+    names = {"x": torch.zeros(1, 3, 9, 32, 32), "Autoencoder": Autoencoder}
+    exec(PREDICT, names)
+    assert names["clip"].shape == (1, 3, 17, 32, 32)
 
 
 @pytest.mark.parametrize("name", [name for box in BOXES for name in box.vaes])

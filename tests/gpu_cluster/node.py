@@ -31,6 +31,8 @@ class ViolationError(RuntimeError):
 class Node(Machine):
     """The node that the process runs on. Outside Slurm's jobs it is a login node, without GPUs."""
 
+    gpu_name = "Simulated H800"
+
     def __init__(self):
         self._site, self._held = None, None
 

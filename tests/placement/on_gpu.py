@@ -157,7 +157,7 @@ def flags() -> tuple[bool, ...]:
 @pytest.mark.parametrize("exact", [False, True])
 @pytest.mark.parametrize(
     ("stage", "owner", "method"),
-    [("image_pretrain", Objective, "_further_losses"), ("latte", DenoiserTrainer, "_loss")],
+    [("image_pretrain", Objective, "_further_losses"), ("latte", DenoiserTrainer, "_losses")],
 )
 def test_training_takes_the_fast_path_and_validation_does_not(
     stage, owner, method, exact, shards, runs, tmp_path, monkeypatch
