@@ -51,7 +51,10 @@ def _own_steps(plain: Mapping[str, Any]) -> int:
     """A branch starts from a checkpoint of its trunk, and takes only the steps of its cooldown."""
     steps, optimizer = int(plain["steps"]), plain.get("optimizer", {})
     if plain.get("branch") and optimizer.get("schedule") == "cooldown":
-        return round(float(optimizer["cooldown"]) * steps)
+        from pvvae.engine.settings import OptimizerConfig  # imports torch
+
+        # A task's config leaves out the keys that a later release added, at their defaults.
+        return round(float(optimizer.get("cooldown", OptimizerConfig.cooldown)) * steps)
     return steps
 
 

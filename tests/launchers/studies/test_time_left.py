@@ -38,5 +38,5 @@ def test_a_wider_network_counts_for_more_and_a_branch_only_for_its_cooldown(ask)
 
     wider = network | {key: 2 * network[key] for key in ("width", "heads") if key in network}
     assert 3 < size(backbone=wider) / size(backbone=network) < 4.1
-    cooling = {"schedule": "cooldown", "cooldown": 0.2}
+    cooling = {"schedule": "cooldown"}  # a task omits its share, which is 0.2 by default
     assert size(optimizer=cooling, branch="$trunk") == pytest.approx(0.2 * size(optimizer=cooling))
