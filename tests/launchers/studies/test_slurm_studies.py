@@ -75,7 +75,8 @@ def test_slurm_lets_each_task_wait_for_its_own_inputs(cluster, ask, plain, capsy
     asked = ask()
     write_json(asked.expansion.cells[0].runs["images"].folder / "finished.json", {})
     plain["seeds"] = [0, 1, 2]
-    assert cli.main(["study", str(ask().path), "--slurm"]) == 0
+    # The finished run is only pretended, so the check would miss its weights.
+    assert cli.main(["study", str(ask().path), "--slurm", "--no-check"]) == 0
     assert "will wait" not in capsys.readouterr().err
     jobs = [record["job"] for record in read_jobs(asked.folder / JOBS)[:-1]]
     listed = told(["squeue", "--array", "--noheader", "--format=%i %E"])
