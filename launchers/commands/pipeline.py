@@ -6,14 +6,16 @@ from collections.abc import Mapping
 from contextlib import redirect_stdout
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from launchers.arguments import GOES_ON, add_command, add_no_check, add_outdated_choice, given_flags
 from launchers.machines.shipped_configs import announce_successor, config_named, typed_name
-from pvvae.errors import ConfigError, one_line
+from pvvae.errors import ConfigError, one_line, quoted
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
+    from launchers.machines.command import StageCommand
     from launchers.machines.pipeline import Pipeline
 
 EXAMPLE = """\
@@ -22,36 +24,53 @@ examples:
   pvvae pipeline configs/vit/pipeline.yaml videos=DIR size=base --slurm slurm.partition=gpu
   pvvae pipeline configs/cnn/pipeline.yaml videos=DIR engine.compile=true predictive.steps=1000
   pvvae pipeline configs/cnn/pipeline.yaml --slurm --dry-run
+  pvvae pipeline configs/vit/pipeline.yaml videos=DIR size=base --show-config predictive
 
-The file lists the commands under `commands:`. If one fails, the pipeline stops. Run it again to
-continue from there. key.path=value reaches every stage that has the key, and STAGE.key.path=value
-only that stage. Before anything starts, its data, metric weights, disk and memory are checked, and
-a table shows what each job takes. With tune=true, each stage that trains first runs `pvvae plan
---measure`, once, and keeps the fastest options.
+The file lists its commands under `commands:`. Before they start, pvvae checks the data, metric
+weights, disk and memory, and prints a table of what each job needs. If a command fails, the
+pipeline stops. Run it again to continue from there.
+
+Every pipeline takes these:
+  key.path=value        a config key, for every stage that has it
+  STAGE.key.path=value  a config key for one stage, such as predictive.steps=1000
+  tune=true             measure the fastest options once for each training stage, and use them
+  slurm.option=value    with --slurm, an option of sbatch, such as slurm.partition=gpu
+  prepare.skip_unreadable=true
+                        skip annotation files that cannot be read, instead of stopping
+
+The paper's pipelines, in configs/cnn and configs/vit, also take these variables:
+  videos=DIR       anything that `pvvae data prepare` reads, or a prepared folder; default: the
+                   paper's data. The pipelines in configs/lapped/cpu and gpu require it
+  images=DIR       images for the first stage; default: frames of the videos
+  size=NAME        one of the sizes below, or a YAML file like those in configs/sizes
+  latent=t4s8c16   compress time by 4 and space by 8, into 16 channels; the paper has t4s16c64
+  backbone=FILE    a YAML file with any registered network; cnn and vit name the paper's
+  text=true        train Latte on captions instead of classes
+  recipe=fast      fewer GPU-hours for the same steps and clips; changes the numbers a little
+  optimizer=muon   another optimizer for the VAE and Latte; the paper has adamw
+  frames=N         the length of the clips in all stages; default: 17
+  fps=N            the frame rate of the clips in all stages
+  frame_stride=N   take every Nth frame in all stages, instead of a fixed frame rate
+  camera_motion=P  with size=mini, the share of clips that get a synthetic pan and zoom; default: 1
+  folder=DIR       where the runs and the report go; default: runs/NETWORK_SIZE
+  prepare.X=Y      option --X of `pvvae data prepare`, such as prepare.quality=18
+
+Sizes:
+  size=overfit  a test in which all stages must memorise a few clips; it takes minutes
+  size=mini     a rehearsal on two CPU cores that learns to predict synthetic camera motion
+  size=tiny     very small networks with the paper's strides, on two CPU cores
+  size=small    for one GPU with 24 GB
+  size=base     for one node with 8 GPUs
+  size=full     the paper's networks and steps, for 16 GPUs; the default
 
 If keys, videos or plugins have changed, outdated latents, samples and scores are made again.
 Outdated checkpoints stop the command until you choose --rerun or --accept. To undo --rerun, give
 the earlier settings again.
 
-The paper's pipelines, in configs/cnn and configs/vit, also take these:
-  videos=DIR      anything that `pvvae data prepare` reads, or a prepared folder
-  images=DIR      images for the first stage; default: frames of the videos
-  size=NAME       mini (a rehearsal on two CPU cores), small (one GPU), base (8 GPUs), full (the
-                  paper; default), tiny (the paper's stride on a CPU), or a YAML file
-  size=overfit    a test: all stages must memorise a few clips
-  latent=t4s8c16  compress time by 4 and space by 8, into 16 channels; the paper has t4s16c64
-  backbone=FILE   a YAML file with any other registered network
-  text=true       Latte learns from captions instead of classes
-  recipe=fast     fewer GPU-hours for the same steps and clips; changes the numbers a little
-  optimizer=muon  another optimizer for the VAE and Latte; the paper has adamw
-  fps=N           the frame rate of the clips in all stages; frames=N is their length
-  folder=DIR      where the runs and the report go; default: runs/NETWORK_SIZE
-  prepare.X=Y     option --X of `pvvae data prepare`, such as prepare.fps=10
-
-With --slurm, every command is a job that starts when the runs that it needs are finished. Set
-options of sbatch under `slurm:` in the file, or on the command line as slurm.option=value, and
-those of jobs without GPUs as slurm.cpu.option=value. Run the same command again to submit what is
-neither finished nor queued. `pvvae status` shows the progress.
+With --slurm, every command is a job that starts when the runs that it needs are finished. Options
+of sbatch can also stand under `slurm:` in the file, and slurm.cpu.option=value sets one for the
+jobs without GPUs. Run the same command again to submit what is neither finished nor queued. `pvvae
+status` shows the progress.
 """
 
 
@@ -85,6 +104,12 @@ def add(commands: "Commands") -> None:
         action="store_true",
         help="print problems, the table of jobs, and the commands or Slurm's script; start nothing",
     )
+    pipeline.add_argument(
+        "--show-config",
+        metavar="STAGE",
+        help="print the resolved config of a stage, named by its stage or run folder; start "
+        "nothing",
+    )
     add_no_check(pipeline)
     add_outdated_choice(pipeline, retrain=True)
     pipeline.add_argument(
@@ -110,10 +135,54 @@ def _pipeline(arguments: argparse.Namespace) -> int:
         retrain=arguments.retrain,
     )
     arguments.result, arguments.folder = pipeline.result, pipeline.folder
+    if arguments.show_config is not None:
+        _show_config(pipeline, arguments.show_config)
+        arguments.made = ""
+        return 0
     if not (arguments.slurm or arguments.dry_run):
         return run_pipeline(pipeline, before=partial(_begin, arguments))
     _begin(arguments, pipeline)
     return 0
+
+
+def _show_config(pipeline: "Pipeline", name: str) -> None:
+    """Print one stage's config as YAML. Only that goes to stdout, so it can be saved as a file."""
+    import yaml
+
+    from stages import program
+
+    with redirect_stdout(sys.stderr):  # DeepSpeed prints as it is imported
+        plain = program.resolved(_stage_named(pipeline, name).load())
+    for line in (*pipeline.notes, *pipeline.problems):
+        print(f"pvvae: {one_line(line)}", file=sys.stderr)
+    print(yaml.safe_dump(plain, sort_keys=False, default_flow_style=None), end="")
+
+
+def _stage_named(pipeline: "Pipeline", name: str) -> "StageCommand":
+    """The command of the run folder ``name``, or of the only stage with that name.
+
+    Raises:
+        ConfigError: if there is none, or more than one.
+    """
+    from launchers.machines.command import StageCommand
+    from launchers.recipe import Stage
+
+    commands = [one for one in pipeline.commands if isinstance(one, StageCommand)]
+    stages = [Stage(one.config, one.sets) for one in commands]
+    runs = [Path(str(stage.plain.get("run"))) for stage in stages]
+    found = [i for i, run in enumerate(runs) if run == Path(name)]
+    found = found or [i for i, stage in enumerate(stages) if name in stage.names]
+    if not found:
+        known = ", ".join(dict.fromkeys(stage.kind for stage in stages)) or "none"
+        raise ConfigError(
+            f"--show-config: no stage is called {quoted(name)}; this pipeline has {known}"
+        )
+    if len(folders := dict.fromkeys(str(runs[i]) for i in found)) > 1:
+        raise ConfigError(
+            f"--show-config: several stages are called {quoted(name)}; give one of their run "
+            f"folders: {', '.join(folders)}"
+        )
+    return commands[found[-1]]
 
 
 def _begin(arguments: argparse.Namespace, pipeline: "Pipeline") -> None:
