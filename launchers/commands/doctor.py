@@ -23,7 +23,7 @@ examples:
   pvvae doctor                                    this machine, in seconds
   pvvae doctor --json                             the same as JSON
   pvvae doctor configs/cnn/predictive.yaml        what this stage needs of it, half a minute
-  pvvae doctor --accelerator --minutes 8          the checks of docs/cluster.md; again goes on
+  pvvae doctor --accelerator --minutes 8          the checks of docs/gpus.md; again goes on
   pvvae doctor --accelerator --only kernels i3d   some of them
   pvvae doctor --install-kernels                  flash-attn or xformers for this GPU, verified
   pvvae doctor --install-kernels --device h800    the same on a login node; jobs verify them
@@ -89,7 +89,7 @@ def add(commands: "Commands") -> None:
         "--no-plan", action="store_true", help="leave out memory, disk and hours of `pvvae plan`"
     )
     doctor.add_argument(
-        "--accelerator", action="store_true", help="run the GPU checks (docs/cluster.md)"
+        "--accelerator", action="store_true", help="run the GPU checks (docs/gpus.md)"
     )
     doctor.add_argument(
         "--minutes",

@@ -1,1 +1,1 @@
-"""``pvvae doctor --accelerator``: the checks of docs/cluster.md as programs."""
+"""``pvvae doctor --accelerator``: the checks of docs/gpus.md as programs."""

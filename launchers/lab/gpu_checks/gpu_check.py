@@ -1,4 +1,4 @@
-"""The declaration of one check of docs/cluster.md, and its result."""
+"""The declaration of one check of docs/gpus.md, and its result."""
 
 from dataclasses import dataclass
 from typing import Literal

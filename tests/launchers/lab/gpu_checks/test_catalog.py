@@ -12,7 +12,7 @@ from tests.processes import ROOT
 
 
 def test_the_manual_lists_exactly_the_names_that_only_accepts() -> None:
-    table = (ROOT / "docs/cluster.md").read_text().partition("Names for `--only`")[2]
+    table = (ROOT / "docs/gpus.md").read_text().partition("Names for `--only`")[2]
     last_cells = "".join(re.findall(r"\|([^|]*)\|$", table, flags=re.MULTILINE))
     assert sorted(re.findall(r"`(\w+)`", last_cells)) == sorted(check.name for check in CHECKS)
 
