@@ -19,6 +19,7 @@ import torch
 from torch import Tensor, nn
 
 from arch.interop import wan_file as wan_file
+from arch.interop.diffusers_source import find_vae as find_vae
 from arch.interop.torchvision import import_torchvision as import_torchvision
 from arch.interop.weights import check_finite as check_finite
 from arch.interop.weights import check_fits as check_fits
@@ -189,6 +190,9 @@ class Backbone(Shareable, ABC):
     output must *be* the reconstruction: the adaptive GAN weight differentiates only this layer."""
     starts_from_data: bool = False
     """Whether a run without ``init`` is initialised with :meth:`fitted_weights`."""
+    attends_globally: bool = False
+    """Whether its tokens attend by position to the whole frame, as a Transformer's do. Such a
+    network fails on frames larger than its training crops, and is run in tiles of their size."""
 
     def fitted_weights(self, clips: list[Tensor]) -> dict[str, Tensor]:
         """Initial values of some parameters, fitted to batches (B, 3, T, H, W) on the CPU."""
@@ -292,6 +296,8 @@ class PeerConfig(ABC):
     """Base of the configs of peers: other projects' VAEs, used for comparison."""
 
     name: ClassVar[str]
+    published: ClassVar[str | None] = None
+    """The value of ``weights`` that downloads the publisher's weights from the hub, if any."""
 
     weights: str | None = None
     """Location of the trained weights; null means random weights, for measuring speed only."""
@@ -350,7 +356,7 @@ class Text(NamedTuple):
     """Encoded captions. The empty caption has no tokens."""
 
     tokens: Tensor
-    """(B, L, channels), with anything after each caption's end."""
+    """(B, L, channels). Positions beyond a caption's length are padding."""
     lengths: Tensor
     """(B,) tokens of each caption."""
 

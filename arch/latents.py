@@ -8,6 +8,8 @@ from torch import Tensor
 
 INITIAL_LOGVAR = -4.0
 """Log-variance of a fresh encoder. Ours: at 0 the noise exceeds the mean, and little is learned."""
+CERTAIN = -30.0
+"""Log-variance of a latent that comes without one: the least that a posterior here has."""
 
 
 class Stride(NamedTuple):

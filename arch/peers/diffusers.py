@@ -1,37 +1,71 @@
-"""Video VAEs of the package diffusers, behind our interface.
+"""The configs of peers that run in diffusers: any folder of a VAE, and well-known VAEs by name.
 
-Any other VAE is ``external`` (arch/peers/external.py). Peers are a family of their own: they are
-compared with, and not held to the contract of our backbones. Each is the published size; where the
-paper's Table 1 has it, with the same parameter count. Wan's can be trained too: arch/wan.py.
+All of them use the adapter in adapter.py. A named peer also knows its published size, so its speed
+can be measured without weights. Any other VAE is ``external`` (external.py), and Wan's VAEs can be
+trained too (arch/wan.py).
 """
 
-import inspect
-import json
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Self
 
 import torch
-from torch import Tensor, nn
 
-from arch.interface import Backbone, PeerConfig
+from arch.interface import PeerConfig
 from arch.interop.diffusers import class_of_diffusers
-from arch.interop.diffusers_folder import read_arguments
-from arch.latents import LatentFacts, Posterior, Stride
-from arch.layers.causal_conv import repeat_first
-from arch.offline import cache_first, is_offline
+from arch.interop.diffusers_source import find_vae, load_pretrained
+from arch.latents import LatentFacts, Stride
+from arch.peers.adapter import CLASS, Geometry, arguments_of, autoencoder_class, geometry_of
+from arch.peers.adapter import Peer as Peer
 from arch.registry import register
+
+
+@register(PeerConfig, "diffusers")
+@dataclass(frozen=True, kw_only=True)
+class AnyDiffusersConfig(PeerConfig):
+    """Any image or video VAE of diffusers. ``weights`` is its folder, or ``hub:OWNER/NAME``."""
+
+    sizes: dict[str, Any] = field(default_factory=dict)
+    """The content of a ``config.json`` with ``_class_name``, for a network with random weights."""
+
+    def __post_init__(self) -> None:
+        _check_one_size(self)
+        if self.weights is None and CLASS not in self.sizes:
+            raise ValueError("weights: name the folder of a diffusers VAE, or hub:OWNER/NAME")
+
+    def latents(self) -> LatentFacts:
+        geometry = self._inspected()[1]
+        return LatentFacts(channels=geometry.channels, stride=geometry.stride)
+
+    def untrained(self) -> Self:
+        config = self._inspected()[0]
+        sizes = {CLASS: config[CLASS], **arguments_of(autoencoder_class(config), config)}
+        return replace(self, weights=None, sizes=sizes)
+
+    def build(self) -> Peer:
+        config, geometry = self._inspected()
+        cls = autoencoder_class(config)
+        network = _network(cls, self.weights, arguments_of(cls, config))
+        return Peer(network, geometry, trained=self.weights is not None)
+
+    def _inspected(self) -> tuple[dict[str, Any], Geometry]:
+        with _prefixed("weights"):
+            config = self.sizes if self.weights is None else find_vae(self.weights)[1]
+        with _prefixed(self.weights or "sizes"):
+            return config, geometry_of(config)
 
 
 @dataclass(frozen=True, kw_only=True)
 class DiffusersConfig(PeerConfig):
-    """Base of these peers; the subclass says which class of diffusers it is, and at what size.
+    """The base of the named peers. A subclass gives its class of diffusers and its published size.
 
-    ``weights`` is a folder or hub id of ``config.json`` and safetensors.
+    ``weights`` is a folder or a model on the hub, with ``config.json`` and safetensors.
     """
 
     autoencoder: ClassVar[str]
-    """Class of diffusers."""
+    """The name of the class of diffusers."""
     arguments: ClassVar[dict[str, Any]] = {}
     """Arguments that make the published size, where they differ from the class's defaults."""
     stride: ClassVar[Stride]
@@ -40,79 +74,69 @@ class DiffusersConfig(PeerConfig):
     channels_key: ClassVar[str] = "latent_channels"
     """Key of the class's config that holds the number of latent channels."""
     causal: ClassVar[bool]
-    """Whether a prefix of a clip encodes to the prefix of its latent."""
     lead: ClassVar[int] = 0
-    """Copies of the first frame that the class wants before a clip, and takes off again itself."""
     chunk: ClassVar[int] = 1
-    """Groups that it decodes at a time: after the first one, a clip has a multiple of them."""
+    """These three are as in :class:`Geometry`."""
 
     sizes: dict[str, Any] = field(default_factory=dict)
     """Arguments of the class that make it another size; only with random weights."""
 
     def __post_init__(self) -> None:
-        """Refuse two answers to one question.
-
-        Raises:
-            ValueError: naming the key.
-        """
-        if self.weights is not None and self.sizes:
-            raise ValueError("sizes: a peer with weights has the size of its weights")
+        _check_one_size(self)
 
     def latents(self) -> LatentFacts:
-        """What the weights' config.json says, where it is here; else what the published size has.
+        return self.latents_of(self.described())
 
-        Raises:
-            ValueError: for one that is no JSON.
-        """
-        channels = self.described().get(self.channels_key, self.channels)
-        return LatentFacts(channels=int(channels), stride=self.stride)
+    def latents_of(self, config: dict[str, Any]) -> LatentFacts:
+        """The latents of a network with this config; missing keys have the published values."""
+        return LatentFacts(int(config.get(self.channels_key, self.channels)), self.stride)
 
     def described(self) -> dict[str, Any]:
-        """The weights' config.json, if it is in a folder here; else ``sizes``."""
-        path = None if self.weights is None else Path(self.weights) / "config.json"
-        if path is None or not path.is_file():
+        """The ``config.json`` of the weights if they are in a local folder, or else ``sizes``."""
+        if self.weights is None or not Path(self.weights).is_dir():
             return {**self.sizes}
-        try:
-            return dict(json.loads(path.read_text()))
-        except (OSError, ValueError, TypeError):
-            raise ValueError(f"weights: {path} is no JSON object") from None
+        with _prefixed("weights"):
+            return find_vae(self.weights)[1]
 
-    def untrained(self) -> "DiffusersConfig":
-        """With the sizes of its weights, where those are in a folder here."""
+    def untrained(self) -> Self:
+        """The network with random weights, and the size of its weights if those are local."""
         if self.weights is None or not Path(self.weights).is_dir():
             return replace(self, weights=None)
-        cls = class_of_diffusers(self.autoencoder)
-        found, known = read_arguments(Path(self.weights), cls), inspect.signature(cls).parameters
-        sizes = json.loads(json.dumps({key: found[key] for key in known if key in found}))
-        return replace(self, weights=None, sizes=sizes)
+        config = self.described()
+        self._check_class(config)
+        with torch.device("meta"):
+            cls = class_of_diffusers(self.autoencoder)
+            complete = cls(**arguments_of(cls, config)).config
+        return replace(self, weights=None, sizes=arguments_of(cls, complete))
 
-    def build(self) -> "Peer":
-        """The network.
-
-        Raises:
-            ValueError: if diffusers is missing, or the weights cannot be had.
-        """
+    def build(self) -> Peer:
         cls = class_of_diffusers(self.autoencoder)
-        if self.weights is None:
-            network = cls(**self.arguments | self.sizes)
-        else:
-            network = _pretrained(cls, self.weights)
+        if self.weights is not None:
+            with _prefixed("weights"):
+                config = find_vae(self.weights)[1]
+            self._check_class(config)
+        network = _network(cls, self.weights, self.arguments | self.sizes)
         self.settle(network)
-        peer = self.wrapped(network)
+        geometry = Geometry(
+            *self.latents_of(dict(network.config)), self.causal, self.lead, self.chunk
+        )
+        peer = Peer(network, geometry, trained=self.weights is not None)
         if self.weights is not None:
             self._check_stride(peer)
         return peer
 
-    def wrapped(self, network: Any) -> "Peer":
-        """The network of diffusers behind our interface."""
-        return Peer(network, self)
+    def settle(self, network: Any) -> None:
+        """A hook for a subclass that must change its network after it has been built."""
 
-    def _check_stride(self, peer: "Peer") -> None:
-        """Refuse another VAE of the same class: Wan2.2's larger models come with Wan2.1's.
+    def _check_class(self, config: dict[str, Any]) -> None:
+        if (found := config.get(CLASS, self.autoencoder)) != self.autoencoder:
+            raise ValueError(
+                f"weights: {self.weights} holds the class {found}, but {self.name} needs "
+                f"{self.autoencoder}; use the peer 'diffusers', which takes any class"
+            )
 
-        Raises:
-            ValueError: with both strides.
-        """
+    def _check_stride(self, peer: Peer) -> None:
+        """Refuse another VAE of the same class: Wan2.2's larger models come with Wan2.1's."""
         side = 4 * peer.stride.space
         with torch.no_grad():
             cells = peer.encode(torch.zeros(1, 3, 1, side, side)).mean.shape[3]
@@ -122,59 +146,6 @@ class DiffusersConfig(PeerConfig):
                 f"{self.name} have {self.stride.space}; name another peer, or its own weights"
             )
 
-    def settle(self, network: Any) -> None:
-        """Switch off what would make a comparison unfair."""
-
-
-class Peer(Backbone):
-    """A peer as a backbone: pixels in [-1, 1] to a posterior and back."""
-
-    def __init__(self, network: Any, config: DiffusersConfig) -> None:
-        """Wrap a network of diffusers, as :meth:`DiffusersConfig.build` made it."""
-        super().__init__()
-        self.network = network
-        self.stride, self.causal = config.stride, config.causal
-        self._lead, self._chunk = config.lead, config.chunk
-        self.latent_channels = int(network.config[config.channels_key])
-        self.trained = config.weights is not None
-        """Whether what it reconstructs means anything."""
-
-    @property
-    def encoder(self) -> nn.Module:  # type: ignore[override]
-        found: nn.Module = self.network.encoder
-        return found
-
-    @property
-    def decoder(self) -> nn.Module:  # type: ignore[override]
-        found: nn.Module = self.network.decoder
-        return found
-
-    def latent_frames(self, frames: int) -> int:
-        groups = super().latent_frames(frames)
-        rest = (groups - 1) % self._chunk
-        if rest:
-            step = self._chunk * self.stride.time
-            low = frames - rest * self.stride.time
-            raise ValueError(
-                f"this peer decodes clips of 1 + n * {step} frames alone, got {frames}; "
-                f"nearest valid lengths: {low}, {low + step}"
-            )
-        return groups
-
-    def encode(self, x: Tensor, observed: Tensor | None = None) -> Posterior:
-        """Posterior of every group; groups can be left unobserved only where they are causal."""
-        if observed is not None and not self.causal:
-            raise ValueError("this peer cannot hide later groups from earlier ones")
-        self.latent_frames(x.shape[2])
-        self.check_size(*x.shape[3:])
-        found = self.network.encode(repeat_first(x, self._lead)).latent_dist
-        return Posterior(found.mean, found.logvar)
-
-    def decode(self, z: Tensor) -> Tensor:
-        out = self.network.decode(z)
-        pixels: Tensor = out if isinstance(out, Tensor) else out.sample  # VidTok's is a tensor
-        return pixels
-
 
 @register(PeerConfig, "wan2.1")
 @dataclass(frozen=True, kw_only=True)
@@ -182,6 +153,7 @@ class Wan21Config(DiffusersConfig):
     """126.9M, t4 s8 c16; Apache-2.0. Encodes four frames, decodes one group at a time."""
 
     autoencoder = "AutoencoderKLWan"
+    published = "hub:Wan-AI/Wan2.1-T2V-1.3B-Diffusers/vae"
     channels = 16
     stride = Stride(time=4, space=8)
     channels_key = "z_dim"
@@ -194,6 +166,7 @@ class Wan22Config(DiffusersConfig):
     """704.7M, t4 s16 c48; Apache-2.0. The one peer with our strides that people use."""
 
     autoencoder = "AutoencoderKLWan"
+    published = "hub:Wan-AI/Wan2.2-TI2V-5B-Diffusers/vae"
     # Of the checkpoint Wan2.2-TI2V-5B; the class's defaults are Wan2.1.
     arguments: ClassVar[dict[str, Any]] = {
         "base_dim": 160,
@@ -223,6 +196,7 @@ class CogVideoXConfig(DiffusersConfig):
     """215.6M, t4 s8 c16; code Apache-2.0. Its GroupNorm over chunks of 8 frames is not causal."""
 
     autoencoder = "AutoencoderKLCogVideoX"
+    published = "hub:zai-org/CogVideoX-2b/vae"
     channels = 16
     stride = Stride(time=4, space=8)
     causal = False
@@ -235,13 +209,10 @@ class HunyuanVideoConfig(DiffusersConfig):
     """246.5M, t4 s8 c16; Tencent community licence."""
 
     autoencoder = "AutoencoderKLHunyuanVideo"
+    published = "hub:hunyuanvideo-community/HunyuanVideo/vae"
     channels = 16
     stride = Stride(time=4, space=8)
     causal = False
-
-    def settle(self, network: Any) -> None:
-        """Clips of more than 16 frames are cut in time and blended unless told otherwise."""
-        network.use_framewise_encoding = network.use_framewise_decoding = False
 
 
 @register(PeerConfig, "hunyuanvideo1.5")
@@ -250,6 +221,7 @@ class HunyuanVideo15Config(DiffusersConfig):
     """1,260.6M, t4 s16 c32; Tencent community licence."""
 
     autoencoder = "AutoencoderKLHunyuanVideo15"
+    published = "hub:hunyuanvideo-community/HunyuanVideo-1.5-Diffusers-480p_t2v/vae"
     channels = 32
     stride = Stride(time=4, space=16)
     causal = True
@@ -269,32 +241,21 @@ class VidTokConfig(DiffusersConfig):
     lead = 3
 
 
-def _pretrained(cls: Any, weights: str) -> Any:
-    """A network from a folder or the hub, from safetensors alone: a pickle may run anything.
+def _check_one_size(config: AnyDiffusersConfig | DiffusersConfig) -> None:
+    if config.weights is not None and config.sizes:
+        raise ValueError("sizes: a peer with weights has the size of its weights")
 
-    Raises:
-        ValueError: saying what is missing. diffusers leaves such weights random, and only warns.
-    """
-    folder = Path(weights)
-    if folder.is_dir() and not (folder / "config.json").is_file():
-        raise ValueError(f"weights: {folder} has no config.json; name the folder of the VAE itself")
+
+def _network(cls: Any, weights: str | None, arguments: dict[str, Any]) -> Any:
+    if weights is None:
+        return cls(**arguments)
+    with _prefixed("weights"):
+        return load_pretrained(cls, weights)
+
+
+@contextmanager
+def _prefixed(where: str) -> Iterator[None]:
     try:
-        network, found = cache_first(
-            lambda: cls.from_pretrained(
-                weights,
-                use_safetensors=True,
-                output_loading_info=True,
-                local_files_only=is_offline(),
-            )
-        )
-    except (OSError, ValueError, RuntimeError) as error:
-        line = " ".join(str(error).split())
-        if is_offline() and not folder.is_dir():
-            line = "it is no folder and not in the hub's cache; unset PVVAE_OFFLINE to download it"
-        raise ValueError(f"weights: {weights} cannot be loaded: {line}") from None
-    if found["missing_keys"]:
-        raise ValueError(
-            f"weights: {weights} is not in the layout of diffusers' {cls.__name__}: it lacks "
-            f"{min(found['missing_keys'])}; authors may publish another (docs/evaluation.md)"
-        )
-    return network
+        yield
+    except ValueError as error:
+        raise ValueError(f"{where}: {error}") from None

@@ -20,6 +20,7 @@ from arch import ranges
 from arch.interface import Backbone, PeerConfig
 from arch.interop.torchvision import import_torchvision
 from arch.interop.weights import check_finite, check_fits, read_weights
+from arch.latents import CERTAIN as CERTAIN
 from arch.latents import LatentFacts, Posterior, Stride
 from arch.ranges import Cells, Channels, Range
 from arch.registry import register
@@ -27,8 +28,6 @@ from arch.registry import register
 Level = Annotated[float, Range(-65_535.0, 65_535.0)]
 """A value of a pixel; the widest are those of 16 bits."""
 AXES = "BCTHW"
-CERTAIN = -30.0
-"""Log-variance of a latent that comes without one: the least that a posterior here has."""
 
 
 @register(PeerConfig, "external")

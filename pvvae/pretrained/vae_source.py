@@ -1,6 +1,5 @@
 """Where a stage's VAE comes from: a run, the box, a peer, or another project's weights."""
 
-import dataclasses
 from pathlib import Path
 
 import torch
@@ -14,6 +13,7 @@ from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import located
 from pvvae.pretrained.checkpoint_weights import read_network
 from pvvae.pretrained.inherited import lost_statistics, weight_facts
+from pvvae.pretrained.peer_names import peer_of as peer_of
 from pvvae.pretrained.runs import (
     channel_facts,
     check_published,
@@ -46,12 +46,17 @@ def check_trained(vae: str | PeerConfig) -> None:
         )
 
 
+def _resolved(vae: str | PeerConfig) -> str | PeerConfig:
+    return vae if isinstance(vae, PeerConfig) else peer_of(vae) or vae
+
+
 def open_vae(vae: str | PeerConfig) -> PredictiveVAE:
-    """The VAE of a run folder, or a peer as one that was never taught to predict.
+    """Load one of our VAEs, or a peer. A string may be anything that :func:`peer_of` resolves.
 
     Raises:
         ConfigError: if there is none, or a peer has random weights or does not load.
     """
+    vae = _resolved(vae)
     check_trained(vae)
     if isinstance(vae, str):
         return load_vae(Path(vae))
@@ -66,6 +71,9 @@ def bare_backbone(run: Path) -> Backbone:
     Raises:
         ConfigError: if the run holds no VAE.
     """
+    if (peer := peer_of(run)) is not None:
+        with torch.device("meta"):
+            return fresh_vae(peer).backbone
     backbone, _ = vae_config(run)
     with torch.device("meta"), said_of(f"{run}: backbone"):
         return backbone.build()
@@ -93,9 +101,10 @@ def fresh_vae(vae: str | PeerConfig) -> PredictiveVAE:
     Raises:
         ConfigError: if there is none, or a peer's code does not load.
     """
+    vae = _resolved(vae)
     if isinstance(vae, PeerConfig):
         with said_of("vae"):
-            backbone = dataclasses.replace(vae, weights=None).build()
+            backbone = vae.untrained().build()
         made = PredictiveVAE(backbone, pad="gaussian")
     elif is_published(located(vae)):
         made = load_vae(Path(vae))

@@ -48,7 +48,7 @@ def count(network: nn.Module) -> int:
 
 
 def test_every_peer_is_counted() -> None:
-    assert set(names(PeerConfig)) - {"external"} == set(PARAMETERS) == set(TINY)
+    assert set(names(PeerConfig)) - {"external", "diffusers"} == set(PARAMETERS) == set(TINY)
 
 
 @pytest.mark.parametrize("name", PARAMETERS)
