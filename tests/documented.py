@@ -60,7 +60,7 @@ def make_world(folder: Path) -> None:
     """
     for name in ("configs", "launchers"):
         (folder / name).symlink_to(ROOT / name)
-    shutil.copytree(ROOT / "docs/results/shapes", folder / "docs/results/shapes")
+    shutil.copytree(ROOT / "docs/results", folder / "docs/results")
     _phone_videos(folder / "VIDEOS")
     (folder / "DIR").symlink_to("VIDEOS")
     write_video(folder / "in.mp4", moving_squares(17, 540, 700), fps=25)

@@ -39,6 +39,7 @@ def test_what_a_page_names_is_there(page: str) -> None:
 
 
 ALL = sorted(str(path.relative_to(ROOT)) for path in (ROOT / "docs").rglob("*.md"))
+ALL += ["configs/README.md"]
 LINK = re.compile(r"\]\((?!https?:|#)([^)\s#]+)")
 
 

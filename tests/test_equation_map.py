@@ -1,6 +1,7 @@
 """docs/architecture.md names every place of the paper, and what it names exists."""
 
 import re
+import tomllib
 from dataclasses import fields, is_dataclass
 from importlib import import_module
 
@@ -37,9 +38,35 @@ def test_a_file_is_there(file: str) -> None:
     assert (ROOT / file).is_file()
 
 
-def test_the_files_of_the_reading_path_are_there() -> None:
+def test_the_reading_path_is_short_and_begins_with_the_method() -> None:
+    section = PAGE.split("## Reading path")[1].split("\n## ")[0]
+    files = re.findall(r"`([\w/]+\.(?:py|yaml))`", section)
+    assert files[0] == "pvvae/model.py"
+    assert len(files) <= 10
+
+
+def _mapped(top: str) -> list[str]:
+    """The packages that the map lists below ``top``, in its order."""
+    (lines,) = re.findall(rf"^{top}/.*\n((?:  .*\n)+)", PAGE, re.MULTILINE)
+    return re.findall(r"^  (\w+)/", lines, re.MULTILINE)
+
+
+@pytest.mark.parametrize("top", ["pvvae", "arch", "launchers"])
+def test_the_map_has_every_package_and_no_other(top: str) -> None:
+    there = [path.parent.name for path in (ROOT / top).glob("*/__init__.py")]
+    assert sorted(_mapped(top)) == sorted(there)
+
+
+def test_the_map_has_the_order_that_imports_must_keep() -> None:
+    tools = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]
+    (rule,) = [c for c in tools["importlinter"]["contracts"] if c.get("containers") == ["pvvae"]]
+    layers = [name for layer in rule["layers"] for name in layer.split(" | ")]
+    assert _mapped("pvvae") == [name for name in layers if name in _mapped("pvvae")]
+
+
+def test_the_files_of_the_reading_path_and_of_the_tables_are_there() -> None:
     """A path is relative to the repository, or to the folder of the last such path in its line."""
-    for line in PAGE.split("## Reading path")[1].split("## Invariants")[0].splitlines():
+    for line in PAGE.split("## Reading path")[1].split("## Packages")[0].splitlines():
         folder = ROOT
         for name in re.findall(r"`([\w/.]+(?:\.py|\.yaml|\.sbatch|/))`", line):
             if (ROOT / name).exists():

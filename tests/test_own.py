@@ -28,7 +28,7 @@ GPUS = {
 }
 """The GPU with least memory that each config promises to fit."""
 NO_GPU = {"cpu", "box", "latents", "latte"}
-MANUAL = (CONFIGS.parent / "docs/training.md").read_text().split("## Reduce memory")[0]
+MANUAL = (CONFIGS.parent / "docs/training.md").read_text()
 TIMED = re.findall(
     r"^\| `([\w.]+)\.yaml` \|.*\| (\S+) hours \((?:RTX )?(\w+)\) \| (\S+) hours \|$", MANUAL, re.M
 )

@@ -33,9 +33,15 @@ COMMANDS = commands()
 GUIDES = (
     "tutorial",
     "data",
+    "annotations",
+    "shards",
     "small-models",
     "training",
+    "memory",
+    "runs",
+    "fine-tuning",
     "cluster",
+    "gpus",
     "using",
     "evaluation",
     "studies",
@@ -274,7 +280,7 @@ def test_the_python_block_that_uses_an_exported_folder_runs_as_it_stands(world, 
 def test_the_python_block_of_runs_as_tables_runs_as_it_stands(world, monkeypatch):
     monkeypatch.chdir(world)
     write_run(Path("runs/logged"), "predictive")
-    (block,) = blocks_of("docs/training.md")
+    (block,) = blocks_of("docs/runs.md")
     names = {}
     exec(block, names)
     logged = names["frame"].filter(names["frame"]["run"] == "logged")
@@ -307,7 +313,7 @@ def test_make_has_the_targets():
 
 
 def test_the_stages_and_networks_of_the_tables_exist():
-    text = (ROOT / "docs/training.md").read_text().partition("## The diffusion model")[0]
+    text = (ROOT / "docs/training.md").read_text()
     rows = re.findall(r"^\| `(\w+)` \|", text, re.MULTILINE)
     from arch import registry
 

@@ -17,6 +17,7 @@ from launchers.recipe.camera import CAMERA_MOTION
 from launchers.recipe.recipe import PREPARE, VARIABLES
 from launchers.recipe.sizes import SHIPPED
 from pvvae.config import read_yaml
+from pvvae.config.overrides import dotted
 from stages import program
 from tests.tiny import CONFIGS
 
@@ -72,6 +73,15 @@ def test_a_shown_config_is_the_one_that_the_pipeline_runs(capsys):
     assert (
         program.load(Path("saved.yaml"), [])[1] == read_pipeline(PAPERS, words).commands[1].load()
     )
+
+
+def test_the_tutorial_quotes_a_part_of_what_its_command_prints(capsys):
+    page = (CONFIGS.parent / "docs/tutorial.md").read_text()
+    (line,) = re.findall(r"^pvvae (.*--show-config.*)$", page, re.MULTILINE)
+    (excerpt,) = re.findall(r"```yaml\n(.*?)```", page, re.DOTALL)
+    assert cli.main(line.replace("configs/", f"{CONFIGS}/").split()) == 0
+    printed = dotted(yaml.safe_load(capsys.readouterr().out))
+    assert dotted(yaml.safe_load(excerpt)).items() <= printed.items()
 
 
 def test_missing_videos_are_reported_beside_the_config(capsys):
