@@ -1,0 +1,1 @@
+"""Named artefacts of reconstructions: grids, flicker, seams and others (docs/artefacts.md)."""

@@ -1,0 +1,236 @@
+"""The spatial artefacts of a clip, each under one name although several detectors may see it."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+import numpy as np
+
+from pvvae.metrics.artefacts.edges import Borders, EdgeSearch, Span, overlaps_of
+from pvvae.metrics.artefacts.findings import ClipArtefacts, Finding, Frames, in_colour, listed
+from pvvae.metrics.artefacts.patchy import patchy_pattern
+from pvvae.metrics.artefacts.patterns import Direction, Pattern, PatternSearch
+from pvvae.metrics.artefacts.residual import Residual
+
+SMALLEST = 16
+"""Least height and width of frames that are searched."""
+MEASURES: dict[Direction, str] = {
+    "columns": "vertical_stripes",
+    "rows": "horizontal_stripes",
+    "both": "checkerboard",
+}
+"""Measures of patterns. A clip's value is a mean square; the summary takes the root."""
+AXES: tuple[Direction, Direction] = ("columns", "rows")
+
+
+def spatial_artefacts(
+    source: Frames,
+    recon: Frames,
+    *,
+    cell: int,
+    tile_columns: Sequence[Span] = (),
+    tile_rows: Sequence[Span] = (),
+    constant: bool = False,
+) -> ClipArtefacts:
+    """Grids, checkerboards, blocks and seams in some frames (T, H, W, 3) of a clip.
+
+    Args:
+        cell: pixels of a latent cell. Measures are taken at this period unless another is found.
+        tile_columns, tile_rows: the stretches that tiles cover, if the clip was made in tiles.
+        constant: whether to seek only patterns that are the same in all frames.
+    """
+    if min(source.shape[1:3]) < SMALLEST:
+        return ClipArtefacts()
+    result = ClipArtefacts(checked=["grid", "checkerboard", "blocks", "tile_seam"])
+    residual = Residual(source, recon)
+    searches = {direction: PatternSearch(residual, direction) for direction in MEASURES}
+    edges = {axis: EdgeSearch(residual, rows=axis == "rows") for axis in AXES}
+    patterns = {
+        d: found for d, search in searches.items() if (found := search.strongest(constant=constant))
+    }
+    blocks = {axis: borders for axis, edge in edges.items() if (borders := edge.blocks())}
+    for axis, other in (AXES, AXES[::-1]):
+        if axis not in patterns and other in patterns:
+            patterns |= {axis: found} if (found := searches[axis].like(patterns[other])) else {}
+        if axis not in blocks and other in blocks:
+            blocks |= {axis: borders} if (borders := edges[axis].blocks(like=blocks[other])) else {}
+    for direction, name in MEASURES.items():
+        if pattern := patterns.get(direction) or searches[direction].at(cell):
+            power = 0.0 if pattern.removed else pattern.power
+            result.measure(name, power, source=pattern.in_source**2 * max(pattern.power, 0))
+
+    tiles = dict(zip(AXES, (tile_columns, tile_rows), strict=True))
+    seams = _known_seams(result, edges, tiles, cell=cell)
+    if seams:  # regular tiles are themselves large blocks, or a coarse pattern
+        step = min(spans[1][0] - spans[0][0] for spans in tiles.values() if len(spans) > 1)
+        patterns = {d: one for d, one in patterns.items() if max(one.fit.periods) < 0.9 * step}
+        blocks = {axis: one for axis, one in blocks.items() if (one.period or 0) < 0.9 * step}
+    patterns, blocks = _without_echoes(patterns, blocks)
+    patchy = patchy_pattern(residual)
+    if patchy and patchy.size**2 > 2 * sum(one.power for one in patterns.values()):
+        result.findings.append(patchy)
+        patterns, blocks = {}, {}
+    result.findings += _pattern_findings(patterns, residual)
+    _blocks(result, blocks, edges, residual, cell=cell)
+    if not seams:
+        others = [one.step_power for one in patterns.values()] + [b.power for b in blocks.values()]
+        least = 4 * max(others, default=0.0) + (16 * patchy.size**2 if patchy else 0.0)
+        seams = {a: one for a, edge in edges.items() if (one := edge.seams()) and one.power > least}
+    if seams:
+        result.findings.append(_seam_finding(seams, edges, residual))
+    return result
+
+
+def _known_seams(
+    result: ClipArtefacts,
+    edges: dict[Direction, EdgeSearch],
+    tiles: dict[Direction, Sequence[Span]],
+    *,
+    cell: int,
+) -> dict[Direction, Borders]:
+    """Measure the seams where tiles meet, and return those that are findings."""
+    found, sizes = {}, []
+    for axis, edge in edges.items():
+        if overlaps := overlaps_of(tiles[axis], length=edge.width):
+            borders, clear = edge.known_seams(overlaps, cell=cell)
+            sizes.append((borders.levels, edge.own_excess(borders.positions, of="source")))
+            found |= {axis: borders} if clear else {}
+    if sizes:
+        result.measure("tile_seam", max(sizes)[0], source=max(max(sizes)[1], 0))
+    return found
+
+
+def _without_echoes(
+    patterns: dict[Direction, Pattern], blocks: dict[Direction, Borders]
+) -> tuple[dict[Direction, Pattern], dict[Direction, Borders]]:
+    """Drop what is only a side effect of something stronger.
+
+    The squares of a checkerboard have borders, as blocks do. Random blocks partly repeat by chance.
+    The lines of a grid cross in a pattern of dots.
+    """
+    if blocks and patterns:
+        of_blocks = max(one.power for one in blocks.values())
+        if of_blocks <= 2 * sum(one.step_power for one in patterns.values()):
+            blocks = {}
+        else:
+            size = min(one.period or 1 for one in blocks.values())
+            patterns = {
+                direction: one
+                for direction, one in patterns.items()
+                if one.step_power > of_blocks / 4 and max(one.fit.periods) < size
+            }
+    highest = max((one.levels for one in patterns.values()), default=0.0)
+    patterns = {d: one for d, one in patterns.items() if one.levels >= 0.35 * highest}
+    if both := patterns.get("both"):
+        periods = dict(zip(AXES, reversed(both.fit.periods), strict=True))
+        related = [
+            axis
+            for axis in AXES
+            if axis in patterns and _related(patterns[axis].fit.periods[1], periods[axis])
+        ]
+        weaker = both.power < sum(patterns[axis].power for axis in related)
+        for direction in ["both"] if weaker else related:
+            del patterns[direction]  # type: ignore[arg-type]
+    return patterns, blocks
+
+
+def _related(one: float, other: float) -> bool:
+    ratio = max(one, other) / min(one, other)
+    return abs(ratio - round(ratio)) < 0.05
+
+
+def _pattern_findings(patterns: dict[Direction, Pattern], residual: Residual) -> list[Finding]:
+    found = []
+    if stripes := {axis: patterns[axis] for axis in AXES if axis in patterns}:
+        x, y = (round(stripes[a].fit.periods[1], 1) if a in stripes else None for a in AXES)
+        what = (
+            "A grid repeats" if x and y else f"{'Vertical' if x else 'Horizontal'} stripes repeat"
+        )
+        strongest = max(stripes.values(), key=lambda one: one.levels)
+        found.append(_finding("grid", what, strongest, residual, x=x, y=y))
+    if both := patterns.get("both"):
+        y, x = (round(period, 1) for period in both.fit.periods)
+        kind, what = {
+            "checkerboard": ("checkerboard", "A checkerboard repeats"),
+            "diagonal": ("grid", "Diagonal stripes repeat"),
+            "other": ("grid", "A grid of equal patches repeats"),
+        }[both.shape]
+        found.append(_finding(kind, what, both, residual, x=x, y=y))
+    return found
+
+
+def _finding(
+    kind: str, what: str, pattern: Pattern, residual: Residual, *, x: float | None, y: float | None
+) -> Finding:
+    changes = "" if np.ptp(pattern.weights) == 0 else ", changing from frame to frame"
+    return Finding(
+        kind=kind,
+        what=f"{what} every {_periods(x, y)}, with peaks of {pattern.levels:.1f} levels"
+        f"{in_colour(pattern.rgb)}{changes}",
+        size=pattern.levels,
+        source=pattern.in_source * pattern.levels,
+        period_x=x,
+        period_y=y,
+        picture=residual.picture(pattern.weights, side=pattern.crop_side),
+    )
+
+
+def _periods(x: float | None, y: float | None) -> str:
+    if x and y:
+        return f"{x:g} pixels in both directions" if x == y else f"{x:g} columns and {y:g} rows"
+    return f"{x:g} columns" if x else f"{y:g} rows"
+
+
+def _blocks(
+    result: ClipArtefacts,
+    blocks: dict[Direction, Borders],
+    edges: dict[Direction, EdgeSearch],
+    residual: Residual,
+    *,
+    cell: int,
+) -> None:
+    """Add the measure of blocking, and a finding if there are blocks."""
+    borders = {axis: one.positions for axis, one in blocks.items()} or {
+        axis: tuple(range(cell, edge.width, cell)) for axis, edge in edges.items()
+    }
+    recon, source = (
+        np.mean([edges[axis].own_excess(at, of=video) for axis, at in borders.items()])
+        for video in ("recon", "source")
+    )
+    result.measure("blocking", float(recon), source=float(source))
+    if not blocks:
+        return
+    x, y = (blocks[axis].period if axis in blocks else None for axis in AXES)
+    levels = max(one.levels for one in blocks.values())
+    finding = Finding(
+        kind="blocks",
+        what=f"Blocks have borders every {_periods(x, y)}, with steps of {levels:.1f} levels",
+        size=levels,
+        source=max(float(source), 0.0),
+        period_x=x,
+        period_y=y,
+    )
+    side = max(48, 2 * max(x or 0, y or 0))
+    result.findings.append(replace(finding, picture=residual.picture(_last(residual), side=side)))
+
+
+def _seam_finding(
+    seams: dict[Direction, Borders], edges: dict[Direction, EdgeSearch], residual: Residual
+) -> Finding:
+    places = [
+        f"{axis if len(one.positions) > 1 else axis[:-1]} {listed(one.positions, most=4)}"
+        for axis, one in seams.items()
+    ]
+    axis, strongest = max(seams.items(), key=lambda item: item[1].power)
+    column, row = (seams[a].positions[0] if a in seams else edges[a].width // 2 for a in AXES)
+    return Finding(
+        kind="tile_seam",
+        what=f"A seam of {strongest.levels:.1f} levels runs along {' and along '.join(places)}",
+        size=strongest.levels,
+        source=max(edges[axis].own_excess(strongest.positions, of="source"), 0.0),
+        picture=residual.picture(_last(residual), side=96, centre=(row, column)),
+    )
+
+
+def _last(residual: Residual) -> np.ndarray:
+    """Weights that choose one frame, for artefacts whose sign may differ between frames."""
+    return np.eye(residual.error.shape[3], dtype=np.float32)[-1]
