@@ -206,6 +206,9 @@ class LatentDataset(LatentScale):
             class_clips=self._class_clips(len(scale.classes)),
         )
 
+    def __getstate__(self) -> dict[str, Any]:
+        return vars(self) | {"_opened": OrderedDict()}  # open files cannot be pickled
+
     def _find(self) -> tuple[int, ...]:
         """Find out which latents there are; their shape."""
         index = self.folder / INDEX
