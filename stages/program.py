@@ -3,7 +3,7 @@
 import importlib
 import pkgutil
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -122,9 +122,24 @@ def decode(plain: Mapping[str, Any], path: Path) -> tuple[Callable[[Any], None],
     module = stage_module(plain, path)
     data = {key: value for key, value in plain.items() if key != "stage"}
     try:
-        return module.run, codec.decode(module.Config, spelled_out(data))
+        return module.run, _config(module.Config, spelled_out(data))
     except ConfigError as error:
         raise ConfigError(f"{path}: {error}") from None
+
+
+def _config(cls: type[Any], data: dict[str, Any]) -> Any:
+    """Decode a stage's config, in which a string may name a peer."""
+    config = codec.decode(cls, data)
+    sections = (data, *(one for one in data.values() if isinstance(one, Mapping)))
+    named = [one.get(key) for one in sections for key in ("vae", "teacher")]
+    if not (sources := [source for source in named if isinstance(source, str)]):
+        return config
+    from pvvae.pretrained.peer_names import plugins_of, with_peers  # imports torch
+
+    if (changed := with_peers(config)) is config:
+        return config
+    plugins = (*config.plugins, *(plugin for source in sources for plugin in plugins_of(source)))
+    return replace(changed, plugins=tuple(dict.fromkeys(plugins)))
 
 
 def spelled_out(plain: Mapping[str, Any]) -> dict[str, Any]:

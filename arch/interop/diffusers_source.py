@@ -77,6 +77,15 @@ def find_vae(source: str) -> tuple[Source, dict[str, Any]]:
     return _find(source) if is_local(source) else cache_first(lambda: _find(source))
 
 
+def fetch_vae(source: str) -> tuple[Path, str | None]:
+    """The local folder with the config and all weights, and the variant that it has.
+
+    Raises:
+        ValueError: with one line, if there are no safetensors.
+    """
+    return _fetch(source) if is_local(source) else cache_first(lambda: _fetch(source))
+
+
 def load_pretrained(cls: Any, source: str) -> Any:
     """Load a network of the diffusers class ``cls`` in float32.
 
@@ -84,10 +93,10 @@ def load_pretrained(cls: Any, source: str) -> Any:
         ValueError: with one line, if weights are missing, pickled, damaged or do not fit.
     """
     try:
-        found = _fetch(source) if is_local(source) else cache_first(lambda: _fetch(source))
+        folder, variant = fetch_vae(source)
         with _quiet():
             network, report = cls.from_pretrained(
-                found[0], variant=found[1], use_safetensors=True, output_loading_info=True
+                folder, variant=variant, use_safetensors=True, output_loading_info=True
             )
     except Exception as error:  # diffusers passes on whatever a damaged file causes
         raise ValueError(f"{source} cannot be loaded: {one_line(error)}") from None
@@ -140,7 +149,6 @@ def _has_part(place: Source) -> bool:
 
 
 def _fetch(source: str) -> tuple[Path, str | None]:
-    """The local folder with the config and all weights, and the variant that it has."""
     place, _ = _find(source)
     for variant in VARIANTS:
         suffix = "" if variant is None else f".{variant}"

@@ -20,8 +20,9 @@ examples:
   pvvae analyze latents box:lapped_cnn box:lapped_cnn_twin --clips scenes --size 64x64
   pvvae analyze latents runs/lapped/cpu/vae --clips data/lapped_cpu/held_out --size 128x128
 
-A RUN is the folder of a VAE stage, a folder that `pvvae export --format pretrained` wrote, or a
-YAML with `vae:`, as in configs/peers. All see the same clips. Their latents are shown as colours
+A RUN is the folder of a VAE stage, a folder that `pvvae export --format pretrained` wrote, or
+another project's VAE: a name such as sd-vae, a YAML of configs/peers, or a folder of diffusers.
+All see the same clips. Their latents are shown as colours
 beside the clip and its optical flow (Figures 1c and 4), decoded component by component, with what
 stands still and what changes apart, and measured: how far they move in time
 (Figure 5c, d), how strong they are where the video moves, which channels are used, how their

@@ -29,7 +29,11 @@ def add_clips(parser: "Parser", *, out: str, num: int = 1000, shown: bool = True
         shown: whether there is a page of clips and their flow.
     """
     parser.add_argument(
-        "runs", nargs="+", type=config_named, metavar="RUN", help="run folder, or a peer"
+        "runs",
+        nargs="+",
+        type=config_named,
+        metavar="RUN",
+        help="run folder, a peer's name or config, or the folder of a diffusers VAE",
     )
     parser.add_argument(
         "--clips",
@@ -180,13 +184,13 @@ def sources_of(runs: Sequence[Path]) -> dict[str, "str | PeerConfig"]:
     Raises:
         ConfigError: if one is named twice, or a YAML has no ``vae:``.
     """
-    from arch.interface import PeerConfig
     from pvvae import config as codec
+    from pvvae.pretrained.peer_names import peer_of
 
     found: dict[str, str | PeerConfig] = {}
     for label, run in zip(labels_of(runs), runs, strict=True):
         if run.suffix not in (".yaml", ".yml"):
-            found[label] = str(run)
+            found[label] = peer_of(run) or str(run)
             continue
         plain = codec.read_yaml(run)
         if not isinstance(plain.get("vae"), str | dict):
@@ -196,7 +200,7 @@ def sources_of(runs: Sequence[Path]) -> dict[str, "str | PeerConfig"]:
             )
         codec.load_plugins(plain)
         vae = plain["vae"]
-        found[label] = vae if isinstance(vae, str) else codec.decode(PeerConfig, vae, "vae")
+        found[label] = peer_of(vae if isinstance(vae, str) else run) or vae
     return found
 
 

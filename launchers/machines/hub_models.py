@@ -6,8 +6,9 @@ from typing import Any
 
 from arch import registry
 from arch.interface import PeerConfig
-from arch.peers.diffusers import DiffusersConfig
-from pvvae.errors import ConfigError
+from arch.interop.diffusers_source import fetch_vae, is_local
+from arch.peers.diffusers import AnyDiffusersConfig, DiffusersConfig
+from pvvae.errors import ConfigError, said_of
 from pvvae.evaluation.judges import MOTION
 from pvvae.pretrained import hub_cache
 from pvvae.pretrained.box import HUB, located
@@ -15,14 +16,6 @@ from pvvae.pretrained.text_encoder import fetch_encoder
 from pvvae.pretrained.vae_folder import hub_errors
 from pvvae.run.data_seen import value_at
 from pvvae.run.inputs import inputs_of
-
-PEER_FILES = (
-    "config.json",
-    "diffusion_pytorch_model.safetensors*",
-    "diffusion_pytorch_model-*[0-9].safetensors",
-)
-"""The files of a repository that a ``diffusers`` VAE needs, without variants in other
-precisions."""
 
 
 def hub_problems(configs: Sequence[Mapping[str, Any]], *, fetch: bool) -> Iterator[str]:
@@ -32,24 +25,27 @@ def hub_problems(configs: Sequence[Mapping[str, Any]], *, fetch: bool) -> Iterat
         try:
             if key == "text.model":
                 fetch_encoder(name, download=fetch)
+            elif fetch and _is_diffusers_peer(key, plain):
+                if not is_local(name):
+                    with said_of(key):
+                        fetch_vae(name)
             elif fetch and name.startswith(HUB):
                 located(name)
-            elif fetch and not Path(name).exists() and (files := _files(key, name, plain)):
+            elif fetch and not Path(name).exists() and _is_transformers_model(key, name):
                 with hub_errors(f"{key}: {name} is no folder, and the hub does not give it"):
-                    hub_cache.fetch(name, files)
+                    hub_cache.fetch(name)
         except ConfigError as error:
             yield str(error)
 
 
-def _files(key: str, name: str, plain: Mapping[str, Any]) -> Sequence[str]:
-    """What to download for an input; nothing if it cannot be a repository."""
-    if key.endswith(".model") or (key.startswith("judges[") and name != MOTION):
-        return hub_cache.FILES
+def _is_transformers_model(key: str, name: str) -> bool:
+    return key.endswith(".model") or (key.startswith("judges[") and name != MOTION)
+
+
+def _is_diffusers_peer(key: str, plain: Mapping[str, Any]) -> bool:
+    """Whether ``key`` names the weights of a peer that runs in diffusers."""
     section, _, last = key.rpartition(".")
     peer = str(value_at(plain, f"{section}.name")) if last == "weights" else ""
-    is_peer = peer in registry.names(PeerConfig) and name.count("/") == 1
-    return (
-        PEER_FILES
-        if is_peer and issubclass(registry.lookup(PeerConfig, peer), DiffusersConfig)
-        else ()
+    return peer in registry.names(PeerConfig) and issubclass(
+        registry.lookup(PeerConfig, peer), DiffusersConfig | AnyDiffusersConfig
     )

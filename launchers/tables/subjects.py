@@ -5,14 +5,16 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from arch.registry import lookup, names
 from launchers.machines.shipped_configs import config_named
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.run.folder import is_run
+from pvvae.run.places import NAMED
 
 Vae = str | dict[str, Any]
-"""A run folder of a VAE stage (or one that ``pvvae export --format pretrained`` wrote), or a peer
-as plain data."""
+"""A run folder of a VAE stage (or one that ``pvvae export --format pretrained`` wrote), or a peer:
+its name, a folder of diffusers, or its config as plain data."""
 LISTED = "all its runs are listed nevertheless"
 """What a dry run says of a VAE that is not here."""
 
@@ -85,9 +87,14 @@ def open_subject(subject: SubjectEntry, *, made: bool = False, whole: bool = Fal
     Raises:
         ConfigError: if it is ours and not there, or not said, or said twice.
     """
+    from pvvae.pretrained.peer_names import peer_of, plugins_of  # imports torch
+
     vae, plugins = _vae(subject)
+    if isinstance(vae, str) and not made and (peer := peer_of(vae)) is not None:
+        vae, plugins = codec.encode(peer), (*plugins, *plugins_of(vae))
     if isinstance(vae, str):
-        here = made or is_run(Path(vae)) or (Path(vae) / "config.json").is_file()
+        is_folder = is_run(Path(vae)) or (Path(vae) / "config.json").is_file()
+        here = made or is_folder or vae.startswith(NAMED)
         if not here and not whole:
             raise ConfigError(
                 f"{subject.name}: {vae}: no such run folder; train it first (pvvae train), or "
@@ -97,7 +104,7 @@ def open_subject(subject: SubjectEntry, *, made: bool = False, whole: bool = Fal
         return Opened(vae=vae, plugins=plugins, quality=True, speed=True, missing=missing)
     weights, checkout = vae.get("weights"), vae.get("checkout")
     speed = checkout is None or Path(str(checkout)).is_dir()
-    quality = speed and weights is not None and Path(str(weights)).exists()
+    quality = speed and weights is not None and _is_available(vae)
     if not speed:
         missing = f"its code, {checkout}, is not here: nothing is measured"
     elif weights is None:
@@ -110,6 +117,16 @@ def open_subject(subject: SubjectEntry, *, made: bool = False, whole: bool = Fal
     elif quality:
         missing = ""
     return Opened(vae=vae, plugins=plugins, quality=quality, speed=speed, missing=missing)
+
+
+def _is_available(peer: dict[str, Any]) -> bool:
+    """Whether a peer's weights are here, or will be downloaded from the hub."""
+    from arch.interface import PeerConfig
+
+    name, weights = str(peer.get("name")), str(peer["weights"])
+    if Path(weights).exists() or weights.startswith(NAMED):
+        return True
+    return name in names(PeerConfig) and lookup(PeerConfig, name).published == weights
 
 
 def _vae(subject: SubjectEntry) -> tuple[Vae, tuple[str, ...]]:

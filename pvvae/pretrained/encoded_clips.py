@@ -16,14 +16,16 @@ class EncodedClips(ClipShape, RunConfig):
     """Clips of one shape, and the VAE that has to take them."""
 
     vae: str | PeerConfig
-    """Run folder of a VAE stage, or a peer with weights."""
+    """Run folder of a VAE stage, or a peer: its name, its config, or a folder of diffusers."""
 
     def __post_init__(self) -> None:
         check_trained(self.vae)
 
     def check(self, processes: int) -> None:
-        if isinstance(self.vae, str):  # a peer says what it takes once it is opened
+        if isinstance(self.vae, str):
             self.grid(bare_backbone(Path(self.vae)))
+        elif self.vae.name == "diffusers":  # other peers say what they take once they are opened
+            self.grid(bare_backbone(self.vae))
 
     def opened_vae(self) -> PredictiveVAE:
         """The VAE, on this process's device.

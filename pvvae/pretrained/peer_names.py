@@ -2,17 +2,19 @@
 
 import dataclasses
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar, get_args
 
 from arch import registry
 from arch.interface import PeerConfig, find_vae, wan_file
+from arch.ranges import hints_of
 from pvvae import config as codec
 from pvvae.config.shipped import ROOT, find_config
 from pvvae.errors import ConfigError, said_of
 from pvvae.pretrained.box import HUB
-from pvvae.pretrained.pipeline_folder import DENOISER_CLASS
 from pvvae.pretrained.vae_folder import CLASS, WEIGHTS
 from pvvae.run.folder import is_run
+
+ConfigT = TypeVar("ConfigT")
 
 SHIPPED = ROOT / "peers"
 YAML = (".yaml", ".yml")
@@ -49,6 +51,34 @@ def peer_names() -> list[str]:
     return sorted(path.stem for path in SHIPPED.glob("*.yaml"))
 
 
+def with_peers(config: ConfigT) -> ConfigT:
+    """A stage's config in which every string that names a peer is replaced by the peer's config.
+
+    This applies to all keys, at any depth, that accept a peer. A run thus stores which weights it
+    used, and later stages find them whatever the name has come to mean.
+    """
+    if not dataclasses.is_dataclass(config) or isinstance(config, type):
+        return config
+    changes: dict[str, Any] = {}
+    for key in (field.name for field in dataclasses.fields(config)):
+        value = getattr(config, key)
+        if isinstance(value, str) and PeerConfig in get_args(hints_of(type(config))[key]):
+            with said_of(key):
+                found = peer_of(value) or value
+        else:
+            found = with_peers(value)
+        if found is not value:
+            changes[key] = found
+    return dataclasses.replace(config, **changes) if changes else config
+
+
+def plugins_of(source: str | Path) -> list[str]:
+    """The plugins of a peer's YAML file, which whoever opens that peer later must load."""
+    path = Path(source)
+    is_file = path.suffix.lower() in YAML and not path.is_dir()
+    return list(codec.read_yaml(find_config(path))["plugins"]) if is_file else []
+
+
 def _of_file(path: Path) -> PeerConfig:
     plain = codec.read_yaml(path)
     codec.load_plugins(plain)
@@ -79,7 +109,7 @@ def _of_diffusers(name: str) -> PeerConfig | None:
     except ValueError:  # whoever opens it as one of ours reports what is wrong
         return None
     found = config.get("_class_name")
-    if found in (None, CLASS, DENOISER_CLASS):
+    if found is None or found == CLASS or "denoiser" in config:  # the last is an exported denoiser
         return None
     if place.on_hub:
         is_named_directly = name.partition("@")[0] == f"{HUB}{place.root}/{place.subfolder}".strip(

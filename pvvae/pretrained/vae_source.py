@@ -65,16 +65,17 @@ def open_vae(vae: str | PeerConfig) -> PredictiveVAE:
     return PredictiveVAE(backbone, pad="gaussian").eval().requires_grad_(False)
 
 
-def bare_backbone(run: Path) -> Backbone:
+def bare_backbone(run: Path | PeerConfig) -> Backbone:
     """The network of a run's VAE on the meta device: what clips it takes, before weights are read.
 
     Raises:
         ConfigError: if the run holds no VAE.
     """
-    if (peer := peer_of(run)) is not None:
+    source = _resolved(run if isinstance(run, PeerConfig) else str(run))
+    if isinstance(source, PeerConfig):
         with torch.device("meta"):
-            return fresh_vae(peer).backbone
-    backbone, _ = vae_config(run)
+            return fresh_vae(source).backbone
+    backbone, _ = vae_config(Path(source))
     with torch.device("meta"), said_of(f"{run}: backbone"):
         return backbone.build()
 

@@ -106,7 +106,8 @@ def _local(name: str) -> Path | None:
 
         for file in ("config.json", "model_index.json"):
             found = try_to_load_from_cache(repository, file, revision=revision or None)
-            if isinstance(found, str):
+            # A config is fetched before the weights, and alone it does not identify a model.
+            if isinstance(found, str) and any(Path(found).parent.rglob("*.safetensors")):
                 return Path(found).parent
     return None
 

@@ -64,7 +64,7 @@ def teacher_facts(teacher: str | PeerConfig) -> dict[str, Any] | None:
     """The content of ``inherited.json``: a student keeps the teacher's latent statistics."""
     source = teacher if isinstance(teacher, str) else teacher.weights
     if source is not None and isinstance(teacher, PeerConfig) and not Path(source).is_dir():
-        if Path(source).exists() or source.count("/") != 1:
+        if Path(source).exists() or source.count("/") != 1 or source.startswith("hub:"):
             return None
         source = f"hub:{source}"
     return inherited_from(source, frozen_encoder=True)

@@ -4,6 +4,7 @@ import json
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 import yaml
 
@@ -12,10 +13,12 @@ from launchers import cli
 from pvvae import config as codec
 from pvvae.denoiser.latte_latents import latte_vae
 from pvvae.errors import ConfigError
+from pvvae.latents import StoredLatents
 from pvvae.metrics import fvd
 from pvvae.pretrained.vae_source import open_vae
 from stages import program
 from tests.arch.checkout import weights, write_checkout
+from tests.arch.peers.tiny_diffusers import save_tiny
 from tests.pvvae.metrics.small_i3d import Features
 from tests.stages.short import overrides
 from tests.tiny import CONFIGS
@@ -113,3 +116,20 @@ def test_the_bench_takes_a_peer_of_a_file_and_needs_no_weights(facts, tmp_path, 
     capsys.readouterr()
     assert cli.main(["bench", "vae", *models, *given]) == 2
     assert capsys.readouterr().err.startswith("pvvae: --models: checkout: no folder nowhere")
+
+
+def test_a_folder_of_diffusers_goes_through_every_stage(shards, tmp_path, monkeypatch):
+    monkeypatch.setattr(fvd, "I3D", Features)
+    save_tiny("ltx-timestep", tmp_path / "pipeline/vae")
+    vae = f"vae={tmp_path}/pipeline"
+    evaluation = overrides("evaluate_reconstruction", shards, tmp_path)
+    run("evaluate_reconstruction", [*evaluation, vae, "predictor=null"])
+    results = json.loads((tmp_path / "evaluate_reconstruction/results.json").read_text())
+    assert results["metrics"]["psnr"]["value"] > 0
+    config = run("extract_latents", [*overrides("extract_latents", shards, tmp_path), vae])
+    latents = StoredLatents(tmp_path / "extract_latents")
+    assert latents.decode(latents[0]["latent"][None]).shape == (1, 3, 17, 32, 32)
+    run("latte", [*overrides("latte", shards, tmp_path), "denoiser.latent_channels=8", "steps=1"])
+    assert latte_vae(tmp_path / "latte") == config.vae
+    run("generate", [*overrides("generate", shards, tmp_path), "vae=null", "num=1"])
+    assert np.load(tmp_path / "generate/clips/000000.npy").shape == (17, 32, 32, 3)

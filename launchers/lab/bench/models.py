@@ -1,15 +1,17 @@
 """Parsing the models and clip shapes that a bench's arguments name."""
 
 import argparse
-import dataclasses
 from collections.abc import Callable
+from pathlib import Path
 from typing import TYPE_CHECKING
 
-from launchers.machines.shipped_configs import ROOT, config_named
+from launchers.machines.shipped_configs import ROOT
 from pvvae.errors import ConfigError, said_of
+from pvvae.run.folder import is_run
+from pvvae.run.places import NAMED
 
 if TYPE_CHECKING:
-    from arch.interface import Backbone
+    from arch.interface import Backbone, PeerConfig
 
 
 def declare_models(parser: argparse.ArgumentParser) -> None:
@@ -19,8 +21,8 @@ def declare_models(parser: argparse.ArgumentParser) -> None:
         nargs="+",
         default=["cnn", "wan2.2"],
         metavar="MODEL",
-        help="cnn, vit, tiny/cnn ... (folders of configs with a backbone.yaml), a peer, or a "
-        "YAML of configs/peers; default: cnn wan2.2",
+        help="cnn, vit, tiny/cnn ... (folders of configs with a backbone.yaml), a run, a peer's "
+        "name or config, or the folder of a diffusers VAE; default: cnn wan2.2",
     )
     parser.add_argument(
         "--clip",
@@ -34,7 +36,7 @@ def builder(name: str, shape: tuple[int, ...]) -> "Callable[[], Backbone]":
     """Builds a model by name, ours from its config, others from the peers.
 
     Args:
-        name: a folder of configs with a backbone.yaml, a peer, or a YAML file whose ``vae`` is one.
+        name: a folder of configs with a backbone.yaml, one of our VAEs, or a peer.
         shape: of the clips (B, 3, T, H, W) that it shall take.
 
     Raises:
@@ -52,33 +54,30 @@ def builder(name: str, shape: tuple[int, ...]) -> "Callable[[], Backbone]":
 
 
 def _named(name: str) -> "Callable[[], Backbone]":
-    from arch.interface import BackboneConfig, PeerConfig
-    from arch.registry import names
+    from arch.interface import BackboneConfig
     from pvvae import config as codec
+    from pvvae.pretrained.peer_names import peer_names, peer_of
+    from pvvae.pretrained.runs import vae_config
+    from pvvae.pretrained.vae_folder import is_published
 
-    if name.endswith(".yaml"):
-        return _peer(codec.read_yaml(config_named(name)).get("vae"))
-    path = ROOT / name / "backbone.yaml"
-    if path.is_file():
+    if (path := ROOT / name / "backbone.yaml").is_file():
         plain = codec.read_yaml(path)["backbone"]
         build: Callable[[], Backbone] = codec.decode(BackboneConfig, plain, "backbone").build
         return build
-    if name not in names(PeerConfig):
-        ours = sorted(str(found.parent.relative_to(ROOT)) for found in ROOT.rglob("backbone.yaml"))
-        known = ", ".join([*ours, *names(PeerConfig)])
-        raise ConfigError(f"--models: no model is called {name!r}; known: {known}")
-    return _peer({"name": name})
+    if (peer := peer_of(name)) is not None:
+        return _peer(peer)
+    if name.startswith(NAMED) or is_run(Path(name)) or is_published(Path(name)):
+        return vae_config(Path(name))[0].build
+    ours = sorted(str(found.parent.relative_to(ROOT)) for found in ROOT.rglob("backbone.yaml"))
+    known = ", ".join([*ours, *peer_names()])
+    raise ConfigError(f"--models: no model is called {name!r}; known: {known}")
 
 
-def _peer(plain: object) -> "Callable[[], Backbone]":
+def _peer(peer: "PeerConfig") -> "Callable[[], Backbone]":
     """Builds a peer with fresh weights, as all are here; its mistakes are the user's."""
-    from arch.interface import PeerConfig
-    from pvvae import config as codec
-
-    peer = dataclasses.replace(codec.decode(PeerConfig, plain, "vae"), weights=None)
 
     def build() -> "Backbone":
         with said_of("--models"):
-            return peer.build()
+            return peer.untrained().build()
 
     return build
