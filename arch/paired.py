@@ -57,6 +57,7 @@ class Paired(Backbone):
                 f"{second.latent_config}; both must be {self.latent_config}"
             )
         self.causal = first.causal and second.causal
+        self.attends_globally = first.attends_globally or second.attends_globally
         self.starts_from_data = second.starts_from_data
         self._student = config.decoder
         segments = (*first.segments, *second.segments)

@@ -85,6 +85,8 @@ class ViT(Backbone):
     clip, and image pretraining trains every weight.
     """
 
+    attends_globally = True
+
     def __init__(self, config: ViTConfig) -> None:
         super().__init__()
         self.stride = Stride(time=config.patch[0], space=config.patch[1])

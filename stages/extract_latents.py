@@ -1,7 +1,7 @@
 """Cache latents for a denoiser: every clip's posterior, and per-channel statistics."""
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from itertools import islice
 from pathlib import Path
 from typing import Annotated, Any
@@ -10,6 +10,7 @@ import torch
 
 from arch.ranges import Count, Range, Share, Workers
 from pvvae import distributed
+from pvvae.autoencoder.tiled import TileKey, with_tile_key
 from pvvae.data.clip_shape import ClipRate
 from pvvae.data.clips import HeldOutClip, HeldOutClips, held_out_clips, to_pixels
 from pvvae.data.first_windows import first_windows_note
@@ -79,6 +80,9 @@ class Config(ClipRate, EncodedClips):
     repeats at most one file per process."""
     batch: Count = 4
     """Clips encoded at once."""
+    tile: TileKey = field(default=None, metadata={"omit_default": True})
+    """Encode in tiles of this many pixels, which saves memory and changes the latents. ``trained``
+    takes the size of a Transformer's training crops; null encodes whole frames."""
     workers: Workers | None = None
     """Video decoding workers per process; null decodes in the process itself."""
     max_unusable: Share | None = None
@@ -192,7 +196,8 @@ def run(config: Config) -> None:
         say(note)
     if record.finished:
         return
-    vae = config.opened_vae()
+    frame = config.height, config.width
+    vae = with_tile_key(config.opened_vae(), config.vae, config.tile, frame=frame)
     if config.known is not None and config.known >= (groups := config.grid(vae.backbone)[0]):
         raise ConfigError(
             f"known: a clip has {groups} groups, so at most {groups - 1} can be given"

@@ -1,7 +1,7 @@
 """Generate videos: the denoiser turns noise into latents, and the VAE decodes them."""
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Literal
@@ -12,6 +12,7 @@ from torch import Tensor
 from arch.interface import Backbone, Denoiser, PeerConfig
 from arch.ranges import Count, Length, Number, Pixels
 from pvvae import distributed
+from pvvae.autoencoder.tiled import TileKey, with_tile_key
 from pvvae.config import check_ranges
 from pvvae.data.clips import HeldOutClips, held_out_clips, to_pixels, to_uint8
 from pvvae.denoiser.beginnings import (
@@ -102,6 +103,9 @@ class Config(RunConfig):
     """Frame height in pixels; null is the training height."""
     width: Pixels | None = None
     """Frame width in pixels; null is the training width."""
+    tile: TileKey = field(default=None, metadata={"omit_default": True})
+    """Decode in tiles of this many pixels. ``trained`` takes the size of a Transformer VAE's
+    training crops; null decodes whole frames."""
     known: Number = 0
     """Groups that each window is given from the previous one. 0 generates the whole video at once.
     1 or more rolls it out in windows of the training length, which needs a denoiser trained with
@@ -177,7 +181,11 @@ class _Maker:
 
     def __init__(self, config: Config, generator: Generator, choices: list[int]) -> None:
         self._config, device = config, distributed.device()
-        backbone, scale = generator.vae(config.vae).backbone.to(device), generator.scale
+        given_vae = config.vae
+        source, vae = (
+            generator.own_vae() if given_vae is None else (given_vae, generator.vae(given_vae))
+        )
+        backbone, scale = vae.backbone.to(device), generator.scale
         shape = window_shape(
             backbone,
             scale,
@@ -186,6 +194,9 @@ class _Maker:
             width=config.width,
             known=config.known,
         )
+        frame = shape[2] * backbone.stride.space, shape[3] * backbone.stride.space
+        option = "set tile=trained, or give `pvvae sample` --tile trained"
+        backbone = with_tile_key(vae, source, config.tile, frame=frame, option=option).backbone
         generator.check_groups(shape[1], backbone, key="frames")
         if config.known:
             generator.check_history(key="known" if config.first is None else "first")

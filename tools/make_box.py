@@ -27,7 +27,7 @@ from pvvae.model import PredictiveVAE
 from pvvae.pretrained.baseline import FOLDER as BASELINE
 from pvvae.pretrained.box import BoxedLatte, BoxedVAE, open_box
 from pvvae.pretrained.box_writing import PackedLatte, PackedVAE, add_to_box, write_box
-from pvvae.pretrained.runs import load_vae, trained_frames, vae_config
+from pvvae.pretrained.runs import load_vae, trained_frames, trained_sizes, vae_config
 from pvvae.pretrained.vae_folder import describe
 from pvvae.run.folder import is_run, read_config
 from tools.box_card import Trained, card
@@ -97,7 +97,12 @@ def _denoisers(words: argparse.Namespace) -> list[tuple[str, Path, str]]:
 def _vae(run: Path, about: BoxedVAE) -> PackedVAE:
     """The VAE of a run, at its newest checkpoint."""
     vae = load_vae(run)
-    config = describe(vae, vae_config(run)[0], trained_frames=trained_frames(run))
+    config = describe(
+        vae,
+        vae_config(run)[0],
+        trained_frames=trained_frames(run),
+        trained_sizes=trained_sizes(run),
+    )
     return PackedVAE(vae=vae, config=config, about=about)
 
 

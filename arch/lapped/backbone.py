@@ -129,6 +129,7 @@ class Lapped(Backbone):
         self.latent_channels = config.latent_channels
         self.channels = config.channels
         self.trunk_config = trunk
+        self.attends_globally = trunk is not None
         self.causal = trunk is None or trunk.attention == "block_causal"
         self.encoder: Encoder = Encoder(config)
         self.decoder: Decoder = Decoder(config)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from arch.ranges import Length, Seed
 from launchers.arguments import UNTOUCHED, add_command, existing_file, number
 from launchers.outputs import add_overwrite, check_ending, check_output
+from launchers.tile_options import add_tiles, chosen_tiling
 from pvvae.errors import ConfigError, one_line
 
 if TYPE_CHECKING:
@@ -68,6 +69,7 @@ def add(commands: "Commands") -> None:
         metavar="N",
         help="seed of a Gaussian pad's noise; default: 0",
     )
+    add_tiles(predict, default="a Transformer's training size, and no tiles for other networks")
     add_overwrite(predict)
 
 
@@ -81,13 +83,25 @@ def _predict(arguments: argparse.Namespace) -> int:
     from pvvae.data.video.timeline import read_timeline
     from pvvae.data.video.video import write_video
     from pvvae.pretrained.scored_runs import scored_vae
+    from pvvae.pretrained.vae_source import peer_of
 
+    if peer_of(arguments.run) is not None:
+        raise ConfigError(
+            f"--run: {arguments.run} is another project's VAE, which was not trained to predict; "
+            "name a run of stage predictive, or use `pvvae reconstruct`"
+        )
     clip = _first_clip(arguments.video, arguments.frames)
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # unknown statistics of latents do not matter here
         model = Autoencoder.from_run(scored_vae(arguments.run, key="predictor"))
     model.to(distributed.device())
     check_lengths(model.vae, frames=arguments.frames, observed=arguments.observed)
+    frame = clip.shape[1], clip.shape[2]
+    tiling = chosen_tiling(arguments, model.backbone, model.config.trained_sizes, frame)
+    if tiling is None:
+        model.disable_tiling()
+    else:
+        model.enable_tiling(tiling.shape, tiling.overlap)
     predicted = _predicted(model, clip, observed=arguments.observed, seed=arguments.seed)
     pictures = side_by_side(clip, predicted, observed=arguments.observed)
     facts = read_timeline(arguments.video, frames=arguments.frames)

@@ -1,34 +1,44 @@
 """``pvvae reconstruct``: a video through a trained VAE."""
 
 import argparse
+import gc
 from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from arch.ranges import Length, Number, Pixels
+from arch.ranges import Length
+from launchers import memory_budget
 from launchers.arguments import UNTOUCHED, add_command, existing_file, number
+from launchers.doctor.machine.bytes_in_words import in_bytes
 from launchers.outputs import add_overwrite, check_ending, check_output
-from pvvae.errors import ConfigError
+from launchers.tile_options import add_tiles, chosen_tiling
+from pvvae.errors import ConfigError, memory_line
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
-    from pvvae.autoencoder.long_video import Frames
-    from pvvae.autoencoder.tiling import Tiling
+    from pvvae.autoencoder.long_video import Frames, Rebuilder
+    from pvvae.data.video.timeline import Timeline
+    from pvvae.model import PredictiveVAE
+    from pvvae.planning.reconstruction import Cuts, ReconstructionMemory
+    from pvvae.pretrained.stored_facts import WeightFacts
 
 EXAMPLE = """\
-example:
+examples:
   pvvae reconstruct holiday.mp4 rebuilt.mp4 --run runs/vit_base
+  pvvae reconstruct holiday.mp4 rebuilt.mp4 --run wan2.1 --memory 4GiB
 
-The result has the length, size and frame times of the original, and no sound. Memory does not grow
-with the length: cnn, and vit with block_causal attention, process the video in chunks, with the
-result of one pass. Others reconstruct it clip by clip.
+The result has the length, size and frame times of the original, and no sound. PSNR is measured on
+every frame, before the result is compressed.
 
-Such a Transformer looks back only as far as the longest clips in its training. This is faster than
-looking back over the whole video, as with --whole-past, and no worse.
+Memory does not grow with the length. cnn, and vit with block_causal attention, process the video in
+chunks, with the result of one pass. Other networks reconstruct it clip by clip. Chunks and tiles
+are chosen to fit the free memory, or --memory.
 
-If a frame does not fit into memory, --tile cuts it into tiles and blends their edges. PSNR is
-measured on every frame, before the result is compressed.
+A Transformer gets tiles of the size of its training crops, and looks back only as far as its
+longest training clips. This is better and faster than --no-tiles and --whole-past.
 """
+FRAMES = 17
+"""The usual length of a clip (section 4.1)."""
 
 
 def add(commands: "Commands") -> None:
@@ -48,27 +58,27 @@ def add(commands: "Commands") -> None:
         "out", type=Path, metavar="OUT.mp4", help="where the result is written"
     )
     reconstruct.add_argument(
-        "--run", type=Path, required=True, metavar="RUN", help="folder of a pipeline or a VAE stage"
+        "--run",
+        type=Path,
+        required=True,
+        metavar="RUN",
+        help="folder of a pipeline or a VAE stage, an export, a peer's name or YAML file, or a VAE "
+        "folder of diffusers",
     )
     reconstruct.add_argument(
         "--frames",
         type=number(Length),
-        default=17,
         metavar="N",
-        help="frames of a clip or of the first chunk, 1 + a multiple of 4; fewer take less memory; "
-        "default: 17",
+        help="frames of a clip or of the first chunk, 1 + a multiple of the VAE's stride in time; "
+        "default: 17, or the nearest length that suits the VAE and the memory",
     )
+    add_tiles(reconstruct, default="a Transformer's training size, or what fits into memory")
     reconstruct.add_argument(
-        "--tile",
-        type=number(Pixels),
-        metavar="PIXELS",
-        help="tile size in pixels; default: no tiling",
-    )
-    reconstruct.add_argument(
-        "--overlap",
-        type=number(Number),
-        metavar="PIXELS",
-        help="tile overlap in pixels; default: a quarter of a tile",
+        "--memory",
+        type=memory_budget.memory_size,
+        metavar="SIZE",
+        help="the most memory to use on the GPU, or without one in the whole process, such as "
+        "4GiB; default: what is free",
     )
     reconstruct.add_argument(
         "--whole-past",
@@ -84,24 +94,129 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
     check_ending(arguments.out, ".mp4", what="an MP4 video")
     check_output(arguments.out, sources=[arguments.video], overwrite=arguments.overwrite)
 
-    from pvvae import distributed
-    from pvvae.autoencoder.long_video import Rebuilder, valid_length
     from pvvae.data.video.timeline import read_timeline
-    from pvvae.data.video.video import iterate_video, write_video
-    from pvvae.pretrained.runs import load_vae, trained_frames
+    from pvvae.data.video.video import iterate_video
+    from pvvae.planning.reconstruction import Cuts, ReconstructionMemory
+
+    timeline = read_timeline(arguments.video)  # to the end, so that damage costs no computation
+    height, width, _ = next(iterate_video(arguments.video, squared=False)).shape
+    vae, facts = _opened(arguments.run)
+    context = timeline.frames
+    if facts.trained_frames and not arguments.whole_past:
+        vae.backbone.look_back(facts.trained_frames)
+        context = min(context, facts.trained_frames)
+    wanted = Cuts(
+        frames=_length(vae, facts, arguments.frames, most=timeline.frames),
+        tiling=chosen_tiling(arguments, vae.backbone, facts.trained_sizes, (height, width)),
+    )
+    memory = ReconstructionMemory(vae, (height, width), context=context)
+    psnrs = _within_memory(arguments, memory, wanted, timeline)
+    if not timeline.timed:
+        print(timeline.untimed(arguments.video))
+    print(f"{arguments.out}: {len(psnrs)} frames, PSNR {sum(psnrs) / len(psnrs):.2f} dB")
+    if arguments.memory is not None and (peak := memory_budget.held(peak=True)):
+        print(f"peak memory: {in_bytes(peak)}, with a budget of {in_bytes(arguments.memory)}")
+    return 0
+
+
+def _opened(source: Path) -> "tuple[PredictiveVAE, WeightFacts]":
+    """The VAE on this process's device, and the clips that it was trained on, if it is ours."""
+    from pvvae import distributed
+    from pvvae.pretrained.runs import load_vae, trained_frames, trained_sizes
     from pvvae.pretrained.scored_runs import scored_vae
+    from pvvae.pretrained.stored_facts import WeightFacts
+    from pvvae.pretrained.vae_source import open_vae, peer_of
+
+    if (peer := peer_of(source)) is not None:
+        return open_vae(peer).to(distributed.device()), WeightFacts()
+    run = scored_vae(source)
+    vae = load_vae(run).to(distributed.device())
+    return vae, WeightFacts(trained_frames=trained_frames(run), trained_sizes=trained_sizes(run))
+
+
+def _length(vae: "PredictiveVAE", facts: "WeightFacts", given: int | None, *, most: int) -> int:
+    """The length of a clip or of the first chunk, for a video of ``most`` frames."""
+    from pvvae.autoencoder.long_video import next_length, valid_length
+
+    length = given or FRAMES
+    if given is not None:
+        valid_length(vae, given, "--frames")
+    elif vae.backbone.attends_globally and not vae.backbone.streams and facts.trained_frames > 1:
+        length = min(length, facts.trained_frames)  # longer clips fail as larger frames do
+    return next_length(vae, min(length, most))
+
+
+def _within_memory(
+    arguments: argparse.Namespace,
+    memory: "ReconstructionMemory",
+    wanted: "Cuts",
+    timeline: "Timeline",
+) -> list[float]:
+    """Write the result with cuts that fit, and start again with smaller ones if they do not."""
+    from pvvae.run.progress_bar import say
+
+    def fitted(room: int) -> "Cuts":
+        tile = arguments.tile is None and not arguments.no_tiles
+        return memory.fitted(wanted, room, shorten=arguments.frames is None, tile=tile)
+
+    room = memory_budget.room(arguments.memory)
+    cuts = fitted(room)
+    if not memory.fits(cuts, room):
+        _say_too_little(arguments, needed=memory.needed(cuts, room), room=room)
+    while True:
+        if (cuts.frames, cuts.tiling) != (wanted.frames, wanted.tiling):
+            say(f"to fit into memory, the video is processed as with {_as_options(cuts)}")
+        try:
+            return _write(arguments, memory.rebuilder(cuts, room), timeline)
+        except (MemoryError, RuntimeError) as error:
+            if memory_line(error) is None:
+                raise
+        gc.collect()  # only now has the traceback let go of the failed attempt's tensors
+        room = min(memory_budget.room(arguments.memory), room, memory.needed(cuts, room)) * 2 // 3
+        failed, cuts = cuts, fitted(room)
+        if cuts == failed:
+            raise ConfigError(f"not enough memory for {_as_options(cuts)}; {_remedy(arguments)}")
+        say("the memory ran out, so the reconstruction starts again in smaller pieces")
+
+
+def _say_too_little(arguments: argparse.Namespace, *, needed: int, room: int) -> None:
+    """Refuse a budget that cannot be kept. Without one, warn and try, since this is an estimate."""
+    from pvvae.run.progress_bar import say
+
+    total, remedy = needed + memory_budget.held(), _remedy(arguments)
+    if arguments.memory is not None and total > arguments.memory:
+        raise ConfigError(
+            f"--memory: this VAE and video need at least {in_bytes(total)}, which is more than "
+            f"{in_bytes(arguments.memory)}; {remedy}"
+        )
+    say(f"this may need {in_bytes(needed)}, and {in_bytes(room)} are free; if it fails, {remedy}")
+
+
+def _remedy(arguments: argparse.Namespace) -> str:
+    fixed = {"--tile": arguments.tile, "--no-tiles": arguments.no_tiles}
+    fixed["--whole-past"] = arguments.whole_past
+    given = " and ".join(option for option, value in fixed.items() if value)
+    return f"{f'leave out {given}' if given else 'give fewer --frames'}, or allow more memory"
+
+
+def _as_options(cuts: "Cuts") -> str:
+    from pvvae.autoencoder.tiling import size_in_words
+
+    if cuts.tiling is None:
+        return f"--frames {cuts.frames}"
+    size = size_in_words(cuts.tiling.shape)
+    return f"--frames {cuts.frames} --tile {size} --overlap {cuts.tiling.overlap}"
+
+
+def _write(
+    arguments: argparse.Namespace, rebuilder: "Rebuilder", timeline: "Timeline"
+) -> list[float]:
+    """Reconstruct the whole video into its file, and return each frame's PSNR."""
+    from pvvae.data.video.video import iterate_video, write_video
     from pvvae.run.progress_bar import progress
 
-    facts = read_timeline(arguments.video)  # to the end, so that damage costs no computation
-    run = scored_vae(arguments.run)
-    vae = load_vae(run).to(distributed.device())
-    if not arguments.whole_past:
-        vae.backbone.look_back(trained_frames(run))
-    valid_length(vae, arguments.frames, "--frames")
-    tiling = _tiling(arguments.tile, arguments.overlap, stride=vae.backbone.stride.space)
-    rebuilder = Rebuilder(vae, frames=arguments.frames, tiling=tiling)
     psnrs: list[float] = []
-    with progress("reconstruct", facts.frames) as bar:
+    with progress("reconstruct", timeline.frames) as bar:
 
         def frames() -> "Iterator[Frames]":
             for recon, psnr in rebuilder.scored(iterate_video(arguments.video, squared=False)):
@@ -112,33 +227,8 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
         write_video(
             arguments.out,
             frames(),
-            fps=float(facts.rate),
-            times=facts.times,
-            aspect=facts.aspect,
+            fps=float(timeline.rate),
+            times=timeline.times,
+            aspect=timeline.aspect,
         )
-    if not facts.timed:
-        print(facts.untimed(arguments.video))
-    print(f"{arguments.out}: {len(psnrs)} frames, PSNR {sum(psnrs) / len(psnrs):.2f} dB")
-    return 0
-
-
-def _tiling(size: int | None, overlap: int | None, *, stride: int) -> "Tiling | None":
-    """What the two options say; a quarter of a tile is shared unless told otherwise.
-
-    Raises:
-        ConfigError: naming the option.
-    """
-    from pvvae.autoencoder.tiling import Tiling
-
-    if size is None:
-        if overlap is not None:
-            raise ConfigError("--overlap: needs --tile")
-        return None
-    for option, value in (("--tile", size), ("--overlap", overlap or 0)):
-        if value % stride or value < 0:
-            raise ConfigError(f"{option}: must be a multiple of {stride}, got {value}")
-    shared = size // 4 // stride * stride if overlap is None else overlap
-    try:
-        return Tiling(size=size, overlap=shared)
-    except ValueError as error:
-        raise ConfigError(f"--overlap: {error}") from None
+    return psnrs

@@ -111,6 +111,13 @@ def add(commands: "Commands") -> None:
             help=f"frame {side}, up to 4096 x 4096 pixels in all; default: as in training",
         )
     sample.add_argument(
+        "--tile",
+        type=lambda word: word if word == "trained" else number(Pixels)(word),
+        metavar="PIXELS",
+        help="decode in tiles of this size; 'trained' takes the size of a Transformer VAE's "
+        "training crops; default: whole frames",
+    )
+    sample.add_argument(
         "--fps",
         type=number(Annotated[float, Range(0.01, 1_000.0)]),
         metavar="RATE",
@@ -344,6 +351,7 @@ def _config(a: argparse.Namespace, generator: "Generator") -> "Config":
         frames=a.frames,
         height=a.height,
         width=a.width,
+        tile=a.tile,
         known=a.known or default_known(generator.facts, first=a.first is not None, frames=a.frames),
         first=a.first,
         from_end=a.from_end,
@@ -378,6 +386,7 @@ def _folder(a: argparse.Namespace, config: "Config") -> Path:
     words += [Path(config.vae).name] if isinstance(config.vae, str) else []
     words += [Path(a.first).resolve().name] if a.first else []
     numbers = {"known": a.known, "frames": a.frames, "height": a.height, "width": a.width}
+    numbers["tile"] = a.tile
     words += [f"{name}{value}" for name, value in numbers.items() if value]
     words += ["end"] * a.from_end + ["no-average"] * a.no_average
     if config.prompts or config.negative_prompt:

@@ -14,7 +14,9 @@ import torch
 from torch import Tensor, nn
 
 from pvvae.autoencoder.outputs import Decoded, Encoded, LatentDistribution
-from pvvae.autoencoder.tiling import Tiles, Tiling
+from pvvae.autoencoder.tiled import decode_tiles, encode_tiles
+from pvvae.autoencoder.tiling import Tiling
+from pvvae.autoencoder.trained_tiles import size_warning, trained_tiling, unknown_size
 from pvvae.errors import said_of
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import pretrained_name
@@ -28,6 +30,7 @@ from pvvae.pretrained.vae_folder import (
     write_folder,
 )
 from pvvae.pretrained.weight_files import find, stored_dtype
+from pvvae.run.progress_bar import say
 from pvvae.vae.predictor import boxed_facts, prediction_facts
 
 TILE_CELLS = 32
@@ -42,7 +45,8 @@ class Autoencoder(nn.Module):
     T = 1 + n * ``config.scale_factor_temporal``; H and W are multiples of
     ``config.scale_factor_spatial``. Inputs may have any floating-point type: the network computes
     in that of its weights, and the result has the input's. Causal attention looks back over
-    ``config.trained_frames`` frames at most.
+    ``config.trained_frames`` frames at most. On frames larger than ``config.trained_sizes`` a
+    Transformer needs :meth:`enable_tiling`, and warns once without it.
     """
 
     pad: nn.Parameter | None
@@ -60,6 +64,9 @@ class Autoencoder(nn.Module):
         self._config = config
         self._prediction = config.prediction
         self._tiling: Tiling | None = None
+        self._tiles_as_trained = False
+        self._overlap: int | None = None
+        self._warns_of_size = True
         self._slicing = False
         self.train(vae.training)
 
@@ -127,7 +134,10 @@ class Autoencoder(nn.Module):
             facts = channel_facts(Path(latents), vae=vae, run=Path(run))
         elif known.lost_source:
             warnings.warn(lost_statistics(Path(run), known), stacklevel=2)
-        config = describe(vae, backbone, trained_frames=frames, **(vars(facts) if facts else {}))
+        statistics = vars(facts) if facts else {}
+        config = describe(
+            vae, backbone, trained_frames=frames, trained_sizes=known.trained_sizes, **statistics
+        )
         prediction = prediction_facts(Path(run))
         model = cls(vae, config.with_prediction(prediction))
         model._prediction = prediction  # with the predictor's full path, which no export gets
@@ -271,26 +281,44 @@ class Autoencoder(nn.Module):
         """Take a batch at once."""
         self._slicing = False
 
-    def enable_tiling(self, tile_size: int | None = None, overlap: int | None = None) -> None:
-        """Cut large pictures into tiles that are blended where they meet, for less memory.
+    def enable_tiling(
+        self, tile_size: int | tuple[int, int] | None = None, overlap: int | None = None
+    ) -> None:
+        """Cut large frames into tiles that are blended where they meet.
+
+        Tiles save memory, and a Transformer needs them on frames larger than its training crops.
 
         Args:
-            tile_size: pixels of a tile's edge; None means 32 latent cells.
-            overlap: pixels that neighbours share; None means 8 latent cells.
+            tile_size: a tile's edge in pixels, or its height and width. None means the size of a
+                Transformer's training crops, and 32 latent cells for other networks.
+            overlap: pixels that neighbours share. None means a quarter of a training crop, and
+                otherwise 8 latent cells.
 
         Raises:
             ValueError: if these are no multiples of a latent cell, or more than half is shared.
         """
-        stride = self._config.scale_factor_spatial
-        size = TILE_CELLS * stride if tile_size is None else tile_size
-        shared = min(OVERLAP_CELLS, size // stride // 2) * stride if overlap is None else overlap
-        tiling = Tiling(size=size, overlap=shared)
-        Tiles(size, size, tiling, stride=stride)  # says what is no multiple
-        self._tiling = tiling
+        stride, sizes = self._config.scale_factor_spatial, self._config.trained_sizes
+        tiling = None
+        if tile_size is None:
+            tiling = trained_tiling(self.backbone, sizes, None, overlap=overlap)
+        as_trained = tiling is not None
+        if tiling is not None:
+            say(
+                f"enable_tiling: large frames are cut into {tiling}, the size of the training crops"
+            )
+        else:
+            tiling = Tiling.of(
+                TILE_CELLS * stride if tile_size is None else tile_size, 0, stride=stride
+            )
+            usual = min(OVERLAP_CELLS, min(tiling.shape) // stride // 2) * stride
+            tiling = Tiling.of(tiling.shape, usual if overlap is None else overlap, stride=stride)
+            if tile_size is None and self.backbone.attends_globally:
+                warnings.warn(unknown_size(remedy="pass that size as tile_size"), stacklevel=2)
+        self._tiling, self._tiles_as_trained, self._overlap = tiling, as_trained, overlap
 
     def disable_tiling(self) -> None:
-        """Take pictures whole."""
-        self._tiling = None
+        """Take frames whole, without a warning about their size."""
+        self._tiling, self._warns_of_size = None, False
 
     def _slice_by_slice(self, x: Tensor, compute: Callable[[Tensor], Tensor]) -> Tensor:
         if not x.is_floating_point():
@@ -301,35 +329,24 @@ class Autoencoder(nn.Module):
         return out if cast.dtype == x.dtype else out.to(x.dtype)
 
     def _encode_tiles(self, x: Tensor) -> Tensor:
-        """Pixels to mean and log-variance (B, 2c, t, h, w); tiles are blended as latents."""
-        if self._tiling is None:
-            return self._moments(x)
-        stride = self._config.scale_factor_spatial
-        pixels, cells = self._tiles(self._tiling, x.shape[3] // stride, x.shape[4] // stride)
-        return cells.blend([self._moments(tile) for tile in pixels.split(x)])
+        """Pixels to mean and log-variance (B, 2c, t, h, w)."""
+        posterior = encode_tiles(self.backbone, x, self._tiling_for(x.shape[3], x.shape[4]))
+        return torch.cat([posterior.mean, posterior.logvar], dim=1)
 
     def _decode_tiles(self, z: Tensor, observed: int | None = None) -> Tensor:
-        """Latents to pixels; tiles are blended as pixels. Groups from ``observed`` on are pads."""
-
-        def decode(part: Tensor) -> Tensor:
-            if observed is None:
-                return self.backbone.decode(part)
-            return self.backbone.decode_padded(part, observed)
-
-        if self._tiling is None:
-            return decode(z)
-        pixels, cells = self._tiles(self._tiling, z.shape[3], z.shape[4])
-        return pixels.blend([decode(tile) for tile in cells.split(z)])
-
-    def _tiles(self, tiling: Tiling, height: int, width: int) -> tuple[Tiles, Tiles]:
-        """Tiles of a picture of ``height`` x ``width`` latent cells, in pixels and in cells."""
+        """Latents to pixels. Groups from ``observed`` on are pads."""
         stride = self._config.scale_factor_spatial
-        small = Tiling(size=tiling.size // stride, overlap=tiling.overlap // stride)
-        return (
-            Tiles(height * stride, width * stride, tiling, stride=stride),
-            Tiles(height, width, small, stride=1),
-        )
+        tiling = self._tiling_for(z.shape[3] * stride, z.shape[4] * stride)
+        return decode_tiles(self.backbone, z, tiling, observed=observed)
 
-    def _moments(self, x: Tensor) -> Tensor:
-        posterior = self.backbone.encode(x)
-        return torch.cat([posterior.mean, posterior.logvar], dim=1)
+    def _tiling_for(self, height: int, width: int) -> Tiling | None:
+        """The tiles for frames of this size. Warns once if a Transformer needs some."""
+        sizes = self._config.trained_sizes
+        if self._tiling is not None and self._tiles_as_trained:
+            return trained_tiling(self.backbone, sizes, (height, width), overlap=self._overlap)
+        if self._tiling is None and self._warns_of_size and not torch.compiler.is_compiling():
+            remedy = "call enable_tiling(), or disable_tiling() to keep whole frames"
+            if warning := size_warning(self.backbone, sizes, (height, width), remedy=remedy):
+                self._warns_of_size = False
+                warnings.warn(warning, stacklevel=5)
+        return self._tiling

@@ -1,7 +1,10 @@
 """Videos of any length and size through a VAE that takes clips of 1 + n * stride frames."""
 
+import math
 from collections.abc import Iterable, Iterator
-from itertools import islice
+from contextlib import suppress
+from functools import partial
+from itertools import chain, islice
 
 import numpy as np
 import torch
@@ -9,13 +12,12 @@ from numpy.typing import NDArray
 from torch import Tensor
 from torch.nn import functional as F
 
-from arch.interface import Posterior, Stream
+from arch.interface import Past, Posterior, Stream
 from pvvae import distributed
 from pvvae.autoencoder.tile_pasts import TilePasts
-from pvvae.autoencoder.tiling import Tiles, Tiling
+from pvvae.autoencoder.tiling import Tiles, Tiling, in_batches, tile_count
 from pvvae.data.clips import to_pixels, to_uint8
 from pvvae.errors import ConfigError
-from pvvae.metrics.psnr import frame_psnr
 from pvvae.model import PredictiveVAE
 
 Frames = NDArray[np.uint8]
@@ -30,59 +32,78 @@ class Rebuilder:
     rebuilds clip by clip, each knowing nothing of the last.
     """
 
-    def __init__(self, vae: PredictiveVAE, *, frames: int, tiling: Tiling | None) -> None:
+    def __init__(
+        self,
+        vae: PredictiveVAE,
+        *,
+        frames: int,
+        tiling: Tiling | None,
+        batch: int = 1,
+        gpu_pasts: int | None = None,
+    ) -> None:
         """Take ``frames`` = 1 + n * stride frames at a time.
 
         Args:
             vae: on :func:`pvvae.distributed.device`.
             frames: of a clip; a stream takes one less after its first chunk.
             tiling: how pictures are cut; None leaves them whole.
+            batch: how many tiles go through the network together.
+            gpu_pasts: bytes of one chunk's pasts that may stay on a GPU; see ``TilePasts``.
         """
-        self._vae, self._frames, self._tiling = vae, frames, tiling
+        self._vae, self._frames, self._tiling, self._batch = vae, frames, tiling, batch
+        self._gpu_pasts = gpu_pasts
 
     def rebuild(self, video: Iterable[Frames]) -> Iterator[tuple[Frames, Frames]]:
         """Chunks (T, H, W, 3) of a video's frames (H, W, 3), each with what became of it."""
-        later = self._frames - 1 if self._streams else self._frames
-        before: TilePasts | None = None
+        streams = is_streamed(self._vae, self._frames)
+        rest, length = iter(video), self._frames
+        before = after = None
         try:
-            for clip in windows(video, self._frames, later):
-                after = TilePasts(distributed.device())
+            following = next(rest, None)
+            while following is not None:
+                clip = next(windows(chain([following], rest), length, length))
+                following = next(rest, None)
+                # The last chunk keeps no past, which can be many GB.
+                goes_on = streams and following is not None
+                after = self._empty_pasts(*clip.shape[1:3]) if goes_on else None
                 recon = self._chunk(clip, before, after)
                 if before is not None:
                     before.close()
-                before = after if self._streams else None
+                before, length = after, self._frames - streams
                 yield clip, recon
                 del clip, recon  # before the next chunk is read
         finally:
-            if before is not None:
-                before.close()
+            for pasts in filter(None, (before, after)):
+                pasts.close()
 
     def scored(self, video: Iterable[Frames]) -> Iterator[tuple[Frames, float]]:
         """Each rebuilt frame (H, W, 3) and its PSNR, holding only the current chunk, as uint8."""
         for clip, recon in self.rebuild(video):
             for i in range(len(clip)):
-                pair = unit(recon[i : i + 1]), unit(clip[i : i + 1])
-                yield recon[i].copy(), float(frame_psnr(*pair))
-            del clip, recon, pair
+                yield recon[i].copy(), psnr_of_levels(recon[i], clip[i])
+            del clip, recon
 
-    @property
-    def _streams(self) -> bool:
-        # A single frame at a time cannot go on as a stream of groups.
-        return self._vae.backbone.streams and self._frames > 1
+    def _empty_pasts(self, height: int, width: int) -> TilePasts:
+        count = tile_count((height, width), self._tiling)
+        is_single = count <= self._batch
+        return TilePasts(distributed.device(), is_single=is_single, gpu_bytes=self._gpu_pasts)
 
     @torch.inference_mode()
-    def _chunk(self, clip: Frames, before: TilePasts | None, after: TilePasts) -> Frames:
-        """Only one row of tiles exists as floats at a time."""
+    def _chunk(self, clip: Frames, before: TilePasts | None, after: TilePasts | None) -> Frames:
+        """Only one row of tiles, or one batch of them, exists as floats at a time."""
         frames, height, width, _ = clip.shape
+        compute = partial(self._tiles, before=before, after=after)
+        planes = torch.from_numpy(clip).movedim(-1, 0)[None]
         bands: Iterable[Tensor]
         if self._tiling is None:
-            bands = [self._tile(torch.from_numpy(clip), before, after)]
+            bands = [compute(planes)]
         else:
             stride = self._vae.backbone.stride.space
-            size = (height + -height % stride, width + -width % stride)
-            tiles = Tiles(*size, self._tiling, stride=stride)
-            parts = tiles.split(torch.from_numpy(clip).movedim(-1, 0))
-            bands = tiles.bands(self._tile(part.movedim(0, -1), before, after) for part in parts)
+            if height % stride or width % stride:  # the tiles of a batch must have one size
+                short = (0, 0), (0, -height % stride), (0, -width % stride), (0, 0)
+                planes = torch.from_numpy(np.pad(clip, short, mode="edge")).movedim(-1, 0)[None]
+            tiles = Tiles(planes.shape[3], planes.shape[4], self._tiling, stride=stride)
+            bands = tiles.bands(in_batches(compute, tiles.split(planes), batch=self._batch))
         recon, top = np.empty_like(clip), 0
         for band in bands:
             bottom = min(top + band.shape[3], height)
@@ -92,20 +113,42 @@ class Rebuilder:
             del band
         return recon
 
-    def _tile(self, part: Tensor, before: TilePasts | None, after: TilePasts) -> Tensor:
-        """uint8 (T, H, W, 3) to padded pixels, going on where this tile of the last chunk ended."""
-        x = fill(self._vae, to_pixels(part).to(distributed.device()), first=before is None)
-        if not self._streams:
-            recon: Tensor = self._vae(x)[0]
-            return recon
-        encoder, decoder = self._vae.backbone.encoder, self._vae.backbone.decoder
-        assert isinstance(encoder, Stream)
-        assert isinstance(decoder, Stream)
-        seen, known = (None, None) if before is None else before.take()
-        moments, seen = encoder.stream(x, seen)
-        recon, known = decoder.stream(Posterior.from_moments(moments).mean, known)
-        after.put((seen, known))
-        return recon
+    def _tiles(self, parts: Tensor, *, before: TilePasts | None, after: TilePasts | None) -> Tensor:
+        """uint8 (B, 3, T, H, W) to pixels, continuing these tiles of the last chunk."""
+        x = to_pixels(parts.to(distributed.device()).movedim(1, -1))
+        x = fill(self._vae, x, first=before is None)
+        streams = is_streamed(self._vae, self._frames)
+        past = None if before is None else before.take()
+        recon, past = round_trip(self._vae, x, past, streams=streams)
+        if after is not None:
+            after.put(past)
+        return recon[..., : parts.shape[3], : parts.shape[4]]
+
+
+def is_streamed(vae: PredictiveVAE, frames: int) -> bool:
+    """Whether chunks of ``frames`` continue one another. Single frames cannot form later groups."""
+    return vae.backbone.streams and frames > 1
+
+
+def round_trip(
+    vae: PredictiveVAE, x: Tensor, past: Past | None, *, streams: bool
+) -> tuple[Tensor, Past]:
+    """Reconstruct a chunk (B, 3, T, H, W), and return the past that the next chunk needs."""
+    if not streams:
+        return vae(x)[0], ()
+    encoder, decoder = vae.backbone.encoder, vae.backbone.decoder
+    assert isinstance(encoder, Stream)
+    assert isinstance(decoder, Stream)
+    seen, known = (None, None) if past is None else past
+    moments, seen = encoder.stream(x, seen)
+    recon, known = decoder.stream(Posterior.from_moments(moments).mean, known)
+    return recon, (seen, known)
+
+
+def psnr_of_levels(recon: Frames, frame: Frames) -> float:
+    """``frame_psnr`` of two uint8 frames. Integers are ten times as fast as its float64."""
+    error = np.square(recon.astype(np.int16) - frame, dtype=np.int32).sum(dtype=np.int64)
+    return -10 * math.log10(max(int(error) / frame.size / 255**2, 1e-10))
 
 
 def windows(frames: Iterable[Frames], first: int, later: int) -> Iterator[Frames]:
@@ -146,9 +189,25 @@ def fill(vae: PredictiveVAE, x: Tensor, *, first: bool = True) -> Tensor:
     """
     stride = vae.backbone.stride
     _, _, frames, height, width = x.shape
-    grouped = frames - 1 if first else frames
-    short = (-width % stride.space, -height % stride.space, -grouped % stride.time)
-    return F.pad(x, (0, short[0], 0, short[1], 0, short[2]), mode="replicate")
+    missing = next_length(vae, frames) - frames if first else -frames % stride.time
+    rows, columns = height + -height % stride.space, width + -width % stride.space
+    try:
+        vae.backbone.check_size(rows, columns)
+    except ValueError:  # a peer that pads by reflection needs two cells a side
+        rows, columns = max(rows, 2 * stride.space), max(columns, 2 * stride.space)
+    short = (0, columns - width, 0, rows - height, 0, missing)
+    return F.pad(x, short, mode="replicate") if any(short) else x
+
+
+def next_length(vae: PredictiveVAE, frames: int) -> int:
+    """The shortest clip of ``frames`` or more that the VAE takes. Some peers skip lengths."""
+    stride = vae.backbone.stride.time
+    shortest = frames + -(frames - 1) % stride
+    for length in range(shortest, shortest + 16 * stride, stride):
+        with suppress(ValueError):
+            vae.backbone.latent_frames(length)
+            return length
+    return shortest  # the network says what is wrong with it
 
 
 def unit(clip: Frames) -> Tensor:

@@ -21,8 +21,15 @@ class TilePasts:
     Together, the pasts of all tiles are larger than that of the whole picture, since tiles overlap.
     """
 
-    def __init__(self, device: torch.device) -> None:
-        """An empty queue for tensors on ``device``."""
+    def __init__(self, device: torch.device, *, is_single: bool, gpu_bytes: int | None) -> None:
+        """Make an empty queue.
+
+        Args:
+            device: where the tensors are.
+            is_single: whether there will be only one past, which a file could not make smaller.
+            gpu_bytes: how much may stay on a GPU; None is what fits into half of its memory.
+        """
+        self._is_single, self._gpu_bytes = is_single, gpu_bytes
         self._device, self._bytes = device, 0
         self._kept: deque[Past] = deque()
         self._file: IO[bytes] | None = None
@@ -34,8 +41,8 @@ class TilePasts:
         Raises:
             ConfigError: if the temporary folder is full.
         """
-        self._bytes += _size(past)
-        if self._file is None and (not self._kept or self._has_room()):
+        self._bytes += past_bytes(past)
+        if self._file is None and (self._is_single or self._has_room()):
             self._kept.append(past)
             return
         try:
@@ -68,12 +75,15 @@ class TilePasts:
     def _has_room(self) -> bool:
         if self._device.type != "cuda":
             return self._bytes <= IN_MEMORY
+        if self._gpu_bytes is not None:
+            return self._bytes <= self._gpu_bytes
         # A GPU would wait for the disk, so it keeps what fits into half of its memory.
         _, total = torch.cuda.mem_get_info(self._device)
         return torch.cuda.memory_allocated(self._device) <= total / 2
 
 
-def _size(past: Any) -> int:
+def past_bytes(past: Any) -> int:
+    """The size of all tensors in a past."""
     if isinstance(past, Tensor):
         return past.nbytes
-    return sum(map(_size, past)) if isinstance(past, tuple | list) else 0
+    return sum(map(past_bytes, past)) if isinstance(past, tuple | list) else 0

@@ -8,7 +8,7 @@ from pvvae.denoiser.latte_latents import latte_vaes
 from pvvae.errors import ConfigError
 from pvvae.pretrained.denoiser_file import FileRecord
 from pvvae.pretrained.pipeline_folder import write_pipeline
-from pvvae.pretrained.runs import trained_frames, vae_config
+from pvvae.pretrained.runs import trained_frames, trained_sizes, vae_config
 from pvvae.pretrained.vae_folder import AutoencoderConfig, describe
 from pvvae.run.places import places_of
 from pvvae.run.progress_bar import say
@@ -59,6 +59,7 @@ def export_generator(
         std=facts.data_std,
         measured_on="the generator's training clips" if facts.data_std else None,
         trained_frames=trained_frames(Path(source)),
+        trained_sizes=trained_sizes(Path(source)),
     ).with_prediction(prediction_facts(Path(source)))
     if facts.text is not None and Path(facts.text.model).is_absolute():  # the export has a copy
         facts = replace(facts, text=replace(facts.text, model=Path(facts.text.model).name))

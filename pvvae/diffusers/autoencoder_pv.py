@@ -76,6 +76,7 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
         out_channels: int | None = None,
         scaling_factor: float | None = None,
         trained_frames: int | None = None,
+        trained_sizes: Sequence[Sequence[int]] | None = None,
         predicts: bool | None = None,
         predictor: str | None = None,
     ) -> None:
@@ -105,6 +106,7 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
                     "out_channels": out_channels,
                     "scaling_factor": scaling_factor,
                     "trained_frames": trained_frames,
+                    "trained_sizes": trained_sizes,
                     "predicts": predicts,
                     "predictor": predictor,
                 }
@@ -178,15 +180,15 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
 
     def enable_tiling(
         self,
-        tile_size: int | None = None,
+        tile_size: int | tuple[int, int] | None = None,
         overlap: int | None = None,
         *strides: float,
         **wan: float | None,
     ) -> None:
-        """Cut large pictures into tiles that are blended where they meet, for less memory.
+        """:meth:`Autoencoder.enable_tiling`, which here also takes the arguments of Wan's VAE.
 
         Args:
-            tile_size: pixels of a tile's edge.
+            tile_size: a tile's edge in pixels, or its height and width.
             overlap: pixels that neighbours share.
             strides: with these two, all four numbers are Wan's, in the order below.
             wan: what Wan calls them: ``tile_sample_min_height``, ``tile_sample_min_width``,
@@ -195,6 +197,11 @@ class AutoencoderPV(PipelineAttributes, PublishedModel, ConfigMixin):  # type: i
         Raises:
             ValueError: for another argument, tiles that are not square, or what does not fit.
         """
+        if isinstance(tile_size, tuple):
+            if strides or any(value is not None for value in wan.values()):
+                raise ValueError("tile_sample: give sizes in our words or in Wan's, not in both")
+            super().enable_tiling(tile_size, overlap)
+            return
         if strides:
             wan |= dict(zip(WAN_TILES, (tile_size, overlap, *strides), strict=True))
             tile_size = overlap = None

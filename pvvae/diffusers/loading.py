@@ -13,6 +13,7 @@ from diffusers import ModelMixin
 from safetensors import SafetensorError
 from torch import Tensor, nn
 
+from pvvae import config as codec
 from pvvae.autoencoder import Autoencoder
 from pvvae.diffusers.config import KEYS
 from pvvae.errors import ConfigError, one_line, shown
@@ -114,7 +115,9 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
                 variant=variant,
                 **hub_arguments(arguments),
             )
-            read_published_config(folder, plugins=plugins, others=True)
+            stored = read_published_config(folder, plugins=plugins, others=True)
+            if stored.trained_sizes:  # a bundled model has them outside its config.json
+                arguments = {"trained_sizes": codec.encode(stored.trained_sizes)} | arguments
             if boxed := boxed_facts(folder):
                 arguments = vars(boxed.portable()) | arguments
             settle_dtype(arguments, files_of(folder, variant))

@@ -11,7 +11,7 @@ Where a run's folder is asked for, ``box:NAME`` is network NAME of either, and
 """
 
 import os
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
@@ -27,6 +27,8 @@ from pvvae.config.reading import file_digest, read_object
 from pvvae.data.latent_scale import LatentScale
 from pvvae.errors import ConfigError, shown
 from pvvae.model import PredictiveVAE
+from pvvae.pretrained.stored_facts import MANIFEST as MANIFEST
+from pvvae.pretrained.stored_facts import Sizes
 from pvvae.pretrained.tensor_files import fill, read_tensors
 from pvvae.pretrained.vae_folder import find_folder, is_published, read_folder
 
@@ -35,7 +37,6 @@ if TYPE_CHECKING:  # a VAE's training locates its weights here, and needs no gen
 
 FORMAT = "pvvae-box-1"
 """Changes when a box of before cannot be read any more."""
-MANIFEST = "box.json"
 LATTE, WEIGHTS = "latte.json", "denoiser.safetensors"
 SHIPPED = Path(__file__).parent / "models"
 """Where the project's own box lies."""
@@ -54,6 +55,8 @@ class BoxedVAE:
     """Name of the VAE that differs from it in one thing alone: that one was taught to predict."""
     role: Literal["baseline", "start"] | None = None
     """Set for what the first VAE is only compared with: its PCA, and its weights at step 0."""
+    trained_sizes: Sizes = field(default=(), metadata={"omit_default": True})
+    """Sizes of its training crops, if its own ``config.json`` is too old to have them."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -1,10 +1,11 @@
-"""Facts that travel with a VAE's weights: its latent statistics and its longest training clips.
+"""Facts that travel with a VAE's weights: its latent statistics and its training clips' shapes.
 
 A run copies them from ``init`` into ``inherited.json`` when it begins, so an export needs nothing
-but the run. For runs of pvvae 0.1.0 they are looked up along the chain of ``init``.
+but the run. What an earlier release did not copy is looked up along the chain of ``init``.
 """
 
 import json
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -12,8 +13,9 @@ from typing import Any
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
-from pvvae.pretrained.box import located
-from pvvae.pretrained.stored_facts import METADATA, file_facts, folder_facts
+from pvvae.errors import ConfigError
+from pvvae.pretrained.box import HUB, located
+from pvvae.pretrained.stored_facts import METADATA, Sizes, file_facts, folder_facts
 from pvvae.pretrained.stored_facts import ChannelFacts as ChannelFacts
 from pvvae.pretrained.stored_facts import WeightFacts as WeightFacts
 from pvvae.pretrained.vae_folder import TRAINED_FRAMES, is_published
@@ -62,18 +64,39 @@ def lost_statistics(run: Path, facts: WeightFacts) -> str:
 
 
 def _after_training(facts: WeightFacts, *, frozen_encoder: bool) -> WeightFacts:
-    return facts if frozen_encoder else WeightFacts(trained_frames=facts.trained_frames)
+    return facts if frozen_encoder else replace(facts, latents=None, lost_source=None)
 
 
 def _of_run(run: Path, seen: tuple[Path, ...]) -> WeightFacts:
     plain, facts = read_config(run), WeightFacts()
     with expected_form(run / "config.yaml"):
+        frozen = interface_of(plain, run).output == "decoder"
         if (run / INHERITED).is_file():
             facts = codec.decode(WeightFacts, read_object(run / INHERITED), str(run / INHERITED))
+            facts = replace(facts, trained_sizes=facts.trained_sizes or _of_init(run, plain, seen))
         elif plain.get("init"):
             facts = weight_facts(path_in_run(run, plain["init"]), seen=seen)
-            frozen = interface_of(plain, run).output == "decoder"
             facts = _after_training(facts, frozen_encoder=frozen)
         buckets = value_at(plain, "data.buckets") or ()
         own = max((int(bucket["frames"]) for bucket in buckets), default=TRAINED_FRAMES)
-    return replace(facts, trained_frames=max(own, facts.trained_frames))
+        frames = max(own, facts.trained_frames)
+        # Images do not teach a Transformer to attend over a video of their size.
+        sized = [one for one in buckets if "height" in one and (one["frames"] > 1 or frames == 1)]
+        sizes = {(int(one["height"]), int(one["width"])) for one in sized}
+    before = set(facts.trained_sizes if facts.trained_frames > 1 or frames == 1 else ())
+    if plain.get("teacher") and before and sizes:  # a new decoder has seen only this run's sizes
+        sizes = {(min(h, y), min(w, x)) for h, w in sizes for y, x in before} if frozen else sizes
+    elif frozen and before:  # the encoder has not seen this run's sizes
+        sizes = before
+    else:
+        sizes |= before
+    return replace(facts, trained_frames=frames, trained_sizes=tuple(sorted(sizes)))
+
+
+def _of_init(run: Path, plain: dict[str, Any], seen: tuple[Path, ...]) -> Sizes:
+    """The training sizes of the weights that a run began with, if those are still on this disk."""
+    init = plain.get("init")
+    if isinstance(init, str) and not init.startswith(HUB):
+        with suppress(ConfigError):  # a damaged earlier run must not keep this one from loading
+            return weight_facts(path_in_run(run, init), seen=seen).trained_sizes
+    return ()

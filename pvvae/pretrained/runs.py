@@ -18,6 +18,7 @@ from pvvae.pretrained.averages import say_if_young
 from pvvae.pretrained.box import located
 from pvvae.pretrained.checkpoint_weights import read_network
 from pvvae.pretrained.inherited import ChannelFacts, weight_facts
+from pvvae.pretrained.stored_facts import Sizes
 from pvvae.pretrained.tensor_files import fill, inflate, read_tensors
 from pvvae.pretrained.vae_folder import (
     WEIGHTS,
@@ -109,6 +110,14 @@ def trained_frames(run: Path) -> int:
         return read_published_config(run).trained_frames
     read_config(run)
     return weight_facts(run).trained_frames
+
+
+def trained_sizes(run: Path) -> Sizes:
+    """Heights and widths of the crops that the VAE of a run or an export was trained on.
+
+    The result is empty for an export that was written before pvvae 0.6.0.
+    """
+    return weight_facts(run).trained_sizes
 
 
 def _backbone(run: Path, plain: dict[str, Any]) -> BackboneConfig:

@@ -2,11 +2,12 @@
 
 import inspect
 import json
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 from arch.interface import import_torchvision, wan_file
+from arch.ranges import Pixels
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
@@ -22,6 +23,11 @@ METADATA = "pvvae"
 """Key in the metadata of an exported safetensors file."""
 PREDICTION = "pvvae_prediction"
 """Key of its :class:`PredictionFacts`."""
+MANIFEST = "box.json"
+"""The file that lists the bundled models of one folder."""
+
+Sizes = tuple[tuple[Pixels, Pixels], ...]
+"""Heights and widths of frames."""
 
 
 @dataclass(frozen=True)
@@ -41,6 +47,8 @@ class WeightFacts:
     """None if they were never measured for this encoder."""
     trained_frames: int = 0
     """0 if unknown."""
+    trained_sizes: Sizes = field(default=(), metadata={"omit_default": True})
+    """Sizes of the training videos, or of the images if it never saw a video; empty if unknown."""
     lost_source: str | None = None
     """Where the encoder came from, if that is gone and may have had statistics."""
 
@@ -88,10 +96,26 @@ def folder_facts(folder: Path) -> WeightFacts:
         ours = config.get("_class_name") == CLASS
         frames = int(config.get("trained_frames", TRAINED_FRAMES)) if ours else 0
         mean, std = (tuple(map(float, config.get(f"latents_{k}") or ())) for k in ("mean", "std"))
+        sizes = tuple((int(h), int(w)) for h, w in config.get("trained_sizes", ())) if ours else ()
+    facts = WeightFacts(trained_frames=frames, trained_sizes=sizes or bundled_sizes(folder))
     if not (mean and std) or (set(mean), set(std)) == ({0.0}, {1.0}):
-        return WeightFacts(trained_frames=frames)
+        return facts
     measured_on = config.get("latents_measured_on") or f"the source VAE, {folder.name}"
-    return WeightFacts(latents=ChannelFacts(mean, std, str(measured_on)), trained_frames=frames)
+    return replace(facts, latents=ChannelFacts(mean, std, str(measured_on)))
+
+
+def bundled_sizes(folder: Path) -> Sizes:
+    """The training sizes that the manifest beside a bundled VAE lists; empty for other folders.
+
+    They are not in the VAE's own ``config.json``, because changing that file would make every
+    result that was computed with the VAE out of date.
+    """
+    folder = folder.resolve()
+    if not (path := folder.parent / MANIFEST).is_file():
+        return ()
+    with expected_form(path):
+        sizes = read_object(path)["vaes"].get(folder.name, {}).get("trained_sizes", ())
+        return tuple((int(height), int(width)) for height, width in sizes)
 
 
 def _wan_defaults(channels: int | None) -> dict[str, Any]:

@@ -28,7 +28,14 @@ from pvvae.pretrained import weight_files
 from pvvae.pretrained.single_file import ENDINGS, file_network, is_single_file, vae_tensors
 from pvvae.pretrained.stored_facts import CLASS as CLASS
 from pvvae.pretrained.stored_facts import TRAINED_FRAMES as TRAINED_FRAMES
-from pvvae.pretrained.stored_facts import PredictionFacts, file_facts, file_prediction, folder_facts
+from pvvae.pretrained.stored_facts import (
+    PredictionFacts,
+    Sizes,
+    bundled_sizes,
+    file_facts,
+    file_prediction,
+    folder_facts,
+)
 from pvvae.pretrained.tensor_files import check_finite, fill
 from pvvae.pretrained.weight_files import CONFIG
 
@@ -70,6 +77,8 @@ class AutoencoderConfig:
     """On top of mean and deviation: nothing. LTX and Mochi multiply with it too."""
     trained_frames: Length = TRAINED_FRAMES
     """Frames of the longest clips in training. Causal attention looks back no farther."""
+    trained_sizes: Sizes = ()
+    """Height and width of the training videos; empty if unknown. A Transformer's default tiles."""
     predicts: bool | None = None
     """Whether the decoder's last stage of training dropped frames; null if that is unknown."""
     predictor: str | None = None
@@ -125,6 +134,7 @@ def describe(
     std: Sequence[float] | None = None,
     measured_on: str | None = None,
     trained_frames: int = TRAINED_FRAMES,
+    trained_sizes: Sizes = (),
 ) -> AutoencoderConfig:
     """The config of ``vae``, built from ``backbone``; without statistics it says so."""
     channels, stride = vae.backbone.latent_channels, vae.backbone.stride
@@ -140,6 +150,7 @@ def describe(
         scale_factor_temporal=stride.time,
         scale_factor_spatial=stride.space,
         trained_frames=trained_frames,
+        trained_sizes=trained_sizes,
     )
 
 
@@ -202,7 +213,9 @@ def _describe_other(path: Path) -> AutoencoderConfig:
     facts = folder_facts(path) if path.is_dir() else file_facts(path)
     latents = {} if facts.latents is None else vars(facts.latents)
     frames = facts.trained_frames or TRAINED_FRAMES
-    config = describe(vae, backbone, trained_frames=frames, **latents)
+    config = describe(
+        vae, backbone, trained_frames=frames, trained_sizes=facts.trained_sizes, **latents
+    )
     return config if path.is_dir() else config.with_prediction(file_prediction(path))
 
 
@@ -248,7 +261,8 @@ def read_published_config(
     path = folder / CONFIG
     data = _parse(path)
     known = AutoencoderConfig.__dataclass_fields__
-    return _decode({k: v for k, v in data.items() if k in known} if others else data, path)
+    config = _decode({k: v for k, v in data.items() if k in known} if others else data, path)
+    return replace(config, trained_sizes=config.trained_sizes or bundled_sizes(folder))
 
 
 def check_strides(config: AutoencoderConfig, vae: PredictiveVAE, *, where: str = "") -> None:

@@ -1,12 +1,14 @@
 """Memory: the machine's, what processes share, and the limits on files and maps."""
 
+import re
 import resource
 import shutil
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 from launchers.doctor.machine.bytes_in_words import in_bytes
-from launchers.doctor.machine.cores import group_folder
+from launchers.doctor.machine.cores import CGROUP, OWN_GROUP, group_folder
 from launchers.doctor.machine.devices import processes_here, workers_of
 from launchers.doctor.machine.finding import Finding, register_check
 from launchers.doctor.machine.wanted import Wanted
@@ -103,7 +105,7 @@ def available() -> int | None:
         machine = int(lines["MemAvailable"].split()[0]) * 1024
     except (OSError, KeyError, ValueError):
         return None
-    return min([machine, *group_room(group_folder())])
+    return min([machine, *group_room(group_folder()), *version_1_room()])
 
 
 def group_room(folder: Path) -> Iterator[int]:
@@ -123,3 +125,17 @@ def group_room(folder: Path) -> Iterator[int]:
         except (OSError, KeyError, ValueError):  # "max" is no bound; the root has none of these
             continue
         yield max(most - used + files, 0)
+
+
+def version_1_room() -> Iterator[int]:
+    """As :func:`group_room`, for version 1 of control groups, which older clusters still have."""
+    root = CGROUP / "memory"
+    with suppress(OSError, IndexError):
+        own = root / re.findall(r"^\d+:memory:/(.*)$", OWN_GROUP.read_text(), re.MULTILINE)[0]
+        for each in (own, *own.parents):  # a container sees its own group as the root
+            with suppress(OSError, KeyError, ValueError):
+                most = int((each / "memory.limit_in_bytes").read_text())
+                used = int((each / "memory.usage_in_bytes").read_text())
+                lines = (each / "memory.stat").read_text().splitlines()
+                files = int(dict(line.split() for line in lines)["total_inactive_file"])
+                yield max(most - used + files, 0)

@@ -31,8 +31,8 @@ def to_pixels(clips: Tensor | NDArray[np.uint8]) -> Tensor:
 
 def to_uint8(x: Tensor) -> NDArray[np.uint8]:
     """Pixels (B, 3, T, H, W) to uint8 (B, T, H, W, 3), rounded and clamped: inverts to_pixels."""
-    scaled = x.detach().float().add(1.0).mul(127.5).round().clamp(0, 255).to(torch.uint8)
-    return np.ascontiguousarray(rearrange(scaled, "b c t h w -> b t h w c").cpu().numpy())
+    scaled = x.detach().float().add(1.0).mul_(127.5).round_().clamp_(0, 255).to(torch.uint8)
+    return rearrange(scaled, "b c t h w -> b t h w c").contiguous().cpu().numpy()
 
 
 def in_8_bits(x: Tensor) -> Tensor:

@@ -70,8 +70,9 @@ def test_tiles_are_encoded_and_decoded_alone_and_blended(autoencoder):
     recon = tiles.blend([backbone.decode(tile) for tile in cells.split(mean)])
     autoencoder.enable_tiling(48, 16)
     found = autoencoder.encode(x).latent_dist
-    assert torch.equal(found.mean, mean)
-    assert torch.equal(autoencoder.decode(mean).sample, recon)
+    # A Transformer takes its tiles in one batch, which rounds differently.
+    torch.testing.assert_close(found.mean, mean, rtol=1e-5, atol=1e-5)
+    torch.testing.assert_close(autoencoder.decode(mean).sample, recon, rtol=1e-5, atol=1e-5)
     autoencoder.disable_tiling()
     assert torch.equal(autoencoder.encode(x).latent_dist.mean, backbone.encode(x).mean)
 

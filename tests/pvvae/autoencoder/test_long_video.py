@@ -92,3 +92,12 @@ def test_a_band_is_finished_before_the_next_row_of_tiles_is_computed():
     waiting = iter(tiles.split(picture))
     assert torch.allclose(next(tiles.bands(waiting)), picture[:, :32])
     assert len(list(waiting)) == len(tiles) - 2
+
+
+@pytest.mark.parametrize("name", ["cnn", "vit_causal", "vit"])
+def test_batches_of_oblong_tiles_give_what_single_tiles_give(name):
+    network, whole, tiling = vae(name), video(11, 70, 90), Tiling(size=32, width=48, overlap=16)
+    expected = in_chunks(network, whole, tiling=tiling)
+    found = in_chunks(network, whole, tiling=tiling, batch=5)  # 12 tiles, in rows of 3
+    assert expected.std() > 5
+    assert np.abs(found.astype(int) - expected).max() <= 1

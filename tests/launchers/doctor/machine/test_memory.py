@@ -67,3 +67,18 @@ def test_a_control_group_that_allows_less_than_the_machine_has_is_seen(tmp_path)
     assert list(memory.group_room(job)) == [95]
     (job / "memory.stat").write_text("anon 2\ninactive_file 3\n")
     assert list(memory.group_room(job)) == [98]  # what files keep there is given up
+
+
+def test_a_control_group_of_version_1_is_seen_too(tmp_path, monkeypatch):
+    job = tmp_path / "memory/slurm/job"
+    (job / "step").mkdir(parents=True)
+    for name, text in {
+        "memory.limit_in_bytes": "100\n",
+        "memory.usage_in_bytes": "5\n",
+        "memory.stat": "rss 2\ntotal_inactive_file 3\n",
+    }.items():
+        (job / name).write_text(text)
+    (tmp_path / "own").write_text("5:cpu:/\n4:memory:/slurm/job/step\n")
+    monkeypatch.setattr(memory, "CGROUP", tmp_path)
+    monkeypatch.setattr(memory, "OWN_GROUP", tmp_path / "own")
+    assert memory.available() == 98

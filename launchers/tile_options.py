@@ -1,0 +1,83 @@
+"""The options ``--tile``, ``--overlap`` and ``--no-tiles``, which several commands share."""
+
+import argparse
+from typing import TYPE_CHECKING
+
+from arch.ranges import Number, Pixels
+from launchers.arguments import number
+from pvvae.errors import ConfigError
+
+if TYPE_CHECKING:
+    from arch.interface import Backbone
+    from pvvae.autoencoder.tiling import Tiling
+    from pvvae.pretrained.stored_facts import Sizes
+
+
+def add_tiles(command: argparse.ArgumentParser, *, default: str) -> None:
+    """Declare the options. ``default`` describes what happens without them."""
+    choice = command.add_mutually_exclusive_group()
+    choice.add_argument(
+        "--tile",
+        type=height_and_width,
+        metavar="PIXELS",
+        help=f"tile size, such as 256, or height and width, such as 256x448; default: {default}",
+    )
+    choice.add_argument("--no-tiles", action="store_true", help="process whole frames")
+    command.add_argument(
+        "--overlap",
+        type=number(Number),
+        metavar="PIXELS",
+        help="tile overlap in pixels; default: a quarter of a tile",
+    )
+
+
+def height_and_width(word: str) -> tuple[int, int]:
+    """Read 256 or 256x448."""
+    height, separator, width = word.partition("x")
+    return number(Pixels)(height), number(Pixels)(width if separator else height)
+
+
+def chosen_tiling(
+    arguments: argparse.Namespace, backbone: "Backbone", sizes: "Sizes", frame: tuple[int, int]
+) -> "Tiling | None":
+    """The tiles that the options ask for, or else those that a Transformer needs, with a message.
+
+    Args:
+        arguments: the command's options, among them ``run``.
+        backbone: the network.
+        sizes: heights and widths of its training crops.
+        frame: height and width of the video.
+
+    Raises:
+        ConfigError: naming the option that does not fit.
+    """
+    from pvvae.autoencoder.tiling import Tiling, size_in_words
+    from pvvae.autoencoder.trained_tiles import size_warning, trained_tiling, unknown_size
+    from pvvae.run.progress_bar import say
+
+    stride, size, overlap = backbone.stride.space, arguments.tile, arguments.overlap
+    for option, value in (*(("--tile", side) for side in size or ()), ("--overlap", overlap or 0)):
+        if value % stride:
+            raise ConfigError(f"{option}: must be a multiple of {stride}, got {value}")
+    trained = None if arguments.no_tiles else trained_tiling(backbone, sizes, frame)
+    if size is None and trained is None and overlap is not None:
+        raise ConfigError("--overlap: needs --tile")
+    tiling = trained
+    if shape := size or (overlap is not None and trained and trained.shape):
+        try:
+            tiling = Tiling.of(shape, overlap, stride=stride)
+        except ValueError as error:
+            raise ConfigError(f"--overlap: {error}") from None
+    if size is not None or arguments.no_tiles:
+        seen = frame if size is None else (min(size[0], frame[0]), min(size[1], frame[1]))
+        remedy = f"leave out {'--tile' if size else '--no-tiles'} to get tiles of that size"
+        if warning := size_warning(backbone, sizes, seen, remedy=remedy):
+            say(f"{arguments.run}: {warning}")
+    elif tiling is not None:
+        say(
+            f"{arguments.run}: frames of {size_in_words(frame)} exceed this Transformer's training "
+            f"crops, so they are cut into {tiling}; --tile and --no-tiles change this"
+        )
+    elif backbone.attends_globally and not sizes:
+        say(f"{arguments.run}: {unknown_size(remedy='give that size as --tile')}")
+    return tiling
