@@ -1,4 +1,4 @@
-"""Cost of tiled decoding: PSNR at the seams, and time."""
+"""The cost of tiles: the options of all its measurements, and PSNR at the seams."""
 
 import argparse
 import time
@@ -7,8 +7,11 @@ from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from arch.ranges import Length, Number, Pixels
+from arch.ranges import Count, Length, Number, Pixels
 from launchers.arguments import existing_file, number
+from launchers.lab.bench import tile_memory, tile_sizes, tile_speed
+from launchers.lab.bench.models import declare_models
+from launchers.memory_budget import memory_size
 from pvvae.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -17,15 +20,28 @@ if TYPE_CHECKING:
     from pvvae.autoencoder.long_video import Frames
     from pvvae.model import PredictiveVAE
 
-HELP = "what cutting pictures into tiles costs, in dB and time"
+HELP = "what cutting pictures into tiles costs, in dB, memory and time"
 EXAMPLE = """\
-example:
+examples:
   pvvae bench tiles --run runs/lapped/cpu/vae --video in.mp4 --tile 256
+  pvvae bench tiles --measure sizes --run box:vit --video in.mp4 --sizes 48 64 96
+  pvvae bench tiles --measure memory --run box:pca --video in.mp4 --memory 4GiB
+  pvvae bench tiles --measure speed --models cnn vit wan2.2 --clip 17x720x1280
 
-The first clip of a video goes through a trained VAE whole, and in tiles with each overlap. PSNR is
-taken against the whole picture's reconstruction (what the seams are) and against the video (what
-they do to it), within 16 pixels of a tile's edge and elsewhere.
+seams: The first clip of a video goes through a trained VAE whole, and in tiles with each overlap.
+PSNR is taken against the whole picture's reconstruction (what the seams are) and against the video
+(what they do to it), within 16 pixels of a tile's edge and elsewhere.
+
+sizes: PSNR with the default tiles, without tiles, and with each size at overlaps of none, a quarter
+and a half. --video may be a folder of MP4 files.
+
+memory: The peak resident memory of `pvvae reconstruct` on the video, scaled to 1920 x 1080 and
+looped to each length.
+
+speed: Tiled decoding with fresh weights, each model beside the last one. Wan's VAEs use the tiling
+of diffusers. On a CPU the seconds are CPU time.
 """
+MEASURES = {"sizes": tile_sizes, "memory": tile_memory, "speed": tile_speed}
 NEAR = 16
 """Pixels to both sides of an edge. Ours: a latent cell, which is all of an overlap of 32."""
 
@@ -33,12 +49,15 @@ NEAR = 16
 def declare(parser: argparse.ArgumentParser) -> None:
     """The options of this bench."""
     parser.add_argument(
-        "--run", type=Path, required=True, metavar="RUN", help="folder of a VAE stage"
+        "--measure",
+        choices=["seams", *MEASURES],
+        default="seams",
+        help="what is measured; default: seams",
     )
+    parser.add_argument("--run", type=Path, metavar="RUN", help="folder of a VAE stage")
     parser.add_argument(
         "--video",
         type=Path,
-        required=True,
         metavar="IN.mp4",
         help="video whose first clip is reconstructed",
     )
@@ -64,10 +83,63 @@ def declare(parser: argparse.ArgumentParser) -> None:
         metavar="N",
         help="length of the clip; default: 17",
     )
+    parser.add_argument(
+        "--sizes",
+        type=number(Pixels),
+        nargs="+",
+        default=[64, 128, 256],
+        metavar="PIXELS",
+        help="for sizes: the tile sizes to try; default: 64 128 256",
+    )
+    parser.add_argument(
+        "--baseline",
+        type=Path,
+        default=Path("box:pca"),
+        metavar="RUN",
+        help="for sizes: a VAE to compare with; default: box:pca",
+    )
+    parser.add_argument(
+        "--memory",
+        type=memory_size,
+        default="4GiB",
+        metavar="SIZE",
+        help="for memory: the budget; default: 4GiB",
+    )
+    parser.add_argument(
+        "--lengths",
+        type=number(Count),
+        nargs="+",
+        default=[100, 1000],
+        metavar="N",
+        help="for memory: frames of the videos; default: 100 1000",
+    )
+    parser.add_argument(
+        "--unlimited", action="store_true", help="for memory: also run without the budget"
+    )
+    declare_models(parser)
+    parser.add_argument(
+        "--rounds",
+        type=number(Count),
+        default=3,
+        metavar="N",
+        help="for speed: rounds that are timed; default: 3",
+    )
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Measure.
+    """Take the chosen measurement."""
+    if arguments.measure != "speed" and None in (arguments.run, arguments.video):
+        raise ConfigError(f"--run and --video: both are needed to measure {arguments.measure}")
+    if arguments.measure == "seams":
+        return _measure_seams(arguments)
+    if arguments.measure == "memory":
+        existing_file(arguments.video, "video")
+    found: dict[str, Any] = MEASURES[arguments.measure].run(arguments)
+    return found | {"measure": arguments.measure}
+
+
+def _measure_seams(arguments: argparse.Namespace) -> dict[str, Any]:
+    """Compare tiles of one size with whole frames.
 
     Returns:
         ``ratios``: ``overlap N/whole``, above 1 where tiles are faster; ``overlaps``: decibels.
@@ -108,12 +180,15 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
 
 def table(result: Mapping[str, Any]) -> str:
     """The result as lines for a terminal."""
+    ratios = [f"{name}: {value:.3f}" for name, value in result["ratios"].items()]
+    if "measure" in result:
+        return "\n".join(MEASURES[result["measure"]].table(result) + ratios)
     lines = [
         f"{'overlap':>8} {'seams':>8} {'elsewhere':>10} {'video, at seams':>16} {'whole there':>12}"
     ]
     for overlap, found in result["overlaps"].items():
         lines.append("{:>8} {:8.2f} {:10.2f} {:16.2f} {:12.2f}".format(overlap, *found.values()))
-    return "\n".join(lines + [f"{name}: {value:.3f}" for name, value in result["ratios"].items()])
+    return "\n".join(lines + ratios)
 
 
 def _rebuilt(

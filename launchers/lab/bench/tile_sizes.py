@@ -1,0 +1,68 @@
+"""The PSNR of a VAE with its default tiles, beside other sizes and overlaps."""
+
+import argparse
+import statistics
+from collections.abc import Mapping
+from itertools import islice
+from typing import TYPE_CHECKING, Any
+
+from pvvae.errors import said_of
+
+if TYPE_CHECKING:
+    from pvvae.autoencoder.tiling import Tiling
+    from pvvae.model import PredictiveVAE
+
+BATCH = 8
+
+
+def run(arguments: argparse.Namespace) -> dict[str, Any]:
+    """Reconstruct the first clip of the video, or of each MP4 file in a folder."""
+    import numpy as np
+    import torch
+
+    from pvvae import distributed
+    from pvvae.autoencoder.long_video import Rebuilder, valid_length
+    from pvvae.autoencoder.tiling import Tiling
+    from pvvae.autoencoder.trained_tiles import trained_tiling
+    from pvvae.data.video.video import iterate_video
+    from pvvae.model import PredictiveVAE
+    from pvvae.pretrained.runs import load_vae, trained_sizes, vae_config
+
+    vae, sizes = load_vae(arguments.run), trained_sizes(arguments.run)
+    valid_length(vae, arguments.frames, "--frames")
+    videos = sorted(arguments.video.glob("*.mp4")) or [arguments.video]
+    clips = [np.stack(list(islice(iterate_video(one), arguments.frames))) for one in videos]
+
+    def psnrs(network: "PredictiveVAE", tiling: "Tiling | None", *, default: bool) -> list[float]:
+        found = []
+        for clip in clips:
+            frame = clip.shape[1], clip.shape[2]
+            tiles = trained_tiling(vae.backbone, sizes, frame) if default else tiling
+            network = network.to(distributed.device()).eval()
+            rebuilder = Rebuilder(network, frames=arguments.frames, tiling=tiles, batch=BATCH)
+            found.append(statistics.mean(psnr for _, psnr in rebuilder.scored(clip)))
+        return found
+
+    stride, tilings = vae.backbone.stride.space, []
+    with said_of("--sizes"):
+        for size in arguments.sizes:
+            overlaps = sorted({size * quarters // 4 // stride * stride for quarters in range(3)})
+            tilings += [Tiling.of(size, overlap, stride=stride) for overlap in overlaps]
+    rows = {"default": psnrs(vae, None, default=True), "no tiles": psnrs(vae, None, default=False)}
+    rows |= {str(tiling): psnrs(vae, tiling, default=False) for tiling in tilings}
+    best = max(map(statistics.mean, rows.values()))
+    torch.manual_seed(0)
+    rows["untrained"] = psnrs(
+        PredictiveVAE(vae_config(arguments.run)[0].build()), None, default=True
+    )
+    rows["baseline"] = psnrs(load_vae(arguments.baseline), None, default=False)
+    protocol = {"trained_sizes": sizes, "clips": [list(clip.shape[:3]) for clip in clips]}
+    protocol |= {"videos": [video.name for video in videos]}
+    below = best - statistics.mean(rows["default"])
+    return {"ratios": {}, "psnr": rows, "default_below_best": below, "protocol": protocol}
+
+
+def table(result: Mapping[str, Any]) -> list[str]:
+    """The result as lines for a terminal."""
+    lines = [f"{statistics.mean(of):6.2f} dB  {name}" for name, of in result["psnr"].items()]
+    return [*lines, f"the default is {result['default_below_best']:.2f} dB below the best"]
