@@ -9,6 +9,7 @@ note: >-
   reconstructions. The curves are of the video stage, whose step 0 is the end of image pretraining.
 variables: {videos: data/mine, size: full}
 seeds: [0, 1, 2]
+count_optimizer: true            # with optimizer=muon, the budgets include its matrix products
 stages:
   images:
     config: configs/cnn/image_pretrain.yaml

@@ -5,10 +5,11 @@ title: "CNN or Transformer, with Muon at equal FLOPs"
 folder: runs/studies/backbones_muon
 shares: [runs/studies/optimizers]
 note: >-
-  Both VAEs train with Muon and the paper's objective, from random weights and in one stage. The CNN gets the Transformer's FLOPs, which
-  leave out the optimizer's own, and each gets the best rate of its own sweep. LPIPS is also a training loss.
+  Both VAEs train with Muon and the paper's objective, from random weights and in one stage. The CNN gets the Transformer's budget of FLOPs,
+  and each gets the best learning rate of its own sweep. LPIPS is also a training loss.
 variables: {videos: data/mine, size: full, camera_motion: 0}
 seeds: [0, 1, 2]
+count_optimizer: true            # at small sizes, Muon's FLOPs exceed the Transformer's own
 stages:
   clips:
     config: configs/shared/add_camera_motion.yaml

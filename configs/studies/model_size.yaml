@@ -3,6 +3,7 @@
 extends: base.yaml
 title: "Model size at fixed compute"
 folder: runs/studies/model_size
+count_optimizer: true            # with optimizer=muon, the budgets include its matrix products
 stages:
   images: {config: configs/vit/image_pretrain.yaml}
   vae: {config: configs/vit/predictive.yaml}

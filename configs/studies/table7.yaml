@@ -5,6 +5,7 @@
 extends: base.yaml
 title: "Table 7: CNN and Transformer"
 folder: runs/studies/table7
+count_optimizer: true            # with optimizer=muon, the FLOPs include its matrix products
 stages:
   speed:
     config: configs/shared/measure_reconstruction.yaml

@@ -27,11 +27,14 @@ WIDTH = "backbone.width"
 """A relative value may use this key for a CNN too, where it scales all levels."""
 HEADS = "backbone.heads"
 """A CNN has no heads, so a relative value for this key is ignored beside a relative width."""
+ADAMW = "adamw"
 BUDGETS = "budgets.json"
 """In a study's folder: the FLOPs that its budgets were counted with. Counting takes seconds, and a
 later release may count otherwise, which would change the steps of a study that has begun."""
 UNCOUNTED = ("run", "seed", "init", "optimizer", "plugins", "loop")
-"""Keys that the FLOPs do not depend on."""
+"""Keys that the networks' FLOPs do not depend on."""
+OPTIMIZER = "+optimizer:"
+"""In the name of a stored count, the mark of the optimizers' FLOPs."""
 
 
 def is_relative(value: Any) -> bool:
@@ -53,6 +56,9 @@ class CellSets:
         stored = read_object(path) if path.is_file() else {}
         self.counts: dict[str, float] = formats.check(stored, path)
         """What :data:`BUDGETS` should hold."""
+        begun_without = bool(self.counts) and not any(OPTIMIZER in name for name in self.counts)
+        self.count_optimizer = study.count_optimizer and not begun_without
+        """The study's key, unless the study has begun with counts that leave the optimizer out."""
 
     def __call__(self, arm: Arm, stage: str) -> Sets:
         """The overrides of one cell in one stage.
@@ -146,7 +152,7 @@ class CellSets:
     def _flops(self, arm: Arm, stage: str, sets: Sets) -> float:
         """FLOPs of all steps of a stage with these overrides."""
         from launchers.planned_items import coming_latents
-        from pvvae.planning.compute import slot_flops, step_flops
+        from pvvae.planning.compute import optimizer_flops, slot_flops, step_flops
         from pvvae.planning.stage import stage_of
         from stages import program
 
@@ -154,7 +160,10 @@ class CellSets:
         earlier = self._encoders(arm, plain.get("latents"))
         content = [_counted(one) for one in (plain, *earlier.values())]
         name = hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:16]
-        if name not in self.counts:
+        names = [name]
+        if self.count_optimizer:
+            names.append(name + OPTIMIZER + ",".join(optimizer_names(plain)))
+        if not self.counts.keys() >= set(names):
             path = Path(stage)
             config, grid = program.decode(plain, path)[1], None
             if "denoiser" in plain:
@@ -162,9 +171,13 @@ class CellSets:
                 config, grid = coming_latents(config, path, made)
             frozen, team = interface_of(plain).output == "decoder", config.sequence_parallel
             work = stage_of(config, freeze_encoder=frozen, processes=team, grid=grid)
-            slots = [slot_flops(work, bucket) for bucket in work.buckets]
-            self.counts[name] = work.steps * step_flops(work, slots, processes=team).all_processes
-        return self.counts[name]
+            if name not in self.counts:
+                slots = [slot_flops(work, bucket) for bucket in work.buckets]
+                each = step_flops(work, slots, processes=team).all_processes
+                self.counts[name] = work.steps * each
+            if self.count_optimizer:
+                self.counts[names[-1]] = optimizer_flops(work)
+        return sum(self.counts[one] for one in names)
 
     def _encoders(self, arm: Arm, value: Any) -> dict[Path, Mapping[str, Any]]:
         """The configs that decide the shape of a denoiser's latents, by their references."""
@@ -175,6 +188,12 @@ class CellSets:
                 found[Path(f"${stage}").absolute()] = plain
                 found |= self._encoders(arm, plain.get("vae"))
         return found
+
+
+def optimizer_names(plain: Mapping[str, Any]) -> list[str]:
+    """The names of the optimizers in a stage's resolved config."""
+    sections = (plain.get(key) for key in ("optimizer", "discriminator_optimizer"))
+    return [section.get("name", ADAMW) for section in sections if section]
 
 
 def _cnn_of(plain: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -15,10 +15,10 @@ FILE = "flops.json"
 
 
 class TrainingFlops:
-    """What cells cost in FLOPs, as ``pvvae plan`` counts them."""
+    """What cells cost in FLOPs, as ``pvvae plan`` counts them, and optionally the optimizers'."""
 
-    def __init__(self, folder: Path) -> None:
-        self._path = folder / FILE
+    def __init__(self, folder: Path, *, count_optimizer: bool = False) -> None:
+        self._path, self._count_optimizer = folder / FILE, count_optimizer
         stored = read_object(self._path) if self._path.is_file() else {}
         self._known: dict[str, float] = formats.check(stored, self._path)
 
@@ -27,21 +27,22 @@ class TrainingFlops:
 
         None where a run's config is not one that this version can read.
         """
-        tasks = cell.runs.values()
+        suffix = "+optimizer" if self._count_optimizer else ""
+        tasks = {task.address + suffix: task for task in cell.runs.values()}
         found = {}
-        for task in tasks:
-            if task.address not in self._known:
+        for name, task in tasks.items():
+            if name not in self._known:
                 try:
-                    found[task.address] = flops_of(task)
+                    found[name] = flops_of(task, count_optimizer=self._count_optimizer)
                 except ConfigError:
                     return None
         if found:
             self._known |= found
             write_json(self._path, self._known | formats.stamp(), shared=True)
-        return sum(self._known[task.address] for task in tasks)
+        return sum(self._known[name] for name in tasks)
 
 
-def flops_of(task: Task) -> float:
+def flops_of(task: Task, *, count_optimizer: bool = False) -> float:
     """FLOPs of a complete run's training; 0 if it trains nothing.
 
     Raises:
@@ -53,4 +54,4 @@ def flops_of(task: Task) -> float:
     from stages import program
 
     _, config = program.load(task.folder / "config.yaml", ())
-    return total_flops(config, freeze_encoder=output == "decoder")
+    return total_flops(config, freeze_encoder=output == "decoder", count_optimizer=count_optimizer)

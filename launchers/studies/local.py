@@ -41,7 +41,7 @@ class _Runner(Runner[Ended]):
     def __init__(self, asked: StudyRequest, *, at_once: int, processes: int) -> None:
         super().__init__(StudyGraph.of(asked).jobs[:-1], at_once=at_once, processes=processes)
         self._asked, self._machine = asked, machine()
-        self._flops = TrainingFlops(asked.folder)
+        self._flops = TrainingFlops(asked.folder, count_optimizer=asked.study.count_optimizer)
         self._tasks = list(asked.expansion.tasks.values())
         self._swept = {a for task in self._tasks if task.sweep for a in task.sweep.addresses}
         self._tries: dict[str, int] = {}

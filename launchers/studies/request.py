@@ -7,7 +7,7 @@ from typing import Any
 
 from launchers.machines.command import Command, ConsoleCommand, StageCommand, typed
 from launchers.machines.skip_unreadable import skipping_unreadable, take_skip_unreadable
-from launchers.studies.cell_sets import BUDGETS, CellSets
+from launchers.studies.cell_sets import ADAMW, BUDGETS, CellSets, optimizer_names
 from launchers.studies.pipeline_runs import PipelineRuns
 from launchers.studies.resolver import Resolver, command_words, config_path
 from launchers.studies.words import has_variables
@@ -48,7 +48,7 @@ class StudyRequest:
     Staleness is judged on these, whichever cells are requested."""
     journal: Journal
     notes: tuple[str, ...] = ()
-    """What the user should know about how the variables were applied."""
+    """What the user should know about how the variables and budgets were applied."""
     problems: tuple[str, ...] = ()
     """What is wrong with the videos; the study can be planned and reported, but not run."""
     gpu: str | None = None
@@ -200,6 +200,9 @@ def read(
         _check_readings(study, whole)
     except ConfigError as error:
         raise ConfigError(f"{path}: {error}") from None
+    caveats = _uncounted_optimizer(study, whole, counted=sets_of.count_optimizer)
+    note = " ".join([*caveats, study.note]).strip()
+    study = replace(study, count_optimizer=sets_of.count_optimizer, note=note)
     cells = _chosen([c for c in whole.cells if c.seed in chosen], only)
     if isinstance(study, LawStudy):
         from launchers.studies.withheld import cells_to_run, missing_forecasts
@@ -214,7 +217,7 @@ def read(
         expansion=Expansion(cells=cells),
         whole=whole,
         journal=Journal(Path(study.folder), shared=taken(study, whole)),
-        notes=tuple(recipe.notes if recipe else ()),
+        notes=(*(recipe.notes if recipe else ()), *caveats),
         problems=tuple(problems),
         gpu=recipe.gpu if recipe else None,
         counts=sets_of.counts,
@@ -228,6 +231,24 @@ def taken(study: Study, whole: Expansion) -> dict[Path, set[str]]:
         other: {a for a, task in whole.tasks.items() if other in task.folder.parents}
         for other in (*study.shared, *map(Path, study.pipelines))
     }
+
+
+def _uncounted_optimizer(study: Study, whole: Expansion, *, counted: bool) -> list[str]:
+    """A warning if the budgets leave out an optimizer that has FLOPs of its own."""
+    budgeted = {stage for stage in study.stages if study.has_budget(stage)}
+    tasks = (task for task in whole.tasks.values() if task.stage in budgeted)
+    names = sorted({name for task in tasks for name in optimizer_names(task.plain)} - {ADAMW})
+    if counted or not names:
+        return []
+    remedy = (
+        "The study began that way and keeps its steps; run it in a new folder to count them."
+        if study.count_optimizer
+        else "Add count_optimizer=true, in a new folder if the study has begun."
+    )
+    return [
+        f"This study's budgets leave out the FLOPs of the optimizer ({', '.join(names)}), which "
+        f"can exceed the network's own, so its rows do not get equal compute. {remedy}"
+    ]
 
 
 def _refuse_latent_factors(path: Path, study: Study) -> None:

@@ -182,8 +182,19 @@ def step_flops(
     )
 
 
-def total_flops(config: Training, *, freeze_encoder: bool) -> float:
+def optimizer_flops(stage: Stage) -> float:
+    """FLOPs of the optimizers' matrix products in all steps of a stage. AdamW has none."""
+    return sum(
+        optimizer.cost(network, stage.engines[name][1], processes=1).flops
+        * (stage.gan_steps if name == "discriminator" else stage.steps)
+        for name, (optimizer, network) in stage.optimizers.items()
+    )
+
+
+def total_flops(config: Training, *, freeze_encoder: bool, count_optimizer: bool = False) -> float:
     """FLOPs of all steps of a training stage, as ``pvvae plan`` counts them.
+
+    ``count_optimizer`` adds :func:`optimizer_flops`.
 
     Raises:
         ConfigError: for shapes that do not fit the network.
@@ -191,4 +202,5 @@ def total_flops(config: Training, *, freeze_encoder: bool) -> float:
     team = config.sequence_parallel
     stage = stage_of(config, freeze_encoder=freeze_encoder, processes=team)
     slots = [slot_flops(stage, bucket) for bucket in stage.buckets]
-    return stage.steps * step_flops(stage, slots, processes=team).all_processes
+    networks = stage.steps * step_flops(stage, slots, processes=team).all_processes
+    return networks + (optimizer_flops(stage) if count_optimizer else 0.0)

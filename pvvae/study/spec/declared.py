@@ -56,6 +56,10 @@ class DeclaredStudy:
     """Further overrides at a size, nested by size and stage. Those under a name such as
     ``cnn_tiny`` apply in addition, where ``backbone=`` or a factor chooses that network,
     and those under ``tiny_muon`` where ``optimizer=`` chooses that optimizer."""
+    count_optimizer: bool = False
+    """Whether budgets (``flops``) and reported FLOPs include the optimizer's matrix products. With
+    small batches, Muon's can exceed the network's own. A study whose budgets were first counted
+    without them keeps that count."""
     seeds: tuple[Seed, ...] = (0, 1, 2)
     """Random seeds; each cell runs once per seed."""
     baseline: dict[str, str] = field(default_factory=dict)

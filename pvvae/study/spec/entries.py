@@ -73,7 +73,8 @@ class StageEntry:
     """Whether nothing else may run meanwhile: where speed is measured."""
     flops: Flops | Literal["baseline"] | None = None
     """Training FLOPs of every cell, from which its steps follow; ``baseline`` is what the baseline
-    spends. Warm-ups, the GAN's start and the validations keep their share of the steps."""
+    spends. Warm-ups, the GAN's start and the validations keep their share of the steps. The
+    optimizer's FLOPs are included only if the study sets ``count_optimizer``."""
     sweep: SweepEntry | None = None
     """Chooses each cell's learning rate; null keeps that of the config."""
 

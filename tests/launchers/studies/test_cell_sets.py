@@ -69,3 +69,36 @@ def test_a_value_can_be_relative_to_the_stage_s_own_or_another_s(ask, plain):
 def test_what_cannot_be_worked_out_is_refused(ask, word, message):
     with pytest.raises(ConfigError, match=message):
         ask(word)
+
+
+MUON = ("stages.vae.flops=baseline", "stages.vae.set.optimizer.name=muon")
+
+
+def test_count_optimizer_equalises_the_flops_of_network_and_optimizer_together(ask, plain):
+    tiny = [{"frames": 1, "height": 16, "width": 16, "batch": 1}]
+    plain["stages"]["vae"]["set"] |= {"backbone.latent_channels": 64, "data.buckets": tiny}
+    asked = ask(*MUON, "count_optimizer=true")
+    first, second = configs(asked)
+    spent = [total_flops(c, freeze_encoder=False, count_optimizer=True) for c in (first, second)]
+    assert spent[1] == pytest.approx(spent[0], rel=1 / 500)
+    # A batch of twice the size costs the optimizer no more.
+    assert second.steps > configs(ask(*MUON))[1].steps + 5
+    assert asked.study.count_optimizer and not asked.notes
+    asked.keep_counts()
+    assert configs(ask(*MUON, "count_optimizer=true"))[1].steps == second.steps
+
+
+def test_a_study_that_began_without_the_optimizers_flops_keeps_its_steps_and_says_so(ask):
+    begun = ask(*MUON)
+    assert "Add count_optimizer=true" in begun.notes[0]
+    begun.keep_counts()
+    asked = ask(*MUON, "count_optimizer=true")
+    assert asked.expansion.tasks.keys() == begun.expansion.tasks.keys()
+    assert not asked.study.count_optimizer
+    assert "do not get equal compute. The study began that way" in asked.study.note
+
+
+def test_adamw_gets_the_same_steps_under_either_count(ask):
+    one, other = (ask("stages.vae.flops=baseline", f"count_optimizer={on}") for on in (True, False))
+    assert one.expansion.tasks.keys() == other.expansion.tasks.keys()
+    assert not one.notes and not other.notes

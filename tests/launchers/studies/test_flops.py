@@ -49,6 +49,15 @@ def test_a_config_that_cannot_be_read_leaves_the_cost_out(config: Path, tmp_path
     assert TrainingFlops(tmp_path / "study").of(cell) == found  # counted once
 
 
+def test_muons_flops_are_added_on_request_and_stored_apart(config: Path, tmp_path: Path) -> None:
+    one = trained(config, tmp_path / "one", "optimizer.name=muon", "steps=7")
+    cell, (_, loaded) = Trial(arm={}, seed=0, runs={"vae": one}), program.load(config, [])
+    muon = program.load(one.folder / "config.yaml", [])[1].optimizer
+    step = muon.cost(loaded.backbone.build(), loaded.engine, processes=1).flops
+    without, whole = (TrainingFlops(tmp_path, count_optimizer=on).of(cell) for on in (False, True))
+    assert whole - without == pytest.approx(7 * step, rel=1e-6) and step > 0
+
+
 def test_a_command_and_a_stage_without_training_have_none(tmp_path: Path) -> None:
     assert flops_of(task(tmp_path, command="pvvae data scenes")) == 0
     (tmp_path / "config.yaml").write_text(
