@@ -1,4 +1,4 @@
-# Muon against AdamW on your videos: the steps and GPU-hours that it saves, and whether its latents are harder to generate.
+# Muon against AdamW on your videos: the steps and GPU-hours that it saves, and how well a Latte learns the latents of each.
 # Run: pvvae study configs/studies/optimizers.yaml videos=DIR size=small
 # backbone=cnn takes the CNN. camera_motion=1 adds pans and zooms, which videos from a fixed camera need.
 title: "Muon or AdamW"

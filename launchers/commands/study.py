@@ -36,6 +36,8 @@ The paper's studies take videos=, images=, size=, backbone=, latent=, text=, rec
 fps=, frames=, prepare.X= and keys of stages, as its pipelines do: see `pvvae pipeline --help`. Only
 size=overfit is for pipelines alone. A factor can set latent too, as in {vae: {latent: t4s8c16}}.
 
+A cell stays finished if its runs are deleted and its file in FOLDER/outcomes is kept.
+
 If you change a config afterwards, the outcomes that depend on it are stale. --rerun runs these
 cells again (--seeds and --only limit which ones), --accept keeps them, marked.
 """
@@ -98,7 +100,7 @@ def add(commands: "Commands") -> None:
         "--rerun", action="store_true", help="run the cells whose config has changed"
     )
     stale.add_argument(
-        "--accept", action="store_true", help="keep such cells' old results, marked as stale"
+        "--accept", action="store_true", help="keep the old results of those cells, marked as stale"
     )
     add_no_check(study)
     add_overwrite(study)
@@ -109,6 +111,7 @@ def _study(arguments: argparse.Namespace) -> int:
     from launchers.studies.show import plan_lines
     from pvvae.config.overrides import write_override
     from pvvae.files import can_write
+    from pvvae.study.answers.learning_rates import short_sweep_warnings
     from pvvae.study.spec.expansion import RUNS
 
     announce_successor(arguments.file)
@@ -127,8 +130,9 @@ def _study(arguments: argparse.Namespace) -> int:
         flaws = [f"this study cannot tell: {flaw}"] if flaw else []
         if asked.problems and not arguments.dry_run:
             raise ConfigError("; ".join(asked.problems))
-        about_data = (*asked.problems, *asked.notes)
-        warnings = [*flaws, *about_data, *_shortcomings(asked, pilot=arguments.pilot)]
+        warnings = [*flaws, *asked.problems, *asked.notes, *short_sweep_warnings(asked.study)]
+        warnings += _shortcomings(asked, pilot=arguments.pilot)
+        asked = _without_stored(asked, sys.stderr if arguments.slurm else sys.stdout)
         if arguments.slurm or not arguments.dry_run:
             # With --slurm, the output may be a script.
             _warn(warnings, sys.stderr if arguments.slurm else sys.stdout)
@@ -172,6 +176,26 @@ def _study(arguments: argparse.Namespace) -> int:
 def _warn(lines: list[str], file: TextIO) -> None:
     for line in lines:
         print(f"warning: {line}", file=file)
+
+
+def _without_stored(asked: "StudyRequest", file: TextIO) -> "StudyRequest":
+    """The request without the cells that are finished, although their runs are not here."""
+    from dataclasses import replace
+
+    from launchers.closing import counted
+    from pvvae.study.outcomes import OUTCOMES
+    from pvvae.study.runs.stored_cells import stored_cells
+    from pvvae.study.spec.expansion import Expansion
+
+    stored = stored_cells(asked.study, asked.whole.cells)
+    cells = tuple(cell for cell in asked.expansion.cells if cell.name not in stored)
+    if count := len(asked.expansion.cells) - len(cells):
+        print(
+            f"keeping {counted(count, 'outcome')} whose runs are not here; to train such a cell "
+            f"again, delete its file in {asked.folder / OUTCOMES}",
+            file=file,
+        )
+    return replace(asked, expansion=Expansion(cells=cells))
 
 
 def _examine(asked: "StudyRequest", arguments: argparse.Namespace) -> None:
@@ -262,7 +286,7 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
     from pvvae.study.runs.gathering import found_now
     from pvvae.study.spec.law_study import LawStudy
 
-    arithmetic = TrainingFlops(out or asked.folder)
+    arithmetic = TrainingFlops(out or asked.folder, count_optimizer=asked.study.count_optimizer)
     found = {file_name(one.arm, one.seed): one for one in read_outcomes(asked.folder)}
     # The configs follow from the videos, so without them nothing can be called stale.
     videos = str(asked.study.variables.get("videos") or "")

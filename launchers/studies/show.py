@@ -15,6 +15,9 @@ from pvvae.study.spec.expansion import Task
 def plan_lines(asked: StudyRequest, *, commands: bool) -> Iterator[str]:
     """The lines of a study's plan. ``commands`` adds each cell, and each run's command."""
     expansion, study = asked.expansion, asked.study
+    if not expansion.cells:
+        yield f"{study.title}: nothing left to run"
+        return
     tasks = expansion.tasks
     done = {address for address, task in tasks.items() if is_done(task)}
     arms = len({tuple(cell.arm.items()) for cell in expansion.cells})

@@ -7,7 +7,7 @@ from pvvae.planning.synthetic_data import Training
 from stages import program
 
 MINUTES = 10.0
-"""Of a search, not counting a late trial of compiling."""
+"""Time limit of the search. The trials of ``torch.compile`` and of the loader run even after it."""
 SAVING = 0.15
 """Share of a stage's time that tuning is expected to save, from plans of the paper's stages."""
 

@@ -17,10 +17,11 @@ from pvvae.report.study.law_sizes import write_sizes
 from pvvae.report.study.law_tables import law_grids, laws_csv
 from pvvae.report.study.palette import added_style, plot_file
 from pvvae.report.study.plots import Plot
+from pvvae.study.answers.doubts import CANNOT_TELL
 from pvvae.study.answers.law_analysis import LawAnalysis, analyse_law
 from pvvae.study.answers.law_misfit import measured_falls
 from pvvae.study.answers.law_sentences import law_sentences
-from pvvae.study.answers.learning_rates import law_edge_warnings
+from pvvae.study.answers.learning_rates import law_edge_warnings, short_sweep_warnings
 from pvvae.study.cells import cells_of, standing
 from pvvae.study.outcomes import Outcome, arm_name, plain_name
 from pvvae.study.spec.law_study import LawStudy
@@ -40,7 +41,9 @@ def write_law_page(
     laws = [analyse_law(study, design, outcomes) for design in study.designs]
     cells = cells_of(study, outcomes)
     unsound = [o for cell in cells for o in cell.outcomes.values() if o.failed or o.stale]
-    notes = [*law_edge_warnings(study, cells), standing(cells)]
+    notes = [f"{CANNOT_TELL}: {study.inconclusive.strip()}"] if study.inconclusive else []
+    notes += [f"Warning: {line}" for line in short_sweep_warnings(study)]
+    notes += [*law_edge_warnings(study, cells), standing(cells)]
     problems = [f"{arm_name(o.arm)}, seed {o.seed}: {o.failed or o.stale}" for o in unsound]
     plots = {law.design.name: law_plots(law) for law in laws}
     for plot in (plot for row in plots.values() for plot in row):

@@ -9,11 +9,15 @@ from pvvae.study.answers.law_advice import Advice
 from pvvae.study.answers.law_analysis import AXES, LawAnalysis
 from pvvae.study.answers.law_forecast import runs_digest
 from pvvae.study.answers.law_misfit import measured_falls
-from pvvae.study.spec.law_study import LOSS, STEPS
+from pvvae.study.answers.law_runs import LawRun
+from pvvae.study.spec.law_study import LOSS, PCA, STEPS, TRUNK
 from pvvae.study.statistics.training_law import Estimate
 
 AIM = 0.5
 """Error that a forecast should stay within, as a share of the trivial forecast's. Ours."""
+RATE_GAP = 4
+"""Factor between two swept learning rates, beyond the ratio of the widths, that marks one of them
+as mistuned. Ours: it is two steps of the default grid."""
 
 
 def law_sentences(law: LawAnalysis) -> list[str]:
@@ -143,26 +147,47 @@ def _forecast(law: LawAnalysis) -> list[str]:
     if not runs:
         return [f"{said} Commit it, then repeat the command with withheld=true.", *notes]
     result = fmean(run.chosen.values[LOSS] for run in runs)
-    error, trivial = forecast.loss.value / result - 1, _largest_loss(law)
+    largest = _largest_runs(law)
+    error = forecast.loss.value / result - 1
+    trivial = fmean(run.chosen.values[LOSS] for run in largest)
     aim = "meets" if abs(error) <= AIM * abs(trivial / result - 1) else "misses"
+    mistuned = _mistuned(largest[0], runs[0])
+    verdict = "" if mistuned else f", so the law {aim} the aim of half that error"
+    if pca := runs[0].chosen.values.get(PCA):
+        notes.insert(0, f"As a forecast, the PCA's {digits(pca)} is {_off(pca / result - 1)}.")
     steps = sorted({int(run.chosen.arm[STEPS]) for run in runs})
     inside = "inside" if forecast.loss.low <= result <= forecast.loss.high else "outside"
     within = f", and the result is {inside} its interval" if forecast.loss.high < math.inf else ""
     return [
+        *mistuned,
         f"{said} Result of {len(runs)} of {law.seeds} seeds: {digits(result)} at "
         f"{listed([f'{one:,}' for one in steps])} steps. The forecast is {_off(error)}{within}. "
         f"The trivial forecast, the largest fitted run's {digits(trivial)}, is "
-        f"{_off(trivial / result - 1)}, so the law {aim} the aim of half that error.",
+        f"{_off(trivial / result - 1)}{verdict}.",
         *notes,
     ]
 
 
-def _largest_loss(law: LawAnalysis) -> float:
-    """The loss of the widest fitted network on the most videos, over its seeds."""
+def _largest_runs(law: LawAnalysis) -> list[LawRun]:
+    """The runs of the widest fitted network on the most videos, one for each seed."""
     largest = max((run.size.parameters, run.videos) for run in law.sound)
-    return fmean(
-        run.chosen.values[LOSS] for run in law.sound if (run.size.parameters, run.videos) == largest
-    )
+    return [run for run in law.sound if (run.size.parameters, run.videos) == largest]
+
+
+def _mistuned(fitted: LawRun, withheld: LawRun) -> list[str]:
+    """A sentence if the two runs' learning rates differ by more than their widths can explain."""
+    if not (TRUNK in fitted.chosen.sweeps and TRUNK in withheld.chosen.sweeps):
+        return []
+    rates = [run.chosen.sweeps[TRUNK].rate for run in (fitted, withheld)]
+    gap = max(rates) / min(rates)
+    if gap <= RATE_GAP * withheld.size.width / fitted.size.width:
+        return []
+    return [
+        "The test of the forecast is inconclusive: the largest fitted run had a learning rate of "
+        f"{rates[0]:g}, and the withheld run {rates[1]:g}. Their widths do not explain a factor of "
+        f"{gap:.0f}, so one of them was probably mistuned, and the errors below say little about "
+        "the law."
+    ]
 
 
 def _off(error: float) -> str:

@@ -3,9 +3,13 @@
 from collections.abc import Mapping
 from statistics import fmean
 
+from pvvae.config import apply_values
 from pvvae.metrics.verdict import LEAST_MOTION
 from pvvae.study.answers.analysis import Analysis
 from pvvae.study.answers.claims import plain_minus
+from pvvae.study.outcomes import Arm
+from pvvae.study.spec.references import references
+from pvvae.study.spec.study import Study
 
 LINEAR, DECIBELS = 0.95, 0.5
 """Linear share above which, and change of PSNR below which, two VAEs count as alike. Ours: the
@@ -19,9 +23,13 @@ def weak_row_warnings(analysis: Analysis) -> list[str]:
 
 
 def _without_motion(analysis: Analysis, names: Mapping[str, str]) -> list[str]:
-    warnings = []
+    if (name := names.get("predicted_motion_explained")) is None:
+        return []
+    study, warnings = analysis.study, []
     for cell in analysis.cells:
-        motion = cell.values(names.get("predicted_motion_explained", "")).values()
+        if not _is_meant_to_predict(study, cell.arm, study.measures[name].stage):
+            continue
+        motion = cell.values(name).values()
         lost = cell.values(names.get("psnr_lost", "")).values()
         is_control = bool(lost) and not any(lost)
         if motion and fmean(motion) < LEAST_MOTION and not is_control:
@@ -32,6 +40,15 @@ def _without_motion(analysis: Analysis, names: Mapping[str, str]) -> list[str]:
                 "so the row says little about prediction."
             )
     return warnings
+
+
+def _is_meant_to_predict(study: Study, arm: Arm, stage: str) -> bool:
+    """Whether the VAE that ``stage`` scores was trained on groups that were withheld from it."""
+    sets = study.sets(arm, stage)
+    trained = next(references(sets.get("predictor") or sets.get("vae")), stage)
+    objective = apply_values({}, study.sets(arm, trained)).get("objective") or {}
+    drops = objective.get("masking") or objective.get("max_drop_ratio") != 0
+    return bool(drops) and objective.get("weight_predicted") != 0
 
 
 def _like_control(analysis: Analysis, names: Mapping[str, str]) -> list[str]:

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import threading
 from collections.abc import Callable
 from pathlib import Path
@@ -108,6 +109,42 @@ def test_given_again_it_repeats_nothing_and_adds_a_seed(ask: Ask, runs: Runs) ->
     ]
 
 
+def test_outcomes_alone_keep_their_cells_finished(ask, runs, path, capsys):
+    folder, study = ask().folder, ["study", str(path)]
+    assert cli.main([*study, "--only", "baseline, seed 0"]) == 0
+    stored = (folder / "outcomes/baseline_seed0.json").read_bytes()
+    shutil.rmtree(folder / "runs")
+    (folder / "journal.jsonl").unlink()
+    runs.given.clear()
+    assert cli.main([*study, "--seeds", "1"]) == 0
+    assert runs.given == ["seed1", "baseline-seed1", "seed1"]
+    runs.given.clear()
+    assert cli.main(study) == 0
+    assert runs.given == ["seed0", "seed0"]  # the last cell, and the images that it builds on
+    assert "keeping 1 outcome whose runs are not here" in capsys.readouterr().out
+    assert cli.main(study) == 0 and len(runs.given) == 2
+    assert (folder / "outcomes/baseline_seed0.json").read_bytes() == stored
+    assert "4 of 4 runs" in (folder / "study.md").read_text()
+    shutil.rmtree(folder / "runs")
+    for flags in ([], ["--dry-run"], ["--slurm", "--dry-run"]):
+        assert cli.main([*study, *flags]) == 0 and len(runs.given) == 2
+    (folder / "outcomes/baseline_seed0.json").unlink()
+    assert cli.main(study) == 0 and runs.given[2:] == ["seed0", "baseline-seed0"]
+
+
+def test_a_cell_runs_again_for_one_deleted_run_or_for_a_new_measure(ask, runs, plain, path):
+    study = ["study", str(path), "--only", "baseline, seed 0"]
+    plain["factors"]["objective"]["baseline"]["images"] = {"steps": 3}
+    asked = ask()
+    assert cli.main(study) == 0
+    shutil.rmtree(asked.expansion.cells[0].runs["vae"].folder)
+    assert cli.main(study) == 0 and len(runs.given) == 3
+    shutil.rmtree(asked.folder / "runs")
+    plain["measures"]["again"] = plain["measures"]["psnr"]
+    ask()
+    assert cli.main(study) == 0 and len(runs.given) == 5
+
+
 def test_complete_runs_of_a_study_that_it_shares_with_are_not_repeated(
     ask: Ask, runs: Runs, plain: Plain, tmp_path: Path
 ) -> None:
@@ -180,7 +217,7 @@ def test_quality_against_cost_knows_the_flops_of_all_training(
 ) -> None:
     counted: list[str] = []
 
-    def flops(task: Task) -> float:
+    def flops(task: Task, *, count_optimizer: bool) -> float:
         counted.append(task.name)
         return 8.0 if task.stage == "images" else 0.5
 

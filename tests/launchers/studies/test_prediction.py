@@ -10,6 +10,10 @@ from launchers import cli
 from launchers.studies.request import read
 from pvvae import config as codec
 from pvvae.errors import ConfigError
+from pvvae.study.answers.analysis import analyse
+from pvvae.study.answers.weak_rows import weak_row_warnings
+from pvvae.study.outcomes import Outcome, write_outcome
+from pvvae.study.runs.stored_cells import stored_cells
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.shipped import cells
 from tests.launchers.studies.waves import write_waves
@@ -70,6 +74,33 @@ def test_at_mini_it_follows_the_papers_protocol_with_a_vae_for_each_seed():
     assert paper["rebuilt"].plain["predictor"] == "$vae"
     vaes = {cell.runs["vae"].address for cell in asked.expansion.cells}
     assert len(vaes) == 3 * len(asked.study.seeds) >= 12
+
+
+def test_only_a_row_that_should_predict_is_warned_of_for_predicting_no_motion():
+    study = ask("size=mini").study
+    found = [Outcome(arm=arm, seed=0, values={"prediction": 0.0}) for arm in study.arms]
+    (warning,) = weak_row_warnings(analyse(study, found))
+    assert "the VAE of Paper's objective hardly predicts motion" in warning
+
+
+def test_outcomes_stay_finished_where_the_videos_are_prepared_anew(tmp_path, monkeypatch):
+    def on_another_machine(name):
+        write_waves(tmp_path / name / "videos", count=4, side=64)
+        monkeypatch.chdir(tmp_path / name)
+        words = ["videos", f"{name}_disk", "--short-side", "64", "--processes", "1"]
+        assert cli.main(["data", "prepare", *words]) == 0
+        Path("clips").symlink_to(Path(f"{name}_disk").resolve())
+        return read(STUDY, ["videos=clips", "size=mini"], seeds=[1], only=None)
+
+    first = on_another_machine("first")
+    assert {cell.seed for cell in first.expansion.cells} == {1}
+    second = on_another_machine("second")
+    for cell in first.expansion.cells[:3]:
+        runs = {stage: str(task.folder) for stage, task in cell.runs.items()}
+        values = dict.fromkeys(first.study.measures, 1.0)
+        write_outcome(second.folder, Outcome(arm=cell.arm, seed=1, values=values, runs=runs))
+    finished = {cell.name for cell in first.expansion.cells[:3]}
+    assert stored_cells(second.study, second.whole.cells) == finished
 
 
 def test_videos_are_prepared_first_and_larger_for_a_moving_camera():

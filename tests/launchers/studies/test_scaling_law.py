@@ -28,6 +28,7 @@ from pvvae.study.answers.answerable import shortcomings
 from pvvae.study.answers.law_analysis import analyse_law
 from pvvae.study.answers.law_misfit import measured_falls
 from pvvae.study.answers.law_sentences import law_sentences
+from pvvae.study.answers.learning_rates import short_sweep_warnings
 from pvvae.study.outcomes import Outcome, RateChoice, read_outcomes
 from pvvae.study.spec.widths import near_width, width_of
 from pvvae.study.statistics.training_law import TrainingLaw
@@ -239,8 +240,35 @@ def test_a_rate_at_the_edge_is_named_once_with_a_key_of_the_users_file(study, tm
         outcomes.append(replace(one, sweeps={"trunk": choice, "branch": choice}))
     write_study_page(study, outcomes, tmp_path)
     page = (tmp_path / "study.md").read_text()
-    (warning,) = (line for line in page.splitlines() if line.startswith("Warning"))
+    (warning,) = (line for line in page.splitlines() if line.startswith("Warning: the best"))
     assert "of VAE 64, 0.004, is the highest" in warning and warning.endswith("vae.optimizer.lr.")
+
+
+def test_a_short_sweep_is_warned_of_with_keys_that_end_the_warning(study, tmp_path, capsys):
+    keys = "stages.vae.sweep.share=1 stages.latte.sweep.share=1"
+    write_study_page(study, simulated(study), tmp_path)
+    assert "only 20% of its steps" in (tmp_path / "study.md").read_text()
+    assert keys in (tmp_path / "index.html").read_text()
+    words = ["videos=absent", "size=tiny", "--only", "VAE 64, 1/3, 250, seed 0", "--no-check"]
+    assert cli.main(["study", str(FILE), *words, "--dry-run"]) == 0
+    assert keys in capsys.readouterr().out
+    whole = ask(*keys.split())
+    assert short_sweep_warnings(whole.study) == []
+    trunks = (cell.runs["trunk"] for cell in whole.whole.cells)
+    assert all(trunk.sweep.steps == trunk.plain["steps"] for trunk in trunks)
+
+
+@pytest.mark.parametrize(("rate", "is_judged"), [(2e-3, True), (5e-4, False)])
+def test_a_forecast_gets_no_verdict_beside_a_mistuned_run(shipped, study, rate, is_judged):
+    write_forecasts(study, shipped.whole.cells, simulated(study))
+    grid = {"measure": "psnr", "steps": 9, "rates": (1e-4, 1.0), "scores": (1.0, 2.0)}
+    outcomes = []
+    for one in simulated(study, withheld=1.0):
+        choice = RateChoice(rate=rate if study.is_withheld(one.arm) else 8e-3, **grid)
+        outcomes.append(replace(one, sweeps={"trunk": choice}))
+    words = analysed(study, outcomes)[1]
+    assert ("meets the aim" in words) == is_judged
+    assert ("The test of the forecast is inconclusive" in words) != is_judged
 
 
 def test_validation_clips_choose_the_length(study):
