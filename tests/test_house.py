@@ -19,16 +19,16 @@ FOR_USERS = {
     "decode_packed": "the way back from `ViT.encode_packed`",
     "do_GET": "http.server calls it",
     "do_HEAD": "http.server calls it",
-    "endpoint_errors": "docs/studies.md: probes of one's own",
+    "endpoint_errors": "docs/analysis.md: probes of one's own",
     "find_class": "pickle calls it",
-    "first_queries": "docs/studies.md: probes of one's own",
+    "first_queries": "docs/analysis.md: probes of one's own",
     "handle_error": "socketserver calls it",
     "latte_classes": "arch/aliases.toml: a name of the first release",
     "log_message": "http.server calls it",
     "sample_dropped": "docs/api.md: public since the first release",
     "status_printer": "tqdm calls it",
-    "strided_queries": "docs/studies.md: probes of one's own",
-    "tracking_means": "docs/studies.md: probes of one's own",
+    "strided_queries": "docs/analysis.md: probes of one's own",
+    "tracking_means": "docs/analysis.md: probes of one's own",
     **{
         f"handle_{event}": "html.parser calls it"
         for event in ("starttag", "startendtag", "endtag", "data", "entityref", "charref", "decl")

@@ -3,57 +3,67 @@
 import re
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from launchers import cli
+from launchers.studies.request import read
 from pvvae.study.outcomes import read_outcomes
+from pvvae.study.runs.gathering import stale_cells
 from tests.processes import ROOT
+from tests.stored_pages import changes
 
 RESULTS = ROOT / "docs" / "results"
-STUDIES = sorted(path.parent for path in RESULTS.rglob("outcomes"))
-PAGES = ("performance.md", "results.md", "results/README.md")
-PAGE = "\n## ".join((ROOT / "docs" / name).read_text() for name in PAGES)
-PASSAGES = [
-    passage
-    for section in PAGE.split("\n## ")
-    for passage in (section.split("\n- ") if section.startswith("Older") else [section])
-]
-CITED = re.compile(r"\(`([\w/]+)\.yaml((?: \w+=[^\s`]+)*)`")
-ROWS = [(text, *found) for text in PASSAGES for found in CITED.findall(text)]
-"""Each section or list item that cites a study, that study's name, and its variables."""
-CHANGE = re.compile(r"[-\d.,]+%? (?:dB )?\[[-\d., ]+\]")
-"""A value with its interval, such as 32% [27, 37]."""
+STUDIES = sorted(path.parent for path in RESULTS.glob("*/outcomes"))
+SECTIONS = re.split(r"\n#+ ", (ROOT / "docs/results.md").read_text())
+WARNINGS = {
+    "backbones_muon": "its rows do not get equal compute",
+    "forecast": "The test of the forecast is inconclusive",
+    "optimizers": "were added after the scores were known",
+}
 
 
-def folder_of(study: str, variables: str = "") -> str:
-    suffix = "-cnn" if "backbone=cnn" in variables.split() else ""
-    return re.sub("[/_]", "-", study.removeprefix("tiny/")) + suffix
+@pytest.fixture(autouse=True)
+def _in_the_checkout(monkeypatch):
+    monkeypatch.chdir(ROOT)
 
 
-def changes(text: str) -> set[str]:
-    return set(CHANGE.findall(re.sub(r"\\|\*\*|</?sub>", "", text).replace("−", "-")))
+def citing(name: str) -> str:
+    """The sections of the manual that report a stored study."""
+    if name == "fast-recipe":
+        paragraphs = (ROOT / "docs/performance.md").read_text().split("\n\n")
+        return "\n".join(text for text in paragraphs if "fast_recipe.yaml" in text)
+    return "\n".join(text for text in SECTIONS if f"(results/{name}/study.yaml)" in text)
 
 
 @pytest.mark.parametrize("folder", STUDIES, ids=lambda path: path.name)
-def test_a_page_is_made_from_the_committed_outcomes(
-    folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys
-) -> None:
-    monkeypatch.chdir(ROOT)
-    rows = [row for row in ROWS if folder_of(*row[1:]) == folder_of(folder.name)]
-    ((study, variables),) = {row[1:] for row in rows}
-    for stored in (folder / "outcomes", *folder.glob("*.json")):
-        (tmp_path / stored.name).symlink_to(stored)
-    file = f"configs/studies/{study}.yaml"
-    assert cli.main(["study", file, *variables.split(), f"folder={tmp_path}", "--report"]) == 0
-    page = (tmp_path / "study.md").read_text()
-    outcomes = read_outcomes(folder)
-    finished, planned = re.search(r"(\d+) of (\d+) runs", page).groups()
-    assert int(finished) == len(outcomes)
-    said = capsys.readouterr().out
-    assert f"{finished} of {planned} runs" in said and "left" not in said.partition("\n")[0]
-    assert ("This study cannot tell" in page) == (study in ("latents", "scaling"))
-    if folder.parent.name == "ongoing":
-        assert finished != planned
-    elif finished != planned:
-        assert study == "real_video"  # its last rows are optional; all others are stored whole
-    assert changes("".join(text for text, _, _ in rows)) <= changes(page)
+def test_a_page_is_made_from_the_committed_outcomes(folder: Path, tmp_path: Path) -> None:
+    assert cli.main(["study", str(folder / "study.yaml"), "--report", "--out", str(tmp_path)]) == 0
+    page, count = (tmp_path / "study.md").read_text(), len(read_outcomes(folder))
+    assert f"{count} of {count} runs" in page and "This study cannot tell" not in page
+    assert WARNINGS.get(folder.name, "") in page
+    quoted = changes(citing(folder.name))
+    assert quoted and quoted <= changes(page)
+
+
+def test_the_index_lists_every_folder() -> None:
+    index = (RESULTS / "README.md").read_text()
+    assert [p.name for p in RESULTS.iterdir() if p.is_dir() and f"| `{p.name}" not in index] == []
+
+
+def test_the_comparison_under_muon_follows_from_the_stored_curves(tmp_path: Path) -> None:
+    file, text = RESULTS / "backbones_muon/study.yaml", citing("backbones_muon")
+    begun = read(file, [], seeds=[0], only=None)
+    assert stale_cells(begun.study, begun.whole.cells) == {}
+    anew = read(file, [f"folder={tmp_path}"], seeds=[0], only=None)
+    assert f"the CNN {anew.expansion.cells[1].runs['vae'].plain['steps']} steps" in text
+    vit, vit_muon, cnn, cnn_muon = (count / 400e12 for count in anew.counts.values())  # per step
+    outcomes = [o for o in read_outcomes(file.parent) if o.arm["backbone"] == "Transformer"]
+    curve = np.mean([outcome.curves["psnr"] for outcome in outcomes], axis=0)
+    stored = read_outcomes(file.parent)[0].flops["psnr"] / 1e12  # the CNN's
+    for cnn_steps, network in ((235, stored), (400, 400 * cnn)):
+        total = network + cnn_steps * cnn_muon
+        assert f"| {network:.1f} | {cnn_steps * cnn_muon:.1f} | {total:.1f} |" in text
+        steps = total / (vit + vit_muon)
+        row = f"| {steps:.0f} | {steps * vit:.1f} | {steps * vit_muon:.1f} | {total:.1f} |"
+        assert f"{row} {np.interp(steps, *curve.T):.1f} |" in text

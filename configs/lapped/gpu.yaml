@@ -11,6 +11,6 @@ data:
   min_scale: 0.5
   camera_motion: 0.2
 # drop: sample draws the number of withheld groups per clip, so every step mixes reconstruction and prediction.
-# It is untested for this recipe. The one comparison, on a toy network, gave an 18% higher gFVD than drop: batch (docs/results/README.md).
+# It is untested for this recipe. The one comparison, on a toy network, gave an 18% higher gFVD than drop: batch (configs/studies/tiny/drop.yaml; its outcomes are no longer stored).
 objective: {drop: sample, lpips_frames: 4, gan_start: 15000}
 optimizer: {lr: 6e-4, warmup: 500}

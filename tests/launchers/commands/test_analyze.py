@@ -8,7 +8,7 @@ import pytest
 
 from launchers import cli
 from pvvae.lab.study.analysed_runs import read_analyses
-from tests.processes import ROOT
+from tests.releases.outcomes import unpack_outcomes
 from tests.small_box import small_box
 from tests.toy_clips import moving_pattern
 
@@ -143,7 +143,7 @@ def test_another_page_is_not_replaced(
 def test_what_predicts_gfvd_is_a_page_over_committed_outcomes(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    results = ROOT / "docs/results"
+    results = unpack_outcomes(tmp_path / "results", "figure5b", "clips-table4")
     studies = [str(results / name) for name in ("figure5b", "clips-table4")]
     out = tmp_path / "predicted"
     assert cli.main(["analyze", "predictors", *studies, "--out", str(out)]) == 0

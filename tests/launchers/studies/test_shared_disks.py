@@ -1,7 +1,6 @@
 """Studies and reports on disks that are shared, linked and purged."""
 
 import json
-import shutil
 
 from launchers import cli
 from launchers.studies.attempt import MISTAKE, marked
@@ -9,8 +8,8 @@ from pvvae import files
 from pvvae.report.runs.page import report_page
 from pvvae.report.runs.run_records import find_groups
 from pvvae.study.outcomes import is_complete
-from tests.processes import ROOT
 from tests.pvvae.report.conftest import write_run
+from tests.releases.outcomes import unpack_outcomes
 
 
 def test_a_command_that_lost_a_file_is_complete_only_once_that_is_back(tmp_path):
@@ -26,7 +25,7 @@ def test_a_command_that_lost_a_file_is_complete_only_once_that_is_back(tmp_path)
 
 
 def test_the_page_of_a_study_that_cannot_be_written_goes_elsewhere(tmp_path, monkeypatch, capsys):
-    theirs = shutil.copytree(ROOT / "docs/results/table6", tmp_path / "theirs")
+    theirs = unpack_outcomes(tmp_path, "table6") / "table6"
     before = {path: path.stat().st_mtime_ns for path in theirs.rglob("*")}
     monkeypatch.setattr(files, "can_write", lambda folder: folder != theirs)
     words = ["study", "configs/studies/tiny/table6.yaml", f"folder={theirs}", "--report"]

@@ -16,6 +16,7 @@ from pvvae.metrics.score_catalog import score_entry
 from pvvae.study.spec.expansion import Trial
 from pvvae.study.spec.study import read_study
 from tests.launchers.studies.shipped import ask, cells
+from tests.releases.outcomes import unpack_outcomes
 
 STUDIES = [p for p in sorted((ROOT / "studies").rglob("*.yaml")) if "title" in codec.read_yaml(p)]
 SIZES = ["", "tiny/", "tiny/clips/"]
@@ -169,8 +170,8 @@ def test_equal_decoders_are_table_4_s_three_ways_to_train_and_latte_is_not_train
     ]
 
 
-def test_keys_that_came_later_leave_published_runs_what_they_are() -> None:
-    published = ROOT.parent / "docs/results/figure5b/outcomes"
+def test_keys_that_came_later_leave_published_runs_what_they_are(tmp_path) -> None:
+    published = unpack_outcomes(tmp_path, "figure5b") / "figure5b/outcomes"
     now = {address[:8] for address in ask("tiny/figure5b.yaml").expansion.tasks}
     outcomes = [json.loads(path.read_text())["runs"] for path in published.glob("*.json")]
     stored = {runs[stage][-8:] for runs in outcomes for stage in ("latte", "samples")}

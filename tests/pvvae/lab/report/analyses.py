@@ -5,7 +5,7 @@ from pathlib import Path
 from launchers import cli
 from pvvae.lab.scenes import SceneSettings, packaged_pictures
 from pvvae.lab.scenes.shards import SceneSet, write_scenes
-from tests.processes import ROOT
+from tests.releases.outcomes import unpack_outcomes
 from tests.small_box import small_box
 
 SMALL = "--clips {test} --size 32x32 --frames 13 --num 4"
@@ -23,7 +23,8 @@ COMMANDS = {
 def write_subjects(folder: Path) -> dict[str, Path]:
     """Networks, and scenes to learn from and to test on, by the names that commands give them."""
     settings = SceneSettings(height=32, width=32, frames=13, texel=4.0)
-    where = {"box": small_box(folder / "box"), "results": ROOT / "docs/results"}
+    results = unpack_outcomes(folder / "results", "figure5b", "clips-table4")
+    where = {"box": small_box(folder / "box"), "results": results}
     for seed, name in enumerate(("train", "test")):
         where[name] = folder / name
         scenes = SceneSet(settings=settings, clips=5, seed=seed, shards=1)
