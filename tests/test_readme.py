@@ -45,6 +45,7 @@ GUIDES = (
     "using",
     "evaluation",
     "studies",
+    "analysis",
 )
 FOLLOWED = ("README.md", *(f"docs/{name}.md" for name in GUIDES))
 """Pages that a newcomer types from, top to bottom."""
@@ -118,7 +119,7 @@ def named(table: dict[tuple[str, ...], object], words: Sequence[str]) -> tuple[s
 def in_matrix(typed: Typed) -> bool:
     """The long commands, and those that make their data."""
     return typed.words[1] in SHOWN_SMALLER or (typed.page, typed.words[1]) == (
-        "docs/studies.md",
+        "docs/analysis.md",
         "data",
     )
 
