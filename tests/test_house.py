@@ -14,6 +14,7 @@ APART = {
 }
 """What no test file has, and why."""
 FOR_USERS = {
+    "StoredLatents": "docs/latents.md: public API",
     "_conv_forward": "torch calls it",
     "check_null_label": "arch/aliases.toml: a name of the first release",
     "decode_packed": "the way back from `ViT.encode_packed`",

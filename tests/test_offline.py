@@ -1,14 +1,11 @@
 """With PVVAE_OFFLINE=1, nothing that loads weights asks the hub; its cache still works."""
 
 from arch.peers.image_vae import ImageVAEConfig
-from launchers.lab.gpu_checks.shipped_networks import shipped_backbone
-from pvvae.autoencoder import Autoencoder
 from pvvae.data.packing.forecast import in_units
-from pvvae.pretrained.vae_folder import describe
+from tests.hub_files import client_of, files_in, vae_files
 from tests.processes import run_python
 from tests.pvvae.diffusers.hub import Hub
 from tests.stages.tiny_text import write_encoder
-from tests.tiny import tiny_vae
 
 LOAD = """
 import sys
@@ -51,22 +48,6 @@ assert TextEncoder.open(TextConfig(model="someone/t5")).channels == encoder_size
 assert (located("hub:someone/vae") / "config.json").is_file()
 assert ImageVAEConfig(weights="someone/peer").build().trained
 """
-
-
-def files_in(folder):
-    return {path.name: path.read_bytes() for path in folder.iterdir()}
-
-
-def vae_files(folder):
-    config = shipped_backbone("tiny/lapped_cnn")
-    network = tiny_vae(config)
-    Autoencoder(network, describe(network, config)).save_pretrained(folder)
-    return files_in(folder)
-
-
-def client_of(hub, home):
-    env = {"HF_ENDPOINT": hub.address, "HF_HOME": str(home), "NO_PROXY": "127.0.0.1"}
-    return env | {"HF_HUB_CACHE": str(home / "hub")}
 
 
 def test_after_the_check_a_job_sends_no_request_though_it_is_not_told_to_be_offline(tmp_path):

@@ -55,8 +55,9 @@ class Source(NamedTuple):
             is_unreachable = isinstance(error, hub.errors.LocalEntryNotFoundError)
             if is_offline() if is_unreachable else isinstance(error, hub.errors.EntryNotFoundError):
                 return None
+            cause = error.__cause__ or error
             raise ValueError(
-                f"the hub does not give {self.root} ({one_line(error)}); check the name and your "
+                f"the hub does not give {self.root} ({one_line(cause)}); check the name and your "
                 "access, or name a local copy (docs/peers.md#download)"
             ) from None
         return Path(found)
@@ -114,7 +115,7 @@ def load_pretrained(cls: Any, source: str) -> Any:
     return network
 
 
-def one_line(error: Exception) -> str:
+def one_line(error: BaseException) -> str:
     """The beginning of an error's message, without line breaks."""
     return " ".join(str(error).split())[:300] or type(error).__name__
 
@@ -132,8 +133,9 @@ def _find(source: str) -> tuple[Source, dict[str, Any]]:
             if one is not place or not (_is_pipeline(config) and _has_part(place)):
                 return one, config
     if place.on_hub and is_offline():
+        what = "not" if source.startswith(HUB) else "no folder and not"
         raise ValueError(
-            f"{source} is no folder and not in the hub's cache; unset PVVAE_OFFLINE to download it"
+            f"{source} is {what} in the hub's cache; unset PVVAE_OFFLINE to download it"
         )
     if place.on_hub or Path(source).exists():
         raise ValueError(f"{source} has no {CONFIG}; name the folder of the VAE itself")
@@ -152,16 +154,17 @@ def _fetch(source: str) -> tuple[Path, str | None]:
     place, _ = _find(source)
     for variant in VARIANTS:
         suffix = "" if variant is None else f".{variant}"
-        # diffusers prefers an index to a single file, and unpickles the shards that it names.
-        if index := place.file(f"diffusion_pytorch_model{SAFE}.index{suffix}.json"):
+        single = place.file(f"diffusion_pytorch_model{suffix}{SAFE}")
+        # diffusers prefers an index beside that file, and would unpickle the shards that it names.
+        folder = place if single is None else Source(str(single.parent))
+        if index := folder.file(f"diffusion_pytorch_model{SAFE}.index{suffix}.json"):
             for shard in sorted(set(_read_object(index)["weight_map"].values())):
                 if Path(shard).name != shard or not shard.endswith(SAFE):
                     raise ValueError(f"its index names {shard}, which is no {SAFE} file beside it")
                 if place.file(shard) is None:
                     raise ValueError(f"{shard} is missing; download it again")
-            return index.parent, variant
-        if single := place.file(f"diffusion_pytorch_model{suffix}{SAFE}"):
-            return single.parent, variant
+        if found := index or single:
+            return found.parent, variant
     if place.on_hub and is_offline():
         raise ValueError("its weights are not in the cache; unset PVVAE_OFFLINE to download them")
     raise ValueError(

@@ -144,6 +144,8 @@ def test_pickles_are_not_opened_even_if_an_index_names_them(tmp_path):
     index = {"metadata": {}, "weight_map": shards}
     (tmp_path / f"{WEIGHTS}.index.json").write_text(json.dumps(index))
     assert "which is no .safetensors file" in refusal(tmp_path)
+    save_file(network.state_dict(), tmp_path / WEIGHTS)  # diffusers would still prefer the index
+    assert "which is no .safetensors file" in refusal(tmp_path)
 
 
 def test_half_precision_is_widened_and_damaged_weights_are_one_line(tmp_path):

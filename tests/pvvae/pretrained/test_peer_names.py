@@ -15,9 +15,9 @@ from pvvae.pretrained.peer_names import peer_names
 from pvvae.pretrained.vae_source import open_vae, peer_of
 from stages import program
 from tests.arch.peers.tiny_diffusers import save_tiny
+from tests.hub_files import client_of, files_in, vae_files
 from tests.processes import run_python
 from tests.pvvae.diffusers.hub import Hub
-from tests.test_offline import client_of, files_in, vae_files
 from tests.tiny import CONFIGS
 
 FROM_HUB = """
