@@ -59,7 +59,7 @@ and writes it with --json, which `pvvae analyze predictors --paths` reads.
 PREDICTORS = """\
 examples:
   pvvae analyze predictors configs/studies/tiny/table4.yaml
-  pvvae analyze predictors runs/studies/table4 runs/studies/table5 --latents latents/analysis.json
+  pvvae analyze predictors configs/studies/table4.yaml --latents latents/analysis.json
 
 Which number of a VAE predicts the quality of samples: of every finished run of any studies (YAML
 files, or folders with outcomes/), what was measured of its VAE against gFVD. Rank and linear
