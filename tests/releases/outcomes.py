@@ -3,7 +3,7 @@
 import tarfile
 from pathlib import Path
 
-ARCHIVE = Path(__file__).with_name("outcomes.tar.xz")
+ARCHIVE = Path(__file__).parent / "studies/outcomes.tar.xz"
 TINY = (
     "attention checkpoints clip_length clips/table4 clips/table5 clips/table6 difference_weight "
     "drop equal_decoders figure5a figure5b model_size pans pans_decoders shapes table3 table4 "
