@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from launchers.arguments import Commands
     from pvvae.autoencoder.long_video import Frames, Rebuilder
     from pvvae.data.video.timeline import Timeline
+    from pvvae.metrics.artefacts.watcher import ArtefactWatcher
     from pvvae.model import PredictiveVAE
     from pvvae.planning.reconstruction import Cuts, ReconstructionMemory
     from pvvae.pretrained.stored_facts import WeightFacts
@@ -28,7 +29,7 @@ examples:
   pvvae reconstruct holiday.mp4 rebuilt.mp4 --run wan2.1 --memory 4GiB
 
 The result has the length, size and frame times of the original, and no sound. PSNR is measured on
-every frame, before the result is compressed.
+every frame, and grids, flicker and seams are named, before the result is compressed.
 
 Memory does not grow with the length. cnn, and vit with block_causal attention, process the video in
 chunks, with the result of one pass. Other networks reconstruct it clip by clip. Chunks and tiles
@@ -86,6 +87,12 @@ def add(commands: "Commands") -> None:
         help="let a Transformer look back over all of the video; time for a frame and memory then "
         "grow with the length",
     )
+    reconstruct.add_argument(
+        "--html",
+        type=Path,
+        metavar="FILE",
+        help="write a page with a crop or a plot of each artefact",
+    )
     add_overwrite(reconstruct)
 
 
@@ -93,13 +100,15 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
     existing_file(arguments.video, "video")
     check_ending(arguments.out, ".mp4", what="an MP4 video")
     check_output(arguments.out, sources=[arguments.video], overwrite=arguments.overwrite)
+    if arguments.html is not None:
+        check_ending(arguments.html, ".html", what="a page")
+        check_output(arguments.html, sources=[arguments.video], overwrite=arguments.overwrite)
 
     from pvvae.data.video.timeline import read_timeline
-    from pvvae.data.video.video import iterate_video
     from pvvae.planning.reconstruction import Cuts, ReconstructionMemory
 
     timeline = read_timeline(arguments.video)  # to the end, so that damage costs no computation
-    height, width, _ = next(iterate_video(arguments.video, squared=False)).shape
+    frame = _frame_size(arguments.video)
     vae, facts = _opened(arguments.run)
     context = timeline.frames
     if facts.trained_frames and not arguments.whole_past:
@@ -107,13 +116,15 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
         context = min(context, facts.trained_frames)
     wanted = Cuts(
         frames=_length(vae, facts, arguments.frames, most=timeline.frames),
-        tiling=chosen_tiling(arguments, vae.backbone, facts.trained_sizes, (height, width)),
+        tiling=chosen_tiling(arguments, vae.backbone, facts.trained_sizes, frame),
     )
-    memory = ReconstructionMemory(vae, (height, width), context=context)
-    psnrs = _within_memory(arguments, memory, wanted, timeline)
+    memory = ReconstructionMemory(vae, frame, context=context)
+    psnrs, watcher = _within_memory(arguments, memory, wanted, timeline)
     if not timeline.timed:
         print(timeline.untimed(arguments.video))
     print(f"{arguments.out}: {len(psnrs)} frames, PSNR {sum(psnrs) / len(psnrs):.2f} dB")
+    del vae, memory
+    _report_artefacts(arguments, watcher)
     if arguments.memory is not None and (peak := memory_budget.held(peak=True)):
         print(f"peak memory: {in_bytes(peak)}, with a budget of {in_bytes(arguments.memory)}")
     return 0
@@ -151,7 +162,7 @@ def _within_memory(
     memory: "ReconstructionMemory",
     wanted: "Cuts",
     timeline: "Timeline",
-) -> list[float]:
+) -> "tuple[list[float], ArtefactWatcher]":
     """Write the result with cuts that fit, and start again with smaller ones if they do not."""
     from pvvae.run.progress_bar import say
 
@@ -210,19 +221,24 @@ def _as_options(cuts: "Cuts") -> str:
 
 def _write(
     arguments: argparse.Namespace, rebuilder: "Rebuilder", timeline: "Timeline"
-) -> list[float]:
-    """Reconstruct the whole video into its file, and return each frame's PSNR."""
+) -> "tuple[list[float], ArtefactWatcher]":
+    """Write the reconstruction. Return each frame's PSNR, and the watcher of its artefacts."""
+    from pvvae.autoencoder.long_video import psnr_of_levels
     from pvvae.data.video.video import iterate_video, write_video
     from pvvae.run.progress_bar import progress
 
     psnrs: list[float] = []
+    watcher = rebuilder.artefact_watcher(_frame_size(arguments.video))
     with progress("reconstruct", timeline.frames) as bar:
 
         def frames() -> "Iterator[Frames]":
-            for recon, psnr in rebuilder.scored(iterate_video(arguments.video, squared=False)):
-                psnrs.append(psnr)
-                yield recon
-                bar.update(1)
+            for clip, recon in rebuilder.rebuild(iterate_video(arguments.video, squared=False)):
+                watcher.add(clip, recon, new_chunk=True)
+                for i in range(len(clip)):
+                    psnrs.append(psnr_of_levels(recon[i], clip[i]))
+                    yield recon[i].copy()  # a view would keep the chunk alive during the next
+                    bar.update(1)
+                del clip, recon
 
         write_video(
             arguments.out,
@@ -231,4 +247,26 @@ def _write(
             times=timeline.times,
             aspect=timeline.aspect,
         )
-    return psnrs
+    return psnrs, watcher
+
+
+def _frame_size(video: Path) -> tuple[int, int]:
+    from pvvae.data.video.video import iterate_video
+
+    height, width, _ = next(iterate_video(video, squared=False)).shape
+    return height, width
+
+
+def _report_artefacts(arguments: argparse.Namespace, watcher: "ArtefactWatcher") -> None:
+    from pvvae.metrics.artefacts.summary import of_video
+
+    found = of_video(watcher)
+    for sentence in found.sentences:
+        print(sentence)
+    if arguments.html is not None:
+        from pvvae.report.artefacts import write_artefact_page
+
+        write_artefact_page(arguments.html, found.facts, title=arguments.video.name)
+        print(f"{arguments.html}: a crop or a plot of each artefact")
+    elif found.facts["findings"]:
+        print("--html PAGE.html writes a page with a crop or a plot of each artefact")

@@ -1,7 +1,7 @@
 """Videos of any length and size through a VAE that takes clips of 1 + n * stride frames."""
 
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain, islice
@@ -18,6 +18,7 @@ from pvvae.autoencoder.tile_pasts import TilePasts
 from pvvae.autoencoder.tiling import Tiles, Tiling, in_batches, tile_count
 from pvvae.data.clips import to_pixels, to_uint8
 from pvvae.errors import ConfigError
+from pvvae.metrics.artefacts.watcher import ArtefactWatcher
 from pvvae.model import PredictiveVAE
 
 Frames = NDArray[np.uint8]
@@ -82,6 +83,22 @@ class Rebuilder:
             for i in range(len(clip)):
                 yield recon[i].copy(), psnr_of_levels(recon[i], clip[i])
             del clip, recon
+
+    def artefact_watcher(self, frame: tuple[int, int]) -> ArtefactWatcher:
+        """A watcher that knows where this rebuilder cuts frames of the given height and width."""
+        stride = self._vae.backbone.stride
+        rows: Sequence[tuple[int, int]] = ()
+        columns = rows
+        if self._tiling is not None:
+            height, width = (side + -side % stride.space for side in frame)
+            rows, columns = Tiles(height, width, self._tiling, stride=stride.space).spans
+        return ArtefactWatcher(
+            group=stride.time,
+            cell=stride.space,
+            tile_rows=rows,
+            tile_columns=columns,
+            independent_chunks=not is_streamed(self._vae, self._frames),
+        )
 
     def _empty_pasts(self, height: int, width: int) -> TilePasts:
         count = tile_count((height, width), self._tiling)

@@ -117,6 +117,12 @@ class Tiles:
     def __len__(self) -> int:
         return len(self._rows) * len(self._columns)
 
+    @property
+    def spans(self) -> tuple[list[tuple[int, int]], list[tuple[int, int]]]:
+        """Start and stop of each row of tiles, and of each column."""
+        rows, columns = ([(s.start, s.stop) for s in axis] for axis in (self._rows, self._columns))
+        return rows, columns
+
     def split(self, x: Tensor) -> list[Tensor]:
         """(..., H, W) -> the tiles, as views."""
         return [x[..., rows, columns] for rows in self._rows for columns in self._columns]

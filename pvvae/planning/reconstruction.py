@@ -8,6 +8,7 @@ from pvvae import distributed
 from pvvae.autoencoder import tile_pasts
 from pvvae.autoencoder.long_video import Rebuilder, is_streamed, next_length
 from pvvae.autoencoder.tiling import Tiling, even_tiling, tile_count
+from pvvae.metrics.artefacts.watcher import LARGEST
 from pvvae.model import PredictiveVAE
 from pvvae.planning.round_trip_memory import RoundTripMemory, measure_round_trip
 
@@ -16,7 +17,9 @@ MARGIN = 1.4
 BASE = 2**28
 """Bytes that libraries take once they compute, whatever the size of the frames."""
 CODEC_BYTES = 150
-"""Host bytes for each pixel of a frame, in the video decoder and the encoder."""
+"""Host bytes for each pixel of a frame, in the video codecs and the artefact watcher."""
+SEARCH_BYTES = 400
+"""Host bytes for each pixel that is searched for artefacts, once the network has finished."""
 GENEROUS = 2**14
 """Bytes for each pixel of a clip that no known VAE needs. If they fit, nothing is measured."""
 OVERLAP = 64
@@ -108,9 +111,10 @@ class ReconstructionMemory:
             tensors += 3 * 12 * cuts.frames * height * self._frame[1]
         if count > cuts.batch and is_streamed(self._vae, cuts.frames):
             others += 2 * (GPU_PASTS * room if self._device == "cuda" else tile_pasts.IN_MEMORY)
-        if self._device != "cuda":  # a chunk as uint8: as read, padded, and reconstructed
-            others += (3 * 3 * cuts.frames + CODEC_BYTES) * pixels
-        return int(MARGIN * tensors + others)
+        if self._device == "cuda":
+            return int(MARGIN * tensors + others)
+        others += (3 * 3 * cuts.frames + CODEC_BYTES) * pixels  # uint8: read, padded, reconstructed
+        return int(max(MARGIN * tensors + others, BASE + SEARCH_BYTES * min(pixels, LARGEST)))
 
     def _tile(self, cuts: Cuts) -> tuple[int, int]:
         height, width = self._frame if cuts.tiling is None else cuts.tiling.shape

@@ -91,10 +91,15 @@ class _ByOrigin(TorchDispatchMode):  # type: ignore[no-untyped-call]
         args: tuple[Any, ...] = (),
         kwargs: dict[str, Any] | None = None,
     ) -> Any:
-        given = (leaf for leaf in tree_leaves((args, kwargs)) if isinstance(leaf, Tensor))
-        live = self.of_pixels if any(map(self.of_pixels.follows, given)) else self.of_weights
+        from_pixels = any(map(self.of_pixels.follows, _dense((args, kwargs))))
         out = func(*args, **(kwargs or {}))
-        for leaf in tree_leaves(out):
-            if isinstance(leaf, Tensor) and leaf.untyped_storage()._cdata not in self._weights:
-                live.follow(leaf)
+        for tensor in _dense(out):
+            if tensor.untyped_storage()._cdata not in self._weights:
+                (self.of_pixels if from_pixels else self.of_weights).follow(tensor)
         return out
+
+
+def _dense(tree: Any) -> list[Tensor]:
+    """The tensors in ``tree`` that have a storage, which those in oneDNN's layout do not."""
+    leaves = tree_leaves(tree)
+    return [leaf for leaf in leaves if isinstance(leaf, Tensor) and leaf.layout == torch.strided]

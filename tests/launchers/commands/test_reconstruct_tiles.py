@@ -2,6 +2,7 @@
 
 import argparse
 import re
+from html import escape
 from importlib.metadata import distribution
 from itertools import islice
 from pathlib import Path
@@ -78,7 +79,7 @@ def only_tensors(monkeypatch):
 def test_a_budget_is_met_with_options_that_repeat_the_result(only_tensors, give, tmp_path):
     video = squares(tmp_path, 9, 128, 256)
     assert "to fit" not in give("reconstruct", video, "box:pca")[1]
-    said = give("reconstruct", video, "box:pca", "--memory", "16MiB")[1]
+    said = give("reconstruct", video, "box:pca", "--memory", "14MiB")[1]
     options = re.search(r"as with (--frames 5 --tile \S+ --overlap \d+)", said)[1].split()
     expected = read_video(tmp_path / "out.mp4")
     give("reconstruct", video, "box:pca", *options)
@@ -141,3 +142,13 @@ def test_a_folder_of_diffusers_takes_any_length_and_size(kind, give, told, tmp_p
         assert read_video(tmp_path / "out.mp4").shape == (22, 6, 70, 3)
     line = told("predict", video, tmp_path / "predicted.mp4", "--run", folder)
     assert "is another project's VAE, which was not trained to predict" in line
+
+
+def test_the_seams_of_hard_tiles_are_named_and_shown(wide, give, tmp_path):
+    page = tmp_path / "page.html"
+    options = "--tile", "48", "--overlap", "0", "--html", str(page)
+    out, _ = give("reconstruct", wide, "box:cnn", *options)
+    findings = out.splitlines()[1:]  # the first line has the path, and so this test's name
+    seam = next(line for line in findings if "seam" in line and "not found" not in line)
+    assert escape(seam) in page.read_text()
+    assert "data:image/png" in page.read_text()

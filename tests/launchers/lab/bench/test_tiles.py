@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest
 
-from launchers.lab.bench import tiles
+from launchers.lab.bench import tile_memory, tiles
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from tests.launchers.squares import FPS, moving_squares
@@ -44,3 +44,31 @@ def test_a_network_that_sees_one_cell_leaves_no_seams(vae_run: Path, video: Path
 def test_mistakes_are_one_line(vae_run: Path, video: Path, words, message):
     with pytest.raises(ConfigError, match=message):
         result(vae_run, video, *words)
+
+
+def test_sizes_are_compared_with_the_default_and_with_controls(tmp_path: Path):
+    write_video(tmp_path / "a.mp4", moving_squares(5, 16, 112), fps=FPS)
+    found = result(Path("box:vit"), tmp_path, "--measure", "sizes", "--sizes", "64")
+    psnr = {name: value for name, (value,) in found["psnr"].items()}
+    assert psnr["default"] == psnr["tiles of 64x64 that overlap by 16"] != psnr["no tiles"]
+    assert psnr["untrained"] < psnr["default"]
+    best = max(value for name, value in psnr.items() if name != "baseline")
+    assert found["default_below_best"] == pytest.approx(best - psnr["default"])
+    assert "below the best" in tiles.table(found)
+
+
+def test_memory_is_that_of_the_command_s_own_process(vae_run: Path, video: Path, monkeypatch):
+    monkeypatch.setattr(tile_memory, "HEIGHT", 32)
+    monkeypatch.setattr(tile_memory, "WIDTH", 48)
+    found = result(vae_run, video, "--measure", "memory", "--lengths", "6")
+    assert 2**26 < found["runs"]["6 frames"]["peak_bytes"] < found["protocol"]["budget"] == 2**32
+    assert "nothing shrunk to fit" in tiles.table(found)
+
+
+def test_speed_is_that_of_even_tiles_beside_the_last_model(vae_run: Path, video: Path):
+    words = "--measure", "speed", "--models", "tiny/vit", "tiny/cnn", "--rounds", "1"
+    found = result(vae_run, video, *words, "--clip", "1x32x112")
+    assert found["models"]["tiny/cnn"]["tiles"] == "tiles of 32x64 that overlap by 16"
+    seconds = {name: of["seconds"][0] for name, of in found["models"].items()}
+    assert found["ratios"]["tiny/vit/tiny/cnn"] == seconds["tiny/cnn"] / seconds["tiny/vit"]
+    assert all(of["peak_bytes"] > of["weight_bytes"] > 0 for of in found["models"].values())
