@@ -11,6 +11,7 @@ from arch.interface import Backbone, PeerConfig
 from arch.ranges import Count, Pixels
 from pvvae import config as codec
 from pvvae import distributed
+from pvvae.autoencoder.tiled import say_if_too_large
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.clips import to_pixels, to_uint8
 from pvvae.data.loading.ahead import read_all
@@ -98,12 +99,13 @@ def run(config: Config) -> None:
     if record.finished:
         return
     device, generator = distributed.device(), open_generator(config.latte)
-    vae = generator.vae(config.vae)
+    source, vae = generator.vae_with_source(config.vae)
     continuer = _continuer(config, vae.backbone.to(device), generator)
     predictor = None if config.predictor is None else open_vae(config.predictor).to(device)
     if predictor is not None and predictor.backbone.stride != vae.backbone.stride:
         raise ConfigError(f"predictor: {config.predictor} has other strides than vae; name its run")
     size, facts = _size(config, vae.backbone, generator), generator.facts
+    say_if_too_large(vae.backbone, source, (size[1], size[2]))
     clips = config.open_clips(size, stride=facts.frame_stride, fps=facts.fps)
     say_if_trained_on(config.clips, key="clips", models=[config.latte, config.predictor])
     videos = FVD(device=str(device), side=config.fvd_side)

@@ -8,6 +8,7 @@ from torch import Tensor
 
 from arch.ranges import Count
 from pvvae import distributed
+from pvvae.autoencoder.tiled import say_if_too_large
 from pvvae.config import check_ranges
 from pvvae.data.clip_shape import ClipShape
 from pvvae.data.clips import to_pixels
@@ -62,6 +63,7 @@ def run(config: Config) -> None:
     device = distributed.device()
     vae, control = (open_vae(source).to(device) for source in (config.vae, config.control))
     config.grid(control.backbone)
+    say_if_too_large(vae.backbone, config.vae, (config.height, config.width))
     check_continued(config.known, vae.backbone, groups=config.grid(vae.backbone)[0])
     clips = config.open_clips((config.frames, config.height, config.width))
     say_if_trained_on(config.clips, key="clips", models=[config.vae, config.control])

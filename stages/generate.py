@@ -181,10 +181,7 @@ class _Maker:
 
     def __init__(self, config: Config, generator: Generator, choices: list[int]) -> None:
         self._config, device = config, distributed.device()
-        given_vae = config.vae
-        source, vae = (
-            generator.own_vae() if given_vae is None else (given_vae, generator.vae(given_vae))
-        )
+        source, vae = generator.vae_with_source(config.vae)
         backbone, scale = vae.backbone.to(device), generator.scale
         shape = window_shape(
             backbone,

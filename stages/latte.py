@@ -5,6 +5,7 @@ from pathlib import Path
 
 from arch.ranges import Count, Share, Steps
 from pvvae import distributed
+from pvvae.autoencoder.tiled import say_if_too_large
 from pvvae.data.first_windows import first_windows_note
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.trainer import train_denoiser
@@ -12,6 +13,7 @@ from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.planning.flops import slot_counter, step_planner
 from pvvae.pretrained.trained_clips import say_if_validated_on_training
+from pvvae.pretrained.vae_source import bare_backbone
 from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, UNRECORDED, Input, Interface
 from pvvae.run.progress_bar import say
 
@@ -60,6 +62,10 @@ class Config(DenoiserTrainingConfig):
 
 def run(config: Config) -> None:
     """Train to the last step, resuming from the latest checkpoint if there is one."""
+    if not isinstance(online := config.latents, str) and isinstance(online.vae, str):
+        remedy = "use clips of that size, or the stage extract_latents with tile=trained"
+        frame = online.height, online.width
+        say_if_too_large(bare_backbone(Path(online.vae)), online.vae, frame, remedy=remedy)
     cached = [Path(config.latents)] if isinstance(config.latents, str) else []
     if distributed.is_main() and (note := first_windows_note(cached)):
         say(note)

@@ -13,6 +13,7 @@ from pvvae.autoencoder.trained_tiles import size_warning, trained_tiling, unknow
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.runs import trained_sizes
+from pvvae.pretrained.stored_facts import Sizes
 from pvvae.run.progress_bar import say
 
 BATCHED_PIXELS = 256 * 256
@@ -109,6 +110,23 @@ class TiledBackbone(Backbone):
         return decode_tiles(self.whole, z, self.tiling, observed=observed)
 
 
+def say_if_too_large(
+    backbone: Backbone,
+    source: str | PeerConfig,
+    frame: tuple[int, int],
+    *,
+    remedy: str = "use clips of that size",
+) -> None:
+    """Print a warning if whole frames of this size exceed a Transformer's training crops."""
+    if warning := size_warning(backbone, _sizes(backbone, source), frame, remedy=remedy):
+        say(f"{source}: {warning}")
+
+
+def _sizes(backbone: Backbone, source: str | PeerConfig) -> Sizes:
+    is_needed = isinstance(source, str) and backbone.attends_globally
+    return trained_sizes(Path(str(source))) if is_needed else ()
+
+
 def with_tile_key(
     vae: PredictiveVAE,
     source: str | PeerConfig,
@@ -134,12 +152,10 @@ def with_tile_key(
         ConfigError: if ``tile`` is not a multiple of the stride, or the training size is unknown.
     """
     backbone = vae.backbone
-    is_known = isinstance(source, str) and backbone.attends_globally
-    sizes = trained_sizes(Path(str(source))) if is_known else ()
     if tile is None:
-        if warning := size_warning(backbone, sizes, frame, remedy=f"to use tiles, {option}"):
-            say(f"{source}: {warning}")
+        say_if_too_large(backbone, source, frame, remedy=f"to use tiles, {option}")
         return vae
+    sizes = _sizes(backbone, source)
     if tile == "trained" and backbone.attends_globally and not sizes:
         raise ConfigError(f"tile: {unknown_size(remedy='give that size in pixels')}")
     with said_of("tile"):

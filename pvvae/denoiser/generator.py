@@ -171,6 +171,12 @@ class Generator(Sampleable):
         check_decoder(vae, scale, key=key, name=other if isinstance(other, str) else other.name)
         return vae
 
+    def vae_with_source(
+        self, other: str | PeerConfig | None
+    ) -> tuple[str | PeerConfig, PredictiveVAE]:
+        """The result of :meth:`vae`, preceded by what it was opened from."""
+        return self.own_vae() if other is None else (other, self.vae(other))
+
     def own_vae(self, *, key: str = "vae") -> tuple[str | PeerConfig, PredictiveVAE]:
         """The source of its fine-tuned VAE or of the one that made its latents, and that VAE.
 

@@ -100,6 +100,8 @@ def _facts(config: AutoencoderConfig) -> dict[str, str]:
     return {
         "Frames": f"1 + n x {time}",
         "Height, width": f"multiples of {space}",
+        "Training crops": ", ".join(f"{h} x {w}" for h, w in config.trained_sizes)
+        or "not recorded",
         "Latents": f"{config.z_dim} channels; {time} frames of {space} x {space} pixels a cell",
         "Statistics of latents": escaped(
             config.latents_measured_on or "not measured: mean 0, deviation 1"
