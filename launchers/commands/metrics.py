@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from arch.ranges import Count, Length, Seed
 from launchers.arguments import GOES_ON, add_command, in_range, number, rows_and_columns
-from launchers.outputs import add_overwrite, check_output
+from launchers.outputs import add_overwrite, check_ending, check_output
 from pvvae.cuda_driver import driver_error_line
 from pvvae.errors import ConfigError
 from pvvae.evaluation.folder_comparison.settings import FIRST16, METRICS, OF_PAIRS, Question
@@ -18,12 +18,14 @@ EXAMPLE = f"""\
 examples:
   pvvae metrics originals rebuilt --metrics psnr ssim lpips rfvd --json OUT.json
   pvvae metrics UCF-101 samples --metrics fvd kvd is --size 256x256 --frames first16 --num 2048
+  pvvae metrics originals rebuilt --metrics psnr artefacts --html artefacts.html
   pvvae metrics originals predicted --metrics psnr lpips --observed 9
 
 A has the real or original clips, B the generated or reconstructed ones: videos, folders of frames,
 or .npy files (uint8, T H W C). Prefer .npy or PNG, since compression counts as an error.
-{", ".join(OF_PAIRS)} compare clips of the same name in A and B; the others compare the
-two sets, which should have equally many clips.
+{", ".join(OF_PAIRS)} compare clips of the same name in A and B; the others
+compare the two sets, which should have equally many clips. `artefacts` measures and names grids,
+checkerboards, blocks, flicker and seams.
 
 OUT.json also has the protocol: everything that influences a value. To continue an interrupted
 command, run it again.
@@ -93,6 +95,12 @@ def add(commands: "Commands") -> None:
     )
     metrics.add_argument("--device", metavar="NAME", help="cpu, cuda, cuda:1; default: cuda if any")
     metrics.add_argument("--json", type=Path, metavar="OUT", help="write results and protocol")
+    metrics.add_argument(
+        "--html",
+        type=Path,
+        metavar="FILE",
+        help="write a page with a crop or a plot of each artefact; needs --metrics artefacts",
+    )
     add_overwrite(metrics)
 
 
@@ -111,17 +119,30 @@ def _metrics(arguments: argparse.Namespace) -> int:
         c3d_mean=arguments.c3d_mean,
     )
 
-    if arguments.json is not None and arguments.json.is_dir():
-        raise ConfigError(f"--json: {arguments.json} is a folder; name a file")
-    if arguments.json is not None:
-        sources = [question.real, question.generated, question.i3d, question.c3d]
-        check_output(arguments.json, sources=sources, overwrite=arguments.overwrite)
+    if arguments.html is not None:
+        if not question.asks("artefacts"):
+            raise ConfigError("--html: the page shows artefacts; add `artefacts` to --metrics")
+        check_ending(arguments.html, ".html", what="a page")
+        if arguments.json is not None and arguments.json.resolve() == arguments.html.resolve():
+            raise ConfigError(f"--html: {arguments.html} is also --json; name another file")
+    for option, out in (("--json", arguments.json), ("--html", arguments.html)):
+        if out is not None and out.is_dir():
+            raise ConfigError(f"{option}: {out} is a folder; name a file")
+        if out is not None:
+            sources = [question.real, question.generated, question.i3d, question.c3d]
+            check_output(out, sources=sources, overwrite=arguments.overwrite)
 
     from pvvae.evaluation.folder_comparison.clip_measurements import table
     from pvvae.evaluation.folder_comparison.comparison import measure_sets
 
     results = measure_sets(question, device=_device(arguments.device), out=arguments.json)
     print(table(results))
+    if arguments.html is not None:
+        from pvvae.report.artefacts import write_artefact_page
+
+        title = f"{question.generated.resolve().name} against {question.real.resolve().name}"
+        write_artefact_page(arguments.html, results.facts["artefacts"], title=title)
+        print(arguments.html)
     if arguments.json is not None:
         arguments.made, arguments.then = "{json}", ("pvvae compare {json} ANOTHER.json",)
     return 0

@@ -91,7 +91,25 @@ _SECONDS = ScoreEntry(
     parts=CLOCKED,
 )
 
+_LEVELS = ScoreEntry(label="", unit="levels", better="lower", form=".2f", parts=("psnr",))
+ARTEFACTS: Mapping[str, ScoreEntry] = {
+    "vertical_stripes": replace(_LEVELS, label="Vertical stripes"),
+    "horizontal_stripes": replace(_LEVELS, label="Horizontal stripes"),
+    "checkerboard": replace(_LEVELS, label="Checkerboard"),
+    "blocking": replace(_LEVELS, label="Blocking"),
+    "flicker": replace(_LEVELS, label="Flicker of colour"),
+    "psnr_flicker": replace(_LEVELS, label="Flicker of PSNR", unit="dB"),
+    "first_frame_shift": replace(_LEVELS, label="Colour shift of the first frame"),
+    "shimmer": replace(_LEVELS, label="Shimmer"),
+    "flat_pattern": replace(_LEVELS, label="Pattern on flat colours"),
+    "drift": replace(_LEVELS, label="Drift in five round trips"),
+    "tile_seam": replace(_LEVELS, label="Seams of tiles"),
+    "chunk_seam": replace(_LEVELS, label="Seams of chunks"),
+}
+"""Measures of docs/artefacts.md. Each has a twin of the source video, named ``source_...``."""
+
 SCORES: Mapping[str, ScoreEntry] = {
+    **ARTEFACTS,
     "psnr": ScoreEntry(label="PSNR", unit="dB", better="higher", form=".2f", parts=("psnr",)),
     "pca_psnr": ScoreEntry(label="PSNR of the PCA", unit="dB", form=".2f", parts=("psnr",)),
     "psnr_over_pca": ScoreEntry(
@@ -180,6 +198,8 @@ HELD_OUT: Mapping[str, ScoreEntry] = {
         label="Prediction error over that of repeating", better="lower", form=".3f"
     ),
     "predicted_motion_explained": SCORES["predicted_motion_explained"],
+    **{name: ARTEFACTS[name] for name in ("flicker", "psnr_flicker", "first_frame_shift")},
+    "cell_pattern": replace(_LEVELS, label="Pattern of the latent cells"),
     "latent_rank": ScoreEntry(label="Effective rank of latents", form=".2f"),
     "latent_sec": ScoreEntry(label="SEC of latents", better="lower", form=".3f"),
     "latent_ltd": ScoreEntry(label="Latent temporal distance", better="lower", form=".3f"),

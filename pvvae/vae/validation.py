@@ -20,6 +20,7 @@ from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
 from pvvae.distributed.slots import map_over_teams
 from pvvae.engine import Engine
 from pvvae.files import write_array, write_json
+from pvvae.metrics.artefacts.cheap import as_logged, cheap_measures
 from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.prediction_error import prediction_error
 from pvvae.metrics.psnr import frame_psnr
@@ -33,6 +34,7 @@ from pvvae.vae.plugins import Draws
 
 SHOWN = 4
 """Number of clips saved for the report: enough to judge by eye, and 40 MB at 256 x 256."""
+SEEN = ("original", "reconstruction")
 TESTED = ("mse", "psnr", "lpips", "pca_mse", "pca_psnr")
 """Metrics that test clips get."""
 
@@ -107,7 +109,8 @@ class HeldOut:
 
         Returns:
             The metrics, and on the main process the video's path. The metrics are ``mse diff lpips
-            psnr kl score``, those of :meth:`HeldOutLatents.numbers`, and the baseline's
+            psnr kl score``, those of :meth:`HeldOutLatents.numbers` and :func:`cheap_measures`,
+            and the baseline's
             ``pca_psnr``. Videos add ``prediction_mse`` (of the withheld half, with pixels in [0,
             1]), ``repeated_mse`` (the same for repeating the last observed frame) and their
             quotient ``prediction_ratio``. If enough frames are withheld and anything moves in them,
@@ -138,6 +141,9 @@ class HeldOut:
                 row["pca_psnr"] = float(frame_psnr(_unit(pictures["baseline"]), _unit(x)).mean())
                 if self._split is not None:
                     row["pca_mse"] = float((pictures["baseline"] - x).square().mean())
+            stride = vae.backbone.stride
+            clip, recon = (to_uint8(pictures[name].nan_to_num())[0] for name in SEEN)
+            row |= cheap_measures(clip, recon, group=stride.time, cell=stride.space)
             if step == 0:
                 pictures["start"] = pictures["reconstruction"]
             if index < SHOWN and distributed.rank() % self.team == 0:
@@ -152,7 +158,7 @@ class HeldOut:
             means |= {TEST + n: split.mean(columns[n], test=True) for n in TESTED if n in columns}
         if means.get("repeated_mse"):
             means["prediction_ratio"] = means["prediction_mse"] / means["repeated_mse"]
-        means = with_motion_explained(means)
+        means = with_motion_explained(as_logged(means))
         means |= latents.numbers(count, team=self.team)
         if distributed.is_main():
             frames = self.config.frames

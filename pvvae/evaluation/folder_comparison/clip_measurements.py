@@ -17,12 +17,16 @@ from pvvae.evaluation.folder_comparison.settings import (
     OF_SETS,
     Question,
 )
+from pvvae.metrics.artefacts.findings import SOURCE
+from pvvae.metrics.artefacts.summary import KEY, artefact_row, sentences
+from pvvae.metrics.artefacts.watcher import watched
 from pvvae.metrics.c3d import C3D
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.lpips import LPIPS
 from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.psnr import frame_psnr
 from pvvae.metrics.results import Results, Value
+from pvvae.metrics.score_catalog import ARTEFACTS
 from pvvae.metrics.ssim import frame_ssim
 from pvvae.run.item_results import ItemRow
 
@@ -80,7 +84,8 @@ class ClipMeasurer:
 
         For each side S: ``digest_S`` (32,) uint8 of its pixels; ``constant_S`` (), whether all
         pixels are equal; ``features_S`` (1, 400) of I3D, if sets are compared; ``features_c3d``
-        (1, 101) of B. Of a pair ``psnr ssim lpips`` (1, T), those that are asked for.
+        (1, 101) of B. Of a pair ``psnr ssim lpips`` (1, T), those that are asked for, and
+        the measurements of :func:`artefact_row`.
 
         Raises:
             ConfigError: if a clip cannot be read.
@@ -95,6 +100,8 @@ class ClipMeasurer:
             row |= self._of_clip(clip, side)
         if len(clips) == 2 and self.question.asks(*OF_FRAMES):
             row |= self._of_pair(*clips)
+        if len(clips) == 2 and self.question.asks("artefacts"):
+            row |= artefact_row(watched(*clips))
         return row
 
     def _of_clip(self, clip: Frames, side: str) -> dict[str, torch.Tensor]:
@@ -129,6 +136,7 @@ def table(results: Results) -> str:
     rows += [
         (name, _number(value.value), _interval(value), _clips(name, results))
         for name, value in results.metrics.items()
+        if not name.startswith(SOURCE)
     ]
     floor = results.facts.get("floor")
     if floor is not None:
@@ -141,6 +149,8 @@ def table(results: Results) -> str:
         ).rstrip()
         for row in rows
     ]
+    if KEY in results.facts:
+        lines += sentences(results.facts[KEY])
     return "\n".join([*lines, *_notes(results), f"protocol {results.plain()['protocol_hash']}"])
 
 
@@ -154,7 +164,9 @@ def _interval(value: Value) -> str:
 
 def _clips(name: str, results: Results) -> str:
     generated = results.counts[GENERATED]
-    if name.partition("_")[0] in OF_PAIRS:
+    if source := results.metrics.get(SOURCE + name):
+        return f"{generated} pairs; A has {_number(source.value)}"
+    if name.partition("_")[0] in OF_PAIRS or name in ARTEFACTS:
         return f"{generated} pairs"
     if name.startswith("is_"):
         return f"{generated} of B"

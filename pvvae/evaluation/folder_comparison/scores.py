@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from statistics import fmean
 from typing import Any
 
 import torch
@@ -18,9 +19,14 @@ from pvvae.evaluation.folder_comparison.clip_measurements import (
 from pvvae.evaluation.folder_comparison.clip_sets import ClipSets
 from pvvae.evaluation.folder_comparison.clip_summary import FolderReading, readings
 from pvvae.evaluation.folder_comparison.settings import OF_FRAMES, OF_SETS, Question
+from pvvae.metrics.artefacts.summary import KEY, summarise_rows
+from pvvae.metrics.artefacts.temporal import psnr_flicker
+from pvvae.metrics.artefacts.watcher import CELL
 from pvvae.metrics.c3d import C3D
+from pvvae.metrics.curve import GROUP
 from pvvae.metrics.frame_protocol import FRAME_PROTOCOL
 from pvvae.metrics.inception_score import I3D_K400, InceptionScore
+from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.per_frame import PerFrame
 from pvvae.metrics.released_weights import weights_digest
 from pvvae.metrics.results import Results, Value
@@ -63,6 +69,7 @@ def conclude(
     _distances(found, question, sets, rows)
     _scores(found, question, rows)
     _frames(found, question, sets, rows)
+    _artefacts(found, question, sets, rows)
     notes = [] if sets.generated.lossless else [LOSSY]
     notes += [reading.note for reading in sides.values() if reading.note]
     return Results(
@@ -136,6 +143,22 @@ def _frames(found: Conclusion, question: Question, sets: ClipSets, rows: Sequenc
         found.facts |= {"curves": curves, "flicker": flicker}
     if "lpips" in curves:
         found.weights["lpips_alex"] = weights_digest(LPIPS_ALEX)
+
+
+def _artefacts(
+    found: Conclusion, question: Question, sets: ClipSets, rows: Sequence[ItemRow]
+) -> None:
+    """All artefacts if they are asked for; PSNR alone brings its own flicker."""
+    if question.asks("artefacts"):
+        names = list(sets.generated.clips)
+        artefacts = summarise_rows(rows, group=GROUP, cell=CELL, seed=question.seed, names=names)
+        found.metrics |= artefacts.metrics
+        found.facts[KEY] = artefacts.facts
+    elif question.asks("psnr") and question.observed is None:
+        each = (psnr_flicker(row["psnr"][0].cpu().numpy(), group=GROUP) for row in rows)
+        if values := [value for value in each if value is not None]:
+            interval = mean_interval(values, seed=question.seed)
+            found.metrics["psnr_flicker"] = Value(value=fmean(values), interval=interval)
 
 
 def _size(sets: ClipSets) -> str:

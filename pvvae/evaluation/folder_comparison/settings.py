@@ -10,7 +10,7 @@ OF_FRAMES = ("psnr", "ssim", "lpips")
 """Between each frame of a clip and that of its partner."""
 
 
-OF_PAIRS = ("rfvd", *OF_FRAMES)
+OF_PAIRS = ("rfvd", *OF_FRAMES, "artefacts")
 """Metrics that need to know which clip of B belongs to which of A."""
 
 
@@ -18,7 +18,7 @@ OF_SETS = ("fvd", "kvd", "rfvd")
 """Distances between sets: of clips that are all of one shape."""
 
 
-METRICS = ("fvd", "kvd", "is", "rfvd", *OF_FRAMES)
+METRICS = ("fvd", "kvd", "is", *OF_PAIRS)
 
 
 FIRST16 = "first16"

@@ -54,10 +54,7 @@ class EdgeSearch:
             )
         )
         self.width = error.shape[2]
-        parts = error.shape[1] // 4  # means of four rows have a quarter of the noise
-        self._error, source, recon, smooth = (
-            means_of_parts(array, axis=1, parts=parts) for array in (error, source, recon, smooth)
-        )
+        self._error, source, recon, smooth = map(_in_fours, (error, source, recon, smooth))
         self._smooth = smooth[0]
         self._weights = np.minimum(smooth[0, :, 1:], smooth[0, :, :-1])
         squares = np.square(np.diff(self._error, axis=2)).sum(axis=0)
@@ -203,9 +200,16 @@ def overlaps_of(tiles: Sequence[Span], *, length: int) -> list[Span]:
     return [(start, min(stop, length - 1)) for start, stop in shared if 0 < start < length]
 
 
+def _in_fours(array: Floats) -> Floats:
+    """Means of four rows of (C, H, W, T), which have a quarter of the noise's power."""
+    end = array.shape[1] // 4 * 4
+    total = array[:, 0:end:4] + array[:, 1:end:4] + array[:, 2:end:4] + array[:, 3:end:4]
+    return np.ascontiguousarray(total / 4)
+
+
 def _weighted(values: Floats, weights: Floats) -> Floats:
     """The weighted mean of each column of (H, W, T) values."""
-    return np.asarray(np.einsum("hwt,hwt->w", values, weights) / weights.sum(axis=(0, 2)))
+    return np.asarray((values * weights).sum(axis=0).sum(axis=1) / weights.sum(axis=0).sum(axis=1))
 
 
 def _stands_out(level: float, others: Floats, count: int, kind: str) -> bool:

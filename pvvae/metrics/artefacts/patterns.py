@@ -10,7 +10,13 @@ import numpy as np
 
 from pvvae.metrics.artefacts.findings import CROP, Floats, window
 from pvvae.metrics.artefacts.periods import LONGEST, MOST, Fit, candidates, folded, sinusoid
-from pvvae.metrics.artefacts.residual import TO_RGB, Residual, means_of_parts
+from pvvae.metrics.artefacts.residual import (
+    TO_RGB,
+    Residual,
+    column_means,
+    means_of_parts,
+    row_means,
+)
 
 Direction = Literal["columns", "rows", "both"]
 
@@ -89,11 +95,11 @@ class PatternSearch:
         self.direction, self._residual = direction, residual
         error = self._part(residual.error)
         if direction == "both":
-            error = error - error.mean(axis=1, keepdims=True)
-            self._error = self._searched = error - error.mean(axis=2, keepdims=True)
+            error = error - column_means(error)
+            self._error = self._searched = error - row_means(error)
         else:
             self._error = self._bands(error)
-            self._searched = error.mean(axis=1, keepdims=True)
+            self._searched = column_means(error)
 
     def strongest(self, *, constant: bool) -> Pattern | None:
         """The clearest pattern that passes all thresholds; if ``constant``, also over time."""
@@ -120,8 +126,9 @@ class PatternSearch:
         _, height, width, frames = self._searched.shape
         if period < 2 or 2 * period > (min(height, width) if height > 1 else width):
             return None
-        fit = folded(self._searched.mean(axis=3), (period if height > 1 else 0, period))
-        return self._examined(fit, np.ones(frames, np.float32))
+        weights = np.ones(frames, np.float32)
+        fit = folded(self._searched @ weights / frames, (period if height > 1 else 0, period))
+        return self._examined(fit, weights)
 
     def like(self, other: Pattern) -> Pattern | None:
         """Stripes with the period and the course of others, which make a lower threshold safe."""

@@ -37,10 +37,9 @@ def unexplained(source: Floats, recon: Floats, *, others: Sequence[Floats] = ())
     """
     height, width, count = source.shape
     error = recon - source
-    error -= error.mean(axis=(0, 1))
-    centred = source - source.mean(axis=(0, 1))
+    centred = source - row_means(column_means(source))
     wide = [_filtered(centred, _gaussian(sigma)) for sigma in SIGMAS]
-    wide += [other - other.mean(axis=(0, 1)) for other in others]
+    wide += others
     side, margin = 2 * RADIUS + 1, max(min(height // 8, width // 8, 8), RADIUS)
     ends = (height - margin, width - margin, count)
     at = rows, columns, images = tuple(
@@ -49,11 +48,11 @@ def unexplained(source: Floats, recon: Floats, *, others: Sequence[Floats] = ())
 
     def sampled(array: Floats) -> Floats:
         # Without the means of rows and columns, stripes and seams cannot bend the filter.
-        return np.asarray(
-            array[at] - array.mean(axis=0)[columns, images] - array.mean(axis=1)[rows, images]
-        )
+        of_lines = column_means(array), row_means(array)
+        own = array[at] + row_means(of_lines[0])[0, 0, images]
+        return np.asarray(own - of_lines[0][0, columns, images] - of_lines[1][rows, 0, images])
 
-    detail = centred - centred.mean(axis=0) - centred.mean(axis=1, keepdims=True)
+    detail = centred - column_means(centred) - row_means(centred)
     near = sliding_window_view(detail, (side, side), axis=(0, 1))
     near = near[rows - RADIUS, columns - RADIUS, images].reshape(SAMPLES, -1)
     features = np.column_stack([near, *map(sampled, wide)]).astype(np.float64)
@@ -62,8 +61,22 @@ def unexplained(source: Floats, recon: Floats, *, others: Sequence[Floats] = ())
     error -= _filtered(centred, weights[: side * side].reshape(side, side))
     for weight, one in zip(weights[side * side :], wide, strict=True):
         error -= weight * one
-    error -= error.mean(axis=(0, 1))
+    error -= row_means(column_means(error))
     return error
+
+
+def column_means(array: Floats) -> Floats:
+    """(..., H, W, N) to (..., 1, W, N). A product is several times faster than ``mean`` here."""
+    *before, height, width, count = array.shape
+    if not array.flags.c_contiguous and array.swapaxes(-3, -2).flags.c_contiguous:
+        return row_means(array.swapaxes(-3, -2)).swapaxes(-3, -2)
+    means = np.full(height, 1 / height, array.dtype) @ array.reshape(*before, height, -1)
+    return np.asarray(means.reshape(*before, 1, width, count))
+
+
+def row_means(array: Floats) -> Floats:
+    """(..., H, W, N) to (..., H, 1, N)."""
+    return np.asarray(np.full((1, array.shape[-2]), 1 / array.shape[-2], array.dtype) @ array)
 
 
 def _gaussian(sigma: float) -> Floats:
@@ -90,6 +103,8 @@ def means_of_parts(array: Floats, *, axis: int, parts: int) -> Floats:
         return array
     member = np.arange(length) * parts // length == np.arange(parts)[:, None]
     weights = (member / member.sum(axis=1, keepdims=True)).astype(array.dtype)
+    if array.ndim == 4 and axis == 1 and array.swapaxes(1, 2).flags.c_contiguous:
+        return np.asarray(weights @ array.swapaxes(1, 2)).swapaxes(1, 2)  # saves a copy
     before, after = array.shape[:axis], array.shape[axis + 1 :]
     means: Floats = (weights @ array.reshape(*before, length, -1)).reshape(*before, parts, *after)
     return means
@@ -109,7 +124,7 @@ class Residual:
         for lines_first in (error.swapaxes(0, 1), error.swapaxes(0, 2)):
             _calm_sides(lines_first)
         # Large errors lie at the content's edges. Limiting them lets faint patterns stand out.
-        lines = max(float(np.abs(error.mean(axis=axis)).max()) for axis in (1, 2))
+        lines = max(float(np.abs(means(error)).max()) for means in (column_means, row_means))
         typical = float(np.median(np.abs(error[0, ::3, ::3])))
         limit = max(5.0, 4 * typical, 2 * lines)
         self.error: Floats = np.clip(error, -limit, limit, out=error)

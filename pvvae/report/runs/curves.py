@@ -86,6 +86,10 @@ PANELS = (
         Panel(title=f"{HELD_OUT[name].label}, held out", name=name)
         for name in ("prediction_ratio", "latent_rank", "latent_sec", "latent_ltd")
     ),
+    *(
+        Panel(title=f"{HELD_OUT[name].label}, held out ({HELD_OUT[name].unit})", name=name)
+        for name in ("cell_pattern", "flicker", "psnr_flicker", "first_frame_shift")
+    ),
     Panel(title=HELD_OUT["kl"].label, name="kl", log=True),
     Panel(title="GAN loss of the decoder", name="gan"),
     Panel(title="Discriminator loss", name="discriminator"),

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from html import escape
 from typing import Any
 
+from pvvae.report.artefacts import artefact_cards
 from pvvae.report.formats.grid import sideways, upright
 from pvvae.report.formats.html import html_table, printed
 from pvvae.report.runs.controls import CONTROLLED, control_table
@@ -56,6 +57,17 @@ def control_tables(groups: Sequence[RunGroup]) -> str:
                     f"{html_table(upright(table), look=['upright'])}</div>"
                 )
     return "".join(parts)
+
+
+def artefacts(groups: Sequence[RunGroup]) -> str:
+    """The findings of every evaluation that looked for artefacts."""
+    records = [(g, r) for g in groups for r in g.records if "artefacts" in r.results]
+    return "".join(
+        f'<div data-run="{escape(group.name)}"><h3>{name(group)} <small>'
+        f"{escape(record.folder.name)}</small></h3>"
+        f"{artefact_cards(record.results['artefacts'], name=f'artefacts-{number}')}</div>"
+        for number, (group, record) in enumerate(records)
+    )
 
 
 def _captions(groups: Sequence[RunGroup]) -> list[str]:

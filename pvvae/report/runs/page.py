@@ -6,6 +6,7 @@ from pathlib import Path
 
 from pvvae.files import write_text
 from pvvae.metrics import score_catalog
+from pvvae.report.artefacts import LEAD as LEVELS
 from pvvae.report.html_shell import Section, shell
 from pvvae.report.runs import generated, measurements, provenance
 from pvvae.report.runs import sections as clips
@@ -101,6 +102,9 @@ def report_page(runs: Path) -> str:
             head="Reconstructions",
             lead="Held-out clips, seen whole by the encoder.",
             body=clips.reconstructions(groups),
+        ),
+        Section(
+            key="artefacts", head="Artefacts", lead=LEVELS, body=measurements.artefacts(groups)
         ),
         Section(key="further-samples", head="Samples of other runs", body=further),
         Section(

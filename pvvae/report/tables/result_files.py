@@ -76,6 +76,29 @@ def _is_protocol(data: Any) -> bool:
     )
 
 
+def _is_artefacts(data: Any) -> bool:
+    return (
+        isinstance(data, Mapping)
+        and all(isinstance(data.get(key), str) for key in ("rare", "not_found"))
+        and isinstance(data.get("findings"), list)
+        and all(map(_is_finding, data["findings"]))
+    )
+
+
+def _is_finding(data: Any) -> bool:
+    match data:
+        case {"sentence": str(), "picture": {"png": str(), "difference": str()}}:
+            return True
+        case {"sentence": str(), "picture": {"x": str(), "y": str(), "first": int()} as picture}:
+            lines = picture.get("lines")
+            return (
+                "png" not in picture
+                and isinstance(lines, list)
+                and all(isinstance(line, list) and all(map(_is_number, line)) for line in lines)
+            )
+    return False
+
+
 FORMS: Mapping[str, Callable[[Any], bool]] = {
     "protocol": _is_protocol,
     "counts": _is_counted,
@@ -85,6 +108,7 @@ FORMS: Mapping[str, Callable[[Any], bool]] = {
     "latent_distance": _is_curves,
     "flicker": lambda data: isinstance(data, Mapping),
     "prediction": _is_prediction,
+    "artefacts": _is_artefacts,
 }
 """Parts of results that tables and pages take apart, where they are there."""
 

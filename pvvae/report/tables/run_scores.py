@@ -66,17 +66,10 @@ def _computed(name: str, compute: Callable[[Found], float | None]) -> Score:
 
 
 def _of_frames(name: str) -> tuple[Score, ...]:
-    """A measure of reconstructions, its seams, and what was seen and predicted of predictions."""
+    """A measure of reconstructions, and what was seen and predicted of predictions."""
     whole = measured(RECONSTRUCTION, name)
     return (
         whole,
-        replace(
-            whole,
-            title=f"{whole.title}, first frames of groups less others",
-            read=plain_number(RECONSTRUCTION, "flicker", name, "group_jump"),
-            better=None,  # the nearer to zero, the less seams flicker
-            form="+.3f" if name == "psnr" else "+.4f",
-        ),
         *(
             replace(
                 whole,
@@ -103,12 +96,13 @@ def _held_out_clips(found: Found) -> str:
 
 SCORES = (
     *_of_frames("psnr"),
-    *(measured(RECONSTRUCTION, name) for name in ("pca_psnr", "psnr_over_pca", "seam_ratio")),
+    *(measured(RECONSTRUCTION, name) for name in ("pca_psnr", "psnr_over_pca")),
     _computed("above_mean_frame", above_mean_frame),
     *_of_frames("ssim"),
     *_of_frames("lpips"),
     measured(RECONSTRUCTION, "rfvd"),
     measured(RECONSTRUCTION, "tfvd"),
+    *(measured(RECONSTRUCTION, name) for name in score_catalog.ARTEFACTS),
     measured(RECONSTRUCTION, "predicted_mse"),
     measured(RECONSTRUCTION, "repeated_mse"),
     _computed("against_repeating", against_repeating),

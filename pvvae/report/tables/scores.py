@@ -7,7 +7,7 @@ from typing import Any
 
 from pvvae.metrics.machine_load import in_words, is_crowded
 from pvvae.metrics.results import Value
-from pvvae.metrics.score_catalog import BYTES, HELD_OUT, SCORES, Better, ScoreEntry
+from pvvae.metrics.score_catalog import ARTEFACTS, BYTES, HELD_OUT, SCORES, Better, ScoreEntry
 
 Found = Mapping[str, Mapping[str, Any]]
 """What was measured of one subject, by source: results.json of a stage, of a size or data set."""
@@ -112,8 +112,15 @@ def declared(entry: ScoreEntry, source: str, read: ReadValue) -> Score:
 
 
 def measured(source: str, name: str) -> Score:
-    """A metric's column; an FVD's has clips and noise floor beside it."""
+    """A metric's column; an FVD has clips and noise floor beside it, an artefact the source's."""
     score = declared(SCORES[name], source, metric(source, name))
+    if name in ARTEFACTS:
+
+        def of_source(found: Found) -> str:
+            value = number(found, source, f"source_{name}")
+            return "" if value is None else f"source {value:{score.form}}"
+
+        return replace(score, beside=of_source)
     return replace(score, beside=beside_fvd(source)) if name in ("fvd", "rfvd") else score
 
 
