@@ -1,8 +1,8 @@
 """Tables 2 and 7, Figures 5 and 6: reconstruction, prediction error and latent distances."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from statistics import fmean, median
 
@@ -11,12 +11,14 @@ import numpy as np
 from arch.interface import PeerConfig
 from arch.ranges import Number
 from pvvae import distributed
+from pvvae.autoencoder.tiled import TiledBackbone, TileKey, with_tile_key
 from pvvae.config.reading import read_object
 from pvvae.data.clip_shape import ClipRate
 from pvvae.data.clips import HeldOutClips, to_pixels, to_uint8
 from pvvae.data.evaluation.clip_set import EvaluationClips
 from pvvae.data.loading.ahead import read_all
 from pvvae.errors import ConfigError
+from pvvae.evaluation.artefact_probes import ArtefactProber, default_clips
 from pvvae.evaluation.judges import Judges
 from pvvae.evaluation.reconstruction import JUDGE, PCA, UNTRAINED, Examiner, Summary, summarise
 from pvvae.evaluation.stage import EvaluationConfig, finish_with_results
@@ -24,6 +26,8 @@ from pvvae.evaluation.temporal_fvd import check_inner_frames
 from pvvae.evaluation.timing.load import Load, spread
 from pvvae.evaluation.timing.speed import Rounds, time_in_turn
 from pvvae.files import write_array
+from pvvae.metrics.artefacts.summary import KEY as ARTEFACTS
+from pvvae.metrics.artefacts.summary import summarise_rows
 from pvvae.metrics.lpips import check_side
 from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.psnr import frame_psnr
@@ -37,7 +41,7 @@ from pvvae.pretrained.runs import load_vae
 from pvvae.pretrained.trained_clips import say_if_trained_on
 from pvvae.run.folder import is_run
 from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, Input, Interface
-from pvvae.run.item_results import ItemResults
+from pvvae.run.item_results import ItemResults, ItemRow
 from pvvae.run.progress_bar import progress, say
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run
@@ -84,14 +88,25 @@ class Config(ClipRate, EncodedClips, EvaluationConfig):
     tfvd: bool | None = None
     """Whether to measure tFVD, of clips decoded from interpolated latents; null is false."""
     controls: bool = False
-    """Also give every score to the PCA (``pca_...``) and to the VAE before the first update of its
-    first stage (``untrained_...``). I3D then processes twice as many clips."""
+    """Also give every score except artefacts to the PCA (``pca_...``) and to the VAE before the
+    first update of its first stage (``untrained_...``). I3D then processes twice as many clips."""
+    artefact_clips: Number | None = field(default=None, metadata={"omit_default": True})
+    """Number of clips, from the first, that are searched for artefacts; 0 turns the search off.
+    null is an eighth of the clips, but at least 8 and at most 64."""
+    tile: TileKey = field(default=None, metadata={"omit_default": True})
+    """Reconstruct in tiles of this many pixels, which changes the protocol. ``trained`` takes the
+    size of a Transformer's training crops; null takes whole frames."""
 
     def check(self, processes: int) -> None:
         self.check_length(self.frames, where="frames")
         check_side(JUDGE, height=self.height, width=self.width, where="height, width")
         self.check_rate()
         super().check(processes)
+
+    def searched(self, clips: int) -> int:
+        """How many of that many clips are searched for artefacts."""
+        wanted = default_clips(clips) if self.artefact_clips is None else self.artefact_clips
+        return min(wanted, clips)
 
     def training_clips(self, limit: int) -> HeldOutClips:
         """Clips of ``train`` for the baselines."""
@@ -107,7 +122,8 @@ def run(config: Config) -> None:
             _require_controls(record.folder, config)
         return
     config.check(distributed.world_size())
-    vae = config.opened_vae()
+    frame = config.height, config.width
+    vae = with_tile_key(config.opened_vae(), config.vae, config.tile, frame=frame)
     predictor = _predictor(config, vae)
     if config.tfvd:
         check_inner_frames(config.frames, vae.backbone)
@@ -131,8 +147,34 @@ def run(config: Config) -> None:
     )
     found.metrics.update(judges.distances(rows, paired=True, seed=config.seed))
     found.protocol.update(judges.protocol)
+    if isinstance(vae.backbone, TiledBackbone):
+        found.protocol["tile"] = str(vae.backbone.tiling)
+    _add_artefacts(found, rows[: config.searched(len(rows))], vae, seed=config.seed)
     _conclude(record, config, vae, clips, found)
     kept.discard()
+
+
+def _add_artefacts(
+    found: Summary, rows: Sequence[ItemRow], vae: PredictiveVAE, *, seed: int
+) -> None:
+    """They stay out of the protocol, so that results remain comparable with earlier ones."""
+    if not rows:
+        return
+    stride = vae.backbone.stride
+    artefacts = summarise_rows(rows, group=stride.time, cell=stride.space, seed=seed)
+    found.metrics.update(artefacts.metrics)
+    found.facts[ARTEFACTS] = artefacts.facts
+    for sentence in artefacts.sentences:
+        say(sentence)
+
+
+def _tiled_like(vae: PredictiveVAE, other: PredictiveVAE) -> PredictiveVAE:
+    """``other`` in the tiles of ``vae``, if that has any."""
+    if not isinstance(vae.backbone, TiledBackbone):
+        return other
+    tiled = PredictiveVAE(TiledBackbone(other.backbone, vae.backbone.tiling), pad=other.kind_of_pad)
+    tiled.pad, tiled.training = other.pad, other.training
+    return tiled
 
 
 def _require_controls(folder: Path, config: Config) -> None:
@@ -147,13 +189,15 @@ def _is_own_run(config: Config) -> bool:
     return isinstance(config.vae, str) and is_run(Path(config.vae))
 
 
-def _controls(config: Config, baseline: PredictiveVAE | None) -> dict[str, PredictiveVAE]:
+def _controls(
+    config: Config, vae: PredictiveVAE, baseline: PredictiveVAE | None
+) -> dict[str, PredictiveVAE]:
     """The controls that can be had, by name; a collective call."""
     if not config.controls:
         return {}
     found = {} if baseline is None else {PCA: baseline}
     if _is_own_run(config):
-        return found | {UNTRAINED: untrained_vae(Path(str(config.vae)))}
+        return found | {UNTRAINED: _tiled_like(vae, untrained_vae(Path(str(config.vae))))}
     say("controls: step 0 is left out, since vae names no run folder")
     return found
 
@@ -174,7 +218,7 @@ def _predictor(config: Config, vae: PredictiveVAE) -> PredictiveVAE | None:
             f"predictor: {config.predictor} has groups of {theirs} frames, and vae of {mine}; name "
             "a VAE with the same stride in time"
         )
-    return predictor.to(distributed.device())
+    return _tiled_like(vae, predictor.to(distributed.device()))
 
 
 def _baseline(config: Config, vae: PredictiveVAE, folder: Path) -> PredictiveVAE | None:
@@ -201,7 +245,7 @@ def _measure(
     """Measure this process's clips into ``kept``, and save the first ones for the report."""
     device = distributed.device()
     baseline = distributed.from_main(lambda: _baseline(config, vae, record.folder))
-    controls = _controls(config, baseline)
+    controls = _controls(config, vae, baseline)
     examiner = Examiner(
         vae,
         predictor,
@@ -216,14 +260,21 @@ def _measure(
         controls=controls,
     )
 
+    prober, searched = ArtefactProber(vae), config.searched(len(clips))
+
     def measured(index: int) -> bool:
-        return kept.has(index) and all(f"{name}_ssim" in kept.row(index) for name in controls)
+        """Rows of an earlier release, or of a start with other keys, may lack something."""
+        needed = [*(f"{name}_ssim" for name in controls), *([ARTEFACTS] * (index < searched))]
+        return kept.has(index) and all(key in kept.row(index) for key in needed)
 
     items = ResumableItems(record, range(len(clips)), kept=measured)
     with closing(read_all(clips, items.mine(), workers=config.workers or 0)) as ahead:
         for index, clip in zip(items, ahead, strict=True):
             x = to_pixels(clip.frames).to(device)
             row, pictures = examiner.examine(x, number=index, latent=index < config.latent_clips)
+            if index < searched:
+                recon = to_uint8(pictures["reconstruction"])[0]
+                row = {**row, **prober.row(clip.frames, recon, number=index)}
             if index < config.shown:
                 for name, shown in pictures.items():
                     path = record.folder / "clips" / f"{index:06d}_{name}.npy"

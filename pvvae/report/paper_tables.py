@@ -2,16 +2,19 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from html import escape
 from pathlib import Path
 from typing import Any
 
 from pvvae import formats
 from pvvae.files import write_json, write_text
+from pvvae.report.artefacts import LEAD, artefact_cards
 from pvvae.report.formats.grid import upright
 from pvvae.report.formats.html import html_table
 from pvvae.report.formats.latex import latex_table
 from pvvae.report.formats.markdown import markdown_table
 from pvvae.report.html_shell import Section, shell
+from pvvae.report.tables.artefacts import artefact_tables
 from pvvae.report.tables.paper import Kind
 from pvvae.report.tables.paper_rows import Context, tables
 from pvvae.report.tables.result_files import read_results
@@ -48,7 +51,7 @@ def write_tables(
     tspeed_cached`` (steps a second) and ``imem tmem tmem_cached`` (bytes) among the ``times`` of
     ``speed``; ``parameters`` among the metrics of any. A column that no row and no reference row
     has is left out. Where protocols differ, the columns that depend on it are marked and have no
-    best, and a footnote says what differs.
+    best, and a footnote says what differs. Artefact measures get tables of their own.
 
     Args:
         folder: where the files are written, over older ones.
@@ -72,7 +75,7 @@ def write_tables(
         )
         for subject in subjects
     ]
-    made = tables(context, rows)
+    made = [*tables(context, rows), *artefact_tables(rows)]
     grids = [upright(table) for table in made]
     write_text(folder / "table.md", "\n".join(map(markdown_table, grids)))
     write_text(folder / "table.tex", "\n".join(map(latex_table, grids)))
@@ -81,9 +84,20 @@ def write_tables(
         {"title": title, "tables": [plain(table) for table in made]} | formats.stamp(),
     )
     table = Section(key="table", head="Table", body=html_tables(made))
-    page = shell([table, *sections], title=title, heading=title)
+    found = Section(key="artefacts", head="Artefacts", lead=LEAD, body=_findings(rows))
+    page = shell([table, found, *sections], title=title, heading=title)
     write_text(folder / "index.html", page)
     return folder / "index.html"
+
+
+def _findings(rows: Sequence[ScoredSubject]) -> str:
+    named = [(row.name, size, one) for row in rows for size, one in row.found.items()]
+    return "".join(
+        f"<h3>{escape(name)} <small>{escape(size)}</small></h3>"
+        + artefact_cards(results["artefacts"], name=f"artefacts-{number}")
+        for number, (name, size, results) in enumerate(named)
+        if "artefacts" in results
+    )
 
 
 def html_tables(made: Sequence[Table]) -> str:

@@ -7,23 +7,26 @@ import time
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
-from arch.ranges import Several
+from arch.ranges import Count, Several
 from launchers.arguments import clip_of, number
+from launchers.lab.bench import artefacts
 
 if TYPE_CHECKING:
     from torch import Tensor
 
     from pvvae.metrics.fvd import FVD
 
-HELP = "FVD beside bare passes through I3D, and its memory"
+HELP = "FVD beside bare passes through I3D, and its memory; the cost of artefact measures"
 EXAMPLE = """\
 examples:
   pvvae bench metrics --json metrics.json                    (minutes on CPU cores)
   pvvae bench metrics --clips 4 --clip 9x64x64 --statistics 64
+  pvvae bench metrics --artefacts configs/cnn/evaluate_reconstruction.yaml num=128
 
 Clips of noise, one after the other: each goes into FVD, which resizes it, and through bare I3D,
 resized beforehand, in turns; to FVD's time belong its distances, floor and intervals at the end.
 Memory: of one clip, and of the statistics of 2,048 real and 2,048 generated clips.
+--artefacts instead runs a whole evaluation with and without its artefact measures, in turns.
 """
 CLIPS, STATISTICS = 128, 2048
 """Number of clips of each kind, for times (ours) and for statistics (the paper's, section 4.1)."""
@@ -52,6 +55,15 @@ def declare(parser: argparse.ArgumentParser) -> None:
         metavar="N",
         help=f"clips per set for the memory measurement; default: {STATISTICS}",
     )
+    parser.add_argument(
+        "--artefacts",
+        nargs="+",
+        metavar="WORD",
+        help="a config of stage evaluate_reconstruction, then its KEY=VALUE overrides",
+    )
+    parser.add_argument(
+        "--rounds", type=number(Count), default=3, metavar="N", help="of --artefacts; default: 3"
+    )
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
@@ -64,6 +76,10 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     Raises:
         ConfigError: for too few clips, or clips that I3D cannot see.
     """
+    if arguments.artefacts:
+        config, *overrides = arguments.artefacts
+        return artefacts.run(config, overrides, rounds=arguments.rounds)
+
     import torch
 
     from pvvae import distributed
@@ -106,6 +122,8 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
 
 def table(result: Mapping[str, Any]) -> str:
     """The result as lines for a terminal."""
+    if "artefacts" in result["protocol"]:
+        return artefacts.table(result)
     seconds, memory, protocol = result["seconds"], result["memory"], result["protocol"]
     low, _, high = result["quartiles"]
     sizes = {

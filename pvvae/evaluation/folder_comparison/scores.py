@@ -155,7 +155,8 @@ def _artefacts(
         found.metrics |= artefacts.metrics
         found.facts[KEY] = artefacts.facts
     elif question.asks("psnr") and question.observed is None:
-        each = (psnr_flicker(row["psnr"][0].cpu().numpy(), group=GROUP) for row in rows)
+        clips = (row["psnr"][0].cpu().numpy() for row in rows)
+        each = (psnr_flicker(psnr, group=GROUP) for psnr in clips if len(psnr) > 2 * GROUP)
         if values := [value for value in each if value is not None]:
             interval = mean_interval(values, seed=question.seed)
             found.metrics["psnr_flicker"] = Value(value=fmean(values), interval=interval)

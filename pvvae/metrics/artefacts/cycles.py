@@ -59,25 +59,21 @@ def find_cycle(series: Floats, *, group: int, noise: float) -> Cycle | None:
     periods = [p for p in sorted({*range(2, LONGEST + 1), group}) if 2 <= p <= len(series) // 2]
     if not periods:
         return None
-    changes = changes - changes.mean(axis=0)
-    total, between, alone = float(np.square(changes).sum()), {}, {}
+    total, between, rest = float(np.square(changes).sum()), {}, {}
     for period in periods:
         positions = np.arange(count) % period
         sums = np.stack([np.bincount(positions, column) for column in changes.T])
         counts = np.bincount(positions)
         explained = np.square(sums).sum(axis=0) / counts
-        # A change that occurs only once is no evidence of a cycle.
-        between[period], alone[period] = explained[counts > 1].sum(), explained[counts == 1].sum()
+        recurs = counts > 1  # a change that occurs only once is no evidence of a cycle
+        trend = np.square(sums[:, recurs].sum(axis=1)).sum() / counts[recurs].sum()
+        between[period], rest[period] = explained[recurs].sum() - trend, total - explained.sum()
 
     def within(period: int) -> float:
-        return max(float(total - between[period] - alone[period]), 0.0) + count * noise**2
+        return max(float(rest[period]), 0.0) + count * noise**2
 
     best = min(periods, key=lambda p: count * np.log(within(p)) + 1.5 * p * np.log(count))
-    best = next(
-        p
-        for p in periods
-        if best % p == 0 and between[p] + alone[p] >= 0.85 * (between[best] + alone[best])
-    )
+    best = next(p for p in periods if best % p == 0 and rest[p] - rest[best] <= 0.15 * total)
     ratio = between[best] / (best - 1) / (within(best) / (count - best))
     # The VAE's own group is the one period that was expected beforehand.
     chance = CHANCE * (10 if best == group else 1)

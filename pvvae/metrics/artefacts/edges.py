@@ -16,7 +16,7 @@ LEAST_STEP = 0.8
 """Least root mean square, in levels, by which steps at borders exceed the others."""
 LEAST_Z = {"blocks": 8.0, "expected blocks": 3.0, "seam": 12.0, "known seam": 5.0}
 """Least excess of the squared steps, in standard errors."""
-LEAST_RATIO = {"blocks": 1.6, "expected blocks": 1.3, "seam": 3.0, "known seam": 1.6}
+LEAST_RATIO = {"blocks": 1.35, "expected blocks": 1.2, "seam": 3.0, "known seam": 1.6}
 """Least ratio of the squared steps at borders to the others."""
 LARGEST_STEP = 8.0
 """A video's own steps are limited to this, since larger ones are edges of the content."""
@@ -104,9 +104,12 @@ class EdgeSearch:
         kind = "blocks" if like is None else "expected blocks"
         if not _stands_out(level, steps[~chosen], len(positions), kind):
             return None
-        groups = [positions] if len(positions) > 3 or like else [(one,) for one in positions]
-        if any(map(self._follows_source, groups)):
+        is_few = len(positions) < 5 and like is None
+        content = sum(map(self._is_content, positions)) if is_few else 0
+        if 2 * content >= len(positions) or self._undoes_source(positions):
             return None
+        if len(positions) > 8 and self.own_excess(positions, of="recon") <= 0:
+            return None  # the borders are less accurate, but have no visible steps
         power = float(steps[chosen].mean() - np.median(steps[~chosen]))
         return Borders(positions=positions, power=power, period=period)
 
@@ -120,7 +123,7 @@ class EdgeSearch:
             if MARGIN <= j <= self.width - MARGIN
             and _stands_out(steps[j - 1], steps, 1, "seam")
             and steps[j - 1] > LEAST_RATIO["seam"] * np.median(steps[max(j - 5, 0) : j + 4])
-            and not self._follows_source([j])
+            and not self._is_content(int(j))
         )
         if not positions:
             return None
@@ -175,18 +178,29 @@ class EdgeSearch:
         sizes = np.sqrt(np.square(np.diff(video, axis=2)).sum(axis=0))
         return _weighted(np.minimum(sizes, LARGEST_STEP), self._weights)
 
-    def _follows_source(self, positions: Sequence[int]) -> bool:
-        """Whether the error's steps only weaken or sharpen steps that the source has there."""
+    def _undoes_source(self, positions: Sequence[int]) -> bool:
+        """Whether the error's steps only weaken steps that the source has at these columns."""
         at = np.array(positions)
         weights = np.sqrt(self._weights[:, at - 1])
-        steps = (self._error[:, :, at] - self._error[:, :, at - 1]) * weights
-        whole = float(np.square(steps).sum())
-        for near in (at - 1, at, at + 1):
-            edge = (self._source[:, :, near] - self._source[:, :, near - 1]) * weights
-            gain = np.clip((steps * edge).sum() / (np.square(edge).sum() + 1e-9), -1.0, 0.4)
-            if np.square(steps - gain * edge).sum() < 0.45 * whole:
-                return True
-        return False
+        steps = _across(self._error, at, 0) * weights
+        edge = (1.5 * _across(self._source, at, 0) - _across(self._source, at, 1) / 2) * weights
+        gain = np.clip((steps * edge).sum() / (np.square(edge).sum() + 1e-9), -1.0, 0.0)
+        return bool(np.square(steps - gain * edge).sum() < 0.45 * np.square(steps).sum())
+
+    def _is_content(self, position: int) -> bool:
+        """Whether the step at one column may be the error of an edge in the source.
+
+        Such an error changes its sign within a few pixels, whereas the two sides of a seam differ
+        further out too. A thin line counts only where the source has no edge that is much larger.
+        """
+        at = np.array([position])
+        weights = self._weights[:, at - 1]
+        steps = _across(self._error, at, 0)
+        power = (np.square(steps) * weights).sum()
+        lasts = min((steps * _across(self._error, at, k) * weights).sum() for k in (1, 2)) / power
+        near = np.square(np.diff(self._source[:, :, position - 3 : position + 3], axis=2))
+        edges = (near.sum(axis=0).max(axis=1, keepdims=True) * weights).sum()
+        return bool(lasts < 0.55 and edges > 4 * power) or self._undoes_source([position])
 
     def _chosen(self, positions: Sequence[int]) -> np.ndarray:
         chosen = np.zeros(self.width - 1, bool)
@@ -198,6 +212,11 @@ def overlaps_of(tiles: Sequence[Span], *, length: int) -> list[Span]:
     """The stretches that neighbouring tiles share; they are empty where tiles only touch."""
     shared = [(after[0], before[1]) for before, after in zip(tiles, tiles[1:], strict=False)]
     return [(start, min(stop, length - 1)) for start, stop in shared if 0 < start < length]
+
+
+def _across(array: Floats, at: np.ndarray, reach: int) -> Floats:
+    """The step of (C, H, W, T) across the left side of columns ``at``, ``reach`` pixels further."""
+    return np.asarray(array[:, :, at + reach] - array[:, :, at - 1 - reach])
 
 
 def _in_fours(array: Floats) -> Floats:

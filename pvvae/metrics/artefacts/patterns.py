@@ -114,9 +114,7 @@ class PatternSearch:
                 and _repeats(image, fit)
                 and (pattern := self._examined(fit, weights)).t >= LEAST_T
             ]
-            if passed:
-                most = max(pattern.power for pattern in passed)
-                found.append(next(one for one in passed if one.power >= MOST * most))
+            found += [_better(*passed)] if len(passed) == 2 else passed
         added = [pattern for pattern in found if not pattern.removed]
         most = max((pattern.power for pattern in added), default=0.0)
         return next((pattern for pattern in added if pattern.power >= MOST * most), None)
@@ -138,7 +136,7 @@ class PatternSearch:
         image = self._searched @ other.weights / len(other.weights)
         fit = folded(image, (0, int(period))) if period % 1 == 0 else sinusoid(image, (0, period))
         found = self._examined(fit, other.weights)
-        is_clear = found.t >= LEAST_T / 2 and found.levels >= other.levels / 2
+        is_clear = found.t >= LEAST_T / 2 and found.levels >= max(LEAST_LEVELS, other.levels / 3)
         return found if is_clear and not found.removed else None
 
     def _courses(self) -> Iterator[Floats]:
@@ -204,17 +202,31 @@ class PatternSearch:
         return means_of_parts(array, axis=1, parts=min(array.shape[1] // 4, REGIONS))
 
 
+def _better(wave: Pattern, whole: Pattern) -> Pattern:
+    """Choose between a sinusoid and a pattern of any shape that were fitted to one image."""
+    if wave.fit.periods == whole.fit.periods:
+        return whole
+    is_harmonic = all(
+        not long or abs(long / short - round(long / short)) < 0.1
+        for long, short in zip(whole.fit.periods, wave.fit.periods, strict=True)
+    )
+    if is_harmonic:
+        return wave if wave.power >= MOST * whole.power else whole
+    return max(wave, whole, key=lambda pattern: pattern.t)
+
+
 def _repeats(image: Floats, fit: Fit) -> bool:
     """Whether a pattern with few repeats is more than a seam or a few blotches.
 
-    A sinusoid must then explain half of the image, and the steps of any other shape must recur.
+    A sinusoid must then explain much of the image, and the steps of any other shape must recur.
     """
     down, across = fit.periods
     _, height, width = image.shape
     if width >= 5 * across and height >= 5 * down:
         return True
     if fit.is_sinusoid:
-        return bool(fit.power.sum() >= 0.5 * len(image) * np.square(image).mean())
+        share = 0.5 if height == 1 else 0.1
+        return bool(fit.power.sum() >= share * len(image) * np.square(image).mean())
     steps = folded(np.diff(image, axis=2), (int(down), int(across)))
     return bool(steps.power.sum() >= 0.5 * len(image) * np.square(steps.pattern).mean())
 

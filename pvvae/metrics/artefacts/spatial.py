@@ -49,10 +49,14 @@ def spatial_artefacts(
     }
     blocks = {axis: borders for axis, edge in edges.items() if (borders := edge.blocks())}
     for axis, other in (AXES, AXES[::-1]):
-        if axis not in patterns and other in patterns:
-            patterns |= {axis: found} if (found := searches[axis].like(patterns[other])) else {}
-        if axis not in blocks and other in blocks:
-            blocks |= {axis: borders} if (borders := edges[axis].blocks(like=blocks[other])) else {}
+        # What is clear in one direction is likely in the other, with the same period.
+        if other in patterns and (found := searches[axis].like(patterns[other])):
+            own = patterns.get(axis)
+            if own is None or (own.fit.periods > found.fit.periods and own.t < 2 * found.t):
+                patterns[axis] = found
+        if other in blocks and (borders := edges[axis].blocks(like=blocks[other])):
+            if axis not in blocks or len(blocks[axis].positions) < len(borders.positions):
+                blocks[axis] = borders
     for direction, name in MEASURES.items():
         if pattern := patterns.get(direction) or searches[direction].at(cell):
             power = 0.0 if pattern.removed else pattern.power

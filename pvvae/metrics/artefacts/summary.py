@@ -72,13 +72,10 @@ def summarise_rows(
     names: Sequence[str] | None = None,
 ) -> Artefacts:
     """The artefacts of clips with the measurements of :func:`artefact_row`."""
-    clips = []
-    for row in rows:
-        clips.append(ClipArtefacts.from_bytes(row[KEY].numpy()))
-        if PROBES in row:
-            clips[-1].add(ClipArtefacts.from_bytes(row[PROBES].numpy()))
+    clips = [ClipArtefacts.from_bytes(row[KEY].numpy()) for row in rows]
+    probes = [ClipArtefacts.from_bytes(row[PROBES].numpy()) for row in rows if PROBES in row]
     pooled = _pooled(rows[:POOLED], group=group, cell=cell)
-    return summarise_clips(clips, pooled=pooled, seed=seed, names=names)
+    return summarise_clips(clips, probes=probes, pooled=pooled, seed=seed, names=names)
 
 
 def _pooled(rows: Sequence[Mapping[str, Tensor]], *, group: int, cell: int) -> list[Finding]:
@@ -101,40 +98,59 @@ def _pooled(rows: Sequence[Mapping[str, Tensor]], *, group: int, cell: int) -> l
 def summarise_clips(
     clips: Sequence[ClipArtefacts],
     *,
+    probes: Sequence[ClipArtefacts] = (),
     pooled: Sequence[Finding] = (),
     seed: int = 0,
     names: Sequence[str] | None = None,
 ) -> Artefacts:
-    """Means of the measures with their intervals, and the findings that enough clips share."""
-    checked = {kind: sum(kind in clip.checked for clip in clips) for kind in KINDS}
+    """Means of the measures with their intervals, and the findings that enough clips share.
+
+    Args:
+        clips: the results of each clip.
+        probes: the results of special inputs, such as still scenes.
+        pooled: findings in the mean of the clips.
+        seed: of the intervals.
+        names: of the clips; by default they are numbered.
+    """
+    found, rare = _shared(clips, "clips")
+    where = f"in the mean of {min(len(clips), POOLED)} clips"
+    found += [(one, where) for one in pooled if all(one.kind != f.kind for f, _ in found)]
+    found += _shared(probes, "trials", share=0.0)[0]
+    found.sort(key=lambda one: list(KINDS).index(one[0].kind))
+    named = {finding.kind for finding, _ in found}
+    rare = {kind: numbers for kind, numbers in rare.items() if kind not in named}
+    checked = {kind for one in (*clips, *probes) for kind in one.checked} - named - set(rare)
+    absent = [KINDS[kind] for kind in KINDS if kind in checked]
+    return Artefacts(
+        metrics=_metrics([*clips, *probes], seed=seed),
+        facts={
+            "clips": len(clips),
+            "findings": [_plain(finding, where) for finding, where in found],
+            "rare": _rare(rare, names or [f"clip {number}" for number in range(len(clips))]),
+            "not_found": f"Checked and not found: {'; '.join(absent)}." if absent else "",
+        },
+    )
+
+
+def _shared(
+    results: Sequence[ClipArtefacts], noun: str, *, share: float = SHARE
+) -> tuple[list[tuple[Finding, str]], dict[str, set[int]]]:
+    """A typical example of each common finding with its count, and who has the other findings."""
     alike: dict[object, list[tuple[int, Finding]]] = defaultdict(list)
-    for number, clip in enumerate(clips):
-        for finding in clip.findings:
+    for number, result in enumerate(results):
+        for finding in result.findings:
             alike[finding.identity].append((number, finding))
     found: list[tuple[Finding, str]] = []
     rare: dict[str, set[int]] = defaultdict(set)
     for same in sorted(alike.values(), key=len, reverse=True):
         _, typical = sorted(same, key=lambda one: one[1].size)[len(same) // 2]
-        numbers, total = {number for number, _ in same}, checked[typical.kind]
-        if len(numbers) >= SHARE * total and not _is_variant(typical, found):
-            found.append((typical, f"in {len(numbers)} of {total} clips" if total > 1 else ""))
+        numbers = {number for number, _ in same}
+        total = sum(typical.kind in result.checked for result in results)
+        if len(numbers) >= share * total and not _is_variant(typical, found):
+            found.append((typical, f"in {len(numbers)} of {total} {noun}" if total > 1 else ""))
         else:
             rare[typical.kind] |= numbers
-    where = f"in the mean of {min(len(clips), POOLED)} clips"
-    found += [(one, where) for one in pooled if all(one.kind != f.kind for f, _ in found)]
-    found.sort(key=lambda one: list(KINDS).index(one[0].kind))
-    named = {finding.kind for finding, _ in found}
-    rare = {kind: numbers for kind, numbers in rare.items() if kind not in named}
-    absent = [KINDS[kind] for kind in KINDS if checked[kind] and kind not in named | set(rare)]
-    return Artefacts(
-        metrics=_metrics(clips, seed=seed),
-        facts={
-            "clips": len(clips),
-            "findings": [_plain(finding, where) for finding, where in found],
-            "rare": _rare(rare, checked, names),
-            "not_found": f"Checked and not found: {'; '.join(absent)}." if absent else "",
-        },
-    )
+    return found, rare
 
 
 def _is_variant(finding: Finding, found: Sequence[tuple[Finding, str]]) -> bool:
@@ -158,14 +174,13 @@ def _plain(finding: Finding, where: str) -> dict[str, Any]:
     }
 
 
-def _rare(
-    rare: Mapping[str, set[int]], checked: Mapping[str, int], names: Sequence[str] | None
-) -> str:
-    parts = []
-    for kind in (kind for kind in KINDS if kind in rare):
-        which = [names[i] if names else f"clip {i}" for i in sorted(rare[kind])]
-        parts.append(f"{KINDS[kind]} in {len(which)} of {checked[kind]} ({listed(which, most=3)})")
-    return f"Found only in single clips: {'; '.join(parts)}." if parts else ""
+def _rare(rare: Mapping[str, set[int]], names: Sequence[str]) -> str:
+    parts = [
+        f"{KINDS[kind]} in {listed([names[number] for number in sorted(rare[kind])], most=3)}"
+        for kind in KINDS
+        if kind in rare
+    ]
+    return f"Found only in a few of the {len(names)} clips: {'; '.join(parts)}." if parts else ""
 
 
 def _metrics(clips: Sequence[ClipArtefacts], *, seed: int) -> dict[str, Value]:

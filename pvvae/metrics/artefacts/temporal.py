@@ -259,7 +259,9 @@ def _first_frame(
     spread = 1.48 * float(np.median(np.abs(np.diff(steady[1:], axis=0)).max(axis=1)))
     # Blur over time moves the first frame's colour towards that of the next frames.
     towards = course.source[1:3] - course.source[0]
-    shares = np.clip(towards @ shift / (np.square(towards).sum(axis=1) + 1e-9), 0, 0.75)
+    shares = np.clip(
+        towards @ shift / (np.square(towards).sum(axis=1) + 1e-9), 0, _most_blur(course, steady)
+    )
     beyond_blur = np.abs(shift - shares[:, None] * towards).max(axis=1).min()
     if apart < max(LEAST_LEVELS, LEAST_Z / 2 * spread) or beyond_blur < 0.4 * size:
         return None
@@ -270,6 +272,16 @@ def _first_frame(
         source=of_source,
         picture=_colour_plot(course),
     )
+
+
+def _most_blur(course: Course, steady: Floats) -> float:
+    """The largest share of its neighbours that the later frames allow a frame to be mixed with."""
+    source = np.concatenate([course.source, course.source[-1:]])
+    bends, errors = np.diff(source, n=2, axis=0), steady[1:] - steady[1:].mean(axis=0)
+    scale = float(np.square(bends).sum()) + 1e-9
+    share = float((bends * errors).sum()) / scale
+    doubt = float((errors - share * bends).std()) / np.sqrt(scale / 3)
+    return float(np.clip(2 * (share + 2 * doubt), 0, 0.75))
 
 
 def _is_cut(course: Course) -> np.ndarray:

@@ -111,16 +111,18 @@ class ArtefactWatcher:
             result.add(flat)
         elif is_still and self.frames > 1:
             result.add(shimmer(source, recon))
-        result.add(
-            temporal_artefacts(
-                course,
-                group=self._group,
-                unexplained=self._unexplained(),
-                chunk_starts=self._starts,
-                independent_chunks=self._independent,
-            )
-        )
+        result.add(self.over_time())
         return result
+
+    def over_time(self) -> ClipArtefacts:
+        """Only flicker, the first frame's colour and seams in time."""
+        return temporal_artefacts(
+            self.course,
+            group=self._group,
+            unexplained=self._unexplained(),
+            chunk_starts=self._starts,
+            independent_chunks=self._independent,
+        )
 
     def _keep(self, x: Frames, y: Frames) -> None:
         height, width, _ = x.shape
