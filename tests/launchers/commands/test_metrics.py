@@ -54,6 +54,8 @@ def test_it_prints_a_table_and_writes_the_same(
             "--c3d: only matters for the metric `is`; add it to --metrics, or leave --c3d out",
         ),
         (["--json", "."], "--json: . is a folder; name a file"),
+        (["--html", "a.html"], "--html: the page shows artefacts; add `artefacts` to --metrics"),
+        (["--metrics", "artefacts", "--html", "a.png"], "name a file that ends in .html"),
         (["--device", "abacus"], "--device: abacus cannot be used here"),
         (["--metrics", "fvd"], "a.npy: I3D needs 9 frames at least, got 5"),
     ],
@@ -84,3 +86,29 @@ def test_a_named_file_of_i3d_is_the_one_that_is_read(folders: Path, told: Told) 
     line = told("metrics", folders / "A", folders / "B", "--metrics", "fvd", "--i3d", other)
     assert f"{other}: cannot be read as weights" in line
     assert "its sha256 should be " in line
+
+
+@pytest.mark.parametrize("worse", range(4))
+def test_psnr_alone_gives_the_flicker_whichever_frame_is_worse(worse, tmp_path, capsys):
+    draws = np.random.default_rng(0)
+    clip = draws.integers(60, 190, (17, 32, 32, 3))
+    recon = clip + 3 * draws.standard_normal(clip.shape)
+    recon[1 + worse :: 4] += 14
+    recon[0, ..., 0] += 20
+    for side, frames in (("A", clip), ("B", recon)):
+        (tmp_path / side).mkdir()
+        np.save(tmp_path / side / "0.npy", np.rint(frames).astype(np.uint8))
+    words = ["metrics", str(tmp_path / "A"), str(tmp_path / "B"), "--metrics", "psnr"]
+    assert cli.main([*words, "--json", str(tmp_path / "psnr.json")]) == 0
+    page = tmp_path / "page.html"
+    more = ["artefacts", "--json", str(tmp_path / "all.json"), "--html", str(page)]
+    assert cli.main([*words, *more]) == 0
+    alone, both = (json.loads((tmp_path / f"{n}.json").read_text()) for n in ("psnr", "all"))
+    for found in (alone, both):
+        assert found["metrics"]["psnr_flicker"]["value"] == pytest.approx(13.5, abs=0.2)
+    assert alone["protocol_hash"] == both["protocol_hash"]
+    flicker, first = both["artefacts"]["findings"]
+    assert (flicker["period_t"], first["kind"]) == (4, "first_frame")
+    assert f"frames {1 + worse}, {5 + worse} and so on" in flicker["sentence"]
+    assert "higher in red" in first["sentence"]
+    assert first["sentence"] in capsys.readouterr().out and first["sentence"] in page.read_text()
