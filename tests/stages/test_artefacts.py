@@ -2,6 +2,7 @@
 
 import json
 
+import numpy as np
 import pytest
 
 from launchers.cli import main
@@ -15,8 +16,15 @@ pytestmark = pytest.mark.usefixtures("group", "measured_fast")
 
 def evaluated(run, shards, **keys):
     clips = str(shards / "held_out")
-    keys = {"vae": "box:vit", "height": 32, "width": 32, "num": 2, "frames": 9} | keys
-    stage.run(stage.Config(run=str(run), clips=clips, **keys))
+    keys = {
+        "vae": "box:vit",
+        "clips": clips,
+        "height": 32,
+        "width": 32,
+        "num": 2,
+        "frames": 9,
+    } | keys
+    stage.run(stage.Config(run=str(run), **keys))
     return json.loads((run / "results.json").read_text()) | {"times": None}
 
 
@@ -48,7 +56,13 @@ def test_tiles_are_offered_and_enter_the_protocol_only_when_set(shards, tmp_path
     assert tiled["protocol"]["tile"] == "tiles of 16x16 that overlap by 0"
     assert "tile_seam" in tiled["metrics"]
     capsys.readouterr()
-    large = evaluated(tmp_path / "large", shards, height=48, width=48, artefact_clips=0)
+    clips = tmp_path / "clips"
+    clips.mkdir()
+    np.save(clips / "0.npy", np.random.default_rng(0).integers(0, 256, (9, 80, 80, 3), np.uint8))
+    large = evaluated(
+        tmp_path / "large", shards, clips=str(clips), height=80, width=80, artefact_clips=0
+    )
+    assert capsys.readouterr().err.count("set tile=trained") == 1
     assert "tile" not in large["protocol"]
 
 

@@ -63,7 +63,8 @@ def searched(fault):
 
 def test_a_first_frame_with_another_colour_becomes_a_seam_between_chunks():
     found = searched(lambda x: 3 * LEVEL * (torch.arange(x.shape[2]) == 0).view(-1, 1, 1))
-    assert [one["kind"] for one in found.facts["findings"]] == ["first_frame", "chunk_seam"]
+    kinds = [one["kind"] for one in found.facts["findings"]]
+    assert kinds == ["first_frame", "chunk_seam", "drift"]  # the first frame brightens every time
     assert found.sentences[1].startswith("In chunks of 9 frames, the video jumps by 3.0 levels")
 
 

@@ -46,7 +46,9 @@ def test_a_planted_artefact_is_named_with_its_period_and_nothing_else_is(name, c
 def test_blur_and_noise_raise_no_alarm(clip):
     draws = np.random.default_rng(0)
     for degrade in HARMLESS.values():
-        assert not watched(clip, to_bytes(degrade(clip.astype(np.float32), draws))).result().findings
+        assert (
+            not watched(clip, to_bytes(degrade(clip.astype(np.float32), draws))).result().findings
+        )
 
 
 def test_what_the_source_has_and_the_reconstruction_lacks_is_no_artefact(clip):
@@ -62,10 +64,10 @@ def test_what_the_source_has_and_the_reconstruction_lacks_is_no_artefact(clip):
 
 
 def test_sizes_are_in_levels_and_stand_beside_the_sources(clip):
-    pixels = (-1.0) ** (X + Y)
-    result = watched(to_bytes(clip + 3 * pixels), to_bytes(clip + 5 * pixels)).result()
+    bars = (-1.0) ** (X // 2)
+    result = watched(to_bytes(clip + 3 * bars), to_bytes(clip + 5 * bars)).result()
     (found,) = result.findings
-    assert found.kind == "checkerboard" and found.source == pytest.approx(3, abs=0.5)
+    assert (found.size, found.source) == pytest.approx((2, 3), abs=0.5)
     flicker = watched(clip, to_bytes(clip - 2.0 * (T % 4 == 3))).result()
     assert flicker.values["flicker"] == pytest.approx(2, abs=0.05)
     assert "frames 3, 7 and so on are 2.0 levels darker" in flicker.findings[0].sentence()
