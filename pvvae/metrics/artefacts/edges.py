@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 
 import numpy as np
 
@@ -197,7 +198,8 @@ class EdgeSearch:
         weights = self._weights[:, at - 1]
         steps = _across(self._error, at, 0)
         power = (np.square(steps) * weights).sum()
-        lasts = min((steps * _across(self._error, at, k) * weights).sum() for k in (1, 2)) / power
+        reaches = [k for k in (1, 2, 4, 6) if k < position < self.width - k]
+        lasts = min((steps * _across(self._error, at, k) * weights).sum() for k in reaches) / power
         near = np.square(np.diff(self._source[:, :, position - 3 : position + 3], axis=2))
         edges = (near.sum(axis=0).max(axis=1, keepdims=True) * weights).sum()
         return bool(lasts < 0.55 and edges > 4 * power) or self._undoes_source([position])
@@ -210,7 +212,7 @@ class EdgeSearch:
 
 def overlaps_of(tiles: Sequence[Span], *, length: int) -> list[Span]:
     """The stretches that neighbouring tiles share; they are empty where tiles only touch."""
-    shared = [(after[0], before[1]) for before, after in zip(tiles, tiles[1:], strict=False)]
+    shared = [(after[0], before[1]) for before, after in pairwise(tiles)]
     return [(start, min(stop, length - 1)) for start, stop in shared if 0 < start < length]
 
 

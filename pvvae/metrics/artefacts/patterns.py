@@ -7,9 +7,19 @@ from itertools import islice
 from typing import Literal
 
 import numpy as np
+from scipy import fft
+from scipy.ndimage import uniform_filter
 
 from pvvae.metrics.artefacts.findings import CROP, Floats, window
-from pvvae.metrics.artefacts.periods import LONGEST, MOST, Fit, candidates, folded, sinusoid
+from pvvae.metrics.artefacts.periods import (
+    LONGEST,
+    MOST,
+    Fit,
+    candidates,
+    fine_pattern,
+    folded,
+    sinusoid,
+)
 from pvvae.metrics.artefacts.residual import (
     TO_RGB,
     Residual,
@@ -26,8 +36,11 @@ LEAST_POWER = 0.002
 """Least mean square of an image that is searched; the faintest lines have more."""
 LEAST_SCORE = 3.0
 """Candidates with a lower score are not examined."""
-LEAST_T = 9.0
-"""Least strength of a pattern in standard errors, which come from regions of the frame."""
+LEAST_T = 8.0
+"""Least strength of a pattern in standard errors, by regions of the frame and by the spectrum."""
+LEAST_SHARE = 0.25
+"""Least share of the error that a pattern must explain if it has a period above 8 pixels in two
+directions. The blotches of a weak VAE resemble such patterns by chance."""
 REGIONS = 16
 """Most regions along each axis."""
 
@@ -107,13 +120,9 @@ class PatternSearch:
         for weights in islice(self._courses(), 1 if constant else None):
             image = self._searched @ weights / len(weights)
             fits = candidates(image, least_score=LEAST_SCORE, least_power=LEAST_POWER)
-            passed = [
-                pattern
-                for fit in fits
-                if _peak(fit) >= LEAST_LEVELS
-                and _repeats(image, fit)
-                and (pattern := self._examined(fit, weights)).t >= LEAST_T
-            ]
+            passed = [one for fit in fits if (one := self._passed(image, fit, weights))]
+            if not passed and not np.ptp(weights) and (fit := fine_pattern(image)):
+                passed = [one] if (one := self._passed(image, fit, weights)) else []
             found += [_better(*passed)] if len(passed) == 2 else passed
         added = [pattern for pattern in found if not pattern.removed]
         most = max((pattern.power for pattern in added), default=0.0)
@@ -139,6 +148,12 @@ class PatternSearch:
         is_clear = found.t >= LEAST_T / 2 and found.levels >= max(LEAST_LEVELS, other.levels / 3)
         return found if is_clear and not found.removed else None
 
+    def _passed(self, image: Floats, fit: Fit, weights: Floats) -> Pattern | None:
+        if _peak(fit) < LEAST_LEVELS or not _repeats(image, fit):
+            return None
+        pattern = self._examined(fit, weights)
+        return pattern if pattern.t >= LEAST_T else None
+
     def _courses(self) -> Iterator[Floats]:
         """Weights of the frames: constant, alternating, and the error's main change over time."""
         frames = self._searched.shape[3]
@@ -156,7 +171,10 @@ class PatternSearch:
         rest = self._error @ weights_of_mean - fit.pattern
         trust = 1 / (np.square(rest).mean(axis=(1, 2)) + 0.003)
         products = np.tensordot(trust, rest * fit.pattern, 1)
-        t = float(trust @ fit.power) / (_standard_error(products) + 1e-9)
+        in_noise = _spectral_error(
+            self._searched @ weights_of_mean - fit.pattern, fit.pattern, trust
+        )
+        t = float(trust @ fit.power) / (max(_standard_error(products), in_noise) + 1e-9)
 
         smooth, source, recon = self._steps
         steps = np.diff(fit.pattern, axis=2)
@@ -218,15 +236,18 @@ def _better(wave: Pattern, whole: Pattern) -> Pattern:
 def _repeats(image: Floats, fit: Fit) -> bool:
     """Whether a pattern with few repeats is more than a seam or a few blotches.
 
-    A sinusoid must then explain much of the image, and the steps of any other shape must recur.
+    A coarse pattern or a sinusoid must explain much of the image, and other shapes' steps must
+    recur.
     """
     down, across = fit.periods
     _, height, width = image.shape
+    share = float(fit.power.sum() / (len(image) * np.square(image).mean()))
+    if height > 1 and max(down, across) > 8 and share < LEAST_SHARE:
+        return False
     if width >= 5 * across and height >= 5 * down:
         return True
     if fit.is_sinusoid:
-        share = 0.5 if height == 1 else 0.1
-        return bool(fit.power.sum() >= share * len(image) * np.square(image).mean())
+        return height > 1 or share >= 0.5
     steps = folded(np.diff(image, axis=2), (int(down), int(across)))
     return bool(steps.power.sum() >= 0.5 * len(image) * np.square(steps.pattern).mean())
 
@@ -235,6 +256,17 @@ def _peak(fit: Fit) -> float:
     """The pattern's largest value in RGB, reduced by the share that is noise."""
     share = max(float(fit.power.sum()), 0.0) / (3 * float(np.square(fit.pattern).mean()) + 1e-12)
     return float(np.abs(TO_RGB @ fit.pattern.reshape(3, -1)).max() * np.sqrt(min(share, 1.0)))
+
+
+def _spectral_error(rest: Floats, pattern: Floats, trust: Floats) -> float:
+    """The standard error of a pattern's power, in noise with the spectrum of ``rest`` (C, H, W).
+
+    A VAE's errors are strongest at a certain scale, and at that scale they form waves by chance.
+    """
+    noise, signal = (np.square(np.abs(fft.fft2(image))) for image in (rest, pattern))
+    near = uniform_filter(noise, (1, min(rest.shape[1], 5), 7), mode="wrap")
+    variance = np.square(trust) @ (signal * near).sum(axis=(1, 2), dtype=np.float64)
+    return float(np.sqrt(max(variance, 0.0)) / rest[0].size ** 2)
 
 
 def _standard_error(deviations: Floats) -> float:

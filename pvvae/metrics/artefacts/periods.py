@@ -10,6 +10,8 @@ from pvvae.metrics.artefacts.findings import Floats
 
 LONGEST = 128
 """Longest whole period in pixels that is tried. A period must also fit twice into the frame."""
+CLEAR_SCORE = 6.0
+"""Least score of a pattern in an image's steps."""
 MOST = 0.85
 """A shorter period is preferred if it explains this share of what a multiple of it explains."""
 
@@ -47,6 +49,18 @@ def candidates(image: Floats, *, least_score: float, least_power: float) -> list
     if score > least_score:
         found.append(folded(image, periods))
     return found
+
+
+def fine_pattern(image: Floats) -> Fit | None:
+    """The best pattern with a whole period in the image's steps, where blotches hardly show."""
+    steps = np.diff(image, axis=2)
+    steps = np.diff(steps, axis=1) if image.shape[1] > 1 else steps
+    _, height, width = steps.shape
+    scaled = steps / np.sqrt(np.square(steps).mean(axis=(1, 2), keepdims=True) + 0.003)
+    padded = (2 * height if height > 1 else 1, 2 * width)
+    spectrum = np.square(np.abs(fft.rfft2(scaled, padded))).sum(axis=0)
+    periods, score = _whole_periods(fft.irfft2(spectrum, padded), height, width)
+    return folded(image, periods) if score > CLEAR_SCORE else None
 
 
 def folded(image: Floats, periods: tuple[int, int]) -> Fit:

@@ -54,9 +54,9 @@ def spatial_artefacts(
             own = patterns.get(axis)
             if own is None or (own.fit.periods > found.fit.periods and own.t < 2 * found.t):
                 patterns[axis] = found
-        if other in blocks and (borders := edges[axis].blocks(like=blocks[other])):
-            if axis not in blocks or len(blocks[axis].positions) < len(borders.positions):
-                blocks[axis] = borders
+        borders = edges[axis].blocks(like=blocks[other]) if other in blocks else None
+        if borders and (axis not in blocks or len(blocks[axis].positions) < len(borders.positions)):
+            blocks[axis] = borders
     for direction, name in MEASURES.items():
         if pattern := patterns.get(direction) or searches[direction].at(cell):
             power = 0.0 if pattern.removed else pattern.power

@@ -33,8 +33,8 @@ class Artefacts:
 
     metrics: dict[str, Value]
     facts: dict[str, Any]
-    """The entry of results.json: ``findings``, each with its ``sentence`` and ``picture``; ``rare``,
-    a line about findings of few clips; and ``not_found``, a line about the other kinds."""
+    """The entry of results.json. It has ``findings``, each with ``sentence`` and ``picture``;
+    ``rare``, a line about findings of few clips; and ``not_found``, one about the other kinds."""
 
     @property
     def sentences(self) -> list[str]:
