@@ -91,8 +91,8 @@ class EdgeSearch:
         for period in range(2, min(self.width // 2, LONGEST) + 1):
             if like is None or period == like.period:
                 counts = np.bincount(columns % period)
-                scores = np.bincount(columns % period, excess) * (counts > 1)
-                scores /= np.sqrt(np.maximum(counts, 1) * (1 - 1 / period))
+                sums = np.bincount(columns % period, excess) * (counts > 1)
+                scores = sums / np.sqrt(np.maximum(counts, 1) * (1 - 1 / period))
                 best = max(best, (float(scores.max()), period, int(scores.argmax())))
         _, period, phase = best
         if not period:

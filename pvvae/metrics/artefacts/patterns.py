@@ -107,6 +107,8 @@ class PatternSearch:
         """Reduce the frames to bands of rows, or for ``both`` to their centre."""
         self.direction, self._residual = direction, residual
         error = self._part(residual.error)
+        self._error: Floats
+        self._searched: Floats
         if direction == "both":
             error = error - column_means(error)
             self._error = self._searched = error - row_means(error)
@@ -121,8 +123,8 @@ class PatternSearch:
             image = self._searched @ weights / len(weights)
             fits = candidates(image, least_score=LEAST_SCORE, least_power=LEAST_POWER)
             passed = [one for fit in fits if (one := self._passed(image, fit, weights))]
-            if not passed and not np.ptp(weights) and (fit := fine_pattern(image)):
-                passed = [one] if (one := self._passed(image, fit, weights)) else []
+            if not passed and not np.ptp(weights) and (fine := fine_pattern(image)):
+                passed = [one] if (one := self._passed(image, fine, weights)) else []
             found += [_better(*passed)] if len(passed) == 2 else passed
         added = [pattern for pattern in found if not pattern.removed]
         most = max((pattern.power for pattern in added), default=0.0)

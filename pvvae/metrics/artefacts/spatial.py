@@ -92,7 +92,8 @@ def _known_seams(
     cell: int,
 ) -> dict[Direction, Borders]:
     """Measure the seams where tiles meet, and return those that are findings."""
-    found, sizes = {}, []
+    found: dict[Direction, Borders] = {}
+    sizes = []
     for axis, edge in edges.items():
         if overlaps := overlaps_of(tiles[axis], length=edge.width):
             borders, clear = edge.known_seams(overlaps, cell=cell)
@@ -237,4 +238,4 @@ def _seam_finding(
 
 def _last(residual: Residual) -> np.ndarray:
     """Weights that choose one frame, for artefacts whose sign may differ between frames."""
-    return np.eye(residual.error.shape[3], dtype=np.float32)[-1]
+    return np.asarray(np.eye(residual.error.shape[3], dtype=np.float32)[-1])

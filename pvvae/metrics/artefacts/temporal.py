@@ -210,7 +210,7 @@ def _error_cycle(
 ) -> Cycle | None:
     """A cycle of the error's size that does not just follow the source's detail or motion."""
     spatial = course.error - np.square(course.shift).mean(axis=1, keepdims=True)
-    for squares, decibels in ((spatial, LEAST_DECIBELS), (unexplained, 2 * LEAST_DECIBELS)):
+    for squares, decibels in ((spatial, LEAST_DECIBELS), (unexplained, LEAST_DECIBELS / 2)):
         if squares is None:
             continue
         known = frames[frames < len(squares)]
