@@ -75,7 +75,7 @@ def spatial_artefacts(
         patterns, blocks = {}, {}
     result.findings += _pattern_findings(patterns, residual)
     _blocks(result, blocks, edges, residual, cell=cell)
-    if not seams:
+    if "tile_seam" not in result.values:  # the positions of tiles are unknown
         others = [one.step_power for one in patterns.values()] + [b.power for b in blocks.values()]
         least = 4 * max(others, default=0.0) + (16 * patchy.size**2 if patchy else 0.0)
         seams = {a: one for a, edge in edges.items() if (one := edge.seams()) and one.power > least}

@@ -110,7 +110,7 @@ def temporal_artefacts(
     steady = course.shift.copy()
     if cycle is not None:
         steady[grouped] -= cycle.means[np.arange(len(grouped)) % cycle.period]
-    if not seam and not (flicker and flicker.period_t is None):
+    if not starts and not (flicker and flicker.period_t is None):
         seam = _seams(course, steady)
     first = _first_frame(result, course, steady, cycle)
     result.checked += ["first_frame", *(["flicker", "chunk_seam"] if frames > 4 else [])]

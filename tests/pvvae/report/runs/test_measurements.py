@@ -14,7 +14,7 @@ def test_a_third_backbone_is_one_more_column(
     make_run(more / "mine" / "evaluate_reconstruction", "evaluate_reconstruction", quality=0.9)
     table = measurements.comparison_table(find_groups(more))
     assert re.findall(r"<th><b[^>]*>(\w+)</b></th>", table) == ["cnn", "mine", "vit"]
-    psnr = table[table.index("PSNR") : table.index("PSNR over that")]
+    psnr = table[table.index("PSNR") : table.index("PSNR of observed")]
     assert re.findall(r'<td(?: class="(\w+)")?><span>([\d.]+)', psnr) == [
         ("second", "22.50"),
         ("best", "25.00"),
@@ -49,7 +49,7 @@ def test_groups_of_different_protocols_are_marked_and_not_ranked(
     path.write_text(path.read_text().replace("17x32x32", "17x64x64"))
     table = measurements.comparison_table(find_groups(mixed))
     assert "size: 17 × 32 × 32 against 17 × 64 × 64 (cnn against vit)" in table
-    psnr = table[table.index("PSNR") : table.index("PSNR over that")]
+    psnr = table[table.index("PSNR") : table.index("PSNR of observed")]
     assert "best" not in psnr
 
 
