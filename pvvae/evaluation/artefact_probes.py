@@ -113,9 +113,7 @@ class ArtefactProber:
         self, clip: Frames, tiling: Tiling | None, *, independent: bool = False
     ) -> ArtefactWatcher:
         cell, (_, height, width, _) = self._stride.space, clip.shape
-        rows, columns = (
-            _spans(Tiles(height, width, tiling, stride=cell), height, width) if tiling else ([], [])
-        )
+        rows, columns = Tiles(height, width, tiling, stride=cell).spans if tiling else ([], [])
         return ArtefactWatcher(
             group=self._stride.time,
             cell=cell,
@@ -123,12 +121,6 @@ class ArtefactProber:
             tile_columns=columns,
             independent_chunks=independent,
         )
-
-
-def _spans(tiles: Tiles, height: int, width: int) -> list[list[tuple[int, int]]]:
-    places = torch.stack(torch.meshgrid(torch.arange(height), torch.arange(width), indexing="ij"))
-    parts = tiles.split(places)
-    return [sorted({(int(p[i].min()), int(p[i].max()) + 1) for p in parts}) for i in (0, 1)]
 
 
 def _seams(kind: str, change: ClipArtefacts, error: ClipArtefacts, *, where: str) -> ClipArtefacts:
