@@ -115,6 +115,10 @@ def summarise_clips(
     found, rare = _shared(clips, "clips")
     where = f"in the mean of {min(len(clips), POOLED)} clips"
     found += [(one, where) for one in pooled if all(one.kind != f.kind for f, _ in found)]
+    if any(one.kind == "blocks" for one, _ in found) and "tile_seam" not in clips[0].values:
+        # In a small clip only some of the blocks' borders stand out, and those look like seams.
+        found = [(one, where) for one, where in found if one.kind != "tile_seam"]
+        rare.pop("tile_seam", None)
     found += _shared(probes, "trials", share=0.0)[0]
     found.sort(key=lambda one: list(KINDS).index(one[0].kind))
     named = {finding.kind for finding, _ in found}

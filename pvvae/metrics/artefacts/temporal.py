@@ -171,10 +171,13 @@ def _flicker(
     if (errors := _error_cycle(course, frames, group=group, unexplained=unexplained)) is not None:
         size = cycle_at(psnr[frames], errors.period).range
         worst = int(errors.means.argmax())
+        varies = f"PSNR varies by {size:.1f} dB"
+        if size < errors.range / 2:
+            size, varies = errors.range, f"the error beyond blur varies by {errors.range:.1f} dB"
         return None, Finding(
             kind="flicker",
             what=f"The quality flickers every {errors.period} frames: "
-            f"{_frames_at(frames, worst, errors)} are the worst, and PSNR varies by {size:.1f} dB",
+            f"{_frames_at(frames, worst, errors)} are the worst, and {varies}",
             size=size,
             source=cycle_at(_decibels(detail), errors.period).range,
             unit="dB",
