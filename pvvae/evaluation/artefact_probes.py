@@ -130,7 +130,12 @@ def _seams(kind: str, change: ClipArtefacts, error: ClipArtefacts, *, where: str
         return ClipArtefacts()
     source = found.values[SOURCE + kind] = error.values.get(SOURCE + kind, 0.0)
     found.findings = [
-        replace(one, what=f"{where}, {one.what[0].lower()}{one.what[1:]}", source=source)
+        replace(
+            one,
+            what=f"{where}, {one.what[0].lower()}{one.what[1:]}",
+            source=source,
+            picture={**one.picture, "reference": "uncut reconstruction"},
+        )
         for one in found.findings
     ]
     return found

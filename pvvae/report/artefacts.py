@@ -44,7 +44,7 @@ def write_artefact_page(path: Path, facts: Mapping[str, Any], *, title: str) -> 
 
 def _picture(picture: Mapping[str, Any], name: str) -> str:
     if "png" in picture:
-        labels = ("source", "reconstruction", picture["difference"])
+        labels = (str(picture.get("reference", "source")), "reconstruction", picture["difference"])
         row = "".join(f"<span>{escape(label)}</span>" for label in labels)
         return (
             f'<img alt="enlarged crop" src="data:image/png;base64,{escape(picture["png"])}">'

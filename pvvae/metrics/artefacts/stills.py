@@ -19,6 +19,8 @@ from pvvae.metrics.artefacts.findings import (
 
 LEAST_RMS = 0.75
 """Least root mean square of shimmer or of a pattern; rounding alone causes up to 0.5."""
+OTHER_COLOUR = 8
+"""Least change of a flat colour that its sentence mentions."""
 LEAST_DRIFT = 1.0
 """Least change of the mean colour between the first round trip and the last."""
 
@@ -59,6 +61,9 @@ def flat_pattern(source: Frames, recon: Frames, periodic: Sequence[Finding]) -> 
     if size < LEAST_RMS and not repeats:
         return result
     colour = " ".join(map(str, source[0, 0, 0]))
+    mean = np.rint(recon.mean(axis=(0, 1, 2))).astype(int)
+    if np.abs(mean - source[0, 0, 0]).max() >= OTHER_COLOUR:
+        colour += f" becomes {' '.join(map(str, mean))} and"
     place = window(source.shape[1:], [side // 2 for side in source.shape[1:3]], 64)
     images = (video[-1][place] for video in (source, recon, uneven))
     finding = Finding(
