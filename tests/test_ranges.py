@@ -33,6 +33,7 @@ LOOSE = {
 ZERO = {
     # Zero is none of it, the first of them, or a probability.
     *("seed", "seeds", "known", "pages", "chosen", "latent_clips", "shown", "label_dropout"),
+    "artefact_clips",
     *("image_ratio", "flip", "workers", "history", "guidance", "guidance_interval", "num_classes"),
     *("lr", "betas", "weight_decay", "warmup", "final_ratio", "gradient_clipping"),
     *("persistent_elements", "ema_decay", "max_rollbacks", "profile_start", "max_drop_ratio"),
