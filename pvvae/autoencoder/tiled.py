@@ -45,9 +45,17 @@ def encode_tiles(
 
 
 def decode_tiles(
-    backbone: Backbone, z: Tensor, tiling: Tiling | None, *, observed: int | Tensor | None = None
+    backbone: Backbone,
+    z: Tensor,
+    tiling: Tiling | None,
+    *,
+    observed: int | Tensor | None = None,
+    batch: int | None = None,
 ) -> Tensor:
-    """``backbone.decode(z)`` tile by tile, or ``decode_padded`` if ``observed`` is given."""
+    """``backbone.decode(z)`` tile by tile, or ``decode_padded`` if ``observed`` is given.
+
+    ``batch`` tiles are decoded together; None follows :data:`BATCHED_PIXELS`.
+    """
     if tiling is None:
         return backbone.decode(z) if observed is None else backbone.decode_padded(z, observed)
 
@@ -56,7 +64,7 @@ def decode_tiles(
         return decode_tiles(backbone, part, None, observed=each)
 
     pixels, cells = _layouts(tiling, z.shape[3], z.shape[4], stride=backbone.stride.space)
-    return pixels.blend(in_batches(decode, cells.split(z), batch=_batch(backbone, tiling)))
+    return pixels.blend(in_batches(decode, cells.split(z), batch=batch or _batch(backbone, tiling)))
 
 
 def _layouts(tiling: Tiling, height: int, width: int, *, stride: int) -> tuple[Tiles, Tiles]:

@@ -1,6 +1,7 @@
 """The speed of tiled decoding, beside the tiled decoding of a VAE of diffusers."""
 
 import argparse
+import math
 import statistics
 import time
 from collections.abc import Callable, Mapping
@@ -80,11 +81,14 @@ def _tiled_decoding(
     """The tiled decoding of diffusers for its Wan VAEs, and ours for all others.
 
     diffusers cuts its last tiles short. Ours have one size, so they are evened out as
-    ``reconstruct`` does it: the same overlap, and no tile larger than ``tile``.
+    ``reconstruct`` does it: the same overlap, and no tile larger than ``tile``. Small tiles are
+    batched as in ``reconstruct`` too.
     """
     from arch.peers.diffusers import Peer
+    from pvvae import distributed
     from pvvae.autoencoder.tiled import decode_tiles
     from pvvae.autoencoder.tiling import Tiling, even_tiling
+    from pvvae.planning.reconstruction import BATCHED_PIXELS
 
     tiling = Tiling.of(tile, None, stride=model.stride.space)
     step = tile - tiling.overlap
@@ -93,7 +97,8 @@ def _tiled_decoding(
         return model.decode, tiling
     rows, columns = (max(-(-(side - tiling.overlap) // step), 1) for side in frame)
     tiling = even_tiling(frame, (rows, columns), tiling.overlap, stride=model.stride.space)
-    return partial(decode_tiles, model, tiling=tiling), tiling
+    batch = max(BATCHED_PIXELS[distributed.device().type] // math.prod(tiling.shape), 1)
+    return partial(decode_tiles, model, tiling=tiling, batch=batch), tiling
 
 
 def _memory(model: "Backbone", decode: "Callable[[], Tensor]", z: "Tensor") -> dict[str, Any]:
