@@ -63,17 +63,20 @@ class CNNConfig(BackboneConfig):
     """Residual blocks of the decoder at each resolution, finest first."""
 
     encoder_attentions: Extra
-    """Attentions among the encoder's two middle blocks: 0, 1 (between them) or 2 (and after)."""
+    """Number of attention layers at the encoder's two middle blocks: 0, 1 (between the blocks) or 2
+    (between and after them)."""
 
     decoder_attentions: Extra
-    """Attentions among the decoder's two middle blocks: 0, 1 (between them) or 2 (and after)."""
+    """Number of attention layers at the decoder's two middle blocks: 0, 1 (between the blocks) or 2
+    (between and after them)."""
 
     head_dim: Channels
-    """Channels of one attention head; above 256 no flash kernel takes it."""
+    """Channels per attention head; flash attention kernels support at most 256."""
 
     single_frame_taps: Literal["last", "all"] = "last"
-    """Which temporal taps of a kernel learn from a single frame. Runs that the first release began
-    continue with ``all``."""
+    """Which temporal slices of a causal 3D kernel receive gradients when the input is a single
+    frame, as in image training: only the last slice, or all of them. Runs that the first release
+    began continue with ``all``."""
 
     shortcut_channels: Channels | None = None
     """How many of the latent channels have shortcuts to the coarsest features; null is all. It

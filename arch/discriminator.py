@@ -41,7 +41,8 @@ class PatchGAN3DConfig(DiscriminatorConfig):
     """Width of the first layer; each further one doubles it, up to eightfold."""
 
     layers: Annotated[int, Range(1, 16)]
-    """How many layers halve the size; the second and later ones halve time as well."""
+    """Number of layers that halve height and width; all but the first also halve the number of
+    frames."""
 
     def build(self) -> "PatchGAN3D":
         return PatchGAN3D(self)
@@ -56,7 +57,7 @@ class PatchGAN2DConfig(DiscriminatorConfig):
     """Width of the first layer; each further one doubles it, up to eightfold."""
 
     layers: Annotated[int, Range(1, 16)]
-    """How many layers halve the size."""
+    """Number of layers that halve height and width."""
 
     def build(self) -> "PatchGAN2D":
         return PatchGAN2D(self)

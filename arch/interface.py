@@ -113,7 +113,7 @@ class BackboneConfig(_AnywhereAlias, ABC):
     name: ClassVar[str]
 
     latent_channels: Channels
-    """c, the channels of one latent cell (64 in the paper, section 3.1)."""
+    """Number of latent channels, c (64 in the paper, section 3.1)."""
 
     def portable(self) -> "BackboneConfig":
         """This config with machine-specific choices, such as a kernel, reset to their defaults."""

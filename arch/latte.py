@@ -45,7 +45,7 @@ class LatteConfig(DenoiserConfig):
     """Attention heads; they divide ``width``."""
 
     mlp_ratio: Annotated[float, Range(0.0, 100.0, above=True)]
-    """Hidden width of a block's MLP over ``width``."""
+    """Ratio of the MLP's hidden width to ``width``."""
 
     qk_norm: bool
     """Whether queries and keys are normed. The published network: no. LightningDiT: steadier and
@@ -59,7 +59,7 @@ class LatteConfig(DenoiserConfig):
     suits other sizes and lengths better."""
 
     attention_backend: Backend
-    """Kernel: auto, or by name one of :data:`arch.layers.attention.Backend`."""
+    """Attention kernel to use; ``auto`` takes the fastest one that supports the call."""
 
     text_width: Annotated[int, Range(0, 100_000)] = 0
     """Channels of a text encoder's tokens, to which spatial blocks attend; 0 for no text. A stage

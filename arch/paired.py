@@ -17,9 +17,10 @@ class PairedConfig(BackboneConfig):
     """A teacher's encoder and a student's decoder; decoder_finetune makes it from ``teacher``."""
 
     encoder: BackboneConfig | None
-    """The network whose encoder is used; null if that is a peer."""
+    """The backbone that supplies the encoder; null if ``peer`` supplies it."""
     peer: PeerConfig | None
-    """The VAE of diffusers whose encoder is used, frozen; null if that is a backbone."""
+    """A third-party diffusers VAE that supplies a frozen encoder; null if ``encoder`` supplies
+    it."""
     decoder: BackboneConfig
     """The network whose decoder is used."""
 

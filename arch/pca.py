@@ -23,7 +23,7 @@ class PCAConfig(BackboneConfig):
     """A PCA of patches. Every VAE run with held-out clips stores one as ``RUN/baseline``."""
 
     stride: tuple[Cells, Cells]
-    """Frames of a patch, and pixels along its side."""
+    """Patch size as [frames, pixels per side], which is also the compression in time and space."""
 
     def __post_init__(self) -> None:
         ranges.check(self)

@@ -36,7 +36,8 @@ class ViTConfig(BackboneConfig, TrunkConfig):
     """Patch embedding, pre-norm blocks, a linear map to the latent, and the same way back."""
 
     patch: tuple[Cells, Cells, Cells]
-    """Pixels of one token along (time, height, width): the stride; height equals width."""
+    """Patch size as [frames, height, width], which is also the compression factor; height and width
+    must be equal."""
 
     encoder_blocks: Depth
     """Transformer blocks of the encoder."""
@@ -45,9 +46,10 @@ class ViTConfig(BackboneConfig, TrunkConfig):
     """Transformer blocks of the decoder."""
 
     patch_values: Literal["cosines"] | None = None
-    """What the network sees and draws of a patch: the strongest coefficients of a cosine transform,
-    as many as ``width``; null is the paper's pixels. With cosines a fresh network rebuilds a clip
-    already, as well as its latent's channels can hold it, and training goes on from there."""
+    """Representation of a patch at the network's input and output: ``cosines`` uses the ``width``
+    strongest coefficients of its cosine transform, and null uses raw pixels, as in the paper. With
+    cosines a fresh network rebuilds a clip already, as well as its latent's channels can hold it,
+    and training goes on from there."""
 
     def __post_init__(self) -> None:
         """Check that patches are square, in addition to the checks of :class:`TrunkConfig`.

@@ -52,13 +52,16 @@ class WanConfig(BackboneConfig):
     """Factor of the width at each level, finest first (``dim_mult``)."""
 
     blocks: Depth
-    """Residual blocks of the encoder at each level (``num_res_blocks``), the decoder one more."""
+    """Residual blocks per encoder level (``num_res_blocks``); the decoder has one more per
+    level."""
 
     time: tuple[bool, ...]
-    """Whether time is halved as well, from each level to the next (``temperal_downsample``)."""
+    """For each downsampling between levels, whether it also halves the number of frames
+    (``temperal_downsample``)."""
 
     shortcuts: bool
-    """Average and duplicate shortcuts around each level, as in 2.2 (``is_residual``)."""
+    """Whether each level has a residual shortcut that averages when downsampling and duplicates
+    when upsampling, as in Wan 2.2 (``is_residual``)."""
 
     patch: Cells
     """Edge of the square of pixels that is folded into channels first: 2 in 2.2, 1 in 2.1."""

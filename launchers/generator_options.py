@@ -12,7 +12,8 @@ def add_generator_options(parser: argparse.ArgumentParser) -> None:
         "--vae",
         type=Path,
         metavar="RUN",
-        help="a generator's VAE; default: the one that was scored, or that made its latents",
+        help="the VAE to include with a generator; default: the one that it was evaluated with, "
+        "or else the one that encoded its training latents",
     )
     parser.add_argument(
         "--no-average",

@@ -89,12 +89,12 @@ def add_packing_options(command: "Parser", *, held_out: float | None) -> None:
     command.add_argument(
         "--only",
         choices=("videos", "images"),
-        help="take only these, where a folder has both; default: both",
+        help="use only the videos or only the images of a folder that has both; default: both",
     )
     command.add_argument(
         "--skip-unreadable",
         action="store_true",
-        help="go on without annotation files that cannot be read, also in a pipeline or study",
+        help="skip annotation files that cannot be read, also in a pipeline or study",
     )
     command.add_argument(
         "--processes",

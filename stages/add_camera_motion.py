@@ -35,9 +35,9 @@ class Config(ClipShape, RunConfig):
     num: Count | None = None
     """Maximum number of training clips, taken evenly from the videos; null takes all."""
     num_held_out: Count | None = None
-    """The same for the held-out clips."""
+    """Maximum number of held-out clips, taken evenly from the videos; null takes all."""
     fps: Positive | None = None
-    """Frames a second of the crops; null keeps all frames."""
+    """Frame rate of the output clips; null keeps all frames."""
     repeat: bool = False
     """Whether a folder with fewer clips than asked for gives several crops of each."""
     min_scale: Annotated[float, Range(0.0, 1.0, above=True)] = 0.7

@@ -59,7 +59,8 @@ class Config(MovingCameraConfig):
     """The denoiser gets the first frames of each clip, and no class."""
 
     latte: str
-    """Run, export or ``box:NAME`` of a denoiser that was trained with ``history``."""
+    """A denoiser that was trained with ``history``: a run folder, an export, or ``box:NAME`` for a
+    bundled model."""
     vae: str | PeerConfig | None = None
     """The VAE that decodes, such as a decoder_finetune; null is the one that made the latents."""
     average: bool = True
@@ -67,7 +68,7 @@ class Config(MovingCameraConfig):
     predictor: str | None = None
     """Run folder of a VAE whose own prediction from the same frames is scored too."""
     known: Count = 2
-    """Groups of frames that are given."""
+    """Number of conditioning latent frames from which each clip is continued."""
     height: Pixels | None = None
     """Frame height in pixels; null is the training height."""
     width: Pixels | None = None
@@ -76,13 +77,14 @@ class Config(MovingCameraConfig):
     """Clips that are continued at once."""
     sampler: SamplerConfig = SamplerConfig()
     fvd_side: Side = SIDE
-    """Pixels a side at which I3D sees frames. Only 224 is comparable with published FVDs; less is
-    faster."""
+    """Side length in pixels to which frames are resized for I3D. Only 224 is comparable with
+    published FVDs; less is faster."""
     judges: tuple[str, ...] = ("motion",)
-    """Further Fréchet distances: ``motion`` for optical flow, or the hub name or folder of a vision
-    Transformer."""
+    """Feature extractors for additional Fréchet distances: ``motion`` for optical flow, or the hub
+    name or folder of a vision Transformer."""
     real_features: str | None = None
-    """Folder that caches the features of the real and the frozen clips, for all runs."""
+    """Folder that caches the features of the real clips and of the frozen-frame baseline, and can
+    be shared between runs."""
 
     def __post_init__(self) -> None:
         if self.vae is not None:

@@ -44,11 +44,13 @@ class Config(ClipShape, MovingCameraConfig):
     """Two VAEs, and the clips on which they are compared."""
 
     vae: str
-    """Run, export or ``box:NAME`` of the VAE with the change."""
+    """The VAE whose change is being tested: a run folder, an export, or ``box:NAME`` for a bundled
+    model."""
     control: str
-    """The VAE without it."""
+    """The control VAE, which lacks the tested change."""
     known: Count = 2
-    """Groups of frames from which ``vae`` predicts."""
+    """Number of observed frame groups (one per latent frame) from which ``vae`` predicts the
+    rest."""
 
     def __post_init__(self) -> None:
         check_ranges(self)

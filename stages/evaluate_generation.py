@@ -67,7 +67,8 @@ class Config(EvaluationConfig):
     frame_stride: Count = 1
     """Keep every n-th frame of the real clips; 1 reads them at the generator's training rate."""
     fps: Positive | None = None
-    """Frames a second of the real clips, in place of that stride or rate."""
+    """Frame rate to which the real clips are resampled, overriding ``frame_stride`` and the
+    generator's training frame rate."""
     random_start: bool = False
     """Start each real clip at a random frame of its video, as in Latte's training; false takes the
     first frames."""
@@ -75,7 +76,8 @@ class Config(EvaluationConfig):
     """Weights of C3D for the paper's Inception Score (``pvvae weights`` names their source). With
     null, the score is computed only over I3D's classes, and reported under another name."""
     c3d_mean: str | None = None
-    """C3D's mean cube, if it is not where ``pvvae weights`` puts it."""
+    """File with the mean clip that is subtracted from C3D's input, if it is not where ``pvvae
+    weights`` puts it."""
     controls: bool = False
     """Also measure FVD at step 0, of reconstructions and against held-out clips, and find the first
     samples' nearest training clips. I3D then processes up to 2.5 times as many clips."""

@@ -44,7 +44,7 @@ class Config(RunConfig):
     """Scenes 0 .. num - 1 of the run's seed, and the VAE that is shown their beginnings."""
 
     vae: str
-    """Run folder of a VAE stage, or ``box:NAME``."""
+    """Run folder of a VAE stage, or ``box:NAME`` for a bundled model."""
     scenes: SceneSettings
     num: Several = 64
     """Number of scenes. Ours: interval and estimate in half a minute on two cores."""

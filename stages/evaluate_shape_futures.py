@@ -41,9 +41,10 @@ class Config(RunConfig):
     """New clips like those of ``pvvae data shapes``, and the VAE that is shown their beginnings."""
 
     vae: str
-    """Run folder of a VAE stage, or ``box:NAME``."""
+    """Run folder of a VAE stage, or ``box:NAME`` for a bundled model."""
     side: Pixels = SIDE
-    """Height and width of a frame in pixels, as ``--side`` of the clips that the VAE learned."""
+    """Frame height and width in pixels, which should match the ``--side`` of the VAE's training
+    clips."""
     num: Several = 200
     """Number of clips. Ours: forty of each way, which take seconds."""
     observed: Length = 9

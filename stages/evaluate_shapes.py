@@ -27,7 +27,8 @@ class Config(RunConfig):
     samples: str
     """Run folder of stage generate."""
     num: Several = 1024
-    """Number of samples to track: half of section 4.1's, which estimates a 90% rate within 2%."""
+    """Number of generated samples in which the shape is tracked. The default is half the number in
+    section 4.1, and estimates a rate of 90% to within 2%."""
 
 
 def run(config: Config) -> None:

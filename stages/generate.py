@@ -67,7 +67,7 @@ class Config(RunConfig):
     """Sample i depends only on (seed, i), so any number of processes makes the same videos."""
 
     latte: str
-    """The generator: a run of stage latte, its export, or ``box:NAME``."""
+    """The generator: a run of stage latte, its export, or ``box:NAME`` for a bundled model."""
     vae: str | PeerConfig | None = None
     """The VAE that decodes, such as a decoder_finetune; null is the one that made the latents."""
     average: bool = True
@@ -90,10 +90,10 @@ class Config(RunConfig):
     """How often each class is drawn: as often as in the training data, like the real clips that FVD
     compares the samples with, or equally often, as in Latte's public code and before pvvae 0.4."""
     prompts: tuple[str, ...] = ()
-    """Texts that the samples take in turn, for a generator that was trained with text; none draws
-    captions of its training clips, or with ``first`` takes each clip's own."""
+    """Text prompts that the samples cycle through, for a generator trained with text; an empty list
+    uses captions of its training clips, or with ``first`` each clip's own caption."""
     negative_prompt: str = ""
-    """The text that guidance leads away from."""
+    """Negative prompt for classifier-free guidance."""
     formats: tuple[Shown, ...] = ("sheet",)
     """Formats to write to samples/: mp4, gif or a folder of PNG frames for each sample, and a
     contact sheet of the first ones. The arrays for evaluation are always written to clips/."""
@@ -107,17 +107,18 @@ class Config(RunConfig):
     """Decode in tiles of this many pixels. ``trained`` takes the size of a Transformer VAE's
     training crops; null decodes whole frames."""
     known: Number = 0
-    """Groups that each window is given from the previous one. 0 generates the whole video at once.
-    1 or more rolls it out in windows of the training length, which needs a denoiser trained with
-    ``history``."""
+    """Number of latent frames that each window takes from the previous one in an autoregressive
+    rollout; 0 generates the whole video at once. The windows have the training length, and a
+    rollout needs a denoiser trained with ``history``."""
     first: str | None = None
     """What the samples continue: shards, a video, an image, or a folder of videos and images; null
     starts from noise. Sample i takes clip or file i, and its class if the denoiser knows it."""
     from_end: bool = False
     """Continue the files in ``first`` from their last frames instead of their first."""
     nearest: str | None = None
-    """Shards of the training clips. The report then shows the first samples beside their nearest
-    clips, and says whether they are copies."""
+    """Shards of the training clips, in which to search for the samples' nearest neighbours as a
+    memorisation check. The report then shows the first samples beside their nearest clips, and says
+    whether they are copies."""
     sequence_parallel: Count = 1
     """Number of consecutive processes that split the tokens of each batch, for long videos."""
 

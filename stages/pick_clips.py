@@ -47,7 +47,7 @@ class Config(RunConfig):
     frame_folders: bool = False
     """Whether every folder of images is one video."""
     memorised: Annotated[int, Range(2, MOST_VIDEOS - HELD_OUT)] = 6
-    """Largest number of training clips; up to two more are held out."""
+    """Maximum number of clips to overfit on; up to two more are held out."""
     frames: Count = 17
     """Frames per clip."""
     height: Pixels = 64

@@ -37,9 +37,9 @@ class Config(EncodedClips, DrawingConfig):
     num: Count = 2048
     """Number of clips to draw; no metric is computed, so one is enough."""
     chosen: tuple[Number, ...]
-    """Clips to show."""
+    """Indices, among the drawn clips, of those to show."""
     pages: Number = 0
-    """Rendered pages of text to show."""
+    """Number of synthetic clips of rendered text to reconstruct and show as well."""
 
 
 def run(config: Config) -> None:

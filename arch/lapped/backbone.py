@@ -51,16 +51,17 @@ class LappedCNNConfig(BackboneConfig):
     """A lapped transform fitted to the training clips, with causal convolutional blocks; t4 s16."""
 
     channels: tuple[Channels, Channels, Channels]
-    """Channels of tokens that cover 4, 8 and 16 pixels a side: the first at most 192, each other at
-    most four times the one before."""
+    """Feature width at the three levels, whose tokens cover 4, 8 and 16 pixels a side; the first is
+    at most 192, and each later one at most four times the one before."""
     encoder_blocks: tuple[Blocks, Blocks, Blocks]
     """Blocks of the encoder at each level, finest first."""
     decoder_blocks: tuple[Blocks, Blocks, Blocks]
     """Blocks of the decoder at each level, finest first."""
     predictor_blocks: Depth
-    """Further decoder blocks, at the middle level, that change padded groups only."""
+    """Number of extra decoder blocks, at the middle level, that update only the latent frames to be
+    predicted."""
     expansion: Annotated[int, Range(1, 100)]
-    """Hidden width of a convolutional block over its channels."""
+    """Ratio of a convolutional block's hidden width to its channels."""
     warp: bool = True
     """Whether the decoder moves predicted frames by optical flow. Without it, as in the paper, the
     predictor's blocks have to draw all motion from the latents."""

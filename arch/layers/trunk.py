@@ -49,19 +49,22 @@ class TrunkConfig:
     """Attention heads; ``width / heads`` channels each."""
 
     mlp_ratio: Annotated[int, Range(1, 100)]
-    """Width of a block's hidden layer over ``width``."""
+    """Ratio of the MLP's hidden width to ``width``."""
 
     rope_base: Annotated[float, Range(1.0, 1e9, above=True)]
-    """Slowest rotary wavelength, in cells over 2 pi."""
+    """Base (theta) of the rotary position embedding; the longest wavelength is about 2 pi times
+    this many tokens."""
 
     attention: Literal["full", "block_causal"]
-    """Whether a token sees all groups, or its own and earlier ones only."""
+    """Whether a token attends to all latent frames (full), or only to its own and earlier ones
+    (block_causal)."""
 
     window: Count | None
-    """For block_causal: how many groups a token sees, its own included; null is all of them."""
+    """With block_causal attention, the number of latent frames that a token attends to, including
+    its own; null sets no limit."""
 
     attention_backend: Backend
-    """Kernel: auto, or by name one of :data:`arch.layers.attention.Backend`."""
+    """Attention kernel to use; ``auto`` takes the fastest one that supports the call."""
 
     def __post_init__(self) -> None:
         """Check that the sizes are compatible.

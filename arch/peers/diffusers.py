@@ -79,7 +79,8 @@ class DiffusersConfig(PeerConfig):
     """These three are as in :class:`Geometry`."""
 
     sizes: dict[str, Any] = field(default_factory=dict)
-    """Arguments of the class that make it another size; only with random weights."""
+    """Constructor arguments that change the size of the diffusers model; allowed only with random
+    weights."""
 
     def __post_init__(self) -> None:
         _check_one_size(self)

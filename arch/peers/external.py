@@ -36,7 +36,7 @@ class ExternalConfig(PeerConfig):
     """Where code and weights are, and how the network is called."""
 
     checkout: str
-    """Folder from which its code is imported."""
+    """Folder with the third-party VAE's source code, from which ``target`` is imported."""
 
     target: str
     """``package.module:Class``, or a function that makes the network."""
@@ -45,26 +45,29 @@ class ExternalConfig(PeerConfig):
     """Keyword arguments of the class or function."""
 
     weights_key: str | None = None
-    """Entry of the checkpoint that holds the weights, where they are not all of it."""
+    """Key under which the checkpoint stores the state dict; null if the checkpoint is the state
+    dict itself."""
 
     ignored: tuple[str, ...] = ()
     """Prefixes of the names of weights that the network does not use, such as a loss's."""
 
     trusted_pickle: bool = False
-    """Whether ``weights`` may be a pickle, which is then read as tensors alone."""
+    """Whether ``weights`` may be a pickled checkpoint, from which only tensors are loaded."""
 
     encode: str = "encode"
-    """Method that takes pixels."""
+    """Name of the model's method that encodes pixels."""
 
     decode: str = "decode"
-    """Method that takes latents; it gives pixels, or something whose ``sample`` they are."""
+    """Name of the model's method that decodes latents; it returns pixels, or an object with the
+    pixels in ``sample``."""
 
     latent: Literal["distribution", "moments", "sample"]
-    """What ``encode`` gives: something whose ``latent_dist`` has ``mean`` and ``logvar``; mean and
-    log-variance in twice the channels; or latents alone, drawn with the same noise every time."""
+    """What ``encode`` returns: an object whose ``latent_dist`` has ``mean`` and ``logvar``
+    (distribution), mean and log-variance concatenated along the channels (moments), or sampled
+    latents (sample). Samples are drawn with the same noise every time."""
 
     latent_channels: Channels
-    """c of its latents."""
+    """Number of latent channels."""
 
     layout: str = AXES
     """Order of axes of its pixels and latents, such as BTCHW."""
@@ -73,7 +76,7 @@ class ExternalConfig(PeerConfig):
     """Values of black and white in its pixels."""
 
     stride: tuple[Cells, Cells]
-    """Frames and pixels of a latent cell; the first frame is one of its own."""
+    """Compression factors as [time, space]; the first frame has a latent frame of its own."""
 
     def __post_init__(self) -> None:
         """Refuse facts that cannot be.

@@ -43,27 +43,29 @@ class TubeConfig(DenoiserConfig):
     """
 
     groups: Annotated[int, Range(1, 1_000)]
-    """t of the latents it denoises; a stage takes it from its latents if it is left out."""
+    """Number of latent frames per clip; if omitted, the stage reads it from its latents."""
     depth: Depth
     """Number of blocks."""
     width: Channels
     """Channels of a token."""
     mlp_ratio: Annotated[float, Range(0.0, 100.0, above=True)]
-    """Hidden width of a block's gated MLP over ``width``."""
+    """Ratio of the gated MLP's hidden width to ``width``."""
     heads: Annotated[int, Range(0, 1_000)]
     """Attention heads; 0 mixes cells by convolution and pooling alone, which suits a CPU."""
     memory: Annotated[int, Range(0, 1_000_000)]
     """Hidden width of an MLP over the whole frame, which speeds up generation from noise; 0 for
     none."""
     memory_terms: Annotated[int, Range(1, 64)]
-    """Cosines along each side through which that MLP sees the frame; best the cells of a side."""
+    """Number of cosine (DCT) frequencies per axis in which the ``memory`` MLP sees a frame; the
+    side length of the latent grid works best."""
     warp: bool
-    """Move the last given latent by a predicted displacement field; it needs ``history``."""
+    """Whether to warp the last conditioning latent frame by a predicted displacement field; this
+    needs training with ``history``."""
     gaussian: bool
-    """Also predict each element's deviation, so that samples vary where the prediction is unsure.
-    Without it, a small network gives smoother samples."""
+    """Whether to also predict each latent element's standard deviation, so that samples vary where
+    the prediction is uncertain. Without it, a small network gives smoother samples."""
     attention_backend: Backend
-    """Kernel: auto, or by name one of :data:`arch.layers.attention.Backend`."""
+    """Attention kernel to use; ``auto`` takes the fastest one that supports the call."""
 
     def __post_init__(self) -> None:
         ranges.check(self)

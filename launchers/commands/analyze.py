@@ -102,7 +102,8 @@ def add(commands: "Commands") -> None:
         "--basis",
         choices=("own", "shared"),
         default="own",
-        help="colours: each VAE's own components, or one set for all; default: own",
+        help="principal components that colour the latents: each VAE's own, or one set shared by "
+        "all; default: own",
     )
     prediction = add_command(
         inner,
@@ -120,7 +121,8 @@ def add(commands: "Commands") -> None:
         nargs="+",
         type=number(Length),
         metavar="N",
-        help="frames shown, one or more numbers; default: about half of the groups",
+        help="numbers of frames that the encoder sees before predicting the rest; default: about "
+        "half of the clip",
     )
     paths = add_command(
         inner,
@@ -159,7 +161,11 @@ def add(commands: "Commands") -> None:
         made="{out}/index.html",
     )
     predictors.add_argument(
-        "studies", nargs="+", type=config_named, metavar="STUDY", help="YAML or folder"
+        "studies",
+        nargs="+",
+        type=config_named,
+        metavar="STUDY",
+        help="a study's YAML file or output folder",
     )
     predictors.add_argument(
         "--latents",

@@ -66,7 +66,11 @@ def add(commands: "Commands") -> None:
         metavar="WORD",
         help="only those with this in their path or description",
     )
-    configs.add_argument("--all", action="store_true", help="list all of them at a terminal too")
+    configs.add_argument(
+        "--all",
+        action="store_true",
+        help="list every config; without this, a terminal shows only the featured ones",
+    )
     configs.add_argument(
         "--sbatch", action="store_true", help="print the path of the Slurm batch script instead"
     )

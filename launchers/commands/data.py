@@ -77,7 +77,9 @@ def add(commands: "Commands") -> None:
         help="number of tar files to write; default: 4",
     )
     samples.add_argument(
-        "--together", action="store_true", help="one set in OUT, without a held-out part"
+        "--together",
+        action="store_true",
+        help="write a single data set to OUT, without a held-out split",
     )
     data_scenes.add(inner)
     data_shapes.add(inner)
@@ -111,7 +113,7 @@ def add(commands: "Commands") -> None:
         "folder",
         type=folder_anywhere,
         metavar="FOLDER",
-        help="folder of prepared clips, or its address",
+        help="folder of prepared clips, or its URL",
     )
     listing.add_argument(
         "--headers",

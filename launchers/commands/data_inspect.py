@@ -46,13 +46,13 @@ def add(commands: "Commands") -> None:
         "folder",
         type=folder_anywhere,
         metavar="FOLDER",
-        help="folder of prepared clips, or its address",
+        help="folder of prepared clips, or its URL",
     )
     inspect.add_argument(
         "--config",
         type=config_named,
         metavar="CONFIG",
-        help="training config: show which clips its batches can have",
+        help="training config; the report shows which clips fit its buckets",
     )
     inspect.add_argument(
         "--out",

@@ -93,7 +93,8 @@ def add(commands: "Commands") -> None:
         "--config",
         type=config_named,
         metavar="CONFIG",
-        help="training config, for clips as long and large as it needs; or a file of settings",
+        help="a training config, which sets the clip length and size that it needs, or a file of "
+        "preparation settings",
     )
     prepare.add_argument(
         "--part",

@@ -92,10 +92,14 @@ def add(commands: "Commands") -> None:
         "--kinds",
         nargs="+",
         metavar="KIND",
-        help="some of slide accelerate rotate pan zoom, scene by scene in turn; default: all",
+        help="motion types that the scenes cycle through: slide, accelerate, rotate, pan, zoom; "
+        "default: all",
     )
     scenes.add_argument(
-        "--pictures", type=Path, metavar="DIR", help="your images; default: those of packages"
+        "--pictures",
+        type=Path,
+        metavar="DIR",
+        help="folder of images to use as textures; default: photographs from installed packages",
     )
     scenes.add_argument("--truth", action="store_true", help="write flow, occlusion and tracks too")
     scenes.add_argument(

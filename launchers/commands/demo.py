@@ -50,7 +50,10 @@ def add(commands: "Commands") -> None:
         then=("pvvae pipeline configs/lapped/cpu/pipeline.yaml videos=DIR",),
     )
     demo.add_argument(
-        "--box", type=Path, metavar="BOX", help="folder of models; default: the bundled ones"
+        "--box",
+        type=Path,
+        metavar="BOX",
+        help="folder of the models to show; default: the bundled models",
     )
     demo.add_argument(
         "--after",
@@ -66,7 +69,10 @@ def add(commands: "Commands") -> None:
         help="folder for the page; default: demo",
     )
     demo.add_argument(
-        "--pictures", type=Path, metavar="FOLDER", help="animated WebP pictures in place of a page"
+        "--pictures",
+        type=Path,
+        metavar="FOLDER",
+        help="write animated WebP pictures to this folder instead of an HTML page",
     )
     add_overwrite(demo)
     demo.add_argument("--no-open", action="store_true", help="do not open a browser")

@@ -83,10 +83,12 @@ def add(commands: "Commands") -> None:
         "--run",
         type=Path,
         metavar="FOLDER",
-        help="where runs will be; default: the config's, or runs",
+        help="folder in which the runs will be written; default: the config's, or runs",
     )
     doctor.add_argument(
-        "--no-plan", action="store_true", help="leave out memory, disk and hours of `pvvae plan`"
+        "--no-plan",
+        action="store_true",
+        help="skip the memory, disk and time estimates of `pvvae plan`",
     )
     doctor.add_argument(
         "--accelerator", action="store_true", help="run the GPU checks (docs/gpus.md)"
@@ -103,7 +105,8 @@ def add(commands: "Commands") -> None:
         nargs="+",
         default=[],
         metavar="NAME",
-        help="with --accelerator: run only these; repeats them if all are done",
+        help="with --accelerator: run only the named checks, and repeat them if all already have "
+        "results",
     )
     doctor.add_argument(
         "--results",
@@ -136,8 +139,8 @@ def add(commands: "Commands") -> None:
         "--bundle",
         type=Path,
         metavar="RUNS",
-        help="collect versions, the site's rules, and the configs, job scripts and failed logs of "
-        "these runs into one text file, without tokens, keys or videos",
+        help="collect versions, the limits of Slurm's partitions, and the configs, job scripts "
+        "and failed logs of these runs into one text file, without tokens, keys or videos",
     )
     doctor.add_argument(
         "--out", type=Path, metavar="FILE", help=f"with --bundle: its file; default: {BUNDLE}"

@@ -85,8 +85,9 @@ def add(commands: "Commands") -> None:
     plan.add_argument(
         "--device",
         metavar="NAME",
-        help="kind of GPU: h800, h100, h200, a100, a40, 4090, 3090, 4080 or 3070; default: the "
-        "one that the config was last measured on, or h800",
+        help="GPU type: h800, h100 or a100 (each 80 GB), h200 (141 GB), a40 (48 GB), 4090 or 3090 "
+        "(24 GB), 4080 (16 GB) or 3070 (8 GB); default: the one that the config was last "
+        "measured on, or h800",
     )
     plan.add_argument(
         "--fraction",
@@ -120,7 +121,8 @@ def add(commands: "Commands") -> None:
         "--minutes",
         type=number(Positive),
         metavar="M",
-        help="with --measure: after these, only compiling and workers are tried; default: 10",
+        help="with --measure: minutes after which the search tries only compilation and more data "
+        "workers; default: 10",
     )
     plan.add_argument(
         "--out",

@@ -134,14 +134,15 @@ def add(commands: "Commands") -> None:
         "--observed",
         type=number(Length),
         metavar="N",
-        help="frames shown; default: about half of the groups",
+        help="number of frames that the encoder sees before predicting the rest; default: about "
+        "half of the clip",
     )
     tracers.add_argument(
         "--points",
         type=number(Count),
         default=32,
         metavar="N",
-        help="point limit per scene; default: 32",
+        help="maximum number of tracked points per scene; default: 32",
     )
     add_shown(tracers)
 

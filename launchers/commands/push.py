@@ -41,7 +41,9 @@ def add(commands: "Commands") -> None:
     push.add_argument(
         "run", type=Path, metavar="RUN", help="folder of a trained VAE stage, or a generator"
     )
-    push.add_argument("repo", metavar="REPO", help="OWNER/NAME; made if it is not there")
+    push.add_argument(
+        "repo", metavar="REPO", help="repository on the hub, as OWNER/NAME; it is created if needed"
+    )
     push.add_argument(
         "--latents",
         type=Path,
@@ -55,7 +57,9 @@ def add(commands: "Commands") -> None:
         help="take the checkpoint of this step; default: the newest",
     )
     push.add_argument(
-        "--private", action="store_true", help="if the repository is made: only you can see it"
+        "--private",
+        action="store_true",
+        help="make the repository private if this command creates it",
     )
     add_generator_options(push)
     push.add_argument("--dry-run", action="store_true", help="print what would be sent")

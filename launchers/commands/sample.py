@@ -63,7 +63,7 @@ def add(commands: "Commands") -> None:
         type=Path,
         required=True,
         metavar="RUN",
-        help="a pipeline's folder, a latte run, its export, or box:NAME",
+        help="a pipeline's folder, a latte run, its export, or box:NAME for a bundled model",
     )
     sample.add_argument(
         "--num",
@@ -81,7 +81,10 @@ def add(commands: "Commands") -> None:
         "--prompt-file", type=Path, metavar="FILE", help="a text file with a prompt on each line"
     )
     sample.add_argument(
-        "--negative-prompt", default="", metavar="TEXT", help="what --guidance leads away from"
+        "--negative-prompt",
+        default="",
+        metavar="TEXT",
+        help="negative prompt for classifier-free guidance (--guidance)",
     )
     sample.add_argument(
         "--first",
@@ -132,7 +135,7 @@ def add(commands: "Commands") -> None:
         "--classes",
         default="",
         metavar="A,B",
-        help="classes to draw equally often; default: all, in the shares of the data",
+        help="classes to draw equally often; default: all, as often as in the training data",
     )
     sample.add_argument(
         "--steps",
@@ -162,7 +165,8 @@ def add(commands: "Commands") -> None:
         "--time-shift",
         type=number(Count),
         metavar="N",
-        help="base latent size of the time shift, such as 4096; default: as recommended, or none",
+        help="reference latent size, in elements, for the timestep shift, such as 4096; default: "
+        "as recommended, or none",
     )
     sample.add_argument(
         "--seed",
@@ -181,7 +185,8 @@ def add(commands: "Commands") -> None:
         "--vae",
         type=Path,
         metavar="RUN",
-        help="the VAE that decodes; default: the one that was scored, or that made the latents",
+        help="the VAE that decodes; default: the one that the generator was evaluated with, or "
+        "else the one that encoded its training latents",
     )
     sample.add_argument(
         "--out",

@@ -70,7 +70,8 @@ def add(commands: "Commands") -> None:
         "--only",
         action="append",
         metavar="CELL",
-        help="run only cells with this in their name; can be repeated",
+        help="run only the experimental conditions (cells) whose name contains this text; can be "
+        "repeated",
     )
     study.add_argument(
         "--at-once",
@@ -79,13 +80,17 @@ def add(commands: "Commands") -> None:
         help="number of runs at the same time; default: what the file says",
     )
     study.add_argument(
-        "--processes", type=number(Count), metavar="N", help="processes of every run"
+        "--processes", type=number(Count), metavar="N", help="number of processes for each run"
     )
     study.add_argument("--slurm", action="store_true", help="submit runs as arrays of jobs")
     study.add_argument(
         "--dry-run", action="store_true", help="print what would be done; do nothing"
     )
-    study.add_argument("--report", action="store_true", help="run nothing; write the page")
+    study.add_argument(
+        "--report",
+        action="store_true",
+        help="write the report from the existing results, without running anything",
+    )
     study.add_argument(
         "--out",
         type=Path,
@@ -93,14 +98,18 @@ def add(commands: "Commands") -> None:
         help="with --report: write the page there, and nothing into the study's folder",
     )
     study.add_argument(
-        "--pilot", action="store_true", help="run even with too few sizes or seeds for an answer"
+        "--pilot",
+        action="store_true",
+        help="run even if there are too few sizes or seeds to draw a conclusion",
     )
     stale = study.add_mutually_exclusive_group()
     stale.add_argument(
-        "--rerun", action="store_true", help="run the cells whose config has changed"
+        "--rerun", action="store_true", help="rerun the conditions whose config has changed"
     )
     stale.add_argument(
-        "--accept", action="store_true", help="keep the old results of those cells, marked as stale"
+        "--accept",
+        action="store_true",
+        help="keep the old results of conditions whose config has changed, marked as stale",
     )
     add_no_check(study)
     add_overwrite(study)

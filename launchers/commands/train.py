@@ -60,8 +60,8 @@ def add(commands: "Commands") -> None:
         "--processes",
         type=number(Count),
         metavar="N",
-        help="processes on this machine; default: one for each GPU that can have an equal "
-        "share, or 1",
+        help="processes on this machine; default: one per GPU, on as many GPUs as can share a "
+        "step's batch equally, or 1",
     )
     train.add_argument(
         "--hostfile",

@@ -33,7 +33,8 @@ def add_clips(parser: "Parser", *, out: str, num: int = 1000, shown: bool = True
         nargs="+",
         type=config_named,
         metavar="RUN",
-        help="run folder, a peer's name or config, or the folder of a diffusers VAE",
+        help="run folder, the name or config of a third-party VAE (peer), or the folder of a "
+        "diffusers VAE",
     )
     parser.add_argument(
         "--clips",

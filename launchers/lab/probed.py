@@ -61,7 +61,8 @@ def add_trained(commands: "Commands", name: str, *, help: str, more: str, run: R
         type=number(Count),
         default=[],
         metavar="N",
-        help="denoiser block, from 1; the best one is used; default: the middle (14 of 28)",
+        help="denoiser block whose features are probed, counted from 1; of several, the best is "
+        "used; default: the middle (14 of 28)",
     )
     probe.add_argument(
         "--time",
@@ -86,7 +87,11 @@ def add_trained(commands: "Commands", name: str, *, help: str, more: str, run: R
         help="training steps per head; default: 2000",
     )
     probe.add_argument(
-        "--batch", type=number(Count), default=8, metavar="N", help="clips a step; default: 8"
+        "--batch",
+        type=number(Count),
+        default=8,
+        metavar="N",
+        help="batch size for training a probe head; default: 8",
     )
     probe.add_argument(
         "--width", type=number(Count), default=64, metavar="N", help="width of a head; default: 64"

@@ -52,7 +52,7 @@ class PipelineFile:
     folder: str
     """Folder of the pipeline's logs, and usually of its runs."""
     result: str
-    """What to look at in the end."""
+    """Path of the pipeline's main output, such as its report page."""
     commands: tuple[str, ...]
     """Commands as one would type them."""
     slurm: dict[str, Any] = field(default_factory=dict)
@@ -63,10 +63,11 @@ class PipelineFile:
     """Defaults for the words ``{name}`` in the commands, which ``name=value`` on the command line
     replaces; a null one must be given."""
     sized: bool = False
-    """Whether the commands are the paper's stages, and so take ``videos=``, ``images=``, ``size=``,
-    ``backbone=``, ``text=``, ``recipe=`` and ``folder=``."""
+    """Whether the pipeline consists of the paper's stages, and therefore accepts the variables
+    ``videos=``, ``images=``, ``size=``, ``backbone=``, ``text=``, ``recipe=`` and ``folder=``."""
     tune: bool = False
-    """Whether each stage that trains first measures its fastest options, once."""
+    """Whether each training stage first benchmarks its speed options, once, and then uses the
+    fastest."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -44,47 +44,54 @@ __all__ = [
 
 @dataclass(frozen=True, kw_only=True)
 class DataConfig:
-    """What is trained on, in what shapes."""
+    """The training data, its clip shapes and its augmentation."""
 
     train: str
     """Folder of shards."""
     more: tuple[MoreData, ...] | None = None
-    """Further folders, each drawn in its share: other videos, or images for the image buckets."""
+    """Additional data sets to mix in by weight: other videos, or images for the image buckets."""
     held_out: str | None = None
     """Folder of shards that training never sees."""
     slots: Count
-    """Batches in one step, to be shared out over the processes: 16, as the paper has GPUs."""
+    """Number of micro-batches per training step, divided among the processes; the paper's 16 GPUs
+    correspond to 16."""
     buckets: tuple[Bucket, ...]
-    """Shapes that a slot's batch can have."""
+    """Resolution buckets: the clip shapes and micro-batch sizes from which each micro-batch is
+    drawn."""
     image_ratio: Share = 0.0
-    """Probability that a step is of images, where there are image and video buckets. From a video
-    an image bucket takes one random frame."""
+    """Probability that a step trains on images, if there are both image and video buckets. From a
+    video an image bucket takes one random frame."""
     key_frames: bool = False
-    """Whether that frame is always a key frame, so that no others are decoded for it. Prepared
-    videos have one in eight."""
+    """Whether image buckets sample only key frames from videos, which avoids decoding any other
+    frames. In prepared videos, one frame in eight is a key frame."""
     bucket_per: BucketPer | None = None
-    """Each slot draws a bucket of its own, as the paper's processes do (section 3.2), or all slots
-    of a step have one, so that no process waits for another whose clips cost more; null is slot."""
+    """Whether a bucket is drawn for each micro-batch (slot, or null) or once for the whole step
+    (step). The paper's processes each draw their own (section 3.2). With one bucket per step, no
+    process waits for another whose clips cost more."""
     frame_stride: Count = 1
     """Keep every n-th frame of a stored clip; 1 keeps all."""
     fps: Positive | None = None
-    """Frames a second, taken by the times at which a video shows its frames, so that recordings of
-    any rate learn one speed; null goes by ``frame_stride``. Videos of a lower rate are left out."""
+    """Frame rate to resample to, using the videos' timestamps, so that motion has the same speed
+    whatever the recording's frame rate; null uses ``frame_stride`` instead. Videos of a lower rate
+    are left out."""
     min_scale: Annotated[float, Range(0.0, 1.0, above=True)] = 1.0
-    """Smallest side of a random crop, relative to the largest crop that fits; never below the
-    bucket's own size. 1, ours: as in evaluation, only the place of the crop is random."""
+    """Smallest side of a random crop, relative to the largest crop that fits; 1 randomises only the
+    crop's position, not its scale. A crop is never smaller than the bucket's size. Our default is
+    1, which matches the scale used in evaluation."""
     resize: Resize | None = None
-    """What makes clips of larger videos as small as a bucket: pillow when they are RGB, as in
-    evaluation, or swscale as they become RGB. That takes two fifths of the loader's time from
-    1280 x 720 to 256 x 256, for pixels 0.3 levels of 255 off on average. null is pillow."""
+    """How frames are downscaled to the bucket's size: with Pillow after conversion to RGB, as in
+    evaluation (pillow, or null), or with FFmpeg during that conversion (swscale). From 1280 x 720
+    to 256 x 256, swscale takes two fifths of the loader's time, and its pixels differ by 0.3 levels
+    of 255 on average."""
     flip: Share = 0.5
-    """Probability of a horizontal flip; Latte's."""
+    """Probability of flipping a clip horizontally. The default is Latte's."""
     camera_motion: Share | None = None
     """Probability that a clip's crop pans and zooms, for videos from a fixed camera; null is 0."""
     held_out_camera_motion: Share | None = None
-    """The same for validation, whose clips are then fixed random crops; null is 0."""
+    """Probability that a validation clip gets a synthetic pan and zoom, which makes the validation
+    clips fixed random crops; null is 0."""
     workers: Workers = 0
-    """Processes that decode ahead, for each training process; 0 decodes in the training process."""
+    """Number of data loader workers per training process; 0 decodes in the training process."""
 
     def __post_init__(self) -> None:
         check_ranges(self)

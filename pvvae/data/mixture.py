@@ -25,11 +25,11 @@ class MoreData:
     train: str
     """Folder of shards."""
     weight: Positive = 1.0
-    """How often its samples are drawn, relative to ``train`` and the others: each of those has 1
-    unless it says otherwise, however many samples it has."""
+    """Sampling weight of this data set, regardless of its size; ``data.train`` has weight 1."""
     buckets: Literal["all", "image", "video"] = "all"
-    """Which buckets take from it. Where a folder is for one kind alone, that kind takes from such
-    folders alone: images and videos each have their own."""
+    """Which buckets draw from this data set: all, only image buckets, or only video buckets. Where
+    a folder is for one kind alone, that kind takes from such folders alone: images and videos each
+    have their own."""
 
     def __post_init__(self) -> None:
         check_ranges(self)

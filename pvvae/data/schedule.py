@@ -41,13 +41,14 @@ class Bucket:
     frames: Length
     """Frames per clip; 1 is an image."""
     height: Pixels
-    """Rows of pixels."""
+    """Frame height in pixels."""
     width: Pixels
-    """Columns of pixels."""
+    """Frame width in pixels."""
     batch: Count
-    """Clips in one slot."""
+    """Number of clips per micro-batch."""
     weight: Positive = 1.0
-    """How often it is drawn, relative to the others of its kind (image or video)."""
+    """Sampling weight of this bucket, relative to the other buckets of its kind (image or
+    video)."""
 
     def __post_init__(self) -> None:
         check_ranges(self)

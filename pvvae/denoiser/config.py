@@ -39,12 +39,13 @@ class DenoiserTrainingConfig(RunConfig):
     denoiser: DenoiserConfig
     """The network that learns to generate latents."""
     init: str | None = None
-    """Run, export or ``box:NAME`` of a denoiser to take the initial weights from; null trains from
-    scratch. Classes are matched by name, and a new one starts from the null label's embedding.
-    Fitted maps that are not trained, such as those of the tube's warp, are fitted again."""
+    """Denoiser to take the initial weights from: a run folder, an export, or ``box:NAME`` for a
+    bundled model; null trains from scratch. Classes are matched by name, and a new one starts from
+    the null label's embedding. Fitted maps that are not trained, such as those of the tube's warp,
+    are fitted again."""
     branch: str | None = None
-    """Run folder to continue from, with its optimizer state; this config may differ from its config
-    in ``steps`` and the schedule. The result is that of one uninterrupted run."""
+    """Run folder to continue from, with its optimizer state; the new run may change ``steps`` and
+    the learning rate schedule. The result is that of one uninterrupted run."""
     latents: str | OnlineConfig
     """Run folder of extract_latents; or clips and a VAE, to encode them during training."""
     subset: str | None = None
@@ -62,38 +63,41 @@ class DenoiserTrainingConfig(RunConfig):
     validation_clips: Count
     """Number of held-out latents for the validation loss."""
     validation: str | None = None
-    """Folder from ``pvvae data subset`` of the held-out videos. Only its clips then give the
-    validation metrics; the others are logged as ``test_...``, and take part in no choice."""
+    """Folder from ``pvvae data subset`` that selects which held-out videos are used for validation.
+    Only its clips then give the validation metrics; the others are logged as ``test_...``, and take
+    part in no choice."""
     times: Literal["uniform", "logit_normal"] = "uniform"
-    """Distribution of training times: uniform as in rectified flow, or logit_normal (SD3), which
-    favours the middle of the path."""
+    """Distribution of the flow timesteps in training: uniform as in rectified flow, or logit_normal
+    (SD3), which favours intermediate noise levels."""
     time_shift: Count | None = None
-    """Base dimension of the time shift (RAE: 4,096); null means no shift, as in the paper. For
-    latents of d elements, training times are shifted towards noise by s = sqrt(d / ``time_shift``).
-    The sampler has a key of the same name."""
+    """Reference latent size, in elements, for the size-dependent timestep shift (RAE uses 4,096);
+    null means no shift, as in the paper. For latents of d elements, training times are shifted
+    towards noise by s = sqrt(d / ``time_shift``). The sampler has a key of the same name."""
     channel_weighting: Annotated[float, Range(0.0, 2.0)] = 0.0
     """Scale each normalised channel by its effect on the decoded pixels, raised to this power, so
     that important channels get more of the loss and less of the noise. 0, as in the paper, leaves
     every channel at standard deviation 1."""
     recoding: Annotated[float, Range(0.0, 10.0)] = 0.0
-    """A planted defect, as the positive control of a study: channel 0 of the normalised latents
-    rotates pairs of the others by this many radians per deviation. It loses nothing, and is undone
-    before decoding."""
+    """Strength of a deliberate distortion that makes the latents harder to model, as a study's
+    positive control: pairs of normalised channels are rotated by this many radians times the value
+    of channel 0. It loses nothing, and is undone before decoding."""
     loss: LossConfig = PLAIN
     history: Share = 0.0
-    """Probability that a clip's first groups are given without noise, which teaches the denoiser to
-    continue videos. The paper trains without it, and generates only from noise."""
+    """Probability that a clip's first latent frames are given without noise, as conditioning, which
+    teaches the denoiser to continue videos. The paper trains without it, and generates only from
+    noise."""
     sampler: SamplerConfig | None = None
     """The sampler that ``pvvae sample`` and the exported pipeline use by default; null is the
     paper's. It does not affect training, and can be set on a finished run."""
     history_groups: tuple[Count, ...] | None = None
-    """Numbers of given groups that ``history`` draws from; 1 is an image. null allows every number
-    that leaves at least one group to generate."""
+    """Numbers of conditioning latent frames that ``history`` chooses from, where 1 is a single
+    image; null allows every number that leaves at least one latent frame to generate."""
     optimizer: OptimizerConfig
     early: SampleFVDConfig = SampleFVDConfig()
     """FVD of a few samples at every validation."""
     sequence_parallel: Count = 1
-    """Number of consecutive processes that share a slot and split each latent's tokens."""
+    """Size of a sequence-parallel group: the number of consecutive processes that share one
+    micro-batch and split each latent's tokens."""
     engine: EngineConfig
     steps: Steps
     loop: LoopConfig = LoopConfig()

@@ -46,10 +46,11 @@ class LossConfig:
     """The flow loss and further terms. The defaults are the paper's plain mean squared error."""
 
     min_time: Share = 0.0
-    """Times t below this count (t / ``min_time``)² as much, which makes the loss there that of the
-    clean latent. A denoiser that predicts the clean latent needs it."""
+    """Timestep below which the loss is scaled by (t / ``min_time``)², where t = 0 is clean data; in
+    that range it becomes a loss on the clean latent. A denoiser that predicts the clean latent
+    needs it."""
     weight_motion: Weight = 0.0
-    """Extra weight of the part of the error that changes from group to group."""
+    """Extra loss weight on the part of the error that varies between latent frames."""
     weight_flow: Weight = field(default=1.0, metadata={"omit_default": True})
     """Factor on the flow loss; with 0, only ``terms`` are trained. Validation measures the flow
     loss in any case."""

@@ -51,25 +51,26 @@ class OnlineConfig(ClipShape):
     """Clips, and the VAE whose frozen encoder makes latents of them."""
 
     vae: str | PeerConfig
-    """Run folder of a VAE stage, or a peer with weights."""
+    """Run folder of a VAE stage, or a third-party VAE (peer) with trained weights."""
     train: str
-    """Shards of the clips to learn."""
+    """Shards of the training clips."""
     held_out: str | None = None
     """Shards of the clips that the validation loss is measured on."""
     frame_stride: Count = 1
     """Keep every n-th frame of a stored clip; 1 keeps all."""
     fps: Positive | None = None
-    """Frames a second, by the times at which a video shows them; null goes by ``frame_stride``."""
+    """Frame rate to resample to, using the videos' timestamps, so that motion has the same speed
+    whatever the recording's frame rate; null uses ``frame_stride`` instead."""
     min_scale: Annotated[float, Range(0.0, 1.0, above=True)] = 1.0
     """Smallest side of a random crop, relative to the largest that fits."""
     flip: Share = 0.5
-    """Probability of a horizontal flip, of the pixels; Latte's. A clip whose class or caption says
-    left or right is never flipped."""
+    """Probability of flipping a clip horizontally. The default is Latte's. A clip whose class or
+    caption says left or right is never flipped."""
     measured: Count = 10_000
-    """Clips, at most, that each channel's mean and deviation are found from, before the first
-    step: LightningDiT's number."""
+    """Maximum number of clips used to estimate each latent channel's mean and standard deviation
+    before the first step. The default is LightningDiT's."""
     workers: Workers = 0
-    """Processes that decode ahead, for each training process."""
+    """Number of data loader workers per training process."""
 
     def __post_init__(self) -> None:
         check_trained(self.vae)

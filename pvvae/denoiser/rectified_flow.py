@@ -43,16 +43,16 @@ class SamplerConfig:
     """
 
     steps: Annotated[int, Range(1, 1_000_000)] = 100
-    """Number of Euler steps (section 4.1: 100)."""
+    """Number of solver steps (section 4.1 uses 100 Euler steps)."""
 
     method: str | SolverConfig = "euler"
     """The solver: euler as in section 4.1, heun, midpoint, or a plugin's. Heun and midpoint
     evaluate the network twice a step. A solver's own keys are set as ``{name: NAME, KEY: ...}``."""
 
     time_shift: Count | None = None
-    """Base dimension of the time shift (RAE: 4,096); null means uniform steps, as in the paper.
-    Latents with more elements get finer steps near the noise, to match training with the same
-    value."""
+    """Reference latent size, in elements, for the size-dependent timestep shift (RAE uses 4,096);
+    null means uniform steps, as in the paper. Latents with more elements get finer steps near the
+    noise, to match training with the same value."""
 
     temperature: Annotated[float, Range(0.0, 10.0)] | None = None
     """Standard deviation of the initial noise; null is 1. Lower values give cleaner but less varied
@@ -63,7 +63,8 @@ class SamplerConfig:
     value, so the default leaves the model unguided."""
 
     guidance_interval: tuple[Share, Share] = (0.0, 1.0)
-    """Range of times, inclusive, in which guidance applies (Kynkaanniemi et al. 2024)."""
+    """Range of timesteps (0 is clean data, 1 is noise), inclusive, in which guidance applies
+    (Kynkaanniemi et al. 2024)."""
 
     guidance_channels: Literal["all", "first4"] = "all"
     """``first4`` guides only latent channels 0 to 3, as Latte's public code does for any number of

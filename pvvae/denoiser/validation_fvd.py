@@ -44,31 +44,34 @@ class SampleFVDConfig:
     """What is sampled at every evaluation."""
 
     num: Number = 0
-    """Samples, and real clips to hold them against; 0 samples nothing."""
+    """Number of generated samples, and of real clips, for the FVD at each validation; 0 turns it
+    off."""
     real: str | None = None
     """Shards of the clips that the latents were made of."""
     random_start: bool | None = None
-    """Whether real clips are from anywhere in their videos, drawn by seed, as those that Latte
-    learned; null takes the first clip of each video."""
+    """Whether each real clip starts at a seeded random frame of its video, like the denoiser's
+    training clips; null takes the first clip of each video."""
     real_features: str | None = None
-    """Folder in which I3D's features of these clips are kept, for all runs that share it; null
-    measures them again."""
+    """Folder that caches the I3D features of the real clips, and can be shared between runs; null
+    recomputes them."""
     vae: str | None = None
     """Run folder of the VAE that decodes; null is the one that made the latents."""
     batch: Count = 4
-    """Samples made at once, always the same ones together."""
+    """Number of samples generated per batch; the same samples are always batched together."""
     sampler: SamplerConfig = SamplerConfig(steps=25)
     """Sampler for these samples. Ours: a quarter of the steps of section 4.1, for a curve. Guidance
     is not read."""
     target: Positive | None = None
     """Target FVD; the run reports the step at which it was reached, with an interval."""
     shown: Number = 16
-    """Samples in the video of each evaluation."""
+    """Number of samples shown in the preview video of each validation."""
     known: Count | None = None
-    """Groups of each real clip that its sample continues; FVD then sees only the frames after them.
-    It needs ``history``, and ``real`` should be held out. null samples from noise alone."""
+    """Number of latent frames of each real clip that condition its sample; FVD is then computed
+    only on the frames after them. It needs ``history``, and ``real`` should be held out. null
+    samples from noise alone."""
     fvd_side: Side | None = None
-    """Pixels a side at which I3D sees frames; null is 224, as in published FVDs."""
+    """Side length in pixels to which frames are resized for I3D; null is 224, as in published
+    FVDs."""
 
     def __post_init__(self) -> None:
         """Refuse what has no distance.

@@ -47,8 +47,8 @@ class OptimizerConfig:
     """Final learning rate of the cosine schedule, as a fraction of ``lr``: "decayed by a factor of
     10" (section 4.1)."""
     cooldown: Annotated[float, Range(0.0, 1.0, above=True)] = 0.2
-    """Share of the steps in which the schedule ``cooldown`` falls. A fifth matches a cosine decay
-    in arXiv 2405.18392."""
+    """Fraction of the steps, at the end of the run, over which the ``cooldown`` schedule lowers the
+    learning rate to zero. A fifth matches a cosine decay in arXiv 2405.18392."""
 
     def __post_init__(self) -> None:
         check_ranges(self)
@@ -105,7 +105,8 @@ class EngineConfig:
     gradient_clipping: Weight = 1.0
     """Maximum gradient norm; 0 turns clipping off. Open-Sora and LeanVAE clip their VAEs at 1."""
     bucket_elements: Annotated[int, Range(1, 10**15)] = 200_000_000
-    """Size of the buffer in which gradients are reduced. Our default takes 0.4 GB in bf16."""
+    """Size, in elements, of the buffer in which ZeRO reduces gradients across processes. Our
+    default takes 0.4 GB in bf16."""
     persistent_elements: Annotated[int, Range(0, 10**15)] = 100_000
     """ZeRO 3 does not shard parameters smaller than this. The default is DeepSpeed's."""
     overlap: bool = False
@@ -114,15 +115,17 @@ class EngineConfig:
     is untested on GPUs. Off by default: with zero_stage 1 and 2, DeepSpeed 0.19.8 synchronizes the
     GPU before each bucket, so it gains little, and older versions lost gradients with it."""
     activation_checkpointing: Recomputed = "none"
-    """Segments whose activations are recomputed in the backward pass instead of stored: none, half
-    (every second one) or all. `pvvae plan` shows what each costs and saves."""
+    """Which segments of the network recompute their activations in the backward pass instead of
+    storing them: none, half (every second segment) or all. `pvvae plan` shows what each costs and
+    saves."""
     compile: bool = False
     """Compile each segment with torch.compile, once per input shape. Off by default: the first
     steps take minutes, and the gain on a GPU has not been measured. ZeRO 3 causes a graph break
     wherever it gathers weights. On a GPU, a VAE's LPIPS loss is compiled too."""
     memory_format: Literal["channels_first"] | None = None
-    """channels_first copies what 3D convolutions read and write into plain order, in case a GPU has
-    faster kernels for that. null leaves it to the network, which mostly has channels last."""
+    """Memory layout of 3D convolutions: channels_first copies their inputs and outputs to
+    contiguous NCTHW order, in case a GPU has faster kernels for it; null keeps the network's own
+    layout, which is mostly channels-last."""
     offload: Literal["none", "optimizer"] = "none"
     """Keep fp32 weights, optimizer state and EMA in CPU memory, and run the optimizer there. This
     saves GPU memory (`pvvae plan` says how much), but slows every step."""

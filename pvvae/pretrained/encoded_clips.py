@@ -16,7 +16,8 @@ class EncodedClips(ClipShape, RunConfig):
     """Clips of one shape, and the VAE that has to take them."""
 
     vae: str | PeerConfig
-    """Run folder of a VAE stage, or a peer: its name, its config, or a folder of diffusers."""
+    """Run folder of a VAE stage, or a third-party VAE (peer) given by its name, its config or a
+    diffusers folder."""
 
     def __post_init__(self) -> None:
         check_trained(self.vae)

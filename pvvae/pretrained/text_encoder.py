@@ -50,7 +50,8 @@ class TextConfig:
     """Hub name or folder of a text encoder that ``transformers`` loads from safetensors. The
     default is a T5-XXL, as in Latte's text model; google/flan-t5-small suits a CPU."""
     tokens: Annotated[int, Range(2, 4096)] = 120
-    """Tokens after which a caption is cut; Latte's text model has 120."""
+    """Maximum caption length in tokens; longer captions are truncated. Latte's text model uses
+    120."""
 
     def __post_init__(self) -> None:
         check_ranges(self)

@@ -61,7 +61,7 @@ class RunConfig:
     """What every stage's config has."""
 
     run: str
-    """The run folder; the same command goes on from what is in it."""
+    """Output folder of the run; repeating the command resumes from it."""
     seed: Seed = 0
     """Seed of all random draws in the run."""
     plugins: tuple[str, ...] = ()
@@ -69,8 +69,8 @@ class RunConfig:
     one outdates the runs that used it."""
     tracking: TrackingConfig = TrackingConfig()
     accept_data: str | None = None
-    """Digest of changed inputs to go on with; the error that refuses them prints it. Separate
-    several by commas."""
+    """Hash that lets a run continue although its input data has changed; the error that reports the
+    change prints the value to use. Separate several by commas."""
 
     @property
     def longest_step(self) -> float | None:

@@ -31,7 +31,7 @@ it, and a server that is away would hold them for hours."""
 
 @dataclass(frozen=True, kw_only=True)
 class TrackingConfig:
-    """Whether and where wandb and trackio keep copies."""
+    """Experiment tracking with Weights & Biases or trackio."""
 
     wandb: Literal["disabled", "offline", "online"] = "disabled"
     """Logging mode for Weights & Biases. ``online`` needs an account (``wandb login``); without one
@@ -40,7 +40,7 @@ class TrackingConfig:
     """Whether to log to trackio. On this machine, where ``trackio show --project PROJECT`` draws
     it, unless trackio's own TRACKIO_SPACE_ID or TRACKIO_SERVER_URL name another place."""
     project: str = "pvvae"
-    """Project that the run belongs to, in both."""
+    """Project name in Weights & Biases and trackio."""
 
 
 class Mirror(Protocol):

@@ -42,8 +42,9 @@ class LoopConfig:
     """Also save a checkpoint at the first log line after this many minutes; null saves by steps
     only."""
     min_checkpoint_minutes: Positive | None = None
-    """At the default ``checkpoint_every``, skip a checkpoint if the last one is younger than this.
-    Any other interval that you set is kept exactly, and null skips none."""
+    """Minimum number of minutes between periodic checkpoints, which applies only while
+    ``checkpoint_every`` has its default value. Any other interval that you set is kept exactly, and
+    null skips none."""
     keep_last: Count = 2
     """Number of recent checkpoints to keep. The one with the best validation score is kept too."""
     keep_older: Number = 0

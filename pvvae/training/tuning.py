@@ -10,8 +10,9 @@ class TuningConfig:
     """What ``tune=true`` sets. It needs ``pvvae`` or slurm.sbatch to start the run."""
 
     folder: str
-    """Where the choices are stored, one for each stage, network and kind of GPU."""
+    """Folder that caches the fastest options found for each stage, network and GPU type."""
     keep: tuple[str, ...] = ()
-    """Paths of keys that stay as the config has them."""
+    """Dotted config keys that tuning must not change."""
     steps: Count | None = None
-    """Steps of all runs that share the choice, over which it must pay; null is this run's."""
+    """Total steps of all runs that share the tuned options, used to decide whether tuning saves
+    more time than it takes; null counts only this run's steps."""

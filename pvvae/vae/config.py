@@ -58,9 +58,10 @@ class VAETrainingConfig(RunConfig):
     backbone: BackboneConfig
     """The network: encoder and decoder."""
     pad: Pad = "learnable"
-    """What replaces the latents of dropped groups, in training and when predicting (Table 6: gFVD
-    146.37 for learnable, 150.68 for gaussian). ``repeat`` is our addition for short runs: the last
-    observed latent plus a learnable vector, so that an untrained network starts by repeating."""
+    """Padding that replaces the withheld latent frames, in training and in prediction (Table 6:
+    gFVD 146.37 for learnable, 150.68 for gaussian). ``repeat`` is our addition for short runs: the
+    last observed latent plus a learnable vector, so that an untrained network starts by
+    repeating."""
     init: str | None = None
     """Initial weights, usually the run folder of the previous stage; null trains from scratch.
 
@@ -70,18 +71,20 @@ class VAETrainingConfig(RunConfig):
     backbone can read it; or Wan's single file. A VAE with fewer latent channels is widened.
     """
     branch: str | None = None
-    """Run folder to continue from, with its optimizer state; this config may differ from its config
-    in ``steps`` and the schedule. The result is that of one uninterrupted run."""
+    """Run folder to continue from, with its optimizer state; the new run may change ``steps`` and
+    the learning rate schedule. The result is that of one uninterrupted run."""
     teacher: str | PeerConfig | None = None
-    """A frozen VAE to distil into the backbone, named as ``vae`` is. Stage decoder_finetune keeps
-    its encoder; the other stages train the backbone's encoder to match its latents."""
+    """A frozen VAE to distil into the backbone, given as a run folder or a third-party VAE (peer).
+    Stage decoder_finetune keeps its encoder; the other stages train the backbone's encoder to match
+    its latents."""
     weight_teacher: Weight | None = None
     """Weight of the squared error to the teacher's latents; null is 1, which is not tuned."""
     data: DataConfig
     held_out: HeldOutConfig
     validation: str | None = None
-    """Folder from ``pvvae data subset`` of the held-out videos. Only its clips then give the
-    validation metrics; the others are logged as ``test_...``, and take part in no choice."""
+    """Folder from ``pvvae data subset`` that selects which held-out videos are used for validation.
+    Only its clips then give the validation metrics; the others are logged as ``test_...``, and take
+    part in no choice."""
     objective: ObjectiveConfig
     discriminator: DiscriminatorConfig | None
     """The discriminator network; null trains without a GAN."""
@@ -91,8 +94,8 @@ class VAETrainingConfig(RunConfig):
     generator's. Warm-up and decay span only the steps in which the discriminator is trained: see
     :meth:`discriminator_rate`."""
     sequence_parallel: Count = 1
-    """How many consecutive processes share a slot; the backbone divides each clip's tokens among
-    them."""
+    """Size of a sequence-parallel group: the number of consecutive processes that share one
+    micro-batch and split each clip's tokens."""
     engine: EngineConfig = EngineConfig()
     discriminator_engine: EngineConfig = EngineConfig(zero_stage=1)
     steps: Steps

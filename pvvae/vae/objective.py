@@ -47,16 +47,20 @@ from pvvae.vae.plugins.masking import most_dropped as most_dropped
 
 @dataclass(frozen=True, kw_only=True)
 class ObjectiveConfig:
-    """The weights of Eq. 1. The paper gives no values, so each field names its default's source."""
+    """The loss terms and their weights (Eq. 1).
+
+    The paper gives no values, so each field names its default's source.
+    """
 
     max_drop_ratio: Share = 1.0
-    """Largest fraction of the groups after the first that is withheld; 0 trains a plain VAE. With
-    ratio r, at most floor((G - 1) * r) groups are dropped. 1.0 is the paper's (section 4.1)."""
+    """Largest fraction of the frame groups (one per latent frame) after the first that is withheld
+    from the encoder; 0 trains a plain VAE. With ratio r, at most floor((G - 1) * r) groups are
+    dropped. 1.0 is the paper's (section 4.1)."""
     drop: Literal["batch", "slot", "sample"] = "batch"
-    """Whether the number k of withheld groups is drawn per step (batch), slot or clip (sample).
-    With a shared k, the dropped groups need not be encoded. Our default is batch: with r = 1 it
-    saves the encoder 2 of 5 groups on average, whereas with slot all processes would wait for the
-    one that drops least."""
+    """Whether the number k of withheld frame groups is drawn once per step (batch), per micro-batch
+    (slot) or per clip (sample). With a shared k, the dropped groups need not be encoded. Our
+    default is batch: with r = 1 it saves the encoder 2 of 5 groups on average, whereas with slot
+    all processes would wait for the one that drops least."""
     weight_rec: Weight = 10.0
     """Weight of the reconstruction loss (lambda_rec). Our default: other VAEs pair an L1 loss with
     LPIPS at weight 1, and the MSE is about 15 times smaller (0.0024 against 0.035 at 32 dB), so 10
@@ -64,9 +68,10 @@ class ObjectiveConfig:
     weight_diff: Weight = 1.0
     """Weight of the temporal-difference loss relative to the MSE; 1 in Eq. 1."""
     weight_predicted: Weight | None = None
-    """Weight of withheld pixels in all pixel losses; null is 1, as in Eq. 1. Their errors are many
-    times larger, and in a short run they dominate those of the observed frames. Less than 1 also
-    weakens how much prediction shapes the latents. Logged losses are not weighted."""
+    """Weight of the predicted (withheld) pixels in all pixel losses, relative to the observed ones;
+    null is 1, as in Eq. 1. Their errors are many times larger, and in a short run they dominate
+    those of the observed frames. Less than 1 also weakens how much prediction shapes the latents.
+    Logged losses are not weighted."""
     weight_lpips: Weight = 1.0
     """Weight of the LPIPS loss (lambda_lpips), as in SSVAE, VidTok and WF-VAE."""
     lpips_net: Literal["vgg", "alex"] = "vgg"
@@ -81,13 +86,12 @@ class ObjectiveConfig:
     """Weight of the GAN loss (lambda_gan), before adaptive scaling. Our default lies between
     Open-Sora's 0.05 and VidTok's 0.2."""
     gan_weighting: Literal["adaptive", "fixed"] = "adaptive"
-    """Adaptive matches the GAN's gradient norm at the last layer to the pixel losses'.
-
-    SSVAE and WF-VAE do this too, but public code takes the norms per process, so the weight depends
-    on how the batch is split. We first sum the gradients over all slots and processes. That needs
-    every slot's reconstruction before the first backward pass, which is free with one slot per
-    process, and costs an extra forward pass per slot otherwise.
-    """
+    """Whether the GAN loss is rescaled so that its gradient norm at the last layer matches that of
+    the pixel losses (adaptive), or keeps a constant weight (fixed). SSVAE and WF-VAE do this too,
+    but public code takes the norms per process, so the weight depends on how the batch is split. We
+    first sum the gradients over all micro-batches and processes. That needs every micro-batch's
+    reconstruction before the first backward pass, which is free with one micro-batch per process,
+    and costs an extra forward pass per micro-batch otherwise."""
     gan_loss: GanLoss = "hinge"
     """Form of the adversarial loss. SSVAE, WF-VAE and Open-Sora use hinge."""
     weight_lecam: Weight = 0.0
@@ -107,8 +111,8 @@ class ObjectiveConfig:
     that every video counts the same. With pixels, clips of 512 x 512 count four times as much as
     those of 256 x 256."""
     masking: MaskingConfig | None = None
-    """What to withhold from the encoder. Null withholds future groups, as in the paper;
-    max_drop_ratio and drop apply only then."""
+    """Masking strategy that chooses which parts of a clip are withheld from the encoder. Null
+    withholds future groups, as in the paper; max_drop_ratio and drop apply only then."""
     regularizers: dict[str, RegularizerConfig | None] | None = None
     """Latent losses and transforms, under labels of your choice, applied in the labels' sorted
     order. A null entry removes an inherited one."""

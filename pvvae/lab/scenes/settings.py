@@ -18,7 +18,7 @@ class SceneSettings:
     """Settings that all scenes of a set share."""
 
     height: Side = 64
-    """Rows of pixels."""
+    """Frame height in pixels."""
     width: Side = 64
     """Frame width in pixels. Lengths are relative to the shorter side: a scene is the same at any
     size."""
@@ -28,16 +28,16 @@ class SceneSettings:
     """Factor on all motion. At 1 a thing crosses 1.5 to 4.5 percent of the shorter side in a frame:
     1 to 3 pixels of 64."""
     predictability: Share = 1.0
-    """How likely a thing keeps its course from one group of frames to the next. At 1 the future
-    follows from the past; at 0 every group has another direction."""
+    """Probability that an object keeps its motion from one group of frames to the next. At 1 the
+    future follows from the past; at 0 every group has another direction."""
     sprites: Extra = 3
-    """Cut-outs in front of the background, each before those with lower numbers."""
+    """Number of moving foreground objects; each is drawn in front of those with lower numbers."""
     texel: Annotated[float, Range(1.0, 10_000.0)] = 1.5
-    """Pixels that a texel is wide where nothing is enlarged: the more, the plainer is what moves.
+    """Width of one texture element in pixels, at a zoom of 1; larger values give smoother textures.
     Finer ones than 1.5 would glitter: bilinear sampling blurs what lies between two, so no frame
     would be the one before it, moved."""
     kinds: tuple[str, ...] = KINDS
-    """How things move, scene by scene in turn."""
+    """Motion types, which successive scenes cycle through."""
 
     def __post_init__(self) -> None:
         check_ranges(self)

@@ -30,68 +30,78 @@ class DeclaredStudy:
     title: str
     """Title of the page."""
     folder: str
-    """Folder of outcomes and page; all runs are below it."""
+    """Output folder for the study's results, its report page and all its runs."""
     stages: dict[str, StageEntry]
     factors: dict[str, dict[str, dict[str, Sets]]] = field(default_factory=dict)
-    """Config overrides, nested by factor, value and stage."""
+    """The variables of the experiment, as config overrides nested by factor, value and stage; each
+    combination of values is one experimental condition (cell)."""
     measures: dict[str, MeasureEntry] = field(default_factory=dict)
     laws: dict[str, LawEntry] = field(default_factory=dict)
     """Joint scaling laws by name, in place of ``factors`` and ``measures``; null removes one."""
     hours: tuple[Positive, ...] = ()
-    """Budgets in GPU-hours that the laws advise on; by default multiples of their costliest run."""
+    """Compute budgets, in GPU-hours, for which the scaling laws give recommendations; by default,
+    multiples of the cost of their most expensive run."""
     withheld: bool = False
-    """Whether to run the runs that the laws forecast; each needs its forecast to be written."""
+    """Whether to train the larger held-out runs that test the scaling laws' forecasts; each
+    forecast must have been written first."""
     variables: dict[str, Any] = field(default_factory=dict)
     """Defaults of ``videos``, ``size`` and ``backbone``, which then work as in the paper's
     pipelines, and of variables of the study's own. A stage's key may have the value ``{NAME}`` of
     one of those, or ``{train}`` or ``{held_out}`` for the prepared videos."""
     with_variables: dict[str, Any] = field(default_factory=dict)
-    """Keys that are merged over the others as soon as the command line has a variable or a stage's
-    key; null removes a stage, a factor's value, a measure or an option of Slurm. It lets a study on
-    the paper's data run on other videos, or at another size."""
+    """Overrides of this study file that apply whenever the command line sets a variable or a
+    stage's key; a null entry removes a stage, a factor's value, a measure or a Slurm option. It
+    lets a study on the paper's data run on other videos, or at another size."""
     with_size: dict[str, dict[str, Any]] = field(default_factory=dict)
-    """By size, keys that are merged over the others in the same way, after ``with_variables``. It
-    gives a study other stages, rows or measures at that size."""
+    """Overrides of this study file for each value of ``size=``, applied after ``with_variables``
+    and in the same way. It gives a study other stages, rows or measures at that size."""
     sizes: dict[str, dict[str, Sets]] = field(default_factory=dict)
-    """Further overrides at a size, nested by size and stage. Those under a name such as
-    ``cnn_tiny`` apply in addition, where ``backbone=`` or a factor chooses that network,
-    and those under ``tiny_muon`` where ``optimizer=`` chooses that optimizer."""
+    """Overrides of the stages' configs for each value of ``size=``, nested by size and stage. Those
+    under a name such as ``cnn_tiny`` apply in addition, where ``backbone=`` or a factor chooses
+    that network, and those under ``tiny_muon`` where ``optimizer=`` chooses that optimizer."""
     count_optimizer: bool = False
     """Whether budgets (``flops``) and reported FLOPs include the optimizer's matrix products. With
     small batches, Muon's can exceed the network's own. A study whose budgets were first counted
     without them keeps that count."""
     seeds: tuple[Seed, ...] = (0, 1, 2)
-    """Random seeds; each cell runs once per seed."""
+    """Random seeds; each experimental condition (cell) runs once per seed."""
     baseline: dict[str, str] = field(default_factory=dict)
-    """Factor value that others are compared with; by default the first."""
+    """The baseline value of each factor, against which its other values are compared; by default
+    the first."""
     cells: tuple[dict[str, str], ...] = ()
-    """Cells that are run; none means every combination. What one leaves out is the baseline's."""
+    """The experimental conditions to run, each given as a value per factor; an empty list runs
+    every combination. A factor that a cell omits takes its baseline value."""
     costs: dict[str, ValueReference] = field(default_factory=dict)
-    """parameters, memory, … of a cell, beside the seconds that its runs took."""
+    """Cost columns to report for each condition in addition to its run time, such as parameters or
+    memory."""
     data: str | None = None
-    """The stage whose samples, epochs and steps are a cell's."""
+    """Name of the stage whose numbers of samples, epochs and steps are reported for each
+    condition."""
     claims: tuple[ClaimEntry, ...] = ()
     answer: Answer = Answer(kind="table")
     paper: dict[str, dict[str, Annotated[float, Range(-1e12, 1e12)]]] = field(default_factory=dict)
-    """The paper's own figures: value of the factor, measure, number."""
+    """Published results to show for comparison, nested by factor value and measure."""
     note: str = ""
     """A text for the page, below the title."""
     inconclusive: str = ""
     """A known reason why the design cannot answer its question. It is printed before the runs, and
     opens the page in place of all conclusions."""
     shares: tuple[str, ...] = ()
-    """Folders of other studies, whose complete runs stand for those here that would be the same."""
+    """Folders of other studies whose finished runs are reused where this study needs an identical
+    run."""
     pipelines: tuple[str, ...] = ()
-    """Folders of pipelines, whose finished runs stand for those here that would be the same."""
+    """Folders of pipelines whose finished runs are reused where this study needs an identical
+    run."""
     retries: Number = 1
     """How often a run that failed is tried again. Ours: once tells bad luck from a mistake."""
     at_once: Count = 1
     """Runs at the same time on this machine."""
     tune: bool = False
-    """Whether runs that train start with the fastest options. These are measured once for each
-    stage, network and kind of GPU, and those that the study sets are kept."""
+    """Whether training runs start with the fastest measured speed options. These are measured once
+    for each stage, network and kind of GPU, and those that the study sets are kept."""
     slurm: dict[str, Any] = field(default_factory=dict)
-    """Options of sbatch, and ``at_once``: tasks of an array at the same time."""
+    """Options for sbatch, plus ``at_once``, the maximum number of array tasks that run at the same
+    time."""
     plugins: tuple[str, ...] = ()
     """Python files that register networks or parts of the objective, for all stages."""
 

@@ -40,13 +40,14 @@ class SweepEntry:
     """Short runs that choose a stage's ``optimizer.lr``, once for all seeds."""
 
     times: tuple[Positive, ...] = (0.25, 0.5, 1.0, 2.0, 4.0)
-    """The rates to try, as multiples of the cell's own."""
+    """Learning rates to try, as multiples of the condition's configured learning rate."""
     rates: tuple[Rate, ...] = ()
-    """The rates to try, in place of ``times``."""
+    """Absolute learning rates to try, instead of ``times``."""
     share: Rate = 0.2
-    """Length of these runs, as a share of the stage's steps."""
+    """Length of each sweep run, as a fraction of the stage's steps."""
     by: tuple[str, ...] | None = None
-    """Factors whose values each get a sweep; the others keep their baseline. null is all."""
+    """Factors for which each value gets its own sweep, with the other factors at their baseline;
+    null means all factors."""
     prediction: bool = False
     """Score a VAE by the mean MSE of reconstructed and predicted frames, instead of PSNR."""
 
@@ -57,26 +58,28 @@ class SweepEntry:
 
 @dataclass(frozen=True, kw_only=True)
 class StageEntry:
-    """One stage of the pipeline."""
+    """A stage of the study's pipeline, defined by a config file or a command."""
 
     config: str | None = None
     """Config file of the stage, unless ``command`` is given."""
     command: str | None = None
-    """Words that begin with ``pvvae``, such as pvvae data subset."""
+    """A ``pvvae`` command to run instead of a config, such as ``pvvae data subset``."""
     set: Sets = field(default_factory=dict)
-    """Keys that differ from the YAML's, or slots of the command."""
+    """Overrides of the stage's config keys, or values for the placeholders in ``command``."""
     after: tuple[str, ...] = ()
     """Stages that must finish first, although no key names their folders."""
     common: bool = False
-    """Whether all seeds share one run, with the seed of its YAML."""
+    """Whether the stage runs once for all seeds, with the seed in its config file."""
     alone: bool = False
-    """Whether nothing else may run meanwhile: where speed is measured."""
+    """Whether the stage must run with no other run in parallel, as speed measurements need."""
     flops: Flops | Literal["baseline"] | None = None
-    """Training FLOPs of every cell, from which its steps follow; ``baseline`` is what the baseline
-    spends. Warm-ups, the GAN's start and the validations keep their share of the steps. The
-    optimizer's FLOPs are included only if the study sets ``count_optimizer``."""
+    """Training budget in FLOPs for every condition, which determines its number of steps;
+    ``baseline`` uses the FLOPs of the baseline condition. Warm-ups, the GAN's start and the
+    validations keep their share of the steps. The optimizer's FLOPs are included only if the study
+    sets ``count_optimizer``."""
     sweep: SweepEntry | None = None
-    """Chooses each cell's learning rate; null keeps that of the config."""
+    """Learning rate sweep that chooses each condition's learning rate; null keeps the one in the
+    config."""
 
     def __post_init__(self) -> None:
         if (self.config is None) == (self.command is None):
@@ -99,12 +102,12 @@ class ValueReference:
     """Where a number is read."""
 
     stage: str
-    """The stage that measures it."""
+    """Name of the stage whose output contains the value."""
     value: str
     """A metric of the stage's results.json; with dots, a path in it (times.ispeed)."""
     of: str | None = None
-    """Reads metrics.jsonl instead: ``value`` of its last line of this kind. All of them are the
-    measure's curve."""
+    """Kind of line in metrics.jsonl from which to read ``value``, instead of from results.json; the
+    last such line is used. All such lines together form the measure's curve."""
     fallback: str | None = None
     """With ``of``: the value to read in runs that do not log ``value``, where a factor changes the
     kind of stage."""
@@ -118,15 +121,18 @@ class ValueReference:
 
 @dataclass(frozen=True, kw_only=True)
 class MeasureEntry(ValueReference):
-    """One column. Words that are left out are those that tables have of the same value."""
+    """A metric to report, as one column of the results table.
+
+    Keys that are left out take the values that the tables use for the same metric.
+    """
 
     label: str | None = None
     """Column heading; required unless ``value`` is a known metric."""
     unit: str | None = None
     """Unit printed after the value."""
     optional: bool = False
-    """Whether its stage may lack it, as a score whose weights were not named: the cell is empty
-    then. Otherwise that is a mistake."""
+    """Whether the metric may be missing, as when its weights were not provided; its table entry is
+    then left empty. Otherwise that is a mistake."""
     better: Better | None = None
     """Which direction is better; by default that of the known metric, else lower."""
     untrained: str | None = None
@@ -182,18 +188,20 @@ class Measure(MeasureEntry):
 
 @dataclass(frozen=True, kw_only=True)
 class ClaimEntry:
-    """What is said of an arm against another; a factor that is not named has its baseline."""
+    """A hypothesis to test: one condition (``arm``) compared with another on one measure."""
 
     subject: str
-    """What the sentence is about."""
+    """Name of the tested change, used as the subject of the sentence that reports the result."""
     measure: str
-    """Name of the measure that decides."""
+    """Name of the measure on which the two conditions are compared."""
     arm: str | dict[str, str]
-    """A value of each factor; of a study's one factor, its value alone."""
+    """The condition to test, as a value for each factor, or a single value if the study has one
+    factor; omitted factors take their baseline value."""
     against: str | dict[str, str] = field(default_factory=dict)
-    """The cell that it is compared with, written in the same way; none is the baseline."""
+    """The condition to compare with, written like ``arm``; by default the baseline."""
     over: str = ""
-    """Another factor: runs are paired by seed at each of its values, and all pairs count."""
+    """Another factor to pool over: runs are paired by seed at each of its values, and all pairs
+    enter the comparison."""
     expected: Literal["better", "worse"] | None = None
     """Makes the claim a positive control, whose result is known beforehand. Unless the study finds
     that result, it draws no conclusion."""
@@ -201,26 +209,28 @@ class ClaimEntry:
 
 @dataclass(frozen=True, kw_only=True)
 class Answer:
-    """What is drawn beside the table that every study has."""
+    """The plot or analysis that the report shows in addition to its results table."""
 
     kind: Literal["table", "scaling", "pareto", "curves", "correlation", "benchmark"]
-    """Nothing more (table), a scaling law, the best quality for each cost (pareto), quality over
-    steps and costs (curves), one measure over another (correlation), or a leaderboard by ``y`` with
-    scaling laws for ``curves`` (benchmark). A benchmark runs its cells in their order."""
+    """Type of analysis: only the table (table), a scaling law (scaling), the best quality for each
+    cost (pareto), quality against steps and costs (curves), one measure against another
+    (correlation), or a leaderboard by ``y`` with scaling laws for ``curves`` (benchmark). A
+    benchmark runs its cells in their order."""
     x: str = ""
-    """Key of an outcome's ``data`` (scaling) or ``costs`` (pareto), or a measure (correlation)."""
+    """Quantity on the horizontal axis: a key of an outcome's ``data``, such as ``epochs``
+    (scaling), a key of ``costs`` (pareto), or a measure (correlation)."""
     y: str = ""
     """Measure on the vertical axis."""
     by: str = ""
-    """Factor whose values are curves of their own; none is one curve for all."""
+    """Factor for which each value gets its own curve; empty draws a single curve."""
     curves: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """In a benchmark, the cells of each scaling curve, beginning with the largest size."""
     summary: bool = False
     """Open the page with at most five lines and the plot of ``y``: the scaling laws, or the first
     claims. The rest moves to Details. A law in which no floor shows is then fitted without one."""
     targets: dict[str, Positive] = field(default_factory=dict)
-    """By scaling curve, the loss for which the summary gives the size; by default a tenth below the
-    loss at the largest size."""
+    """Target loss for each scaling curve, for which the summary estimates the required size; by
+    default 10% below the loss at the largest size."""
 
     def curve_of(self, arm: Arm) -> str | None:
         """Name of the scaling curve that a cell is on; None in a benchmark if it is on none."""

@@ -17,19 +17,21 @@ class LawEntry:
     stage: str
     """The stage that trains the network. Its ``sweep`` is run for each width."""
     subset: str = "subset"
-    """The stage that takes a ``fraction`` of the videos."""
+    """Name of the stage that selects a ``fraction`` of the training videos."""
     widths: tuple[Part, ...]
-    """Widths to fit, as multiples of the stage's. Each is rounded to one that can be built."""
+    """Network widths on which the scaling law is fitted, as multiples of the width in the stage's
+    config. Each is rounded to one that can be built."""
     videos: tuple[Part, ...]
-    """Shares of the training videos to fit."""
+    """Fractions of the training videos on which the scaling law is fitted."""
     lengths: tuple[Part, ...] = ("1/8", "1/4", "1/2", "1")
     """Lengths of the runs, as multiples of the stage's steps."""
     withheld_width: Part = "1"
-    """Width of the run that the law forecasts."""
+    """Network width of the held-out run that tests the law's forecast, in the same units as
+    ``widths``."""
     withheld_videos: Part = "1"
-    """Share of the videos of that run."""
+    """Fraction of the training videos that the held-out run uses."""
     withheld_length: Count = 1
-    """How many times as long each of that run's lengths is."""
+    """Factor by which the held-out run multiplies each of the training ``lengths``."""
 
     def __post_init__(self) -> None:
         fractions("withheld_width", (self.withheld_width,))

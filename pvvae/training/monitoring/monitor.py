@@ -54,39 +54,47 @@ class Profile:
 
 @dataclass(frozen=True, kw_only=True)
 class MonitorConfig:
-    """What is looked at besides the metrics. Changes no result, so a run may go on with another."""
+    """Detection of stalls, loss spikes and dead networks, and profiling.
+
+    These settings change no result, so a run may resume with different ones.
+    """
 
     stall_seconds: Annotated[float, Range(0.0, 1e7, above=True)] | None = 900.0
-    """Time without the end of a step, an evaluation or a checkpoint after which every process dumps
-    its stacks to the run folder; None never does. Ours: half of what a collective call may wait, so
-    that the stacks are there before it gives up; the slowest step compiles kernels for minutes."""
+    """Seconds without a finished step, validation or checkpoint after which every process writes
+    its stack traces to the run folder; null turns this off. Ours: half of what a collective call
+    may wait, so that the stacks are there before it gives up; the slowest step compiles kernels for
+    minutes."""
     hang_seconds: Positive | None = HANG_SECONDS
-    """Time that a step may take on several GPUs before the run ends, with all stacks: a collective
-    call that one process does not reach waits for half an hour. Anything else, such as a start, an
-    evaluation or a checkpoint, ends it when no process has shown a sign of life for twice as long.
-    None ends no run for that; a file that cannot be read within half an hour still does."""
+    """Seconds that a step on several GPUs may take before the run is aborted as hung, with stack
+    traces from all processes. Without this limit, a collective call that one process never reaches
+    waits for half an hour. Outside steps, as during startup, validation or a checkpoint, the run is
+    aborted when no process has shown activity for twice as long. null turns both limits off; a file
+    that cannot be read within half an hour still ends the run."""
     peak_tflops: Positive | None = None
-    """TFLOP/s of one process's accelerator at its best, against which the work done is held; None
-    takes a known GPU's (dense bf16) by its name, and counts no FLOPs on anything else."""
+    """Peak TFLOP/s of one GPU, used to compute FLOPs utilisation; null looks up the dense bf16 peak
+    of a known GPU, and counts no FLOPs on other devices."""
     profile_start: Step | None = None
-    """First step that torch's profiler records, on the main process, to ``profile/`` of the run
-    folder; None profiles nothing."""
+    """First step that the PyTorch profiler records on the main process, into ``profile/`` in the
+    run folder; null turns profiling off."""
     profile_steps: Steps = 3
     """Number of steps that the profiler records. Ours: one can be odd, and a trace grows by
     megabytes a step."""
     spike_sigma: Annotated[float, Range(0.0, 1_000.0, above=True)] | None = 6.0
-    """Deviations above its mean beyond which a loss or gradient norm counts as a spike, as in
-    OLMo-core's StabilityMonitorCallback; None looks for none."""
+    """Number of standard deviations above its recent mean at which a loss or gradient norm counts
+    as a spike; null turns spike detection off. The rule is that of OLMo-core's
+    StabilityMonitorCallback."""
     spike_window: Annotated[int, Range(2, 1_000_000)] = 128
-    """Steps that the mean is over; OLMo-core's."""
+    """Number of recent steps over which spike detection computes its mean and standard deviation.
+    The default is OLMo-core's."""
     max_unusable: Share = MOST_UNUSABLE
-    """Part of the clips, or of the files of cached latents, that may be damaged, too short, too
-    small or gone before the run ends; a single one always may. Others take their places
+    """Fraction of the clips, or of the cached latent files, that may be damaged, too short, too
+    small or missing before the run fails; one is always allowed. Others take their places
     meanwhile."""
     max_dead: Count | None = 1_000
-    """Steps in a row with a gradient norm of exactly 0, or with a discriminator that is sure of
-    everything, after which the run ends with a line; None never ends one. Ours: a hinge loss can be
-    0 for a while when a discriminator joins, and 1,000 steps are an hour at the paper's size."""
+    """Number of consecutive steps with a gradient norm of exactly 0, or with saturated
+    discriminator logits, after which the run stops with an error; null turns this check off. Ours:
+    a hinge loss can be 0 for a while when a discriminator joins, and 1,000 steps are an hour at the
+    paper's size."""
 
     def __post_init__(self) -> None:
         check_ranges(self)

@@ -30,7 +30,8 @@ class AlignmentConfig(LatentLossConfig):
     cosine_margin: Share = 0.5
     """Cosine distance between a latent and its feature that is not penalised."""
     structure_margin: Share = 0.25
-    """Difference between their similarity matrices, within a frame, that is not penalised."""
+    """Margin below which differences between the latents' and the features' pairwise similarities
+    within a frame are not penalised."""
 
     def build(self, latents: LatentFacts) -> Regularizer:
         return Alignment(self, latents)

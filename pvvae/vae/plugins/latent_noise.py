@@ -17,7 +17,8 @@ class LatentNoiseConfig(RegularizerConfig):
     """Decode noisy latents, with a noise level u ~ U(0, 1) for each clip. Pads stay clean."""
 
     mode: Literal["interpolate", "add"] = "interpolate"
-    """interpolate is (1 - u) z + u noise, as in l-DeTok; add is z + u noise, as in RAE."""
+    """How noise is applied to the latent z, at a uniformly random level u: interpolate gives (1 -
+    u) z + u noise, as in l-DeTok, and add gives z + u noise, as in RAE."""
     scale: Positive | None = None
     """Standard deviation of the noise; null is 3.0 to interpolate and 0.8 to add."""
 

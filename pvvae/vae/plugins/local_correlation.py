@@ -31,7 +31,8 @@ class LocalCorrelationConfig(LatentLossConfig):
     threshold: Share = 0.75
     """The loss is zero above this correlation."""
     window: Annotated[int, Range(2, 64)] = 2
-    """Side of a window in latent cells, in space and, after the first group, in time."""
+    """Side length, in latent positions, of the windows in which correlation is measured; they span
+    space and, after the first latent frame, time."""
 
     def build(self, latents: LatentFacts) -> Regularizer:
         return LocalCorrelation(self)

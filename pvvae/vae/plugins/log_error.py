@@ -19,7 +19,8 @@ class LogErrorConfig(PixelLossConfig):
     weight: Weight = 0.15
     """Factor on this loss. Ours: at 25 dB it pulls like the MSE at weight 10."""
     floor: Positive = 0.002
-    """MSE below which a frame gains no further weight. Ours: 33 dB, for pixels in [-1, 1]."""
+    """Constant in the per-frame loss log(1 + MSE / ``floor``); below this MSE, a frame's weight
+    stops growing. Ours: 33 dB, for pixels in [-1, 1]."""
 
     def build(self) -> nn.Module:
         return LogError(self.floor)

@@ -64,9 +64,11 @@ class FutureConfig(MaskingConfig):
     """Drop the last k of G groups, k ~ U{0, ..., floor((G - 1) * r)} (section 3.1)."""
 
     max_drop_ratio: Share = 1.0
-    """r, the largest share of the groups after the first that is dropped."""
+    """Largest fraction r of the frame groups (one per latent frame) after the first that is
+    withheld from the encoder."""
     drop: Literal["batch", "slot", "sample"] = "batch"
-    """Draw one k for each step, slot or clip. The first two save encoder work."""
+    """Whether the number k of withheld frame groups is drawn once per step (batch), per micro-batch
+    (slot) or per clip (sample). The first two save encoder work."""
 
     def draw(self, grid: Grid, draws: Draws) -> LatentMask:
         most = most_dropped(grid.groups, self.max_drop_ratio)
@@ -101,7 +103,8 @@ class InfillConfig(MaskingConfig):
     """Hide consecutive groups between the first and the last. Images stay whole."""
 
     max_ratio: Share = 1.0
-    """The gap's length is uniform between 0 and this share of the inner groups."""
+    """Maximum length of the hidden gap, as a fraction of the frame groups between the first and the
+    last; the length is drawn uniformly from 0 to this maximum."""
 
     def draw(self, grid: Grid, draws: Draws) -> LatentMask:
         if grid.groups == 1:
@@ -130,7 +133,8 @@ class TubesConfig(MaskingConfig):
     """Hide the same random squares in every frame."""
 
     max_ratio: Share = 0.75
-    """The number of hidden squares is uniform between 0 and this share of all."""
+    """Maximum fraction of the square regions that are hidden in all frames; their number is drawn
+    uniformly from 0 to this maximum."""
     size: Pixels | None = None
     """Side of a square in pixels, a multiple of the backbone's stride; null is one latent cell."""
 
