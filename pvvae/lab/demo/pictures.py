@@ -62,16 +62,16 @@ def write_pictures(cast: Cast, folder: Path) -> Iterator[Path]:
     for name, vae in islice(cast.references.items(), 1):
         rows[name] = [through(vae, each) for each in frames]
     rows |= {"rebuilt from latents": rebuilt, PREDICTED: future}
-    yield _write(folder / NAMES[0], rows)
+    yield write_rows(folder / NAMES[0], rows)
     latents = {"clip": frames} | {
         f"latents, {name}": painted(
             [latents_of(one.predicts, each) for each in frames], stride=stride_of(one.predicts)
         )
         for name, one in {label: actor, **cast.twins}.items()
     }
-    yield _write(folder / NAMES[1], latents)
+    yield write_rows(folder / NAMES[1], latents)
     if cast.samplers:
-        yield _write(folder / NAMES[2], _samples(cast.samplers))
+        yield write_rows(folder / NAMES[2], _samples(cast.samplers))
 
 
 def _samples(samplers: Sequence[Sampler]) -> dict[str, list[Frames]]:
@@ -121,7 +121,8 @@ def _with_bar(clip: Frames, observed: int, scale: int) -> Frames:
     return film.with_bar(large, observed=observed)
 
 
-def _write(path: Path, rows: Mapping[str, Sequence[Frames]]) -> Path:
+def write_rows(path: Path, rows: Mapping[str, Sequence[Frames]]) -> Path:
+    """Write labelled rows of clips as an animated WebP file that is small enough for a README."""
     for scale, quality in SIZES:
         first, *rest = _sheet(rows, scale=scale)
         file = io.BytesIO()
