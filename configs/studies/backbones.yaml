@@ -61,6 +61,19 @@ measures:
   pca_lpips: {stage: rebuilt, value: pca_lpips, label: LPIPS of the PCA}
   gfvd: {stage: generated, value: fvd}
   heldout: {stage: vae, of: held_out, value: psnr}
+  # Artefacts are optional, since small frames and evaluations of earlier releases lack some of them.
+  vertical_stripes: {stage: rebuilt, value: vertical_stripes, optional: true}
+  horizontal_stripes: {stage: rebuilt, value: horizontal_stripes, optional: true}
+  checkerboard: {stage: rebuilt, value: checkerboard, optional: true}
+  blocking: {stage: rebuilt, value: blocking, optional: true}
+  flicker: {stage: rebuilt, value: flicker, optional: true}
+  psnr_flicker: {stage: rebuilt, value: psnr_flicker, optional: true}
+  first_frame_shift: {stage: rebuilt, value: first_frame_shift, optional: true}
+  shimmer: {stage: rebuilt, value: shimmer, optional: true}
+  flat_pattern: {stage: rebuilt, value: flat_pattern, optional: true}
+  drift: {stage: rebuilt, value: drift, optional: true}
+  tile_seam: {stage: rebuilt, value: tile_seam, optional: true}
+  chunk_seam: {stage: rebuilt, value: chunk_seam, optional: true}
 claims:
   - {subject: the Transformer, measure: psnr, arm: Transformer}
   - {subject: the Transformer, measure: gfvd, arm: Transformer}

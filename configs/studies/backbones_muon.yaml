@@ -52,6 +52,10 @@ measures:
   psnr: {stage: vae, of: held_out, value: psnr}
   pca: {stage: vae, of: held_out, value: pca_psnr, better: higher, optional: true}
   lpips: {stage: vae, of: held_out, value: lpips}
+  cell_pattern: {stage: vae, of: held_out, value: cell_pattern, optional: true}
+  flicker: {stage: vae, of: held_out, value: flicker, optional: true}
+  psnr_flicker: {stage: vae, of: held_out, value: psnr_flicker, optional: true}
+  first_frame_shift: {stage: vae, of: held_out, value: first_frame_shift, optional: true}
 claims:
   - {subject: The CNN, measure: psnr, arm: CNN}
   - {subject: The CNN, measure: lpips, arm: CNN}
