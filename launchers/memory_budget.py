@@ -1,8 +1,10 @@
 """How much memory a command may still take: what its device has free, or what ``--memory`` says."""
 
 import argparse
+import ctypes
 import os
 import re
+from contextlib import suppress
 from pathlib import Path
 
 from launchers.doctor.machine.memory import available
@@ -32,6 +34,12 @@ def held(*, peak: bool = False) -> int:
     status = STATUS.read_text() if STATUS.is_file() else ""
     found = re.search(rf"^{'VmHWM' if peak else 'VmRSS'}:\s*(\d+) kB", status, re.MULTILINE)
     return 0 if found is None else int(found[1]) * 1024
+
+
+def release_freed_memory() -> None:
+    """Return the gaps in glibc's heap to the system. Buffers of single frames leave large ones."""
+    with suppress(AttributeError):  # other C libraries have no such call
+        ctypes.CDLL(None).malloc_trim(0)
 
 
 def room(budget: int | None) -> int:

@@ -31,7 +31,7 @@ examples:
 The result has the length, size and frame times of the original, and no sound. PSNR is measured on
 every frame, and grids, flicker and seams are named, before the result is compressed.
 
-Memory does not grow with the length. cnn, and vit with block_causal attention, process the video in
+Memory hardly grows with the length. cnn, and vit with block_causal attention, process the video in
 chunks, with the result of one pass. Other networks reconstruct it clip by clip. Chunks and tiles
 are chosen to fit the free memory, or --memory.
 
@@ -239,6 +239,7 @@ def _write(
                     yield recon[i].copy()  # a view would keep the chunk alive during the next
                     bar.update(1)
                 del clip, recon
+                memory_budget.release_freed_memory()
 
         write_video(
             arguments.out,
