@@ -58,7 +58,8 @@ class Config(ClipRate, EncodedClips):
     held_out: str | None = None
     """Shards of its validation clips."""
     windows: Windows = "all"
-    """Whether a stored video gives all its consecutive clips, or one, as before pvvae 0.5."""
+    """Whether to encode all consecutive clips of each stored video (all), or only one, as before
+    pvvae 0.5 (first)."""
     flips: bool = False
     """Also encode a mirrored copy of each training clip. This replaces Latte's random flips, which
     cannot be applied to cached latents, and doubles the disk space. A clip whose class or caption
@@ -73,8 +74,9 @@ class Config(ClipRate, EncodedClips):
     camera_motion: Share = 0.0
     """Share of the crops that pan and zoom at a constant speed, as with ``data.camera_motion``."""
     known: Count | None = None
-    """First groups to encode from their own frames alone, for a denoiser that is given so many.
-    With an encoder that is not causal, ``history`` otherwise runs the VAE at every step."""
+    """Number of leading latent frames to encode without seeing later frames, for a denoiser that is
+    conditioned on that many. With an encoder that is not causal, ``history`` otherwise runs the VAE
+    at every step."""
     clips_per_shard: Count = 512
     """Clips per file of latents. The default gives 170 MB a file at the paper's size. A killed run
     repeats at most one file per process."""

@@ -22,7 +22,6 @@ from pvvae.lab.demo.pictures import PREDICTED, write_rows
 from pvvae.pretrained.runs import load_vae
 from pvvae.pretrained.vae_source import fresh_vae
 
-
 SIDE = 32
 """The side of the crops that ``size=mini`` trains on."""
 PANS = ((0.15, 0.5), (0.8, 0.45))

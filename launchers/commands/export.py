@@ -71,7 +71,10 @@ def add(commands: "Commands") -> None:
         made="{out}",
     )
     export.add_argument(
-        "run", type=Path, metavar="RUN", help="a pipeline's folder, a run, an export, or box:NAME"
+        "run",
+        type=Path,
+        metavar="RUN",
+        help="a pipeline's folder, a run, an export, or box:NAME for a bundled model",
     )
     export.add_argument(
         "out", type=Path, metavar="OUT", help="a file for safetensors and wan, otherwise a folder"
@@ -80,7 +83,9 @@ def add(commands: "Commands") -> None:
         "--format",
         choices=FORMATS,
         default=FORMATS[0],
-        help="what to write, explained below; default: safetensors",
+        help="safetensors (one weights file), pretrained (a folder for from_pretrained), "
+        "diffusers (a Wan VAE, or a generator's pipeline), wan (one file for ComfyUI or "
+        "Wan's code), torch-export or onnx (fixed-shape graphs); default: safetensors",
     )
     export.add_argument(
         "--step",
@@ -108,7 +113,8 @@ def add(commands: "Commands") -> None:
         "--stream",
         type=number(Length),
         metavar="FRAMES",
-        help="frames of each chunk after the first; default: no stream",
+        help="export graphs that process long videos in chunks, with this many frames in each "
+        "chunk after the first; default: no stream",
     )
     add_generator_options(export)
     add_overwrite(export)

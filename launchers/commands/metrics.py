@@ -65,7 +65,10 @@ def add(commands: "Commands") -> None:
         "--size", metavar="HxW", help="resize to cover this and crop the centre; default: as it is"
     )
     metrics.add_argument(
-        "--num", type=number(Count), metavar="N", help="clips of each side; default: all"
+        "--num",
+        type=number(Count),
+        metavar="N",
+        help="number of clips to take from each of A and B; default: all",
     )
     metrics.add_argument(
         "--seed",
@@ -91,7 +94,10 @@ def add(commands: "Commands") -> None:
         "--i3d", type=Path, metavar="FILE", help="I3D's weights; default: cached or downloaded"
     )
     metrics.add_argument(
-        "--c3d-mean", type=Path, metavar="FILE", help="mean cube that belongs to C3D's weights"
+        "--c3d-mean",
+        type=Path,
+        metavar="FILE",
+        help="file with the mean clip that is subtracted from C3D's input",
     )
     metrics.add_argument("--device", metavar="NAME", help="cpu, cuda, cuda:1; default: cuda if any")
     metrics.add_argument("--json", type=Path, metavar="OUT", help="write results and protocol")

@@ -53,7 +53,11 @@ def add(commands: "Commands") -> None:
         "--run", type=Path, required=True, metavar="RUN", help="folder of a VAE stage"
     )
     predict.add_argument(
-        "--observed", type=number(Length), default=9, metavar="N", help="frames shown; default: 9"
+        "--observed",
+        type=number(Length),
+        default=9,
+        metavar="N",
+        help="number of frames that the encoder sees before predicting the rest; default: 9",
     )
     predict.add_argument(
         "--frames",

@@ -37,15 +37,16 @@ class DataSet:
     """Real clips that samples are held against."""
 
     real: str
-    """A folder of clips or of shards, or a list: what Latte was trained on."""
+    """Real clips that the generator was trained on: a folder of clips or of shards, or a list
+    file."""
     frame_stride: Count = 1
     """Keep every n-th frame, as Latte's training did."""
     random_start: bool = False
-    """Whether real clips are from anywhere in their videos, drawn by seed, as those that Latte
-    learned; else each video's first frames."""
+    """Whether each real clip starts at a seeded random frame of its video, as in Latte's training;
+    false takes the first frames."""
     learn: LearnEntry | None = None
-    """How Latte learns it, for rows that name no samples and no Latte; null measures none of
-    them."""
+    """Configs for training Latte on this data set, for rows that give neither ``samples`` nor
+    ``latte``; null leaves those rows unmeasured."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -55,9 +56,9 @@ class GenerationTable(TableConfig):
     data: dict[str, DataSet]
     """Data sets by column name, in column order."""
     subjects: tuple[GeneratingSubject, ...]
-    """Rows, in their order."""
+    """The VAEs to compare, one per table row, in order."""
     size: Pixels = 256
-    """Height and width."""
+    """Side length of the square frames in pixels."""
     sampler: dict[str, Any] = field(default_factory=dict)
     """Sampler of samples that are made here: keys of stage generate's ``sampler``."""
     figure: SampleFigure | None = None

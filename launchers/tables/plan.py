@@ -25,7 +25,7 @@ class TableConfig:
     num: Several = 2048
     """Clips or samples (section 4.1)."""
     seed: Seed = 0
-    """Which clips are drawn, and what samples are made of."""
+    """Seed for drawing the evaluation clips and the sampling noise."""
     evaluation: dict[str, Any] = field(default_factory=dict)
     """Other keys of the evaluation stage, the same for all subjects."""
     speed: dict[str, Any] | None = None

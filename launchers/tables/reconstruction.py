@@ -25,15 +25,15 @@ class ReconstructionTable(TableConfig):
     """The defaults are section 4.1's."""
 
     clips: str
-    """What is rebuilt: a folder of clips or of shards, or a list."""
+    """Clips to reconstruct: a folder of clips or of shards, or a list file."""
     subjects: tuple[RebuildingSubject, ...]
-    """Rows, in their order."""
+    """The VAEs to compare, one per table row, in order."""
     frames: Length = 17
     """Length of the clips."""
     sizes: tuple[Pixels, ...] = (256, 512)
-    """Height and width."""
+    """Side lengths, in pixels, of the square frames at which to evaluate."""
     figure: FigureConfig | None = None
-    """What is shown side by side, at the first size."""
+    """Figure that shows reconstructions side by side, at the first of ``sizes``."""
 
     def __post_init__(self) -> None:
         if not self.subjects or not self.sizes:

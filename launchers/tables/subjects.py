@@ -26,7 +26,7 @@ class SubjectEntry:
     name: str
     """Name in the table; the run folders are named after it too."""
     vae: Vae | None = None
-    """VAE of the subject; None where ``config`` says."""
+    """The VAE of this row; null takes it from ``config``."""
     config: str | None = None
     """A YAML with ``vae``, such as those of configs/peers."""
 

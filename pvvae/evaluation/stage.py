@@ -28,12 +28,13 @@ class DrawingConfig(FrameSize, RunConfig):
     num: Several = 2048
     """Number of clips, drawn by ``seed`` (section 4.1)."""
     manifest: str | None = None
-    """File that lists the drawn clips with their checksums, for all runs that share them; None is
+    """File that lists the drawn clips with their checksums, for all runs that share them; null is
     ``RUN/eval_manifest.json``."""
     workers: Workers | None = None
-    """Processes that decode ahead, for each that evaluates; null decodes in that process."""
+    """Number of data loader workers per process; null decodes in the process itself."""
     windows: Windows = "all"
-    """Whether stored videos give all their consecutive clips if there are fewer than ``num``."""
+    """Whether a video may supply several consecutive clips when there are fewer than ``num`` videos
+    (all), or only one (first)."""
     added_camera_motion: Share | None = None
     """Share of the clips that get a pan and a zoom, as with ``data.camera_motion``; null is 0.
     Above 0, all clips are random crops from anywhere in their videos."""
@@ -82,15 +83,16 @@ class EvaluationConfig(DrawingConfig):
     """Base of the evaluations' configs: I3D sees the drawn clips too."""
 
     real_features: str | None = None
-    """Folder in which I3D's features of the drawn clips are kept, for all runs that share it; None
+    """Folder in which I3D's features of the drawn clips are kept, for all runs that share it; null
     measures them again."""
     fvd_frames: Literal["all", "first16"] = "all"
-    """Frames that I3D sees."""
+    """Frames of each clip on which FVD is computed: all of them, or the first 16."""
     fvd_side: Side | None = None
-    """Pixels a side at which I3D sees frames; null is 224, as in published FVDs. Less is faster."""
+    """Side length in pixels to which frames are resized for I3D; null is 224, as in published FVDs.
+    Less is faster."""
     judges: tuple[str, ...] | None = None
-    """Further Fréchet distances: ``motion`` for optical flow, or the hub name or folder of a vision
-    Transformer."""
+    """Feature extractors for additional Fréchet distances: ``motion`` for optical flow, or the hub
+    name or folder of a vision Transformer."""
 
     @property
     def features_folder(self) -> Path | None:

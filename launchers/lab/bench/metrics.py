@@ -62,7 +62,11 @@ def declare(parser: argparse.ArgumentParser) -> None:
         help="a config of stage evaluate_reconstruction, then its KEY=VALUE overrides",
     )
     parser.add_argument(
-        "--rounds", type=number(Count), default=3, metavar="N", help="of --artefacts; default: 3"
+        "--rounds",
+        type=number(Count),
+        default=3,
+        metavar="N",
+        help="number of timed rounds for --artefacts; default: 3",
     )
 
 

@@ -33,7 +33,9 @@ STEPS = 2
 def declare(parser: argparse.ArgumentParser) -> None:
     """The options of this bench."""
     parser.add_argument("config", type=config_named, help="a YAML file of a stage that trains")
-    parser.add_argument("overrides", nargs="*", metavar="key.path=value", help="changes to it")
+    parser.add_argument(
+        "overrides", nargs="*", metavar="key.path=value", help="overrides of that config's keys"
+    )
     parser.add_argument(
         "--processes",
         type=number(Count),
@@ -46,7 +48,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
         type=number(Positive),
         default=4.0,
         metavar="S",
-        help="timed in each trial of the measurement; default: 4",
+        help="seconds for which each trial is timed; default: 4",
     )
     add_blocks(parser, default=12, what="combination")
 

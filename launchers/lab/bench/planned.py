@@ -36,7 +36,10 @@ ELEMENTS = {"cpu": 2**22, "cuda": 2**27}
 def declare(parser: argparse.ArgumentParser) -> None:
     """The options of this bench."""
     parser.add_argument(
-        "--size", default="small", metavar="NAME", help="of configs/sizes; default: small"
+        "--size",
+        default="small",
+        metavar="NAME",
+        help="name of a size preset in configs/sizes; default: small",
     )
     add_blocks(parser, default=3, what="network")
 

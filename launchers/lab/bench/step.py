@@ -52,7 +52,9 @@ class Candidate:
 def declare(parser: argparse.ArgumentParser) -> None:
     """The options of this bench."""
     parser.add_argument("config", help="a YAML file of a VAE stage")
-    parser.add_argument("overrides", nargs="*", metavar="key.path=value", help="changes to it")
+    parser.add_argument(
+        "overrides", nargs="*", metavar="key.path=value", help="overrides of that config's keys"
+    )
     other = parser.add_mutually_exclusive_group(required=True)
     other.add_argument(
         "--peer", metavar="MODEL", help="a peer, or a YAML of configs/peers, in a plain loop"

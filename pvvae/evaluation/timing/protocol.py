@@ -33,7 +33,7 @@ class SpeedConfig(ClipShape, RunConfig):
     batch: Count = 4
     """Clips at a time."""
     warmup: Number = 50
-    """Rounds before the clock starts."""
+    """Number of untimed warm-up iterations."""
     rounds: Count = 100
     """Rounds that are timed."""
     precision: Literal["fp32", "bf16"] = "bf16"

@@ -28,7 +28,7 @@ class FigureConfig:
     """Which clips are shown of Table 2, and what is enlarged in them."""
 
     clips: tuple[Number | str, ...]
-    """Numbers in the draw of the evaluation, or ``text``: a rendered page of small print."""
+    """Indices of the evaluation clips to show, or ``text`` for a rendered page of small print."""
     crops: tuple[BarPlace, ...] = ()
     """[clip, frame, top, left, side] of each square that is enlarged; a clip without one is shown
     whole, in its middle."""
