@@ -69,6 +69,11 @@ def is_local(source: str) -> bool:
     return Path(source).exists() or not (is_name or source.startswith(HUB))
 
 
+def has_local_config(source: str) -> bool:
+    """Whether ``source`` is a folder that has a VAE's config, itself or in ``vae/``."""
+    return any(Path(source, part, CONFIG).is_file() for part in ("", PIPELINE_PART))
+
+
 def find_vae(source: str) -> tuple[Source, dict[str, Any]]:
     """Where the VAE's files are, and the content of its ``config.json``. No weights are fetched.
 

@@ -15,7 +15,7 @@ import torch
 
 from arch.interface import PeerConfig
 from arch.interop.diffusers import class_of_diffusers
-from arch.interop.diffusers_source import find_vae, load_pretrained
+from arch.interop.diffusers_source import find_vae, has_local_config, load_pretrained
 from arch.latents import LatentFacts, Stride
 from arch.peers.adapter import CLASS, Geometry, arguments_of, autoencoder_class, geometry_of
 from arch.peers.adapter import Peer as Peer
@@ -93,8 +93,11 @@ class DiffusersConfig(PeerConfig):
         return LatentFacts(int(config.get(self.channels_key, self.channels)), self.stride)
 
     def described(self) -> dict[str, Any]:
-        """The ``config.json`` of the weights if they are in a local folder, or else ``sizes``."""
-        if self.weights is None or not Path(self.weights).is_dir():
+        """The ``config.json`` of the weights if a local folder has it, or else ``sizes``.
+
+        A table can thus be planned before its weights have been downloaded.
+        """
+        if self.weights is None or not has_local_config(self.weights):
             return {**self.sizes}
         with _prefixed("weights"):
             return find_vae(self.weights)[1]

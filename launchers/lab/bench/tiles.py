@@ -24,7 +24,7 @@ HELP = "what cutting pictures into tiles costs, in dB, memory and time"
 EXAMPLE = """\
 examples:
   pvvae bench tiles --run runs/lapped/cpu/vae --video in.mp4 --tile 256
-  pvvae bench tiles --measure sizes --run box:vit --video in.mp4 --sizes 48 64 96
+  pvvae bench tiles --measure sizes --run runs/vit_base --video in.mp4 --sizes 48 64 96
   pvvae bench tiles --measure memory --run box:pca --video in.mp4 --memory 4GiB
   pvvae bench tiles --measure speed --models cnn vit wan2.2 --clip 17x720x1280
 
