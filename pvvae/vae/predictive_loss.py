@@ -52,6 +52,12 @@ class PredictiveLoss(nn.Module):
         with said_of("clips"):
             if x.dim() != 5 or x.shape[1] != 3 or not x.is_floating_point():
                 raise ValueError(f"got {x.dtype} {tuple(x.shape)}; pass floats (B, 3, T, H, W)")
+            dtype = next(backbone.parameters()).dtype
+            if dtype != x.dtype and not torch.is_autocast_enabled(x.device.type):
+                raise ValueError(
+                    f"got {x.dtype}, but the VAE's weights are {dtype}; convert one of them, for "
+                    "example with vae.float(), or use torch.autocast"
+                )
             backbone.check_size(*x.shape[3:])
             backbone.latent_frames(x.shape[2])
         if x.device != self._device:

@@ -7,6 +7,7 @@ import pytest
 import torch
 
 from arch.interop.diffusers import class_of_diffusers
+from pvvae.autoencoder import Autoencoder
 from pvvae.errors import ConfigError
 from pvvae.vae.predictive_loss import PredictiveLoss
 from tests.objective_plugins import OWN_LOOP
@@ -61,3 +62,13 @@ def test_bad_arguments_are_refused():
     for shape, message in [((1, 3, 6, 16, 16), "5, 9"), ((1, 5, 3, 16, 16), "B, 3, T")]:
         with pytest.raises(ConfigError, match=message):
             objective(torch.rand(shape))
+
+
+def test_a_bundled_backbone_learns_once_it_has_the_type_of_the_clips():
+    backbone = Autoencoder.from_pretrained("box:lapped_cnn").backbone.train().requires_grad_()
+    clips = torch.rand(1, 3, 9, 32, 32)
+    with pytest.raises(ConfigError, match=r"weights are torch.float16; .* vae.float"):
+        PredictiveLoss(backbone, weight_lpips=0)(clips)
+    loss, _ = PredictiveLoss(backbone.float(), weight_lpips=0)(clips)
+    loss.backward()
+    assert any(p.grad is not None and p.grad.any() for p in backbone.encoder.parameters())
