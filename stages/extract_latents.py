@@ -65,7 +65,8 @@ class Config(ClipRate, EncodedClips):
     cannot be applied to cached latents, and doubles the disk space. A clip whose class or caption
     says left or right is copied unmirrored, so that it is drawn as often as the others."""
     num: Count | None = None
-    """Maximum number of clips per folder, taken evenly from its videos; null takes all."""
+    """Maximum number of clips per folder, before ``flips`` or ``crops`` multiply them; null takes
+    all. They are taken evenly from the folder's videos."""
     crops: Count | None = None
     """Random crops of each training clip, half mirrored with ``flips``; a held-out clip gets one.
     null takes the centre, or one random crop with ``camera_motion``."""
