@@ -270,7 +270,7 @@ def test_the_python_block_that_uses_an_exported_folder_runs_as_it_stands(world, 
     if not Path("vae").exists():
         (export,) = [t for t in of("pvvae") if "pretrained" in t.words]
         assert cli.main(list(export.words[1:])) == 0
-    (block,) = [block for block in PYTHON if ".encode(x)" in block]
+    (block,) = [block for block in blocks_of("docs/using.md") if ".encode(x)" in block]
     x = torch.zeros(1, 3, 17, 32, 32)
     names = {"x": x}
     exec(block, names)
