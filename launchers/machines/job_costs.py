@@ -2,7 +2,7 @@
 
 import math
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -12,10 +12,10 @@ import torch
 
 from launchers.machines import resources
 from launchers.machines.command import ConsoleCommand
-from launchers.machines.job_cpus import NodeCpus, cpus_here, cpus_of_job, cpus_of_partition
+from launchers.machines.job_cpus import NodeCpus, cpus_here, cpus_of_job, cpus_of_smallest
 from launchers.machines.job_graph import Graph, Job
 from launchers.machines.nodes import gpus_per_node
-from launchers.machines.queue import told
+from launchers.machines.site import Node, read_site
 from launchers.machines.slurm import parts_of
 from launchers.planned_items import clip_encoder, coming_latents, planned_items
 from launchers.recipe.passes import DataUse, data_use
@@ -98,21 +98,21 @@ def place_of(graph: Graph, *, slurm: bool, dry_run: bool) -> Place:
     if not asks and meant is None:
         return Place(device=None, slurm=graph.slurm)
     named = resources.gpu_words(graph.slurm)
-    known = device_in(named) or (None if dry_run else _device_of_partition(graph.slurm))
+    site = read_site() if slurm else None
+    nodes = site.gpu_nodes_for(graph.slurm) if site else []
+    known = device_in(named) or (None if dry_run else _largest_device(nodes))
     device = known or meant or DEVICES[PAPER_GPU]
-    cpus = cpus_of_partition(graph.slurm) if slurm else NodeCpus()
+    cpus = cpus_of_smallest(nodes)
     return Place(device=device, slurm=graph.slurm, is_known=known is not None, cpus=cpus)
 
 
-def _device_of_partition(slurm: Mapping[str, Any]) -> Device | None:
-    """The GPU with the most memory that a job may get, if Slurm names them all."""
-    where = [f"--partition={slurm['partition']}"] if slurm.get("partition") else []
-    with suppress(ConfigError):
-        listed = told(["sinfo", "--noheader", "--format=%G", *where])
-        kinds = [device_in(word) for word in re.findall(r"gpu[^,\s]*", listed)]
-        if kinds and None not in kinds:
-            return max(filter(None, kinds), key=lambda device: device.memory)
-    return None
+def _largest_device(nodes: Sequence[Node]) -> Device | None:
+    """The GPU with the most memory in these nodes, if Slurm names the kinds of all."""
+    words = {word for node in nodes for word in re.findall(r"\bgpu\b[^,\s]*", node.gres)}
+    kinds = [device_in(word) for word in sorted(words)]
+    if not kinds or None in kinds:
+        return None
+    return max(filter(None, kinds), key=lambda device: device.memory)
 
 
 def job_costs(graph: Graph, place: Place) -> list[JobCost]:

@@ -1,17 +1,15 @@
 """The CPUs of the machines that jobs run on, which bound how fast clips are decoded."""
 
 import os
-import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from launchers.machines import resources
-from launchers.machines.queue import told
+from launchers.machines.site import Node
 from pvvae.distributed import visible_cores
-from pvvae.errors import ConfigError
 from pvvae.planning.cpus import Cpus
 
 TOPOLOGY = Path("/sys/devices/system/cpu")
@@ -37,19 +35,13 @@ def cpus_here() -> NodeCpus:
     return NodeCpus(count=count, hyperthreads=0 < 2 * len(cores) <= count)
 
 
-def cpus_of_partition(slurm: Mapping[str, Any]) -> NodeCpus:
-    """The CPUs of the smallest GPU node that a job may get, if Slurm tells them."""
-    partition = slurm.get("partition")
-    where = [f"--partition={partition}"] if partition else []
-    with suppress(ConfigError):
-        listed = told(["sinfo", "--noheader", "--exact", "--format=%P %c %X %Y %G", *where])
-        rows = re.findall(r"(?m)^(\S+) (\d+) (\d+) (\d+) \S*gpu", listed)
-        rows = [row for row in rows if row[0].endswith("*")] or rows  # the default partition
-        if rows:
-            # Some sites count cores as CPUs, although each has two threads.
-            count, cores = min((int(c), int(sockets) * int(each)) for _, c, sockets, each in rows)
-            return NodeCpus(count=count, hyperthreads=count >= 2 * cores)
-    return NodeCpus()
+def cpus_of_smallest(nodes: Sequence[Node]) -> NodeCpus:
+    """The CPUs of the smallest of these nodes; unknown if there is none."""
+    if not nodes:
+        return NodeCpus()
+    # Some sites count cores as CPUs, although each has two threads.
+    count, cores = min((node.cpus, node.cores) for node in nodes)
+    return NodeCpus(count=count, hyperthreads=0 < 2 * cores <= count)
 
 
 def cpus_of_job(own: Mapping[str, Any] | None, node: NodeCpus, *, processes: int) -> Cpus:

@@ -28,6 +28,10 @@ class Node:
     memory: int
     """In MiB."""
     gpus: int
+    gres: str = ""
+    """Its generic resources, which may name the kind of its GPUs."""
+    cores: int = 0
+    """Physical cores; 0 if they are not known."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -98,6 +102,16 @@ class Site:
         names = _option(options, "partition").split(",")
         return [p for p in self.partitions if p.name in names or (names == [""] and p.is_default)]
 
+    def gpu_nodes_for(self, options: Mapping[str, Any]) -> list[Node]:
+        """The nodes with GPUs that a job with these options of sbatch may get.
+
+        If it names no partition and the default one has no GPUs, the cluster may send it to any.
+        """
+        found = [node for p in self.partitions_for(options) for node in p.nodes if node.gpus]
+        if found or _option(options, "partition"):
+            return found
+        return [node for p in self.partitions for node in p.nodes if node.gpus]
+
     def limits_in(self, partition: Partition, options: Mapping[str, Any]) -> Limits:
         """The limits on a job with these options: the partition's own, and those of accounting."""
         account = _option(options, "account") or self.default_account
@@ -120,11 +134,14 @@ def read_site() -> Site | None:
     settings = _answer("scontrol", "show", "config")
     is_linear = "select/linear" in settings
     nodes: dict[str, list[Node]] = {}
-    for partition, name, cpus, memory, gres in _table(
-        5, "sinfo", "--all", "--Node", "--noheader", "--format=%R|%N|%c|%m|%G"
+    for partition, name, gres, *numbers in _table(
+        7, "sinfo", "--all", "--Node", "--noheader", "--format=%R|%N|%G|%c|%m|%X|%Y"
     ):
-        node = Node(name=name, cpus=_number(cpus) or 0, memory=_number(memory) or 0, gpus=0)
-        nodes.setdefault(partition, []).append(replace(node, gpus=gpus_in(gres)))
+        cpus, memory, sockets, each = (_number(text) or 0 for text in numbers)
+        node = Node(
+            name=name, cpus=cpus, memory=memory, gpus=gpus_in(gres), gres=gres, cores=sockets * each
+        )
+        nodes.setdefault(partition, []).append(node)
     site = Site(partitions=tuple(_partition(row, nodes, is_linear=is_linear) for row in rows))
     enforced = re.search(r"AccountingStorageEnforce\s*=.*\b(limits|safe|all)\b", settings)
     return _with_accounting(site) if enforced else site

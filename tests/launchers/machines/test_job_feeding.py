@@ -10,12 +10,12 @@ import pytest
 import yaml
 
 from launchers import cli
-from launchers.machines import job_cpus
 from launchers.machines.job_costs import JobCost, Place, job_costs
-from launchers.machines.job_cpus import NodeCpus, cpus_of_job, cpus_of_partition
+from launchers.machines.job_cpus import NodeCpus, cpus_of_job, cpus_of_smallest
 from launchers.machines.job_feeding import starving_warning
 from launchers.machines.job_problems import problems_of
 from launchers.machines.pipeline import read_pipeline
+from launchers.machines.site import Node
 from pvvae.planning import loader
 from pvvae.planning.cost import Cost
 from pvvae.planning.cpus import Cpus
@@ -91,14 +91,15 @@ def test_workers_count_as_far_as_they_have_cores():
 @pytest.mark.parametrize(
     ("listed", "node"),
     [
-        ("cpu 8 1 8 (null)\ngpu* 128 2 32 gpu:h800:8\nold 16 2 8 gpu:4", (128, True)),
-        ("gpu 64 2 32 gpu:8(S:0-1)\ngpu 96 2 48 gpu:8", (64, False)),
-        ("cpu* 8 1 8 (null)", (None, False)),
+        ([(128, 64)], (128, True)),
+        ([(96, 96), (64, 64)], (64, False)),
+        ([(64, 0)], (64, False)),
+        ([], (None, False)),
     ],
 )
-def test_hyperthreads_are_read_from_slurm(listed, node, monkeypatch):
-    monkeypatch.setattr(job_cpus, "told", lambda _: listed)
-    found = cpus_of_partition({})
+def test_hyperthreads_follow_from_a_nodes_cpus_and_cores(listed, node):
+    nodes = [Node(name="n", cpus=cpus, cores=cores, memory=1, gpus=8) for cpus, cores in listed]
+    found = cpus_of_smallest(nodes)
     assert (found.count, found.hyperthreads) == node
     asked = {"gpus-per-node": 8, "cpus-per-task": 40, "hint": "nomultithread"}
     assert cpus_of_job(asked, found, processes=8) == Cpus(count=5)

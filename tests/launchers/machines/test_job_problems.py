@@ -17,6 +17,7 @@ from launchers.machines import job_problems
 from launchers.machines.command import ConsoleCommand, StageCommand
 from launchers.machines.job_costs import Place, job_costs, place_of
 from launchers.machines.pipeline import read_pipeline
+from launchers.machines.site import Node, Partition, Site, gpus_in
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.planning import cost as cost_module
@@ -158,8 +159,9 @@ def test_too_little_memory_is_certain_only_where_the_gpu_is_known(is_known, conf
 def test_the_gpu_is_what_the_options_or_the_partition_name(
     options, listed, name, is_known, monkeypatch
 ):
-    monkeypatch.setattr(costs_module, "told", lambda _: listed)
-    monkeypatch.setattr(costs_module, "cpus_of_partition", lambda _: Place(device=None).cpus)
+    nodes = (Node(name="n", cpus=8, memory=1, gpus=gpus_in(g), gres=g) for g in listed.split())
+    site = Site(partitions=(Partition(name="gpu", is_default=True, nodes=tuple(nodes)),))
+    monkeypatch.setattr(costs_module, "read_site", lambda: site)
     place = place_of(read_pipeline(Path(written(slurm=options))), slurm=True, dry_run=False)
     assert (place.device.name, place.is_known) == (name, is_known)
 

@@ -15,8 +15,8 @@ PartitionName=cpu AllocNodes=ALL Default=YES QoS=N/A MaxNodes=UNLIMITED MaxTime=
 PartitionName=gpu AllocNodes=login[1-2] Default=NO QoS=short MaxNodes=4 MaxTime=2-00:00:00 \
 MaxCPUsPerNode=UNLIMITED OverSubscribe=EXCLUSIVE TRES=cpu=96,mem=1T,node=2""",
     "config": "AccountingStorageEnforce = associations,limits,qos\nSelectType = select/cons_tres",
-    "--Node": "cpu|c1|64|256000|(null)\n"
-    + "gpu|g1|48|512000|gpu:h800:4(S:0-1),shard:h800:64\n" * 2,
+    "--Node": "cpu|c1|(null)|64|256000|2|32\n"
+    + "gpu|g1|gpu:h800:4(S:0-1),shard:h800:64|48|512000|2|12\n" * 2,
     "hostnames": "login1\nlogin2",
     "associations": "other||fast|fast||2\nlab|||normal,long|12:00:00|20",
     "qos": "normal||\nlong|7-00:00:00|5\nshort|04:00:00|",
@@ -67,6 +67,18 @@ def test_a_default_partition_without_gpus_lowers_nothing_and_is_named(cluster, m
     )
     monkeypatch.setenv("SBATCH_PARTITION", "gpu")
     assert remedy(BASE, cluster) is None
+
+
+def test_a_job_is_planned_for_the_gpu_nodes_that_it_may_get(cluster, monkeypatch):
+    assert [(node.cpus, node.cores) for node in cluster.gpu_nodes_for({})] == [(48, 24)] * 2
+    assert cluster.gpu_nodes_for({"partition": "cpu"}) == []
+    old, new = (Node(name=name, cpus=8, memory=1, gpus=4) for name in ("old", "new"))
+    default = Partition(name="old", is_default=True, nodes=(old,))
+    both = Site(partitions=(default, Partition(name="new", nodes=(new,))))
+    assert both.gpu_nodes_for({}) == [old]
+    assert both.gpu_nodes_for({"partition": "old,new"}) == [old, new]
+    monkeypatch.setenv("SBATCH_PARTITION", "new")
+    assert both.gpu_nodes_for({}) == [new]
 
 
 @pytest.mark.parametrize("seed", range(50))
