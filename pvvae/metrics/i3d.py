@@ -156,15 +156,28 @@ class _Conv(nn.Module):
         ]
         if x.device.type == "cpu" and x.dtype == torch.float32:
             if self.kernel == (1, 1, 1):
-                y = F.linear(x.movedim(1, -1), self.weight.flatten(1), self.bias)
-                return y.movedim(-1, 1).relu_()
+                return self._by_product(x, pads).relu_()
             if x.shape[-1] >= _WINOGRAD_SIDE:
                 return self._by_winograd(x, [before for before, _ in pads]).relu_()
+            if len(x) == 1 and self.stride == 1:  # torch uses oneDNN only for larger inputs
+                return self._by_product(x, pads).relu_()
         if any(before != after for before, after in pads):  # only the stem, on even sizes
             x = F.pad(x, [side for pad in reversed(pads) for side in pad])
             pads = [(0, 0)] * 3
         padding = [before for before, _ in pads]
         return F.conv3d(x, self.weight, self.bias, stride=self.stride, padding=padding).relu_()
+
+    def _by_product(self, x: Tensor, pads: list[tuple[int, int]]) -> Tensor:
+        """The convolution as one matrix product, which reads the kernel without copying it."""
+        cells = x.movedim(1, -1)
+        if any(map(any, pads)):
+            cells = F.pad(cells, [0, 0, *(side for pad in reversed(pads) for side in pad)])
+        for axis, size in enumerate(self.kernel, start=1):
+            cells = cells.unfold(axis, size, 1)
+        # Given more than two axes, torch would multiply a single clip row by row.
+        rows = rearrange(cells, "n t h w c i j k -> (n t h w) (i j k c)")
+        y = F.linear(rows, rearrange(self.weight, "o c i j k -> o (i j k c)"), self.bias)
+        return y.view(*cells.shape[:4], -1).movedim(-1, 1)
 
     def _by_winograd(self, x: Tensor, before: list[int]) -> Tensor:
         """The convolution as one of stride 1 over cubes of ``stride`` pixels a side."""

@@ -43,12 +43,13 @@ def test_features_do_not_depend_on_the_batch(i3d):
 
 
 @pytest.mark.parametrize(("kernel", "stride"), [(7, 2), (3, 1), (1, 1)])
-@pytest.mark.parametrize("size", [(9, 16, 16), (10, 16, 16), (3, 15, 17)])
-def test_fast_convolutions_of_a_cpu_equal_the_direct_ones_of_float64(kernel, stride, size):
+@pytest.mark.parametrize("size", [(9, 16, 16), (10, 16, 16), (3, 15, 17), (3, 2, 5)])
+@pytest.mark.parametrize("clips", [1, 2])
+def test_fast_convolutions_of_a_cpu_equal_the_direct_ones_of_float64(kernel, stride, size, clips):
     generator = torch.Generator().manual_seed(0)
     x, weight, bias = (
         torch.randn(shape, generator=generator)
-        for shape in ((2, 3, *size), (4, 3, kernel, kernel, kernel), (4,))
+        for shape in ((clips, 3, *size), (4, 3, kernel, kernel, kernel), (4,))
     )
     conv = _Conv(weight / weight[0].norm(), bias, stride=stride)
     found = conv(x)
