@@ -8,6 +8,8 @@ import json
 import tokenize
 from collections.abc import Iterator
 from contextlib import contextmanager
+from copy import deepcopy
+from functools import lru_cache
 from io import BufferedReader
 from pathlib import Path
 from typing import Any
@@ -161,7 +163,7 @@ def parse_yaml(text: str, where: str) -> Any:
             f"{where}: {len(text):,} characters of YAML; at most {MOST_YAML:,} are read"
         )
     try:
-        return yaml.load(text, Loader=PlainLoader)
+        return deepcopy(_parsed(text))
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark
         last = text.count("\n")  # libyaml marks the end of a file a line too late
@@ -171,6 +173,12 @@ def parse_yaml(text: str, where: str) -> Any:
         ) from None
     except (yaml.YAMLError, RecursionError, ValueError) as error:
         raise ConfigError(f"{where}: not valid YAML: {shown(str(error), 200)}") from None
+
+
+@lru_cache(maxsize=256)
+def _parsed(text: str) -> Any:
+    """A study reads the same few files for each of its runs. Callers must copy the result."""
+    return yaml.load(text, Loader=PlainLoader)
 
 
 def _whole(text: str) -> int:

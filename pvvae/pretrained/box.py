@@ -12,6 +12,7 @@ Where a run's folder is asked for, ``box:NAME`` is network NAME of either, and
 
 import os
 from dataclasses import dataclass, field
+from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
@@ -241,6 +242,12 @@ def facts_of(path: Path) -> BoxedFile:
     return BoxedFile(bytes=path.stat().st_size, sha256=file_digest(path))
 
 
+@cache
+def _packaged_facts(path: Path) -> BoxedFile:
+    """A process hashes the package's own files once, although every ``box:NAME`` opens the box."""
+    return facts_of(path)
+
+
 def _check_file(path: Path, facts: BoxedFile) -> None:
     if not path.is_file():
         raise ConfigError(f"{path}: missing from the box; take the whole box again")
@@ -249,5 +256,6 @@ def _check_file(path: Path, facts: BoxedFile) -> None:
         raise ConfigError(
             f"{path}: damaged: {size:,} bytes instead of {facts.bytes:,}; take the whole box again"
         )
-    if facts_of(path) != facts:
+    read = _packaged_facts if path.is_relative_to(Path(__file__).parent) else facts_of
+    if read(path) != facts:
         raise ConfigError(f"{path}: damaged: its checksum is another; take the whole box again")

@@ -88,3 +88,8 @@ def test_json_holds_every_64_bit_integer(inside, step):
     assert parse_json(str(inside), "file") == inside
     with pytest.raises(ConfigError, match="beyond 64 bits"):
         parse_json(str(inside + step), "file")
+
+
+def test_changing_what_was_read_does_not_change_the_next_reading():
+    parse_yaml("a: {b: [1]}", "first")["a"]["b"].append(2)
+    assert parse_yaml("a: {b: [1]}", "second") == {"a": {"b": [1]}}
