@@ -99,9 +99,11 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
     def sets_of(arm: Arm, stage: str) -> Sets:
         variant = _variant(study, arm, stage)
         if variant[1] == PLAIN:
-            return study.sets(arm, stage)
-        own = {k: v for k, v in _of_factors(study, arm, stage).items() if k not in SHAPING[1:]}
-        return _on_clips(sets[variant], recipe) | own
+            found = study.sets(arm, stage)
+        else:
+            own = {k: v for k, v in _of_factors(study, arm, stage).items() if k not in SHAPING[1:]}
+            found = {**sets[variant], **own}
+        return _on_clips(_filled(found, placeholders), recipe)
 
     return study, sets_of, recipe
 

@@ -76,6 +76,14 @@ def test_at_mini_it_follows_the_papers_protocol_with_a_vae_for_each_seed():
     assert len(vaes) == 3 * len(asked.study.seeds) >= 12
 
 
+def test_a_factor_may_name_the_videos_and_the_variables():
+    factor = '{latents: {held_out: "{held_out}", camera_motion: "{camera_motion}"}}'
+    Path("own.yaml").write_text(f"extends: {STUDY}\nfactors: {{latents: {{Own: {factor}}}}}\n")
+    words = ["videos=clips", "size=tiny", "camera_motion=0.5"]
+    latents = cells(read(Path("own.yaml"), words, seeds=[0], only=None))["Own"].runs["latents"]
+    assert (latents.plain["held_out"], latents.plain["camera_motion"]) == ("clips/held_out", 0.5)
+
+
 def test_only_a_row_that_should_predict_is_warned_of_for_predicting_no_motion():
     study = ask("size=mini").study
     found = [Outcome(arm=arm, seed=0, values={"prediction": 0.0}) for arm in study.arms]
