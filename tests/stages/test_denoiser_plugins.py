@@ -40,9 +40,10 @@ def forget_plugins(project, monkeypatch):
 
 
 def test_the_loss_term_is_trained_logged_and_planned(forget_plugins, capsys):
+    train("latte", "run=runs/plain")
     train("own")
     train("own", "run=runs/off", "loss.terms.change.weight=0")
-    plain, own, off = (load_denoiser(Path("runs", n)).state_dict() for n in ("latte", "own", "off"))
+    plain, own, off = (load_denoiser(Path("runs", n)).state_dict() for n in ("plain", "own", "off"))
     assert all(torch.equal(plain[name], off[name]) for name in plain)
     assert not all(torch.equal(plain[name], own[name]) for name in plain)
     first, unweighted = (read_metrics(Path("runs", n), "train")[0] for n in ("own", "off"))
