@@ -45,15 +45,15 @@ set:                           # keys as on the command line: for every stage th
     optimizer: {lr: 2e-3}
     discriminator_optimizer: {lr: 2e-4, warmup: 10}
   extract_latents: {num: 4096, crops: 2, batch: 32}
-  latte:
+  latte:                       # chosen in docs/results/latte-recipe
     steps: 1500
     batch: 16
     slots: 1
-    time_shift: 80             # a shift of 4, since the scene is decided at high noise
-    denoiser: {depth: 4, width: 96, heads: 3, mlp_ratio: 2.0, positions: rope}
-    optimizer: {lr: 4e-3}
+    times: logit_normal
+    denoiser: {depth: 4, width: 96, heads: 6, mlp_ratio: 2.0, positions: rope}
+    optimizer: {lr: 1.2e-2}
     engine: {ema_decay: 0.99, ema_warmup: true}
-  generate: {num: 64, sampler: {steps: 20, time_shift: 80}}
+  generate: {num: 64, sampler: {steps: 20}}
   evaluate_reconstruction: {num: 128, fvd_side: 64}   # at 224 pixels, I3D would take over ten times as long
   evaluate_generation: {num: 64, fvd_side: 64, steadiness: true}
   evaluate_continuation: {fvd_side: 64}

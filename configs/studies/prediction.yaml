@@ -68,8 +68,7 @@ claims:
   - {subject: recoding the latents, measure: motion, arm: Recoded control, expected: worse}
 with_size:
   # The paper's own protocol: fine-tuned decoders, and samples from noise. Allow about 12 core-hours.
-  # Rows, measures, claims and seeds are fixed. NOT FIXED YET is Latte's recipe (the keys of stages latte, samples and latents), which is
-  # the size's. Choose it with docs/results/ongoing/prediction-mini/latte_recipe.yaml, write it here, remove `inconclusive`, and commit that before the one attempt.
+  # Rows, measures, claims and seeds were fixed before the runs. Latte's recipe was chosen on the baseline's latents alone (docs/results/latte-recipe).
   mini:
     note: >-
       Each row trains the paper's VAE from random weights, and fine-tunes its decoder in the same way. The same Latte then learns its latents,
@@ -77,7 +76,6 @@ with_size:
       The main measure is gFVD; read it beside the FVD of reconstructions. Steadiness is 1 if samples keep their velocity; read it beside their
       speed. The positive control has the latents of the first row, recoded losslessly but nonlinearly. The last row drops the same groups as the
       paper's objective, but its loss ignores their frames.
-    inconclusive: Latte's recipe for this size has not been chosen yet.
     variables: {backbone: vit, camera_motion: 1.0}
     seeds: [0, 1, 2, 3]
     pipelines: [runs/vit]        # the second row's VAE of seed 0 is the pipeline's
@@ -96,9 +94,9 @@ with_size:
         config: configs/cnn/evaluate_reconstruction.yaml
         set: {vae: $decoder, predictor: $vae, controls: true, added_camera_motion: "{camera_motion}"}
       latents:
-        set: {known: null}
+        set: {known: null, held_out: "{held_out}"}
       latte:
-        set: {history: 0.0, history_groups: null, early: {num: 0, known: null, real: null}}
+        set: {steps: 2500, denoiser.depth: 8, history: 0.0, history_groups: null, early: {num: 0, batch: 4, known: null, real: null, real_features: null}}
       samples:
         config: configs/cnn/generate.yaml
         set: {latte: $latte, vae: $decoder, num: 512}
