@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from launchers.closing import counted
 from launchers.machines.command import ConsoleCommand
 from launchers.machines.local import UNFINISHED, exit_status, stage_command
 from launchers.machines.priority import pass_on_niceness
@@ -119,4 +120,4 @@ def machine() -> str:
             return f"{torch.cuda.device_count()} x {torch.cuda.get_device_name()}"
         except RuntimeError:  # the run itself says why, and its outcome must still be recorded
             return f"{torch.cuda.device_count()} GPUs that torch cannot use"
-    return f"{visible_cores()} CPU cores, {platform.machine()}"
+    return f"{counted(visible_cores(), 'CPU core')}, {platform.machine()}"
