@@ -14,7 +14,9 @@ from tests.processes import ROOT
 from tests.stored_pages import changes
 
 RESULTS = ROOT / "docs" / "results"
-STUDIES = sorted(path.parent for path in RESULTS.glob("*/outcomes"))
+RECIPE = RESULTS / "latte-recipe"
+"""A study of one seed, whose figures have no intervals."""
+STUDIES = sorted({path.parent for path in RESULTS.glob("*/outcomes")} - {RECIPE})
 SECTIONS = re.split(r"\n#+ ", (ROOT / "docs/results.md").read_text())
 WARNINGS = {
     "backbones_muon": "its rows do not get equal compute",
@@ -44,6 +46,18 @@ def test_a_page_is_made_from_the_committed_outcomes(folder: Path, tmp_path: Path
     assert WARNINGS.get(folder.name, "") in page
     quoted = changes(citing(folder.name))
     assert quoted and quoted <= changes(page)
+
+
+def test_the_table_of_lattes_recipes_has_the_stored_figures(tmp_path: Path) -> None:
+    assert cli.main(["study", str(RECIPE / "study.yaml"), "--report", "--out", str(tmp_path)]) == 0
+    stored = {
+        (f"{round(values[f'gfvd{end}'], -2):,.0f}", f"{values[f'steadiness{end}']:.2f}", speed)
+        for values in (outcome.values for outcome in read_outcomes(RECIPE))
+        for end in ("", "_untrained")
+        if f"speed{end}" in values and (speed := f"{values[f'speed{end}']:.2f}")
+    }
+    rows = re.findall(r"\| ([\d,]+) \| ([\d.]+) \| ([\d.]+) \|", citing(RECIPE.name))
+    assert len(rows) == 6 and set(rows) <= stored
 
 
 def test_the_index_lists_every_folder() -> None:

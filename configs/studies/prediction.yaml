@@ -67,7 +67,7 @@ claims:
   - {subject: The paper's objective, measure: gfvd, arm: Paper's objective}
   - {subject: recoding the latents, measure: motion, arm: Recoded control, expected: worse}
 with_size:
-  # The paper's own protocol: fine-tuned decoders, and samples from noise. Allow about 12 core-hours.
+  # The paper's own protocol: fine-tuned decoders, and samples from noise. Allow 10 to 15 core-hours.
   # Rows, measures, claims and seeds were fixed before the runs. Latte's recipe was chosen on the baseline's latents alone (docs/results/latte-recipe).
   mini:
     note: >-
