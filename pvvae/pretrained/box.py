@@ -243,9 +243,9 @@ def facts_of(path: Path) -> BoxedFile:
 
 
 @cache
-def _packaged_facts(path: Path) -> BoxedFile:
-    """A process hashes the package's own files once, although every ``box:NAME`` opens the box."""
-    return facts_of(path)
+def _packaged_file_matches(path: Path, facts: BoxedFile) -> bool:
+    """Cached, since every ``box:NAME`` opens the box. A rewritten box has other ``facts``."""
+    return facts_of(path) == facts
 
 
 def _check_file(path: Path, facts: BoxedFile) -> None:
@@ -256,6 +256,6 @@ def _check_file(path: Path, facts: BoxedFile) -> None:
         raise ConfigError(
             f"{path}: damaged: {size:,} bytes instead of {facts.bytes:,}; take the whole box again"
         )
-    read = _packaged_facts if path.is_relative_to(Path(__file__).parent) else facts_of
-    if read(path) != facts:
+    is_packaged = path.is_relative_to(Path(__file__).parent)
+    if not (_packaged_file_matches(path, facts) if is_packaged else facts_of(path) == facts):
         raise ConfigError(f"{path}: damaged: its checksum is another; take the whole box again")
