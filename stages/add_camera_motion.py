@@ -98,21 +98,25 @@ class Config(ClipShape, RunConfig):
 
 def run(config: Config) -> None:
     """Write the shards that are still missing, into RUN/train and RUN/held_out."""
-    record = Run(config, stage="add_camera_motion")
-    if record.finished:
-        return
-    splits = config.splits()
-    parts = {name: crop_parts(clips, Path(config.run, name)) for name, clips in splits.items()}
-    tars = [(name, path, part) for name in splits for path, part in parts[name].items()]
-    missing = ResumableItems(record, tars, kept=lambda t: t[1].exists(), clips=lambda t: len(t[2]))
-    for name, path, part in missing:
-        write_crops(splits[name], path, part, workers=config.workers)
-    if distributed.is_main():
-        settings = {"camera_motion": config.camera_motion, "min_scale": config.min_scale}
-        for name, clips in splits.items():
-            index_crops(clips, list(parts[name]), settings | {"seed": config.seed}, fps=config.fps)
-    say_if_validated_on_training(config)
-    counts = {name: len(clips) for name, clips in splits.items()}
-    lines = [{"split": name, "clips": count, "times": {}} for name, count in counts.items()]
-    record.write_metrics([{"step": 0, "kind": "crops"} | line for line in lines])
-    record.finish(dict(counts))
+    with Run(config, stage="add_camera_motion") as record:
+        if record.finished:
+            return
+        splits = config.splits()
+        parts = {name: crop_parts(clips, Path(config.run, name)) for name, clips in splits.items()}
+        tars = [(name, path, part) for name in splits for path, part in parts[name].items()]
+        missing = ResumableItems(
+            record, tars, kept=lambda t: t[1].exists(), clips=lambda t: len(t[2])
+        )
+        for name, path, part in missing:
+            write_crops(splits[name], path, part, workers=config.workers)
+        if distributed.is_main():
+            settings = {"camera_motion": config.camera_motion, "min_scale": config.min_scale}
+            for name, clips in splits.items():
+                index_crops(
+                    clips, list(parts[name]), settings | {"seed": config.seed}, fps=config.fps
+                )
+        say_if_validated_on_training(config)
+        counts = {name: len(clips) for name, clips in splits.items()}
+        lines = [{"split": name, "clips": count, "times": {}} for name, count in counts.items()]
+        record.write_metrics([{"step": 0, "kind": "crops"} | line for line in lines])
+        record.finish(dict(counts))

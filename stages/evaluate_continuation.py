@@ -97,57 +97,59 @@ class Config(MovingCameraConfig):
 
 def run(config: Config) -> None:
     """Measure, and write RUN/results.json and RUN/samples.mp4."""
-    record = Run(config, stage="evaluate_continuation")
-    if record.finished:
-        return
-    device, generator = distributed.device(), open_generator(config.latte)
-    source, vae = generator.vae_with_source(config.vae)
-    continuer = _continuer(config, vae.backbone.to(device), generator)
-    predictor = None if config.predictor is None else open_vae(config.predictor).to(device)
-    if predictor is not None and predictor.backbone.stride != vae.backbone.stride:
-        raise ConfigError(f"predictor: {config.predictor} has other strides than vae; name its run")
-    size, facts = _size(config, vae.backbone, generator), generator.facts
-    say_if_too_large(vae.backbone, source, (size[1], size[2]))
-    clips = config.open_clips(size, stride=facts.frame_stride, fps=facts.fps)
-    say_if_trained_on(config.clips, key="clips", models=[config.latte, config.predictor])
-    videos = FVD(device=str(device), side=config.fvd_side)
-    judges = Judges(config.judges, device=device)
-    cache = None if config.real_features is None else Path(config.real_features)
-    scorer = Scorer(videos, judges, seen=continuer.seen, cache=cache)
-    kept, numbers = ItemResults(record.folder / "measured"), range(config.num)
-    blocks = [numbers[first : first + config.batch] for first in numbers[:: config.batch]]
+    with Run(config, stage="evaluate_continuation") as record:
+        if record.finished:
+            return
+        device, generator = distributed.device(), open_generator(config.latte)
+        source, vae = generator.vae_with_source(config.vae)
+        continuer = _continuer(config, vae.backbone.to(device), generator)
+        predictor = None if config.predictor is None else open_vae(config.predictor).to(device)
+        if predictor is not None and predictor.backbone.stride != vae.backbone.stride:
+            raise ConfigError(
+                f"predictor: {config.predictor} has other strides than vae; name its run"
+            )
+        size, facts = _size(config, vae.backbone, generator), generator.facts
+        say_if_too_large(vae.backbone, source, (size[1], size[2]))
+        clips = config.open_clips(size, stride=facts.frame_stride, fps=facts.fps)
+        say_if_trained_on(config.clips, key="clips", models=[config.latte, config.predictor])
+        videos = FVD(device=str(device), side=config.fvd_side)
+        judges = Judges(config.judges, device=device)
+        cache = None if config.real_features is None else Path(config.real_features)
+        scorer = Scorer(videos, judges, seen=continuer.seen, cache=cache)
+        kept, numbers = ItemResults(record.folder / "measured"), range(config.num)
+        blocks = [numbers[first : first + config.batch] for first in numbers[:: config.batch]]
 
-    def is_measured(block: range) -> bool:
-        return all(kept.has(number) and is_complete(kept.row(number)) for number in block)
+        def is_measured(block: range) -> bool:
+            return all(kept.has(number) and is_complete(kept.row(number)) for number in block)
 
-    for block in ResumableItems(record, blocks, kept=is_measured, clips=len):
-        read = read_all(clips, block, workers=0)
-        x = torch.cat([to_pixels(clip.frames) for clip in read]).to(device)
-        made = continuer.clips(x, block)
-        if predictor is not None:
-            made["prediction"] = continuer.predicted(predictor, x, block, seed=config.seed)
-        if block.start == 0:
-            _show(made, record.folder)
-        for number, row in zip(block, scorer.rows(made), strict=True):
-            kept.keep(number, row)
-    results = Results(
-        metrics=scorer.summary(kept.rows(numbers), seed=config.seed),
-        protocol={
-            "size": "x".join(map(str, clips.shape[:3])),
-            "observed": continuer.seen,
-            "fvd": videos.protocol() | {"num_real": config.num, "num_generated": config.num},
-            "sampling": {"sampler": codec.encode(config.sampler)},
-            "motion_explained": motion_explained.PROTOCOL,
-            "untrained": STEP_ZERO,
-            **config.camera_protocol,
-            **judges.protocol,
-        },
-        counts={"clips": config.num},
-        seeds={"samples": config.seed, "intervals": config.seed},
-        weights={"i3d": videos.weights_digest()},
-    )
-    finish_with_results(record, results, kind="continuation", done={"clips": config.num})
-    kept.discard()
+        for block in ResumableItems(record, blocks, kept=is_measured, clips=len):
+            read = read_all(clips, block, workers=0)
+            x = torch.cat([to_pixels(clip.frames) for clip in read]).to(device)
+            made = continuer.clips(x, block)
+            if predictor is not None:
+                made["prediction"] = continuer.predicted(predictor, x, block, seed=config.seed)
+            if block.start == 0:
+                _show(made, record.folder)
+            for number, row in zip(block, scorer.rows(made), strict=True):
+                kept.keep(number, row)
+        results = Results(
+            metrics=scorer.summary(kept.rows(numbers), seed=config.seed),
+            protocol={
+                "size": "x".join(map(str, clips.shape[:3])),
+                "observed": continuer.seen,
+                "fvd": videos.protocol() | {"num_real": config.num, "num_generated": config.num},
+                "sampling": {"sampler": codec.encode(config.sampler)},
+                "motion_explained": motion_explained.PROTOCOL,
+                "untrained": STEP_ZERO,
+                **config.camera_protocol,
+                **judges.protocol,
+            },
+            counts={"clips": config.num},
+            seeds={"samples": config.seed, "intervals": config.seed},
+            weights={"i3d": videos.weights_digest()},
+        )
+        finish_with_results(record, results, kind="continuation", done={"clips": config.num})
+        kept.discard()
 
 
 def _continuer(config: Config, backbone: Backbone, generator: Generator) -> Continuer:

@@ -59,33 +59,33 @@ class Config(ClipShape, MovingCameraConfig):
 
 def run(config: Config) -> None:
     """Measure, and write RUN/results.json."""
-    record = Run(config, stage="evaluate_effect")
-    if record.finished:
-        return
-    device = distributed.device()
-    vae, control = (open_vae(source).to(device) for source in (config.vae, config.control))
-    config.grid(control.backbone)
-    say_if_too_large(vae.backbone, config.vae, (config.height, config.width))
-    check_continued(config.known, vae.backbone, groups=config.grid(vae.backbone)[0])
-    clips = config.open_clips((config.frames, config.height, config.width))
-    say_if_trained_on(config.clips, key="clips", models=[config.vae, config.control])
-    kept = ItemResults(record.folder / "measured")
-    for number in ResumableItems(record, range(config.num), kept=kept.has):
-        (clip,) = read_all(clips, [number], workers=0)
-        x = to_pixels(clip.frames).to(device)
-        kept.keep(number, _row(vae, control, x, config, number))
-    results = Results(
-        metrics=_metrics(kept.rows(range(config.num)), control, seed=config.seed),
-        protocol={
-            "size": "x".join(map(str, clips.shape[:3])),
-            "observed": frames_of(config.known, vae.backbone),
-            **config.camera_protocol,
-        },
-        counts={"clips": config.num},
-        seeds={"intervals": config.seed, "pad": config.seed},
-    )
-    finish_with_results(record, results, kind="effect", done={"clips": config.num})
-    kept.discard()
+    with Run(config, stage="evaluate_effect") as record:
+        if record.finished:
+            return
+        device = distributed.device()
+        vae, control = (open_vae(source).to(device) for source in (config.vae, config.control))
+        config.grid(control.backbone)
+        say_if_too_large(vae.backbone, config.vae, (config.height, config.width))
+        check_continued(config.known, vae.backbone, groups=config.grid(vae.backbone)[0])
+        clips = config.open_clips((config.frames, config.height, config.width))
+        say_if_trained_on(config.clips, key="clips", models=[config.vae, config.control])
+        kept = ItemResults(record.folder / "measured")
+        for number in ResumableItems(record, range(config.num), kept=kept.has):
+            (clip,) = read_all(clips, [number], workers=0)
+            x = to_pixels(clip.frames).to(device)
+            kept.keep(number, _row(vae, control, x, config, number))
+        results = Results(
+            metrics=_metrics(kept.rows(range(config.num)), control, seed=config.seed),
+            protocol={
+                "size": "x".join(map(str, clips.shape[:3])),
+                "observed": frames_of(config.known, vae.backbone),
+                **config.camera_protocol,
+            },
+            counts={"clips": config.num},
+            seeds={"intervals": config.seed, "pad": config.seed},
+        )
+        finish_with_results(record, results, kind="effect", done={"clips": config.num})
+        kept.discard()
 
 
 @torch.inference_mode()

@@ -87,42 +87,46 @@ class Config(EvaluationConfig):
 
 def run(config: Config) -> None:
     """Measure, and write RUN/results.json."""
-    record = Run(config, stage="evaluate_generation")
-    if record.finished:
-        if config.controls and "untrained_fvd" not in read_object(record.folder / FILE)["metrics"]:
+    with Run(config, stage="evaluate_generation") as record:
+        if record.finished:
+            if (
+                config.controls
+                and "untrained_fvd" not in read_object(record.folder / FILE)["metrics"]
+            ):
+                raise ConfigError(
+                    f"controls: {record.folder} was finished without them; name another run "
+                    "folder, or set controls=false"
+                )
+            return
+        paths, (frames, height, width) = find_samples(Path(config.samples), num=config.num)
+        if (height, width) != (config.height, config.width):
             raise ConfigError(
-                f"controls: {record.folder} was finished without them; name another run folder, "
-                "or set controls=false"
+                f"{config.samples}: samples are {width} x {height} pixels (width x height), the "
+                f"config asks for {config.width} x {config.height}; "
+                f"set height={height} width={width}"
             )
-        return
-    paths, (frames, height, width) = find_samples(Path(config.samples), num=config.num)
-    if (height, width) != (config.height, config.width):
-        raise ConfigError(
-            f"{config.samples}: samples are {width} x {height} pixels (width x height), the "
-            f"config asks for {config.width} x {config.height}; set height={height} width={width}"
-        )
-    config.check_length(frames, where="samples")
-    if config.steadiness and frames < steadiness.LEAST_FRAMES:
-        raise ConfigError(
-            f"steadiness: needs samples of {steadiness.LEAST_FRAMES} frames or more, got {frames}; "
-            "set steadiness=false"
-        )
-    c3d, judges = _c3d(config), Judges(config.judges or (), device=distributed.device())
-    size = frames, height, width
-    controls = Controls(Path(config.samples), size=size) if config.controls else None
-    learned = learned_clips(Path(config.samples))
-    real = _draw(config, config.real, learned, frames=frames)
-    held_out = _held_out(config, learned, frames=frames) if config.controls else None
-    kept = ItemResults(record.folder / "measured")
-    _measure(paths, real, held_out, c3d, judges, controls, config, record, kept)
-    if config.controls:
-        _find_nearest(record.folder, paths, learned, size)
-    rows = kept.rows(range(config.num))
-    classifiers = [I3D_K400] if c3d is None else [I3D_K400, c3d.classifier]
-    classes = _classes(Path(config.samples))  # empty for unconditional samples
-    counted = classifiers if classes else []
-    _conclude(record, config, rows, real, held_out, judges, classifiers=counted, frames=frames)
-    kept.discard()
+        config.check_length(frames, where="samples")
+        if config.steadiness and frames < steadiness.LEAST_FRAMES:
+            raise ConfigError(
+                f"steadiness: needs samples of {steadiness.LEAST_FRAMES} frames or more, "
+                f"got {frames}; set steadiness=false"
+            )
+        c3d, judges = _c3d(config), Judges(config.judges or (), device=distributed.device())
+        size = frames, height, width
+        controls = Controls(Path(config.samples), size=size) if config.controls else None
+        learned = learned_clips(Path(config.samples))
+        real = _draw(config, config.real, learned, frames=frames)
+        held_out = _held_out(config, learned, frames=frames) if config.controls else None
+        kept = ItemResults(record.folder / "measured")
+        _measure(paths, real, held_out, c3d, judges, controls, config, record, kept)
+        if config.controls:
+            _find_nearest(record.folder, paths, learned, size)
+        rows = kept.rows(range(config.num))
+        classifiers = [I3D_K400] if c3d is None else [I3D_K400, c3d.classifier]
+        classes = _classes(Path(config.samples))  # empty for unconditional samples
+        counted = classifiers if classes else []
+        _conclude(record, config, rows, real, held_out, judges, classifiers=counted, frames=frames)
+        kept.discard()
 
 
 def _draw(config: Config, where: str, learned: LearnedClips, *, frames: int) -> EvaluationClips:

@@ -61,28 +61,28 @@ def run(config: Config) -> None:
     Raises:
         ConfigError: with the verdict, unless the test passes. The run then stays unfinished.
     """
-    record = Run(config, stage="evaluate_overfit")
-    if record.finished:
-        return
-    chain = Chain(
-        clips=Path(config.picked),
-        image_vae=Path(config.image_vae),
-        predictor=Path(config.predictor),
-        vae=Path(config.vae),
-        latents=Path(config.encoded),
-        latte=Path(config.latte),
-        samples=Path(config.samples),
-        export=record.folder / "export",
-        stages=STAGES,
-    )
-    outputs, controls = distributed.from_main(chain.outputs), chain.controls()
-    packaged = chain.is_packaged
-    if distributed.is_main():
-        write_text(record.folder / PAGE, overfit_page(outputs, controls, packaged=packaged))
-    said = f"the overfitting test {verdict(outputs, packaged=packaged)}"
-    if first_miss(outputs) is not None:
-        record.close()
-        raise ConfigError(f"{said}; see {record.folder / PAGE}")
-    scores = {one.name: one.worst._asdict() for one in outputs + controls if one.worst}
-    record.write_metrics([{"step": 0, "kind": "verdict", "verdict": said, "times": {}}])
-    record.finish({"verdict": said, "scores": scores})
+    with Run(config, stage="evaluate_overfit") as record:
+        if record.finished:
+            return
+        chain = Chain(
+            clips=Path(config.picked),
+            image_vae=Path(config.image_vae),
+            predictor=Path(config.predictor),
+            vae=Path(config.vae),
+            latents=Path(config.encoded),
+            latte=Path(config.latte),
+            samples=Path(config.samples),
+            export=record.folder / "export",
+            stages=STAGES,
+        )
+        outputs, controls = distributed.from_main(chain.outputs), chain.controls()
+        packaged = chain.is_packaged
+        if distributed.is_main():
+            write_text(record.folder / PAGE, overfit_page(outputs, controls, packaged=packaged))
+        said = f"the overfitting test {verdict(outputs, packaged=packaged)}"
+        if first_miss(outputs) is not None:
+            record.close()
+            raise ConfigError(f"{said}; see {record.folder / PAGE}")
+        scores = {one.name: one.worst._asdict() for one in outputs + controls if one.worst}
+        record.write_metrics([{"step": 0, "kind": "verdict", "verdict": said, "times": {}}])
+        record.finish({"verdict": said, "scores": scores})

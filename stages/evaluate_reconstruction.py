@@ -116,42 +116,42 @@ class Config(ClipRate, EncodedClips, EvaluationConfig):
 
 def run(config: Config) -> None:
     """Measure, and write RUN/results.json and the clips to show."""
-    record = Run(config, stage="evaluate_reconstruction")
-    if record.finished:
-        if config.controls:
-            _require_controls(record.folder, config)
-        return
-    config.check(distributed.world_size())
-    frame = config.height, config.width
-    vae = with_tile_key(config.opened_vae(), config.vae, config.tile, frame=frame)
-    predictor = _predictor(config, vae)
-    if config.tfvd:
-        check_inner_frames(config.frames, vae.backbone)
-    judges = Judges(config.judges or (), device=distributed.device())
-    clips = config.draw(
-        config.clips, frames=config.frames, frame_stride=config.frame_stride, fps=config.fps
-    )
-    say_if_trained_on(config.clips, key="clips", models=[config.vae, config.predictor])
-    kept = ItemResults(record.folder / "measured")
-    _measure(vae, predictor, judges, clips, config, record, kept)
-    rows = kept.rows(range(len(clips)))
-    if len(rows) == 1:
-        say(f"{config.clips}: rFVD is left out, since it needs at least two clips")
-    found = summarise(
-        rows,
-        frames=config.frames,
-        group=vae.backbone.stride.time,
-        fvd_frames=config.fvd_frames,
-        fvd_side=config.i3d_side,
-        seed=config.seed,
-    )
-    found.metrics.update(judges.distances(rows, paired=True, seed=config.seed))
-    found.protocol.update(judges.protocol)
-    if isinstance(vae.backbone, TiledBackbone):
-        found.protocol["tile"] = str(vae.backbone.tiling)
-    _add_artefacts(found, rows[: config.searched(len(rows))], vae, seed=config.seed)
-    _conclude(record, config, vae, clips, found)
-    kept.discard()
+    with Run(config, stage="evaluate_reconstruction") as record:
+        if record.finished:
+            if config.controls:
+                _require_controls(record.folder, config)
+            return
+        config.check(distributed.world_size())
+        frame = config.height, config.width
+        vae = with_tile_key(config.opened_vae(), config.vae, config.tile, frame=frame)
+        predictor = _predictor(config, vae)
+        if config.tfvd:
+            check_inner_frames(config.frames, vae.backbone)
+        judges = Judges(config.judges or (), device=distributed.device())
+        clips = config.draw(
+            config.clips, frames=config.frames, frame_stride=config.frame_stride, fps=config.fps
+        )
+        say_if_trained_on(config.clips, key="clips", models=[config.vae, config.predictor])
+        kept = ItemResults(record.folder / "measured")
+        _measure(vae, predictor, judges, clips, config, record, kept)
+        rows = kept.rows(range(len(clips)))
+        if len(rows) == 1:
+            say(f"{config.clips}: rFVD is left out, since it needs at least two clips")
+        found = summarise(
+            rows,
+            frames=config.frames,
+            group=vae.backbone.stride.time,
+            fvd_frames=config.fvd_frames,
+            fvd_side=config.i3d_side,
+            seed=config.seed,
+        )
+        found.metrics.update(judges.distances(rows, paired=True, seed=config.seed))
+        found.protocol.update(judges.protocol)
+        if isinstance(vae.backbone, TiledBackbone):
+            found.protocol["tile"] = str(vae.backbone.tiling)
+        _add_artefacts(found, rows[: config.searched(len(rows))], vae, seed=config.seed)
+        _conclude(record, config, vae, clips, found)
+        kept.discard()
 
 
 def _add_artefacts(

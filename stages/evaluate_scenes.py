@@ -54,31 +54,31 @@ class Config(RunConfig):
 
 def run(config: Config) -> None:
     """Measure, and write RUN/results.json."""
-    record = Run(config, stage="evaluate_scenes")
-    if record.finished:
-        return
-    vae = load_vae(Path(config.vae)).to(distributed.device())
-    valid_length(vae, config.scenes.frames, "scenes.frames")
-    check_observed(vae, frames=config.scenes.frames, observed=config.observed)
-    pictures, kept = packaged_pictures(), ItemResults(record.folder / "measured")
-    for index in ResumableItems(record, range(config.num), kept=kept.has):
-        kept.keep(index, _row(vae, config, index, pictures))
-    rows = kept.rows(range(config.num))
-    results = Results(
-        metrics=_metrics(rows, seed=config.seed),
-        protocol={
-            "scenes": asdict(config.scenes),
-            "pictures": pictures.digest,
-            "observed": config.observed,
-            "psnr": FRAME_PROTOCOL["psnr"],
-            "errors": "RGB of 8 bits, as [0, 1]; over all such pixels of all withheld frames",
-        },
-        counts={"clips": config.num},
-        seeds={"scenes": config.seed, "intervals": config.seed, "pad": config.seed},
-    )
-    done = {"clips": config.num}
-    finish_with_results(record, results, kind="scenes", done=done, beside=done)
-    kept.discard()
+    with Run(config, stage="evaluate_scenes") as record:
+        if record.finished:
+            return
+        vae = load_vae(Path(config.vae)).to(distributed.device())
+        valid_length(vae, config.scenes.frames, "scenes.frames")
+        check_observed(vae, frames=config.scenes.frames, observed=config.observed)
+        pictures, kept = packaged_pictures(), ItemResults(record.folder / "measured")
+        for index in ResumableItems(record, range(config.num), kept=kept.has):
+            kept.keep(index, _row(vae, config, index, pictures))
+        rows = kept.rows(range(config.num))
+        results = Results(
+            metrics=_metrics(rows, seed=config.seed),
+            protocol={
+                "scenes": asdict(config.scenes),
+                "pictures": pictures.digest,
+                "observed": config.observed,
+                "psnr": FRAME_PROTOCOL["psnr"],
+                "errors": "RGB of 8 bits, as [0, 1]; over all such pixels of all withheld frames",
+            },
+            counts={"clips": config.num},
+            seeds={"scenes": config.seed, "intervals": config.seed, "pad": config.seed},
+        )
+        done = {"clips": config.num}
+        finish_with_results(record, results, kind="scenes", done=done, beside=done)
+        kept.discard()
 
 
 def _row(vae: PredictiveVAE, config: Config, index: int, pictures: Pictures) -> ItemRow:

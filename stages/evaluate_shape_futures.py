@@ -53,30 +53,36 @@ class Config(RunConfig):
 
 def run(config: Config) -> None:
     """Measure, and write RUN/results.json."""
-    record = Run(config, stage="evaluate_shape_futures")
-    if record.finished:
-        return
-    vae, seen = load_vae(Path(config.vae)).to(distributed.device()), config.observed
-    check_observed(vae, frames=FRAMES, observed=seen)
-    if config.side % (stride := vae.backbone.stride.space):
-        raise ConfigError(f"side: this VAE takes multiples of {stride} pixels, got {config.side}")
-    kept = ItemResults(record.folder / "measured")
-    for index in ResumableItems(record, range(config.num), kept=kept.has):
-        rng = seeding.numpy_generator(config.seed, "shape futures", index)
-        clip = draw(CLASSES[index % len(CLASSES)], rng, config.side)
-        kept.keep(index, _row(clip, predicted(vae, clip, observed=seen, seed=config.seed), seen))
-    results = Results(
-        metrics=_metrics(kept.rows(range(config.num)), seed=config.seed),
-        protocol={
-            "scenes": {"shapes": config.side},
-            "observed": seen,
-            "errors": "RGB of 8 bits, as [0, 1]; over the shape's pixels in all withheld frames",
-        },
-        counts={"clips": config.num},
-        seeds={"scenes": config.seed, "intervals": config.seed, "pad": config.seed},
-    )
-    finish_with_results(record, results, kind="shape_futures", done={"clips": config.num})
-    kept.discard()
+    with Run(config, stage="evaluate_shape_futures") as record:
+        if record.finished:
+            return
+        vae, seen = load_vae(Path(config.vae)).to(distributed.device()), config.observed
+        check_observed(vae, frames=FRAMES, observed=seen)
+        if config.side % (stride := vae.backbone.stride.space):
+            raise ConfigError(
+                f"side: this VAE takes multiples of {stride} pixels, got {config.side}"
+            )
+        kept = ItemResults(record.folder / "measured")
+        for index in ResumableItems(record, range(config.num), kept=kept.has):
+            rng = seeding.numpy_generator(config.seed, "shape futures", index)
+            clip = draw(CLASSES[index % len(CLASSES)], rng, config.side)
+            kept.keep(
+                index, _row(clip, predicted(vae, clip, observed=seen, seed=config.seed), seen)
+            )
+        results = Results(
+            metrics=_metrics(kept.rows(range(config.num)), seed=config.seed),
+            protocol={
+                "scenes": {"shapes": config.side},
+                "observed": seen,
+                "errors": (
+                    "RGB of 8 bits, as [0, 1]; over the shape's pixels in all withheld frames"
+                ),
+            },
+            counts={"clips": config.num},
+            seeds={"scenes": config.seed, "intervals": config.seed, "pad": config.seed},
+        )
+        finish_with_results(record, results, kind="shape_futures", done={"clips": config.num})
+        kept.discard()
 
 
 def _row(clip: Frames, prediction: Frames, observed: int) -> ItemRow:

@@ -33,21 +33,21 @@ class Config(RunConfig):
 
 def run(config: Config) -> None:
     """Track the shape in every sample, and write RUN/results.json."""
-    record = Run(config, stage="evaluate_shapes")
-    if record.finished:
-        return
-    folder = Path(config.samples)
-    paths, _ = find_samples(folder, num=config.num)
-    asked = _asked(folder)[: config.num]
-    # A thousand clips take two seconds, so one process follows them all.
-    courses = [course_of(read_sample(path)) for path in paths] if distributed.is_main() else []
-    results = Results(
-        metrics=_metrics(courses, asked, seed=config.seed),
-        protocol={"course": "centre of gravity over the ground, means of fifths of a clip"},
-        counts={"samples": config.num},
-        seeds={"intervals": config.seed},
-    )
-    finish_with_results(record, results, kind="shapes", done={"clips": config.num})
+    with Run(config, stage="evaluate_shapes") as record:
+        if record.finished:
+            return
+        folder = Path(config.samples)
+        paths, _ = find_samples(folder, num=config.num)
+        asked = _asked(folder)[: config.num]
+        # A thousand clips take two seconds, so one process follows them all.
+        courses = [course_of(read_sample(path)) for path in paths] if distributed.is_main() else []
+        results = Results(
+            metrics=_metrics(courses, asked, seed=config.seed),
+            protocol={"course": "centre of gravity over the ground, means of fifths of a clip"},
+            counts={"samples": config.num},
+            seeds={"intervals": config.seed},
+        )
+        finish_with_results(record, results, kind="shapes", done={"clips": config.num})
 
 
 def _asked(folder: Path) -> Sequence[str]:

@@ -194,48 +194,48 @@ class _Shard:
 
 def run(config: Config) -> None:
     """Encode the shards that are still missing, into RUN/train and RUN/held_out."""
-    record = Run(config, stage="extract_latents")
-    if distributed.is_main() and (note := first_windows_note([record.folder])):
-        say(note)
-    if record.finished:
-        return
-    frame = config.height, config.width
-    vae = with_tile_key(config.opened_vae(), config.vae, config.tile, frame=frame)
-    if config.known is not None and config.known >= (groups := config.grid(vae.backbone)[0]):
-        raise ConfigError(
-            f"known: a clip has {groups} groups, so at most {groups - 1} can be given"
+    with Run(config, stage="extract_latents") as record:
+        if distributed.is_main() and (note := first_windows_note([record.folder])):
+            say(note)
+        if record.finished:
+            return
+        frame = config.height, config.width
+        vae = with_tile_key(config.opened_vae(), config.vae, config.tile, frame=frame)
+        if config.known is not None and config.known >= (groups := config.grid(vae.backbone)[0]):
+            raise ConfigError(
+                f"known: a clip has {groups} groups, so at most {groups - 1} can be given"
+            )
+        folders = {"train": config.train, "held_out": config.held_out}
+        splits = [
+            _LatentSplit(name, path, config) for name, path in folders.items() if path is not None
+        ]
+        share = MOST_UNUSABLE if config.max_unusable is None else config.max_unusable
+        quarantine = Quarantine(
+            sum(split.clips.num_samples for split in splits),
+            gone=sum(split.clips.index.clips_in(split.clips.index.cut) for split in splits),
+            bound="max_unusable",
         )
-    folders = {"train": config.train, "held_out": config.held_out}
-    splits = [
-        _LatentSplit(name, path, config) for name, path in folders.items() if path is not None
-    ]
-    share = MOST_UNUSABLE if config.max_unusable is None else config.max_unusable
-    quarantine = Quarantine(
-        sum(split.clips.num_samples for split in splits),
-        gone=sum(split.clips.index.clips_in(split.clips.index.cut) for split in splits),
-        bound="max_unusable",
-    )
-    quarantine.restart(share=share)
-    parts = [shard for split in splits for shard in split.shards(config.clips_per_shard)]
-    distributed.from_main(lambda: _look_again(quarantine, record, parts, share))
-    if config.flips:
-        distributed.from_main(lambda: _begin_mirroring(record, parts))
-    shards = ResumableItems(
-        record,
-        parts,
-        kept=lambda shard: shard.path.exists(),
-        clips=lambda shard: len(shard.indices),
-        turned=lambda: _settle(quarantine, record, share),
-    )
-    with KernelFlags(tf32=config.tf32).applied():
-        for shard in shards:
-            _encode_shard(vae, shard, config, quarantine, shards.part)
-    encoder = encoder_digest(vae.backbone.encoder)
-    lines = [_summarise(split, encoder) for split in splits]
-    say_if_validated_on_training(config)
-    keep_rate(record.folder, splits[0].clips.index)
-    record.write_metrics(lines)
-    record.finish({str(line["split"]): line["clips"] for line in lines})
+        quarantine.restart(share=share)
+        parts = [shard for split in splits for shard in split.shards(config.clips_per_shard)]
+        distributed.from_main(lambda: _look_again(quarantine, record, parts, share))
+        if config.flips:
+            distributed.from_main(lambda: _begin_mirroring(record, parts))
+        shards = ResumableItems(
+            record,
+            parts,
+            kept=lambda shard: shard.path.exists(),
+            clips=lambda shard: len(shard.indices),
+            turned=lambda: _settle(quarantine, record, share),
+        )
+        with KernelFlags(tf32=config.tf32).applied():
+            for shard in shards:
+                _encode_shard(vae, shard, config, quarantine, shards.part)
+        encoder = encoder_digest(vae.backbone.encoder)
+        lines = [_summarise(split, encoder) for split in splits]
+        say_if_validated_on_training(config)
+        keep_rate(record.folder, splits[0].clips.index)
+        record.write_metrics(lines)
+        record.finish({str(line["split"]): line["clips"] for line in lines})
 
 
 def _begin_mirroring(record: Run, parts: Sequence[_Shard]) -> None:

@@ -146,28 +146,28 @@ def run(config: Config) -> None:
     config.check(distributed.world_size())
     generator = open_generator(config.latte)
     choices = class_choices(generator, config.classes)
-    record = Run(config, stage="generate")
-    if record.finished:
-        return
-    maker, background = _Maker(config, generator, choices), BackgroundWorker()
-    blocks = [
-        range(first, min(first + config.batch, config.num))
-        for first in range(0, config.num, config.batch)
-    ]
-    left = ResumableItems(
-        record,
-        blocks,
-        kept=lambda block: all(clip_path(record.folder, i).exists() for i in block),
-        clips=len,
-        settle=background.settle,
-        team=config.sequence_parallel,
-    )
-    with KernelFlags(tf32=config.tf32 is not False).applied():
-        for block in left:
-            decode = maker.begin(block, done=left.part)
-            if distributed.rank() % config.sequence_parallel == 0:  # a team's results are equal
-                background.submit(partial(_write, decode, record.folder, block))
-    _conclude(record, config, generator, maker)
+    with Run(config, stage="generate") as record:
+        if record.finished:
+            return
+        maker, background = _Maker(config, generator, choices), BackgroundWorker()
+        blocks = [
+            range(first, min(first + config.batch, config.num))
+            for first in range(0, config.num, config.batch)
+        ]
+        left = ResumableItems(
+            record,
+            blocks,
+            kept=lambda block: all(clip_path(record.folder, i).exists() for i in block),
+            clips=len,
+            settle=background.settle,
+            team=config.sequence_parallel,
+        )
+        with KernelFlags(tf32=config.tf32 is not False).applied():
+            for block in left:
+                decode = maker.begin(block, done=left.part)
+                if distributed.rank() % config.sequence_parallel == 0:  # a team's results are equal
+                    background.submit(partial(_write, decode, record.folder, block))
+        _conclude(record, config, generator, maker)
 
 
 def _write(decode: Callable[[], Tensor], run: Path, block: range) -> None:

@@ -67,45 +67,45 @@ def run(config: Config) -> None:
     of step are timed alternately.
     """
     config.check(distributed.world_size())
-    record = Run(config, stage="measure_training")
-    if record.finished:
-        return
-    device, memory = distributed.device(), PeakMemory(distributed.device())
-    backbone, parameters = config.build()
-    like = noise_like_latents(backbone, config.shape, device=device, dtype=config.dtype)
-    with memory.counted():
-        steps = LatteSteps(
-            config.denoiser,
-            like=like,
-            engine=config.whole_engine,
-            optimizer=config.optimizer,
+    with Run(config, stage="measure_training") as record:
+        if record.finished:
+            return
+        device, memory = distributed.device(), PeakMemory(distributed.device())
+        backbone, parameters = config.build()
+        like = noise_like_latents(backbone, config.shape, device=device, dtype=config.dtype)
+        with memory.counted():
+            steps = LatteSteps(
+                config.denoiser,
+                like=like,
+                engine=config.whole_engine,
+                optimizer=config.optimizer,
+            )
+        ways: dict[str, Callable[[], None]] = {"cached": lambda: steps.step(cached(like))}
+        peaks = {"cached": _peak(memory, ways["cached"])}
+        with memory.counted():
+            backbone = deepcopy(backbone).to(device, config.dtype)  # a copy is made, so it counts
+            x = torch.rand(config.shape, device=device).to(config.dtype) * 2 - 1
+        ways["whole"] = lambda: steps.step(encoded(backbone, x))
+        peaks["whole"] = _peak(memory, ways["whole"])
+        load = Load()
+        laps = _in_turn(ways, config.turns)
+        seconds = {name: fmean(values) for name, values in laps.items()}
+        times = {
+            "tspeed": 1.0 / seconds["whole"],
+            "tmem": peaks["whole"],
+            "tspeed_cached": 1.0 / seconds["cached"],
+            "tmem_cached": peaks["cached"],
+            **load.facts(),
+            **spread("tspeed", laps["whole"]),
+            **spread("tspeed_cached", laps["cached"]),
+        }
+        found = config.results(
+            "tspeed",
+            latent=backbone.latent_config,
+            parameters={"parameters": parameters, "denoiser_parameters": steps.parameters},
+            times=times,
         )
-    ways: dict[str, Callable[[], None]] = {"cached": lambda: steps.step(cached(like))}
-    peaks = {"cached": _peak(memory, ways["cached"])}
-    with memory.counted():
-        backbone = deepcopy(backbone).to(device, config.dtype)  # a copy is made, so it counts
-        x = torch.rand(config.shape, device=device).to(config.dtype) * 2 - 1
-    ways["whole"] = lambda: steps.step(encoded(backbone, x))
-    peaks["whole"] = _peak(memory, ways["whole"])
-    load = Load()
-    laps = _in_turn(ways, config.turns)
-    seconds = {name: fmean(values) for name, values in laps.items()}
-    times = {
-        "tspeed": 1.0 / seconds["whole"],
-        "tmem": peaks["whole"],
-        "tspeed_cached": 1.0 / seconds["cached"],
-        "tmem_cached": peaks["cached"],
-        **load.facts(),
-        **spread("tspeed", laps["whole"]),
-        **spread("tspeed_cached", laps["cached"]),
-    }
-    found = config.results(
-        "tspeed",
-        latent=backbone.latent_config,
-        parameters={"parameters": parameters, "denoiser_parameters": steps.parameters},
-        times=times,
-    )
-    finish_with_results(record, found, kind="training_speed", done={"rounds": config.rounds})
+        finish_with_results(record, found, kind="training_speed", done={"rounds": config.rounds})
 
 
 def _peak(memory: PeakMemory, work: Callable[[], None]) -> int:

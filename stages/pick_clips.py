@@ -90,13 +90,13 @@ class Config(RunConfig):
 
 def run(config: Config) -> None:
     """Write the shards RUN/train and RUN/held_out, and the source frames into RUN/clips."""
-    record = Run(config, stage="pick_clips")
-    if record.finished:
-        return
-    counts = distributed.from_main(lambda: _pick(config, record.folder))
-    lines = [{"split": name, "clips": count, "times": {}} for name, count in counts.items()]
-    record.write_metrics([{"step": 0, "kind": "crops"} | line for line in lines])
-    record.finish(dict(counts))
+    with Run(config, stage="pick_clips") as record:
+        if record.finished:
+            return
+        counts = distributed.from_main(lambda: _pick(config, record.folder))
+        lines = [{"split": name, "clips": count, "times": {}} for name, count in counts.items()]
+        record.write_metrics([{"step": 0, "kind": "crops"} | line for line in lines])
+        record.finish(dict(counts))
 
 
 def _pick(config: Config, folder: Path) -> dict[str, int]:

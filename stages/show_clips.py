@@ -44,31 +44,31 @@ class Config(EncodedClips, DrawingConfig):
 
 def run(config: Config) -> None:
     """Write RUN/clips/NAME_original.npy and NAME_reconstruction.npy, uint8 (T, H, W, C)."""
-    record = Run(config, stage="show_clips")
-    if record.finished:
-        return
-    vae = config.opened_vae()
-    drawn = config.draw(config.clips, frames=config.frames)
-    beyond = [number for number in config.chosen if number >= len(drawn)]
-    if beyond:
-        raise ConfigError(
-            f"chosen: there is no clip {beyond[0]}; num={len(drawn)} gives the "
-            f"clips 0 to {len(drawn) - 1}"
-        )
-    folder = record.folder / "clips"
-    pages = [f"text{number}" for number in range(config.pages)]
-    names = [*(f"{number:06d}" for number in config.chosen), *pages]
-    items = ResumableItems(record, names, kept=partial(_kept, folder))
-    numbers = [int(name) for name in items.mine() if name not in pages]
-    with closing(read_all(drawn, numbers, workers=config.workers or 0)) as ahead:
-        for name in items:
-            clip = _page(config, pages.index(name)) if name in pages else next(ahead).frames
-            with torch.inference_mode():
-                recon = vae(to_pixels(clip).to(distributed.device()))[0]
-            write_array(folder / f"{name}_original.npy", np.ascontiguousarray(clip))
-            write_array(folder / f"{name}_reconstruction.npy", to_uint8(recon)[0])
-    record.write_metrics([{"step": 0, "kind": "shown", "clips": len(names), "times": {}}])
-    record.finish({"clips": len(names)})
+    with Run(config, stage="show_clips") as record:
+        if record.finished:
+            return
+        vae = config.opened_vae()
+        drawn = config.draw(config.clips, frames=config.frames)
+        beyond = [number for number in config.chosen if number >= len(drawn)]
+        if beyond:
+            raise ConfigError(
+                f"chosen: there is no clip {beyond[0]}; num={len(drawn)} gives the "
+                f"clips 0 to {len(drawn) - 1}"
+            )
+        folder = record.folder / "clips"
+        pages = [f"text{number}" for number in range(config.pages)]
+        names = [*(f"{number:06d}" for number in config.chosen), *pages]
+        items = ResumableItems(record, names, kept=partial(_kept, folder))
+        numbers = [int(name) for name in items.mine() if name not in pages]
+        with closing(read_all(drawn, numbers, workers=config.workers or 0)) as ahead:
+            for name in items:
+                clip = _page(config, pages.index(name)) if name in pages else next(ahead).frames
+                with torch.inference_mode():
+                    recon = vae(to_pixels(clip).to(distributed.device()))[0]
+                write_array(folder / f"{name}_original.npy", np.ascontiguousarray(clip))
+                write_array(folder / f"{name}_reconstruction.npy", to_uint8(recon)[0])
+        record.write_metrics([{"step": 0, "kind": "shown", "clips": len(names), "times": {}}])
+        record.finish({"clips": len(names)})
 
 
 def _page(config: Config, number: int) -> Frames:

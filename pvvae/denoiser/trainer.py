@@ -61,38 +61,40 @@ def train_denoiser(
     Raises:
         ConfigError: if the config, latents or run folder cannot be used.
     """
-    run = Run(config, stage=stage)
-    if not run.finished:
-        config.check_text()
-        start_branch(config, stage=stage)
-        trainer = DenoiserTrainer(config, count=count, folder=run.folder)
-        latents = trainer.latents
-        captions = "" if latents.captions is None else latents.captions.digest
-        distributed.from_main(lambda: check_same_captions(run.folder, captions))
-        record = partial(
-            record_data,
-            run.folder,
-            latents.schedule,
-            unique=latents.unique,
-            videos=latents.videos,
-            tokens=[math.prod(latents.scale.shape[1:])],
-        )
-        if distributed.is_main():
-            record()
-            keep_latents(run.folder, latents.scale, captions=captions)
-        run_loop(
-            trainer,
-            run,
-            steps=config.steps,
-            config=config.loop,
-            watch=config.watch,
-            ended=record,
-            warmup=config.optimizer.warmup,
-            cooldown_start=config.optimizer.cooldown_start(config.steps),
-            planned=planned,
-        )
-    if config.early.target is not None and distributed.is_main():
-        print(steps_to_fvd(read_metrics(run.folder, "held_out"), config.early.target), flush=True)
+    with Run(config, stage=stage) as run:
+        if not run.finished:
+            config.check_text()
+            start_branch(config, stage=stage)
+            trainer = DenoiserTrainer(config, count=count, folder=run.folder)
+            latents = trainer.latents
+            captions = "" if latents.captions is None else latents.captions.digest
+            distributed.from_main(lambda: check_same_captions(run.folder, captions))
+            record = partial(
+                record_data,
+                run.folder,
+                latents.schedule,
+                unique=latents.unique,
+                videos=latents.videos,
+                tokens=[math.prod(latents.scale.shape[1:])],
+            )
+            if distributed.is_main():
+                record()
+                keep_latents(run.folder, latents.scale, captions=captions)
+            run_loop(
+                trainer,
+                run,
+                steps=config.steps,
+                config=config.loop,
+                watch=config.watch,
+                ended=record,
+                warmup=config.optimizer.warmup,
+                cooldown_start=config.optimizer.cooldown_start(config.steps),
+                planned=planned,
+            )
+        if config.early.target is not None and distributed.is_main():
+            print(
+                steps_to_fvd(read_metrics(run.folder, "held_out"), config.early.target), flush=True
+            )
 
 
 class DenoiserTrainer:

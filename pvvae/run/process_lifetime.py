@@ -9,7 +9,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO
 
@@ -102,3 +102,12 @@ def lock_folder(folder: Path, *, patience: float = PATIENCE) -> IO[str]:
                 "could write this run at once; choose a run=... on one that has, or mount it with "
                 "them (Lustre: -o flock)"
             ) from None
+
+
+def unlock_folder(lock: IO[str]) -> None:
+    """Release a lock of :func:`lock_folder`.
+
+    Closing the file is not enough, because forked data loaders keep their copies of it open.
+    """
+    with lock, suppress(OSError):  # a network disk may have lost the lock already
+        fcntl.flock(lock, fcntl.LOCK_UN)

@@ -14,7 +14,7 @@ from dataclasses import asdict, dataclass
 from functools import cache
 from importlib.metadata import version
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 import yaml
 
@@ -37,7 +37,7 @@ from pvvae.run.migrations import (
     set_aside_old_rollouts,
 )
 from pvvae.run.plugin_use import unused_plugins
-from pvvae.run.process_lifetime import lock_folder
+from pvvae.run.process_lifetime import lock_folder, unlock_folder
 from pvvae.run.progress_bar import say
 from pvvae.run.provenance_file import PROVENANCE, read_provenance
 from pvvae.run.request import CURRENT
@@ -94,7 +94,11 @@ class RunConfig:
 
 
 class Run:
-    """One run folder, held by this process for as long as it lives."""
+    """One run folder, which this process holds until it finishes or closes the run.
+
+    Use it in a ``with`` block. An error then releases the folder at once, and the same process can
+    resume the run even while a traceback still refers to this object.
+    """
 
     def __init__(self, config: RunConfig, *, stage: str | None = None) -> None:
         """Open or create the folder. All processes check it, and only the main one writes.
@@ -109,13 +113,30 @@ class Run:
         self._plain = {"stage": self.stage, **codec.encode(config)}
         self._unused = unused_plugins(config, self._plain)
         self._tracker: Tracker | None = None
+        self._lock: IO[str] | None = None
         self._check_held_out = cache(config.check_held_out)  # once
         check_same_config(self.folder, self._plain, config)
         if not self.finished:
             check_samples_whole(self._plain)
         goes_on = is_begun(self.folder) and not is_done(self.folder, self._plain)
         self._other = other_data(self.folder, self._plain) if goes_on else {}
-        distributed.from_main(lambda: self._open(config, goes_on=goes_on))
+        try:
+            distributed.from_main(lambda: self._open(config, goes_on=goes_on))
+        except BaseException:
+            self._release()
+            raise
+
+    def __enter__(self) -> "Run":
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        """Release the folder. Trackers stay open, so that they record a failure as a failure."""
+        self._release()
+
+    def _release(self) -> None:
+        if self._lock is not None:
+            unlock_folder(self._lock)
+            self._lock = None
 
     @property
     def title(self) -> str:
@@ -243,7 +264,7 @@ class Run:
         """Release the folder's lock, and close the trackers."""
         if self._tracker is not None:
             self._tracker.close()
-            self._lock.close()
+        self._release()
 
 
 def provenance() -> dict[str, Any]:

@@ -70,36 +70,36 @@ def train(
     Raises:
         ConfigError: if the config, data or run folder cannot be used.
     """
-    run = Run(config, stage=stage)
-    if not run.finished:
-        start_branch(config, stage=stage)
-        trainer = VAETrainer(config, run, count=count, freeze_encoder=freeze_encoder)
-        data = trainer.data
-        videos = subset_videos(data.index) if distributed.is_main() else None
-        record = partial(
-            record_data,
-            run.folder,
-            data.schedule,
-            unique=len(data.samples),
-            videos=videos,
-            tokens=trainer.tokens,
-        )
-        if distributed.is_main():
-            record()
-        run_loop(
-            trainer,
-            run,
-            steps=config.steps,
-            config=config.loop,
-            watch=config.watch,
-            ended=record,
-            warmup=config.optimizer.warmup,
-            gan_start=None if trainer.discriminator is None else config.objective.gan_start,
-            cooldown_start=config.optimizer.cooldown_start(config.steps),
-            planned=planned,
-        )
-        if config.teacher is not None and distributed.is_main():
-            compare_with_teacher(config)
+    with Run(config, stage=stage) as run:
+        if not run.finished:
+            start_branch(config, stage=stage)
+            trainer = VAETrainer(config, run, count=count, freeze_encoder=freeze_encoder)
+            data = trainer.data
+            videos = subset_videos(data.index) if distributed.is_main() else None
+            record = partial(
+                record_data,
+                run.folder,
+                data.schedule,
+                unique=len(data.samples),
+                videos=videos,
+                tokens=trainer.tokens,
+            )
+            if distributed.is_main():
+                record()
+            run_loop(
+                trainer,
+                run,
+                steps=config.steps,
+                config=config.loop,
+                watch=config.watch,
+                ended=record,
+                warmup=config.optimizer.warmup,
+                gan_start=None if trainer.discriminator is None else config.objective.gan_start,
+                cooldown_start=config.optimizer.cooldown_start(config.steps),
+                planned=planned,
+            )
+            if config.teacher is not None and distributed.is_main():
+                compare_with_teacher(config)
 
 
 class Forward:

@@ -50,10 +50,11 @@ def test_a_run_cut_in_two_equals_a_run_in_one_piece(stage, whole, shards, tmp_pa
     owner, name, calls = CUTS[stage]
     with monkeypatch.context() as patch:
         patch.setattr(owner, name, dying(getattr(owner, name), calls=calls))
-        with pytest.raises(Killed):
+        with pytest.raises(Killed) as kept:
             run_stage(stage, shards, tmp_path)
     assert not (tmp_path / stage / "finished.json").exists()
     run_stage(stage, shards, tmp_path)
+    del kept  # as in a notebook, the traceback kept the failed attempt alive until here
     assert metrics(tmp_path / stage) == metrics(whole / stage)
     assert results(tmp_path / stage) == results(whole / stage)
 

@@ -2,10 +2,13 @@
 
 import fcntl
 import json
+import multiprocessing
 import os
+import signal
 from contextlib import nullcontext
 from dataclasses import dataclass
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 import yaml
@@ -232,6 +235,28 @@ def test_one_process_at_a_time_writes_a_run(folder: Path) -> None:
         lock_folder(folder, patience=0.0)
     run.close()
     lock_folder(folder, patience=0.0).close()
+
+
+def test_a_failed_run_is_released_while_its_object_and_a_forked_loader_live(folder: Path) -> None:
+    run = begun(folder)
+    loader = multiprocessing.get_context("fork").Process(target=signal.pause)
+    loader.start()
+    with pytest.raises(KeyboardInterrupt), run:
+        raise KeyboardInterrupt
+    try:
+        lock_folder(folder, patience=0.0).close()
+    finally:
+        loader.kill()
+        loader.join()
+    assert not run.finished
+
+
+def test_a_run_that_fails_to_open_is_released(folder: Path, monkeypatch) -> None:
+    monkeypatch.setattr("pvvae.run.run.Tracker", Mock(side_effect=ConfigError("no account")))
+    with pytest.raises(ConfigError, match="no account") as kept:
+        opened(folder)
+    lock_folder(folder, patience=0.0).close()
+    assert kept.tb is not None  # its frames still refer to the run
 
 
 def test_the_lock_of_a_dead_process_is_free(folder: Path) -> None:
