@@ -11,6 +11,7 @@ from launchers.machines.queue import JOBS, read_jobs
 from launchers.machines.submission import revive
 from pvvae.data.picked_clips import PickedClips
 from pvvae.planning.measured import read_measurement
+from pvvae.report.runs.page import report_page
 from tests.launchers.machines.pipelines import run_stages_here
 from tests.releases.logs import assert_same_training
 from tests.releases.record_overfit import FOLDER, PIPELINE, RECORDED, RUNS
@@ -27,6 +28,11 @@ def test_the_picked_clips_and_the_tuned_options_open():
     picked = PickedClips.read(RUNS / "pick_clips")
     assert len(picked.origins) == 6 and picked.frames.shape == (6, 17, 32, 32, 3)
     assert read_measurement(Path("choice.json")).best == {"engine.zero_stage": 1}
+
+
+def test_the_report_says_that_memorising_is_the_aim():
+    assert "memorise a few clips on purpose" in report_page(RUNS)
+    assert "on purpose" not in report_page(RUNS / "predictive")
 
 
 def test_the_pipeline_continues_from_muons_checkpoint_to_a_verdict(group, monkeypatch):

@@ -126,9 +126,21 @@ def report_page(runs: Path) -> str:
         title=title,
         over=title,
         heading="Video generation with predictive latents",
-        header=f"{'' if has_video else lead}{provenance.incomplete(groups)}"
+        header=f"{_overfitting(groups)}{'' if has_video else lead}{provenance.incomplete(groups)}"
         f"{FILTER if len(groups) > 1 else ''}",
         controls=controls(),
+    )
+
+
+def _overfitting(groups: Sequence[RunGroup]) -> str:
+    """A notice that keeps readers from judging an overfitting test by its held-out scores."""
+    tests = [name(group) for group in groups if group.holding("picked_clips")]
+    if not tests:
+        return ""
+    return (
+        f'<p class="notice"><b>Overfitting test:</b> {", ".join(tests)}. These networks memorise a '
+        "few clips on purpose, so expect poor scores on held-out clips. The test's verdict is on "
+        "a page of its own, in the folder of its last stage.</p>"
     )
 
 
