@@ -20,6 +20,7 @@ def run(*words: str | Path) -> None:
     assert cli.main([str(word) for word in words]) == 0
 
 
+@pytest.mark.filterwarnings("error::RuntimeWarning")
 @pytest.mark.parametrize("frames", [1, 16, 17, 20, 36])
 def test_a_reconstruction_has_the_length_size_and_rate_of_the_video(
     frames: int, tmp_path: Path, vae_run: Path, capsys: pytest.CaptureFixture[str]

@@ -199,10 +199,11 @@ class EdgeSearch:
         steps = _across(self._error, at, 0)
         power = (np.square(steps) * weights).sum()
         reaches = [k for k in (1, 2, 4, 6) if k < position < self.width - k]
-        lasts = min((steps * _across(self._error, at, k) * weights).sum() for k in reaches) / power
+        lasts = min((steps * _across(self._error, at, k) * weights).sum() for k in reaches)
         near = np.square(np.diff(self._source[:, :, position - 3 : position + 3], axis=2))
         edges = (near.sum(axis=0).max(axis=1, keepdims=True) * weights).sum()
-        return bool(lasts < 0.55 and edges > 4 * power) or self._undoes_source([position])
+        is_thin = lasts < 0.55 * power and edges > 4 * power
+        return bool(is_thin) or self._undoes_source([position])
 
     def _chosen(self, positions: Sequence[int]) -> np.ndarray:
         chosen = np.zeros(self.width - 1, bool)
