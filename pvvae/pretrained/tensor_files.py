@@ -60,13 +60,16 @@ def check_finite(tensors: Mapping[str, Tensor], *, where: str) -> None:
 def fill(network: nn.Module, tensors: Mapping[str, Tensor], *, where: str) -> None:
     """Copy weights into ``network``, all of them or none.
 
+    Plans build their networks on the meta device, where the weights are checked but not copied.
+
     Raises:
         ConfigError: if they are those of another architecture; the message names the first tensor
             that is missing, of another shape, or without a place.
     """
     with _mistakes():
         interface.check_fits(tensors, network, where=where)
-    network.load_state_dict(tensors)
+    if not all(tensor.is_meta for tensor in network.state_dict().values()):
+        network.load_state_dict(tensors)
 
 
 @contextmanager

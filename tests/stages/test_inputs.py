@@ -142,7 +142,7 @@ def test_an_input_that_is_gone_has_not_changed(capsys):
     assert capsys.readouterr().out.endswith("is finished; `pvvae report` shows it\n")
 
 
-def test_a_finished_pipeline_notices_too(in_process, capsys):
+def test_a_finished_pipeline_notices_too(in_process, capsys, recwarn):
     Path("all.yaml").write_text(
         "{folder: runs, result: runs, commands: [pvvae train latents.yaml]}"
     )
@@ -153,6 +153,7 @@ def test_a_finished_pipeline_notices_too(in_process, capsys):
     assert cli.main(["pipeline", "all.yaml"]) == 0
     assert "runs/latents: outdated: the clips in data have changed" in capsys.readouterr().out
     assert "blue" in Path("runs/latents/train/stats.json").read_text()
+    assert [str(found.message) for found in recwarn if "meta" in str(found.message)] == []
 
 
 def test_a_graph_discards_stale_runs_and_those_made_of_them():
