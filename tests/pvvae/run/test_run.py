@@ -14,6 +14,7 @@ import pytest
 import yaml
 
 from pvvae.errors import ConfigError
+from pvvae.run import run as run_module
 from pvvae.run.folder import is_finished, read_config, read_metrics, runs_below
 from pvvae.run.process_lifetime import lock_folder
 from pvvae.run.resume import check_same_config
@@ -252,7 +253,7 @@ def test_a_failed_run_is_released_while_its_object_and_a_forked_loader_live(fold
 
 
 def test_a_run_that_fails_to_open_is_released(folder: Path, monkeypatch) -> None:
-    monkeypatch.setattr("pvvae.run.run.Tracker", Mock(side_effect=ConfigError("no account")))
+    monkeypatch.setattr(run_module, "Tracker", Mock(side_effect=ConfigError("no account")))
     with pytest.raises(ConfigError, match="no account") as kept:
         opened(folder)
     lock_folder(folder, patience=0.0).close()
