@@ -17,6 +17,9 @@ DIFFERENCES = ("dB", "%")
 """Units that are ratios already: what changes them is a difference, not a share."""
 SHARES = ("motion_explained", "linear_share")
 """Endings of the metrics for which the same holds."""
+SIGNED = ("_steadiness", "_text_gain", "_against_repeated", "_against_extrapolated")
+"""Last words of other metrics that can be zero or negative. A ratio of two such values is
+unstable near zero, even if all values of a study happen to be positive."""
 
 Verdict = Literal["better", "worse", "no effect", "open"]
 
@@ -115,7 +118,8 @@ def effect_of(
     """The paired effect, as a share wherever that means something; None without a common seed."""
     positive = all(value > 0 for value in (*values.values(), *others.values()))
     is_ratio = measure.unit in DIFFERENCES or measure.value.endswith(SHARES)
-    return paired_effect(values, others, relative=positive and not is_ratio)
+    is_signed = f"_{measure.value}".endswith(SIGNED)
+    return paired_effect(values, others, relative=positive and not (is_ratio or is_signed))
 
 
 def sentence_of(

@@ -4,9 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from pvvae.study.answers.claims import Answered, answer_claims
+from pvvae.study.answers.claims import Answered, answer_claims, effect_of
 from pvvae.study.cells import cells_of, foreign
 from pvvae.study.outcomes import Outcome
+from pvvae.study.spec.entries import MeasureEntry
 from pvvae.study.spec.study import Study
 from tests.pvvae.study.made_up import (
     BASELINE,
@@ -146,3 +147,31 @@ def test_outcomes_of_arms_that_the_study_no_longer_has_are_set_aside() -> None:
     other = replace(BEFORE[0], arm={"method": "gone"})
     assert foreign(QUESTION, [*BEFORE, other]) == [other]
     assert [len(cell.outcomes) for cell in cells_of(QUESTION, [*BEFORE, other])] == [3, 0]
+
+
+def fall_of(metric, *, lowest):
+    """The effect of a fall from 0.9 to about 0.2, in which one seed ends at ``lowest``."""
+    measure = MeasureEntry(stage="latte", value=metric, label=metric).measure("score")
+    return effect_of(measure, {0: 0.3, 1: 0.3, 2: lowest}, dict.fromkeys(range(3), 0.9))
+
+
+@pytest.mark.parametrize("lowest", [0.001, -0.001])
+@pytest.mark.parametrize(
+    "metric",
+    [
+        "steadiness",
+        "real_steadiness",
+        "text_gain",
+        "motion_explained",
+        "moving_against_repeated",
+        "moving_against_extrapolated",
+    ],
+)
+def test_a_signed_score_changes_by_a_difference_on_either_side_of_zero(metric, lowest):
+    found = fall_of(metric, lowest=lowest)
+    assert found.seen and found.change == pytest.approx(-0.7, abs=0.001)
+
+
+@pytest.mark.parametrize("metric", ["speed", "fvd", "unsteadiness"])
+def test_a_score_that_cannot_be_negative_changes_by_a_ratio(metric):
+    assert fall_of(metric, lowest=0.3).change == pytest.approx(-2 / 3)
