@@ -55,8 +55,10 @@ def estimate(asked: StudyRequest, left: Sequence[Task], *, at_once: int) -> str:
     seconds = sum(filter(None, expected))
     if not seconds:
         return f"{number} left; how long is known once the first cell is finished"
-    told = f"{number} left, about {hours(seconds / at_once)} at the pace of finished ones"
-    return told + (f", without {', '.join(unknown)}, never run yet" if unknown else "")
+    time = hours(max(seconds / at_once, 60))
+    if unknown:
+        return f"{number} left, about {time} plus the unknown time of {', '.join(unknown)}"
+    return f"{number} left, about {time} at the pace of finished ones"
 
 
 def _cells(asked: StudyRequest, done: set[str]) -> Iterator[str]:

@@ -29,6 +29,14 @@ def test_each_run_is_scaled_from_the_finished_ones_nearest_in_size(ask, plain):
     assert "about 22 min" in estimate(asked, [tasks[200]], at_once=1)
 
 
+def test_an_estimate_names_the_stages_that_it_leaves_out(ask):
+    asked = ask()
+    first, *left = asked.expansion.tasks.values()
+    told = {"address": first.address, "stage": first.stage, "run": str(first.folder), "machine": ""}
+    asked.journal.add(Attempt(**told, seconds=10.0))
+    assert estimate(asked, left, at_once=2).endswith("about 1 min plus the unknown time of vae")
+
+
 def test_a_wider_network_counts_for_more_and_a_branch_only_for_its_cooldown(ask):
     task = next(iter(ask().expansion.tasks.values()))
     network = read_yaml(ROOT / "vit/backbone.yaml")["backbone"]
