@@ -85,7 +85,8 @@ def add(commands: "Commands") -> None:
         default=FORMATS[0],
         help="safetensors (one weights file), pretrained (a folder for from_pretrained), "
         "diffusers (a Wan VAE, or a generator's pipeline), wan (one file for ComfyUI or "
-        "Wan's code), torch-export or onnx (fixed-shape graphs); default: safetensors",
+        "Wan's code), torch-export or onnx (fixed-shape graphs); default: safetensors, but "
+        "diffusers if RUN holds a generator and OUT has no file extension",
     )
     export.add_argument(
         "--step",

@@ -50,7 +50,7 @@ def add(commands: "Commands") -> None:
     )
     predict.add_argument("out", type=Path, metavar="OUT.mp4", help="where the result is written")
     predict.add_argument(
-        "--run", type=Path, required=True, metavar="RUN", help="folder of a VAE stage"
+        "--run", type=Path, required=True, metavar="RUN", help="folder of a pipeline or a VAE stage"
     )
     predict.add_argument(
         "--observed",
