@@ -4,6 +4,7 @@ When to save is decided in ``saving.py``, when to roll back in ``recovery.py``, 
 early in ``best_step.py``.
 """
 
+import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -34,10 +35,11 @@ class LoopConfig:
     log_every: Steps = 50
     """Steps between log lines. Our default gives about a line a minute at the paper's scale."""
     evaluate_every: Steps = 1_000
-    """Steps between validations. Our default gives 50 points on the curve of a 50K-step stage."""
+    """Steps between validations, which must be a multiple of ``log_every``. Our default gives 50
+    points on the curve of a 50K-step stage."""
     checkpoint_every: Steps = 1_000
-    """Steps between checkpoints. Our default is one to five minutes at the paper's scale, which
-    ``min_checkpoint_minutes`` thins out."""
+    """Steps between checkpoints, which must be a multiple of ``log_every``. Our default is one to
+    five minutes at the paper's scale, which ``min_checkpoint_minutes`` thins out."""
     checkpoint_minutes: Positive | None = None
     """Also save a checkpoint at the first log line after this many minutes; null saves by steps
     only."""
@@ -74,8 +76,10 @@ class LoopConfig:
         check_ranges(self)
         for name, period in periods.items():
             if period % self.log_every:
+                fitting = math.gcd(self.log_every, *periods.values())
                 raise ValueError(
-                    f"{name} must be a multiple of log_every={self.log_every}, got {period}"
+                    f"{name} must be a multiple of log_every={self.log_every}, got {period}; "
+                    f"change it, or set loop.log_every={fitting}"
                 )
 
     @property

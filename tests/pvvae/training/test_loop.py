@@ -120,3 +120,11 @@ def test_no_process_leaves_before_the_trackers_are_closed(tmp_path, monkeypatch)
     with pytest.raises(Stopped):
         run_loop(Dying(dies=9), run, steps=9, config=LoopConfig(), watch=MonitorConfig())
     assert order[-2:] == ["close", "barrier"]
+
+
+@pytest.mark.parametrize(("evaluate", "checkpoint", "fitting"), [(200, 2, 2), (30, 45, 5)])
+def test_a_refused_interval_names_a_logging_interval_that_fits(evaluate, checkpoint, fitting):
+    intervals = {"evaluate_every": evaluate, "checkpoint_every": checkpoint}
+    with pytest.raises(ValueError, match=f"set loop.log_every={fitting}$"):
+        LoopConfig(log_every=20, **intervals)
+    assert LoopConfig(log_every=fitting, **intervals).checkpoint_every == checkpoint
