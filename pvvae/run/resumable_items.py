@@ -80,7 +80,10 @@ class ResumableItems(Generic[T]):
         left = self._left
         mine, teams = teams_of(self._team)
         self._done = self._begun = self._total - sum(self._clips[n] for n in left)
-        with progress(self._record.folder.name, self._total, start=self._done) as self._bar:
+        name = self._record.folder.name
+        # A command's hidden working folder would mean nothing to its user.
+        title = self._record.stage if name.startswith(".") else name
+        with progress(title, self._total, start=self._done) as self._bar:
             self._write_progress()
             for first in range(0, len(left), teams):
                 turn = left[first : first + teams]

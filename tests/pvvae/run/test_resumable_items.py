@@ -108,3 +108,9 @@ def main(folder: Path) -> None:
 
 if __name__ == "__main__":
     main(Path(sys.argv[1]))
+
+
+@pytest.mark.parametrize(("folder", "title"), [("samples", "samples"), (".run", "generate")])
+def test_the_bar_names_the_folder_unless_it_is_hidden(folder, title, tmp_path, capsys):
+    take(tmp_path / folder, [1])
+    assert capsys.readouterr().err.splitlines()[-1].startswith(f"{title}: 100%")
