@@ -9,7 +9,7 @@ from typing import Any, Literal, cast
 import numpy as np
 import torch
 from diffusers import DiffusionPipeline
-from diffusers.utils import BaseOutput
+from diffusers.utils import BaseOutput, is_accelerate_available
 from einops import rearrange
 from PIL import Image
 from torch import Tensor
@@ -105,6 +105,8 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
         """
         codec.load_plugins({"plugins": [str(plugin) for plugin in plugins]})
         name, source = str(pretrained_model_name_or_path), Path(pretrained_model_name_or_path)
+        # Without accelerate, diffusers would turn this off itself, but with a warning.
+        options.setdefault("low_cpu_mem_usage", is_accelerate_available())
         with TemporaryDirectory() as temporary, hub_follows_offline():
             check_complete(folder := located(source))
             if is_pipeline(folder):

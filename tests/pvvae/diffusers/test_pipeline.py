@@ -174,3 +174,10 @@ def test_saved_files_follow_the_umask(tube, tmp_path):
         os.umask(before)
     files = [path for path in tmp_path.rglob("*") if path.is_file()]
     assert {path.stat().st_mode & 0o777 for path in files} == {0o664}
+
+
+def test_loading_gives_no_warning_from_diffusers(monkeypatch):
+    warned = []
+    monkeypatch.setattr("diffusers.pipelines.pipeline_utils.logger.warning", warned.append)
+    PVPipeline.from_pretrained("box:generator")
+    assert warned == []
