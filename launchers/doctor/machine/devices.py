@@ -190,7 +190,7 @@ def judge(
             name="driver",
             found="no NVIDIA driver: everything runs on the CPU",
             right=None,
-            advice="paper size wants GPUs; configs/tiny and the box do not",
+            advice="size=overfit and size=mini need no GPU, but size=small and larger do",
         )
         return
     yield Finding(name="driver", found=f"{len(listed)} GPUs: {listed[0]}")
