@@ -7,6 +7,7 @@ import os
 import numpy as np
 import pytest
 import torch
+from diffusers.pipelines import pipeline_utils
 from PIL import Image, ImageCms
 
 from pvvae.data.video.images import ORIENTATION, read_image
@@ -178,6 +179,6 @@ def test_saved_files_follow_the_umask(tube, tmp_path):
 
 def test_loading_gives_no_warning_from_diffusers(monkeypatch):
     warned = []
-    monkeypatch.setattr("diffusers.pipelines.pipeline_utils.logger.warning", warned.append)
+    monkeypatch.setattr(pipeline_utils.logger, "warning", warned.append)
     PVPipeline.from_pretrained("box:generator")
     assert warned == []
