@@ -5,6 +5,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from scipy import stats
 
 from launchers import cli
 from launchers.studies.request import read
@@ -16,7 +17,9 @@ from tests.stored_pages import changes
 RESULTS = ROOT / "docs" / "results"
 RECIPE = RESULTS / "latte-recipe"
 """A study of one seed, whose figures have no intervals."""
-STUDIES = sorted({path.parent for path in RESULTS.glob("*/outcomes")} - {RECIPE})
+PREDICTION = RESULTS / "prediction-mini"
+"""A study whose main measure fails its positive control."""
+STUDIES = sorted({path.parent for path in RESULTS.glob("*/outcomes")} - {RECIPE, PREDICTION})
 SECTIONS = re.split(r"\n#+ ", (ROOT / "docs/results.md").read_text())
 WARNINGS = {
     "backbones_muon": "its rows do not get equal compute",
@@ -58,6 +61,46 @@ def test_the_table_of_lattes_recipes_has_the_stored_figures(tmp_path: Path) -> N
     }
     rows = re.findall(r"\| ([\d,]+) \| ([\d.]+) \| ([\d.]+) \|", citing(RECIPE.name))
     assert len(rows) == 6 and set(rows) <= stored
+
+
+def by_seed(row, measure):
+    outcomes = sorted(read_outcomes(PREDICTION), key=lambda outcome: outcome.seed)
+    return np.array([o.values[measure] for o in outcomes if o.arm["latents"] == row])
+
+
+def change_from_dropping_alone(measure):
+    """The page lists changes only against the first row, so this one is computed here."""
+    predicted = by_seed("Paper's objective", measure)
+    dropped = by_seed("Dropped but not predicted", measure)
+    paired = predicted - dropped if measure == "steadiness" else np.log(predicted / dropped)
+    figures = [paired.mean(), *stats.ttest_1samp(paired, 0).confidence_interval()]
+    if measure == "steadiness":
+        return "{:.2f} [{:.2f}, {:.2f}]".format(*figures)
+    return "{:.0f}% [{:.0f}, {:.0f}]".format(*100 * np.expm1(figures))
+
+
+def test_the_verdict_on_prediction_follows_from_the_stored_outcomes(tmp_path):
+    file = PREDICTION / "study.yaml"
+    assert cli.main(["study", str(file), "--report", "--out", str(tmp_path)]) == 0
+    page = (tmp_path / "study.md").read_text()
+    assert "16 of 16 runs" in page
+    assert "This study cannot tell: its positive control is not separated" in page
+    computed = {change_from_dropping_alone(name) for name in ("gfvd", "steadiness", "speed")}
+    assert changes(citing(PREDICTION.name)) - changes(page) == computed
+
+
+def test_the_table_of_the_prediction_study_has_the_stored_means():
+    def mean(row, measure):
+        value = by_seed(row, measure).mean()
+        return f"{round(value, -2):,.0f}" if "fvd" in measure else f"{value:.2f}"
+
+    rows = {outcome.arm["latents"] for outcome in read_outcomes(PREDICTION)}
+    assert len(rows) == 4
+    for row in rows:
+        cells = [row, mean(row, "gfvd_reconstruction"), mean(row, "gfvd_held_out")]
+        for name in ("gfvd", "steadiness", "speed", "prediction"):
+            cells.append(f"{mean(row, name)} ({mean(row, f'{name}_untrained')})")
+        assert f"| {' | '.join(cells)} |" in citing(PREDICTION.name)
 
 
 def test_the_index_lists_every_folder() -> None:
