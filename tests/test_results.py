@@ -69,7 +69,7 @@ def by_seed(row, measure):
 
 
 def change_from_dropping_alone(measure):
-    """The page lists changes only against the first row, so this one is computed here."""
+    """The paired change and its interval, computed independently of the page."""
     predicted = by_seed("Paper's objective", measure)
     dropped = by_seed("Dropped but not predicted", measure)
     paired = predicted - dropped if measure == "steadiness" else np.log(predicted / dropped)
@@ -86,7 +86,8 @@ def test_the_verdict_on_prediction_follows_from_the_stored_outcomes(tmp_path):
     assert "16 of 16 runs" in page
     assert "This study cannot tell: its positive control is not separated" in page
     computed = {change_from_dropping_alone(name) for name in ("gfvd", "steadiness", "speed")}
-    assert changes(citing(PREDICTION.name)) - changes(page) == computed
+    assert computed <= changes(citing(PREDICTION.name)) <= changes(page)
+    assert page.count("| against ") == 2 and "claims at 95%" not in page
 
 
 def test_the_table_of_the_prediction_study_has_the_stored_means():

@@ -19,7 +19,7 @@ from pvvae.report.study.palette import added_style, plot_file
 from pvvae.report.study.plots import Plot, curve_plots, paired_plots, pareto_plots, relation_plots
 from pvvae.report.study.scaling_plots import scaling_plots
 from pvvae.report.study.sweeps import sweep_plots, sweeps_grid
-from pvvae.report.study.tables import changes_grid, means_grid, runs_grid
+from pvvae.report.study.tables import changes_grids, means_grid, runs_grid
 from pvvae.study.answers.analysis import Analysis, analyse
 from pvvae.study.answers.controls import control_warnings
 from pvvae.study.answers.learning_rates import edge_warnings
@@ -95,7 +95,7 @@ def remarks(analysis: Analysis) -> list[str]:
             f"The effect that could have been found is the smallest that {POWER:.0%} of such "
             "studies would show, given the spread over seeds."
         )
-    if len(judged) > 1:
+    if len(judged) > 1 and not analysis.doubts:
         found.append(
             f"{len(judged)} claims at 95% each: by chance alone one in twenty would be seen."
         )
@@ -142,7 +142,7 @@ def write_study_page(
 
 def _page(analysis: Analysis, plots: dict[str, list[Plot]]) -> str:
     study = analysis.study
-    changes, first = changes_grid(analysis), _first_plot(analysis, plots)
+    first = _first_plot(analysis, plots)
     plots = {key: [plot for plot in row if plot not in first] for key, row in plots.items()}
     sweeps = sweeps_grid(analysis)
     ranks = study.answer.kind == "benchmark" and analysis.concludes(study.answer.y)
@@ -188,7 +188,7 @@ def _page(analysis: Analysis, plots: dict[str, list[Plot]]) -> str:
             key="changes",
             head="Changes",
             lead=REMARKS["changes"],
-            body=_grid(changes) if changes is not None else "",
+            body="".join(map(_grid, changes_grids(analysis))),
         ),
         Section(
             key="paired",
@@ -285,9 +285,8 @@ def markdown_page(analysis: Analysis) -> str:
         parts += ["## Details", _bullets(analysis.details)]
     if (sweeps := sweeps_grid(analysis)) is not None:
         parts += ["## Learning rates", REMARKS["sweeps"], markdown_table(sweeps)]
-    changes = changes_grid(analysis)
-    if changes is not None:
-        parts += ["## Changes", REMARKS["changes"], markdown_table(changes)]
+    if changes := changes_grids(analysis):
+        parts += ["## Changes", REMARKS["changes"], *map(markdown_table, changes)]
     parts += ["## Runs", markdown_table(runs_grid(analysis))]
     if analysis.command:
         parts.append(code_block(analysis.command, "sh"))

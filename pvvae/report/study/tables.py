@@ -88,9 +88,28 @@ def changes_grid(analysis: Analysis) -> Grid | None:
     study = analysis.study
     baseline = cell_of(analysis.cells, study.arm({}))
     others = [cell for cell in analysis.cells if cell is not baseline]
-    columns = _shown(analysis)
     if baseline is None or not others:
         return None
+    return _changes(analysis, others, baseline)
+
+
+def changes_grids(analysis: Analysis) -> list[Grid]:
+    """The changes against the baseline, then against each other row that a claim compares with.
+
+    These tables keep a claim's figures on the page when its verdict is withheld.
+    """
+    study, first = analysis.study, changes_grid(analysis)
+    pairs = [(study.arm(c.arm), study.arm(c.against)) for c in study.comparisons if not c.over]
+    grids = [] if first is None else [first]
+    for against in analysis.cells:
+        rows = [cell for cell in analysis.cells if (cell.arm, against.arm) in pairs]
+        if rows and against.arm != study.arm({}):
+            grids.append(_changes(analysis, rows, against))
+    return grids
+
+
+def _changes(analysis: Analysis, others: Sequence[Condition], baseline: Condition) -> Grid:
+    columns = _shown(analysis)
     lines = [
         Line(
             slots=(
