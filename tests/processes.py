@@ -4,6 +4,7 @@ A new interpreter imports torch and DeepSpeed for five seconds. A server imports
 of these processes is a fork of it.
 """
 
+import gc
 import multiprocessing
 import os
 import runpy
@@ -149,6 +150,7 @@ def _started(
 
 def _run(words: list[str], env: dict[str, str], folder: Path, stdout: Path, stderr: Path) -> None:
     """In the new process: become what ``python WORDS`` would be."""
+    gc.freeze()  # a collection would copy every page that is shared with the server
     forget_power_loss()
     for number, path in ((1, stdout), (2, stderr)):
         file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC)

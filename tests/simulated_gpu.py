@@ -36,6 +36,8 @@ INDEXING = {"index", "index_put", "index_put_", "_index_put_impl_"}
 PRODUCTS = {"mm", "addmm", "bmm", "baddbmm", "linear", "matmul", "conv2d", "conv3d"}
 PRODUCTS |= {"convolution", "convolution_backward"}
 """Operators that sum bf16 in fp32 on a GPU, and are very slow in bf16 on most CPUs."""
+VIEWS = {"view", "_unsafe_view", "detach", "slice", "select", "t", "transpose", "permute", "expand"}
+"""Frequent operators of one tensor. Their result shares its storage, and therefore its label."""
 SHAPES_ONLY = {"set_", "view_as", "expand_as", "reshape_as", "_has_compatible_shallow_copy_type"}
 FILLED = ("empty", "zeros", "ones", "full")
 FACTORIES = (
@@ -43,6 +45,7 @@ FACTORIES = (
     *("tensor", "as_tensor", "arange", "linspace", "eye", "randperm", "empty_strided"),
 )
 _BASE = torch._C.TensorBase
+_SEQUENCES = (list, tuple)
 _TORCH = str(Path(torch.__file__).parent)
 
 
@@ -119,9 +122,15 @@ def _wait(what: str) -> None:
 
 
 def _tensors(value: Any) -> list[Tensor]:
-    if isinstance(value, list | tuple):
-        return [tensor for part in value for tensor in _tensors(part)]
-    return [value] if isinstance(value, Tensor) else []
+    if not isinstance(value, _SEQUENCES):
+        return [value] if isinstance(value, _BASE) else []
+    found = []
+    for part in value:
+        if isinstance(part, _BASE):
+            found.append(part)
+        elif isinstance(part, _SEQUENCES):
+            found += _tensors(part)
+    return found
 
 
 def _cast(value: Any, dtype: torch.dtype) -> Any:
@@ -133,9 +142,16 @@ def _cast(value: Any, dtype: torch.dtype) -> Any:
 class _Rules(TorchDispatchMode):
     """Checks the inputs of every operator, and labels its outputs."""
 
+    @classmethod
+    def _should_skip_dynamo(cls) -> bool:
+        """Nothing is compiled under this mode, and torch's guard would slow down every operator."""
+        return False
+
     def __torch_dispatch__(self, func: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
         kwargs, name = kwargs or {}, func._opname
-        inputs = _tensors([args, *kwargs.values()])
+        if name in VIEWS and _place(args[0]) is GPU:
+            return func(*args, **kwargs)
+        inputs = _tensors([*args, *kwargs.values()])
         places = [_place(tensor) for tensor in inputs]
         on_host = [_label(t, HOST) for t, p in zip(inputs, places, strict=True) if p is HOST]
         if func.namespace == "c10d" and on_host and name != "barrier":
@@ -150,8 +166,9 @@ class _Rules(TorchDispatchMode):
         known = any(t.ndim for t in on_host) or (on_host and None not in places)
         place = GPU if GPU in places else HOST if known else None
         for tensor in _tensors(result):
-            if getattr(_storage(tensor), "place", None) is None:
-                _label(tensor, place)
+            storage = _storage(tensor)
+            if storage is not None and getattr(storage, "place", None) is None:
+                storage.place = place
         return result
 
 

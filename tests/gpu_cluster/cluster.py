@@ -140,7 +140,8 @@ class GPUCluster(Cluster):
 
     def wait_for_all(self, *, times=15):
         """Until the queue is empty. No job may have broken a rule of the cluster."""
-        until(lambda: not self.queue(), "all jobs to end", more=self.logs, times=times)
+        # Each look starts squeue, which takes processor time from the jobs.
+        until(lambda: not self.queue(), "all jobs to end", more=self.logs, times=times, pause=2)
         assert self.violations() == [], self.logs()
 
     def violations(self):

@@ -193,13 +193,18 @@ class Cluster:
 
 
 def until(
-    done: Callable[[], bool], what: str, *, more: Callable[[], str] = str, times: int = 1
+    done: Callable[[], bool],
+    what: str,
+    *,
+    more: Callable[[], str] = str,
+    times: int = 1,
+    pause: float = 0.2,
 ) -> None:
     """Look until it is so; ``times`` as long as for one job."""
     deadline = time.monotonic() + times * PATIENCE
     while not done():
         assert time.monotonic() < deadline, f"waited in vain for {what} {more()}"
-        time.sleep(0.2)
+        time.sleep(pause)
 
 
 @contextmanager
