@@ -59,18 +59,17 @@ matrix: $(READY)
 
 # The long tests that CI runs: every shipped config, the wheel, the paper's pipelines, the overfitting test,
 # ZeRO stages, process counts, offloading, recomputation, gradient order, sequence parallelism, rollback, branches,
-# the search for options, a joint law, and a study with a planted effect. The fifty steps under ZeRO 1 and on four
-# processes are left to `make matrix`.
+# a joint law, and a study with a planted effect. The fifty steps under ZeRO 1 and on four processes, and the
+# wheel's pipeline of the small CPU networks, are left to `make matrix`.
 matrix-core: $(READY)
 	@OMP_NUM_THREADS=1 $(BIN)/pytest -m matrix -n $(WORKERS) --dist loadfile --timeout 1500 \
-		-k 'not (test_curves and (zero1 or four))' \
+		-k 'not (test_curves and (zero1 or four)) and not what_the_demonstration_suggests' \
 		tests/stages/test_curves.py tests/stages/test_overfit.py \
 		tests/stages/test_paper.py tests/stages/test_resume.py tests/pvvae/engine/test_engine.py tests/test_packages.py \
 		tests/stages/test_shipped_training.py tests/stages/test_rollback.py \
 		tests/stages/test_elastic.py::test_two_processes_finish_what_one_began_also_with_offloading_or_recomputation \
 		tests/stages/test_branches.py tests/launchers/studies/test_variables.py \
 		'tests/launchers/studies/test_scaling_law.py::test_both_laws_forecast_and_then_run_their_withheld_runs[vit]' \
-		tests/launchers/tuning/test_search.py::test_two_processes_reject_a_wrong_option_and_survive_a_crash_and_a_hang \
 		tests/launchers/studies/test_prediction.py::test_a_study_finds_a_planted_effect_and_none_between_identical_rows \
 		tests/pvvae/engine/test_gradient_order.py::test_processes_may_compute_in_another_order \
 		'tests/pvvae/engine/test_sequence_parallel.py::test_a_team_computes_what_one_transformer_does[2of2-causal]' \
@@ -104,16 +103,18 @@ ON_FAKE_GPU := env -u PYTHONDONTWRITEBYTECODE OMP_NUM_THREADS=1 $(BIN)/python -m
 fake-gpu: fake-gpu-setup
 	@$(MAKE) --no-print-directory --output-sync -j $(WORKERS) fake-gpu-compiled fake-gpu-kernels
 
-# CI leaves out compiling the blocks of the lapped networks and the tube.
+# CI checks the paper's networks at every size. It leaves out the lapped networks, the tube, Wan and the
+# distilled decoders.
+OTHER_NETWORKS := lapped/ or tube/ or wan2 or /decoder.yaml
 fake-gpu-core:
-	@$(MAKE) --no-print-directory fake-gpu BLOCKS="-k 'not lapped/ and not tube/'"
+	@$(MAKE) --no-print-directory fake-gpu BLOCKS="-k 'not ($(OTHER_NETWORKS))'"
 
 fake-gpu-compiled:
 	@$(ON_FAKE_GPU) flash4 $(BLOCKS) tests/fake_gpu/check_compiled.py
 	@$(ON_FAKE_GPU) flash2 tests/fake_gpu/check_attention.py tests/fake_gpu/check_compiled.py
 
 fake-gpu-kernels:
-	@$(ON_FAKE_GPU) flash4 tests/fake_gpu/check_networks.py tests/fake_gpu/check_traffic.py tests/fake_gpu/check_attention.py
+	@$(ON_FAKE_GPU) flash4 $(BLOCKS) tests/fake_gpu/check_networks.py tests/fake_gpu/check_traffic.py tests/fake_gpu/check_attention.py
 
 fake-gpu-setup: $(READY)
 	@bash tests/fake_gpu/install.sh

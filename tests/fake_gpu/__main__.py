@@ -35,6 +35,7 @@ def main(kernels, *arguments):
         }
         environment.pop("CUDA_VISIBLE_DEVICES", None)
         options = "--noconftest", "-p", "tests.fake_gpu.device", "--disable-warnings"
+        options += ("--timeout=900",)  # compiling takes minutes when other tests share the cores
         command = [sys.executable, "-c", PYTEST, INSTALLED / kernels, *options, *arguments]
         return call(command, env=environment, cwd=ROOT)
 
