@@ -343,6 +343,11 @@ class DenoiserConfig(_AnywhereAlias, ABC):
         """The number of groups t that the network requires; None if it accepts any."""
         return None
 
+    @property
+    def default_min_time(self) -> float:
+        """The value of ``loss.min_time`` that the network needs if a config sets none."""
+        return 0.0
+
     def portable(self) -> "DenoiserConfig":
         """This config with machine-specific choices, such as a kernel, reset to their defaults."""
         return self

@@ -7,7 +7,7 @@ once per sample instead of once per row, and position embeddings are computed fo
 of stored.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Annotated, Literal
 
 import torch
@@ -24,6 +24,12 @@ from arch.layers.text_attention import TextEmbedding
 from arch.layers.token_group import TokenGroup
 from arch.ranges import Channels, Depth, Range
 from arch.registry import register
+
+CLEAN_MIN_TIME = 0.05
+"""The time below which the loss of a clean target stops growing. The velocity divides that target's
+error by the time, so rare draws near 0 would otherwise dominate."""
+LEAST_TIME = 1e-6
+"""The smallest time that is divided by. No sampler takes a smaller step."""
 
 
 @register(DenoiserConfig, "latte")
@@ -65,6 +71,12 @@ class LatteConfig(DenoiserConfig):
     """Channels of a text encoder's tokens, to which spatial blocks attend; 0 for no text. A stage
     with ``text`` sets it."""
 
+    target: Literal["velocity", "clean"] = field(
+        default="velocity", metadata={"omit_default": True}
+    )
+    """What the last layer predicts: the velocity as in the paper, or the clean latents. The network
+    returns the velocity in both cases, so losses, samplers and exports need no other key."""
+
     def __post_init__(self) -> None:
         ranges.check(self)
         if self.depth % 2:
@@ -91,6 +103,10 @@ class LatteConfig(DenoiserConfig):
     def text_channels(self) -> int:
         return self.text_width
 
+    @property
+    def default_min_time(self) -> float:
+        return CLEAN_MIN_TIME if self.target == "clean" else 0.0
+
     def portable(self) -> "LatteConfig":
         return replace(self, attention_backend="auto")
 
@@ -112,6 +128,7 @@ class Latte(Denoiser):
         self.latent_channels = config.latent_channels
         self.width, self.head_dim = config.width, config.head_dim
         self.rotary = config.positions == "rope"
+        self.predicts_clean = config.target == "clean"
         self.backend = config.attention_backend
         self.sequence = TokenGroup()
         self.embed = Linear(config.latent_channels, config.width)
@@ -190,8 +207,9 @@ class Latte(Denoiser):
                 if index % 2
                 else block(tokens, of_frames, plane, *context)
             )
-        velocity = self.sequence.gather(self.final(tokens, condition), dim=2, length=h * w)
-        return rearrange(velocity, "b t (h w) c -> b c t h w", h=h, w=w)
+        output = self.sequence.gather(self.final(tokens, condition), dim=2, length=h * w)
+        output = rearrange(output, "b t (h w) c -> b c t h w", h=h, w=w)
+        return _velocity_from(output, x.float(), time) if self.predicts_clean else output
 
     def _condition(self, time: Tensor, label: Tensor | None) -> Tensor:
         """Time and class embedding: (B, 1, width), or (B, t, width) for per-frame times."""
@@ -230,3 +248,10 @@ class Latte(Denoiser):
                 f"latents must be (B, {self.latent_channels}, t, h, w), got {tuple(x.shape)}"
             )
         self.check_label(label)
+
+
+def _velocity_from(clean: Tensor, x: Tensor, time: Tensor) -> Tensor:
+    """The velocity of the straight path from ``clean`` that reaches ``x`` at ``time``."""
+    time = time.float().reshape(len(time), 1, -1, 1, 1)
+    # Given frames have time 0, and so has Heun's last evaluation. There the mean velocity is -x.
+    return torch.where(time > 0, (x - clean) / time.clamp(min=LEAST_TIME), -x)

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Literal
 
@@ -94,7 +94,7 @@ class DenoiserTrainingConfig(RunConfig):
     image; null allows every number that leaves at least one latent frame to generate."""
     optimizer: OptimizerConfig
     early: SampleFVDConfig = SampleFVDConfig()
-    """FVD of a few samples at every validation."""
+    """Scores of a few samples at every validation."""
     sequence_parallel: Count = 1
     """Size of a sequence-parallel group: the number of consecutive processes that share one
     micro-batch and split each latent's tokens."""
@@ -119,6 +119,11 @@ class DenoiserTrainingConfig(RunConfig):
     @property
     def longest_step(self) -> float | None:
         return self.watch.hang_seconds
+
+    @property
+    def active_loss(self) -> LossConfig:
+        """``loss``, with the denoiser's own ``min_time`` if it sets none."""
+        return replace(self.loss, min_time=self.loss.min_time or self.denoiser.default_min_time)
 
     def rates(self, step: int) -> tuple[float, ...]:
         """The learning rate at ``step``, of the one network."""

@@ -48,7 +48,7 @@ class LossConfig:
     min_time: Share = 0.0
     """Timestep below which the loss is scaled by (t / ``min_time``)², where t = 0 is clean data; in
     that range it becomes a loss on the clean latent. A denoiser that predicts the clean latent
-    needs it."""
+    needs it, and Latte with ``target: clean`` takes 0.05 if this is 0."""
     weight_motion: Weight = 0.0
     """Extra loss weight on the part of the error that varies between latent frames."""
     weight_flow: Weight = field(default=1.0, metadata={"omit_default": True})

@@ -103,6 +103,7 @@ class DenoiserTrainer:
     def __init__(self, config: DenoiserTrainingConfig, *, count: CountFlops, folder: Path) -> None:
         """Build the network, engine and data. Validation samples are written to ``folder``."""
         self.config, self.folder = config, folder
+        self._loss = config.active_loss
         config.check_settings(distributed.world_size())
         self.latents = open_latents(config, run=folder)
         self.quarantine = self.latents.quarantine
@@ -254,7 +255,7 @@ class DenoiserTrainer:
 
     def _losses(self, drawn: Noised) -> dict[str, Tensor]:
         """The mean flow loss and the unweighted terms of one slot."""
-        return denoising_losses(self.engine, drawn, self.config.loss, dtype=self.engine.dtype)
+        return denoising_losses(self.engine, drawn, self._loss, dtype=self.engine.dtype)
 
     def _velocity(self, x_t: Tensor, time: Tensor, label: Tensor | None, *text: Text) -> Tensor:
         given = label if self.config.denoiser.num_classes else None
