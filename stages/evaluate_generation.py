@@ -1,6 +1,6 @@
 """Table 1: FVD, KVD and Inception Score of samples."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -35,6 +35,7 @@ from pvvae.run.item_results import ItemResults, ItemRow
 from pvvae.run.progress_bar import say
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run
+from pvvae.toy import tracking
 
 PREFIXES = {
     "sample": "",
@@ -42,7 +43,9 @@ PREFIXES = {
     "untrained": "untrained_",
     "reconstruction": "reconstruction_",
 }
-"""The kinds of clips, and how the names of their steadiness and speed begin."""
+"""The kinds of clips, and how the names of their scores of motion begin."""
+EXACT = "exact_"
+"""How the keys of the balls' exact scores begin in a clip's row."""
 
 
 @Interface(
@@ -208,9 +211,34 @@ def _measure(
                     row[kind] = videos.features_of(one)
                 if config.steadiness:
                     row[f"{kind}_velocities"] = steadiness.velocities(one)
+            if real.shows_balls:
+                row |= _exact_row(clips)
             if held_out is not None and index < len(held_out):
                 row["held_out"] = known.of(torch.tensor(held_out[index].frames)[None])
             kept.keep(index, row)
+
+
+def _exact_row(clips: Mapping[str, torch.Tensor]) -> dict[str, torch.Tensor]:
+    """The exact scores of each kind of clip (1, T, H, W, 3), and of the real one's first frame."""
+    if "real" in clips:
+        clips = {**clips, "frozen": clips["real"][:, :1].expand_as(clips["real"])}
+    return {
+        f"{EXACT}{kind}_{name}": torch.tensor(value)
+        for kind, clip in clips.items()
+        for name, value in tracking.ball_scores(clip[0].numpy()).items()
+    }
+
+
+def _exact_scores(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
+    metrics: dict[str, Value] = {}
+    for kind, prefix in (PREFIXES | {"frozen": "frozen_"}).items():
+        start = f"{EXACT}{kind}_"
+        scores = (
+            {key.removeprefix(start): one for key, one in row.items() if key.startswith(start)}
+            for row in rows
+        )
+        metrics |= tracking.summarise_scores(list(filter(None, scores)), prefix=prefix, seed=seed)
+    return metrics
 
 
 def _c3d(config: Config) -> C3D | None:
@@ -252,6 +280,9 @@ def _conclude(
     if config.steadiness:
         metrics |= _steadiness(rows, seed=config.seed)
         protocol["steadiness"] = steadiness.PROTOCOL
+    if real.shows_balls:
+        metrics |= _exact_scores(rows, seed=config.seed)
+        protocol["balls"] = tracking.PROTOCOL
     digests = {"i3d": weights_digest(I3D_KINETICS)}
     for classifier in classifiers:
         scores = InceptionScore(classifier)

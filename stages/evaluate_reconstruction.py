@@ -272,6 +272,8 @@ def _measure(
         for index, clip in zip(items, ahead, strict=True):
             x = to_pixels(clip.frames).to(device)
             row, pictures = examiner.examine(x, number=index, latent=index < config.latent_clips)
+            if clips.shows_balls:
+                row = {**row, **examiner.ball_positions(x, number=index)}
             if index < searched:
                 recon = to_uint8(pictures["reconstruction"])[0]
                 row = {**row, **prober.row(clip.frames, recon, number=index)}

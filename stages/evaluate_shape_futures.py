@@ -24,8 +24,6 @@ from pvvae.evaluation.futures import (
     repeated,
 )
 from pvvae.evaluation.stage import finish_with_results
-from pvvae.lab.evaluation.shape_course import centres_of
-from pvvae.lab.scenes.moving_shapes import CLASSES, FRAMES, GROUND, SIDE, draw
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.results import Results, Value
 from pvvae.pretrained.runs import load_vae
@@ -33,6 +31,8 @@ from pvvae.run.interface import Input, Interface
 from pvvae.run.item_results import ItemResults, ItemRow
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run, RunConfig
+from pvvae.toy.shapes import CLASSES, FRAMES, GROUND, SIDE, draw
+from pvvae.toy.tracking import centres_of
 
 
 @Interface(inputs={"vae": Input("weights")}, output="scores", hardware="one_gpu")

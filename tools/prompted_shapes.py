@@ -22,9 +22,9 @@ from pvvae.denoiser.prompts import Prompts
 from pvvae.denoiser.sampling import Generation, Labels
 from pvvae.denoiser.step_zero import untrained_denoiser
 from pvvae.files import write_array, write_text
-from pvvae.lab.evaluation.shape_course import centres_of, course_of
-from pvvae.lab.scenes import moving_shapes
 from pvvae.metrics.intervals import mean_interval
+from pvvae.toy import shapes as moving_shapes
+from pvvae.toy.tracking import centres_of, course_of
 
 CONFIGS = Path(__file__).with_name("configs")
 SHAPES = dict(zip(("triangle", "square", "disc"), moving_shapes.CORNERS, strict=True))

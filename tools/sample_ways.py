@@ -9,9 +9,9 @@ import numpy as np
 from pvvae.data.video.video import Frames
 from pvvae.lab.demo.cast import cast_of
 from pvvae.lab.demo.samples import generated
-from pvvae.lab.evaluation.shape_course import course_of
-from pvvae.lab.scenes.moving_shapes import CLASSES, draw
 from pvvae.pretrained.box import open_box
+from pvvae.toy.shapes import CLASSES, draw
+from pvvae.toy.tracking import course_of
 
 SAMPLES = 160
 """Twenty of each class of the box, five of which are ways."""

@@ -57,3 +57,13 @@ set:                           # keys as on the command line: for every stage th
   evaluate_reconstruction: {num: 128, fvd_side: 64}   # at 224 pixels, I3D would take over ten times as long
   evaluate_generation: {num: 64, fvd_side: 64, steadiness: true}
   evaluate_continuation: {fvd_side: 64}
+balls:                         # what changes with videos=toy:balls; see docs/balls.md
+  set:
+    objective: {weight_kl: 1.0e-3}
+    predictive: {steps: 3000}
+    decoder_finetune: {steps: 200, objective: {weight_lpips: 0.0, weight_gan: 0.0}}
+    extract_latents: {num: 16384, crops: null, flips: false, batch: 64}
+    latte:
+      denoiser: {depth: 6, heads: 3, positions: sinusoids, target: clean}
+      time_shift: 80
+      early: {batch: 32, sampler: {steps: 16, time_shift: 80}}

@@ -11,6 +11,7 @@ from launchers.machines.command import ConsoleCommand
 from launchers.outputs import check_data_folder
 from launchers.packing_settings import AN_HOUR
 from launchers.recipe import prepared
+from launchers.recipe.balls import ball_set
 from launchers.recipe.listing import list_sources
 from pvvae.data.packing.folder import UNFINISHED
 from pvvae.data.packing.forecast import VIDEO_MARGIN, Forecast
@@ -23,11 +24,14 @@ from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
 from pvvae.data.shards.samples import lost_side_files
 from pvvae.errors import ConfigError
 from pvvae.planning.loader import StoredClips
+from pvvae.toy.shapes import BALLS
 
 SAMPLE = 32
 """Sources whose headers are read. Ours: a second or two, however many there are."""
 ENCODING = 4.0
 """How much slower packing is if it encodes video. Measured on H.264 of 1280 x 720."""
+BALLS_AN_HOUR, BALL_BYTES = 50_000_000, 200
+"""Roughly how many bouncing balls a core stores in an hour, and the disk space of each."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -56,6 +60,8 @@ class Preparation:
 
 def preparation_of(command: ConsoleCommand) -> Preparation | None:
     """Look at the sources and the output of a command that packs; None for any other."""
+    if command.kind == "data shapes" and command.arguments.balls:
+        return _of_balls(command.arguments)
     if not command.packs:
         return None
     arguments = command.arguments
@@ -65,6 +71,21 @@ def preparation_of(command: ConsoleCommand) -> Preparation | None:
         return _surveyed(arguments, found)
     except (ConfigError, OSError) as error:
         return replace(found, problem=str(error))
+
+
+def _of_balls(arguments: argparse.Namespace) -> Preparation:
+    balls, out = ball_set(arguments), arguments.out
+    found = Preparation(source=Path(BALLS), out=out, divisible=False)
+    try:
+        if not balls.missing(out):
+            return replace(found, state="finished")
+    except (ConfigError, OSError) as error:
+        return replace(found, problem=str(error))
+    side, count = balls.side, balls.clips + balls.held_out
+    clips = StoredClips(
+        height=side, width=side, key_every=1, count=balls.clips, frames=balls.frames
+    )
+    return replace(found, clips=clips, core_hours=count / BALLS_AN_HOUR, disk=count * BALL_BYTES)
 
 
 def _surveyed(arguments: argparse.Namespace, found: Preparation) -> Preparation:

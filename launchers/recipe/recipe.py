@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from launchers.recipe import clip_keys
+from launchers.recipe import balls, clip_keys
 from launchers.recipe.camera import CAMERA_MOTION, camera_sets
 from launchers.recipe.fast import with_cheaper_pixels, with_larger_slots
 from launchers.recipe.keys import Stage, check_values, dotted, keys_for, with_keys
@@ -28,6 +28,7 @@ from pvvae import config as codec
 from pvvae.config.shipped import ROOT, find_config
 from pvvae.data.video.camera_motion import ENLARGEMENT
 from pvvae.errors import ConfigError, quoted
+from pvvae.toy.shapes import BALLS
 from stages import program
 
 VARIABLES = ("videos", "images", "size", "backbone", LATENT, "text", "recipe", "optimizer")
@@ -44,7 +45,8 @@ class Recipe:
     """Stages after the variables and keys have been applied, and what else those imply."""
 
     name: str
-    """``NETWORK_SIZE``, followed by ``_t4s8c16``, ``_fast`` and ``_muon`` where they apply."""
+    """``NETWORK_SIZE``, followed by ``_t4s8c16``, ``_fast``, ``_muon`` and ``_balls`` if they
+    apply."""
     stages: list[Stage]
     slurm: dict[str, Any]
     gpu: str
@@ -82,6 +84,7 @@ def recipe_name(stages: Sequence[Stage], variables: Mapping[str, str]) -> str:
     name = f"{holder['backbone'].get('name')}_{size_label(variables.get('size', 'full'))}"
     latent = latent_label(variables[LATENT]) if LATENT in variables else None
     endings = [latent, "fast" if _is_fast(variables) else None, chosen_optimizer(variables)]
+    endings += [balls.LABEL] if balls.names_balls(variables.get("videos")) else []
     return "_".join(filter(None, [name, *endings]))
 
 
@@ -112,13 +115,16 @@ def apply_recipe(
         if not value:
             raise ConfigError(f"{name}: needs a value; leave it out for the default")
     size_name = variables.get("size", "full")
-    size = read_size(size_name)
+    on_balls = balls.names_balls(variables.get("videos"))
+    size = read_size(size_name).on_balls() if on_balls else read_size(size_name)
     if size.overfit and picked is None:
         raise ConfigError(f"size: {size_name} is a test for pipelines; rehearse with size=mini")
     if LATENT in variables:
         stages = [replace(stage, latent=latent_label(variables[LATENT])) for stage in stages]
     file = None if size_name in (*LADDER, "mini") else size_name
     sized = _sized(stages, size, variables.get("backbone"), file=file)
+    if on_balls:
+        sized = [balls.with_whole_frames(stage) for stage in sized]
     if size.camera_motion is not None:
         share = (keys or {}).get(CAMERA_MOTION, size.camera_motion)
         sized = [s.with_sets(camera_sets(old, share)) for s, old in zip(sized, stages, strict=True)]
@@ -150,7 +156,10 @@ def apply_recipe(
         return found
 
     def completed(folders: Mapping[str, str]) -> list[Stage]:
-        pairs = zip(sized, stages, strict=True)
+        pairs = list(zip(sized, stages, strict=True))
+        if on_balls:
+            folder = folders.get("videos", BALLS)
+            pairs = [(balls.with_scores(s, folder, stated=old.sets), old) for s, old in pairs]
         own = [s.with_sets(_data_sets(s, folders, size)).with_sets(old.sets) for s, old in pairs]
         own = with_keys(own, keys or {}, variables=VARIABLES)
         own = [with_latent(s, typed=dotted(keys_for(s, keys or {}, names=names))) for s in own]
@@ -162,6 +171,8 @@ def apply_recipe(
     draft = completed({})
     backbone = _backbone_of(draft).load().backbone
     check_latents(draft)
+    if on_balls:
+        balls.check_lawful(draft)
     recipe = Recipe(
         name=recipe_name(stages, variables), stages=draft, slurm=size.slurm, gpu=size.gpu
     )
@@ -344,6 +355,10 @@ def _prepare(
 
     Its frames are stored at most ``times`` as large as the largest crop.
     """
+    if (source.variable, source.source) == ("videos", BALLS):
+        folder, drawing = balls.drawing_command(source, stages)
+        recipe.preparations.append(drawing)
+        return folder, None
     wanted = resolutions(stages).union(*(clip_resolutions(stage).values() for stage in stages))
     sizes: NDArray[np.int64] | None = None
     try:

@@ -1,6 +1,6 @@
 """The sizes that ``size=`` chooses, each of which is a file in configs/sizes."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal
 
@@ -15,6 +15,16 @@ LADDER = ("tiny", "small", "base", "full")
 SHIPPED = (*LADDER, "mini", "overfit")
 MOST_GPUS = "most_gpus"
 """Key of ``slurm:`` that limits the GPUs of stages that train, by their names."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class SizeChanges:
+    """Keys that replace those of a size."""
+
+    networks: dict[str, dict[str, Any]] = field(default_factory=dict)
+    """By the name of a backbone, keys that apply only with it."""
+    set: dict[str, Any] = field(default_factory=dict)
+    """Keys for every stage that has them, or under a stage's name for that stage."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -44,6 +54,15 @@ class Size:
     """By the name of a backbone, keys that apply only with it."""
     set: dict[str, Any] = field(default_factory=dict)
     """Keys for every stage that has them, or under a stage's name for that stage."""
+    balls: SizeChanges | None = None
+    """What changes with ``videos=toy:balls``."""
+
+    def on_balls(self) -> "Size":
+        """The size as it applies to ``videos=toy:balls``, whose camera never moves."""
+        changes = self.balls or SizeChanges()
+        networks = codec.merge(self.networks, changes.networks)
+        keys = dotted(self.set) | dotted(changes.set)
+        return replace(self, camera_motion=None, networks=networks, set=keys)
 
     def keys(self, network: str | None) -> dict[str, Any]:
         """Its overrides by ``key.path``, with those of ``network`` if it has any."""

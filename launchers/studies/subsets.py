@@ -57,6 +57,8 @@ def training_videos(recipe: Recipe) -> int:
     for words in recipe.preparations:
         if recipe.train == f"{words[3]}/train":
             arguments = cli.parse(words)
+            if words[1] == "shapes":
+                return int(arguments.clips)
             count = len(list_sources(arguments).sources)
             return count - math.ceil(count * (arguments.held_out_fraction or HELD_OUT))
     return len(np.unique(ShardIndex.open(str(recipe.train), cut=True).column("source")))

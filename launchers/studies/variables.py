@@ -29,6 +29,7 @@ from pvvae.study.outcomes import MARK, Arm, arm_name
 from pvvae.study.spec.entries import CONFIG, FLOPS, RATE_OF, Sets, StageEntry
 from pvvae.study.spec.expansion import SetsOf, Task
 from pvvae.study.spec.study import Study, read_study
+from pvvae.toy.shapes import BALLS
 
 PREPARATION = "prepared"
 """The prefix of the names of the stages that prepare the data."""
@@ -224,6 +225,8 @@ def _with_frames(stage: Stage, sized: Stage, frames: Any) -> Stage:
 def _as_named(recipe: Recipe, videos: str | None) -> Recipe:
     """If ``videos`` is missing, treat it as a prepared folder, so stored outcomes stay valid."""
     if videos is None or recipe.train is None or is_remote(videos) or Path(videos).exists():
+        return recipe
+    if videos == BALLS:
         return recipe
     folders = {f"{Path(recipe.train).parent}/{s}": f"{Path(videos)}/{s}" for s in SIDES}
     stages = [

@@ -1,12 +1,12 @@
-"""FVD of a few samples during training of the denoiser.
+"""Scores of a few samples during training of the denoiser: FVD, motion, and exact ones for balls.
 
 The paper says "52% faster convergence" and no more; here FVD is compared at equal steps. A small
 fixed set of noise and of real clips gives the curve; its last point is no number to publish
 (``evaluate_generation`` is).
 """
 
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import torch
@@ -18,7 +18,7 @@ from pvvae.config import check_ranges
 from pvvae.data.clips import to_pixels, to_uint8
 from pvvae.data.held_out import HeldOutClips, held_out_clips, say_left_out
 from pvvae.data.loading.ahead import read_ahead
-from pvvae.data.video.video import SAMPLE_FPS, write_video
+from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
 from pvvae.data.video.writers import contact_sheet
 from pvvae.denoiser.latent_source import LatentSource
 from pvvae.denoiser.latte_latents import check_decoder
@@ -32,11 +32,14 @@ from pvvae.errors import ConfigError
 from pvvae.metrics.cached_features import KnownFeatures
 from pvvae.metrics.frechet import frechet_distance
 from pvvae.metrics.fvd import FVD
-from pvvae.metrics.i3d import NUM_FEATURES, SIDE, Side
+from pvvae.metrics.i3d import SIDE, Side
 from pvvae.metrics.intervals import jackknife_interval
 from pvvae.metrics.motion_explained import flow_errors, future_flow
+from pvvae.metrics.motion_features import motion_features
 from pvvae.pretrained.text_encoder import TextEncoder
 from pvvae.pretrained.vae_source import open_vae
+from pvvae.run.progress_bar import say
+from pvvae.toy.tracking import ball_scores, summarise_scores
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -44,8 +47,8 @@ class SampleFVDConfig:
     """What is sampled at every evaluation."""
 
     num: Number = 0
-    """Number of generated samples, and of real clips, for the FVD at each validation; 0 turns it
-    off."""
+    """Number of generated samples, and of real clips, that are scored at each validation; 0 turns
+    this off."""
     real: str | None = None
     """Shards of the clips that the latents were made of."""
     random_start: bool | None = None
@@ -72,6 +75,10 @@ class SampleFVDConfig:
     fvd_side: Side | None = None
     """Side length in pixels to which frames are resized for I3D; null is 224, as in published
     FVDs."""
+    fvd: bool = field(default=True, metadata={"omit_default": True})
+    """Whether to measure FVD. The clips of ``toy:balls`` get their exact scores in any case."""
+    motion: bool = field(default=False, metadata={"omit_default": True})
+    """Whether to measure ``motion_distance``, a Fréchet distance of optical flow."""
 
     def __post_init__(self) -> None:
         """Refuse what has no distance.
@@ -84,10 +91,47 @@ class SampleFVDConfig:
             raise ConfigError("early.num: must be 0 (no FVD while training) or at least 2")
         if self.target is not None and not self.num:
             raise ConfigError("early.target: needs early.num: 2 or more, the number of samples")
+        if self.target is not None and not self.fvd:
+            raise ConfigError("early.target: is a target for FVD; set early.fvd=true")
         if self.num and self.real is None:
             raise ConfigError(
                 "early.real: missing; name the shards whose clips the latents were made of"
             )
+
+
+@dataclass(frozen=True)
+class _Measured:
+    """What was measured of some clips. A list is empty if its measure is turned off."""
+
+    i3d: list[Tensor] = field(default_factory=list)
+    """Features (n, 400)."""
+    motion: list[Tensor] = field(default_factory=list)
+    """Histograms of optical flow (1, 64)."""
+    balls: list[dict[str, float]] = field(default_factory=list)
+    """Exact scores."""
+
+    @classmethod
+    def joined(cls, parts: Sequence["_Measured"]) -> "_Measured":
+        """The measurements of all parts, in their order."""
+        return cls(
+            [one for part in parts for one in part.i3d],
+            [one for part in parts for one in part.motion],
+            [one for part in parts for one in part.balls],
+        )
+
+    def exact(self, prefix: str = "") -> dict[str, float]:
+        """The exact scores over all clips, under their names after ``prefix``."""
+        found = summarise_scores(self.balls, prefix=prefix)
+        return {name: one.value for name, one in found.items() if one.value is not None}
+
+    def distances(self, real: "_Measured") -> dict[str, float]:
+        """The Fréchet distances from the ``real`` clips."""
+        pairs = {"fvd": (real.i3d, self.i3d), "motion_distance": (real.motion, self.motion)}
+        return {
+            name: frechet_distance(torch.cat(known), torch.cat(own))
+            for name, (known, own) in pairs.items()
+            if known
+        }
 
 
 @dataclass(frozen=True)
@@ -96,10 +140,10 @@ class _RealBlock:
 
     problems: list[str]
     """Why clips of it could not be read."""
-    real: Tensor | None = None
-    """Features (N, 400) of the others, if there are any."""
-    recon: Tensor | None = None
-    """Features of their reconstructions."""
+    real: _Measured = field(default_factory=_Measured)
+    """The measurements of the others."""
+    recon: _Measured = field(default_factory=_Measured)
+    """Those of their reconstructions."""
     given: Tensor | None = None
     """Their first groups (N, c, k, h, w), normalised, where samples continue them."""
     flow: Tensor | None = None
@@ -110,7 +154,7 @@ class _RealBlock:
 
 
 class SampleFVD:
-    """FVD of samples during training; its noise and real clips stay, on any number of processes."""
+    """Scores samples during training; its noise and real clips stay, on any number of processes."""
 
     def __init__(
         self, config: SampleFVDConfig, latents: LatentSource, *, seed: int, team: int
@@ -132,19 +176,25 @@ class SampleFVD:
             groups = latents.scale.shape[1]
             check_continued(config.known, self._backbone, groups=groups, key="early.known")
             self._seen = frames_of(config.known, self._backbone)
-        self._videos = FVD(device=str(distributed.device()), side=config.fvd_side or SIDE)
-        folder = None if config.real_features is None else Path(config.real_features)
-        self._kept = KnownFeatures(self._videos, folder=folder, device=distributed.device())
+        if config.fvd:
+            self._videos = FVD(device=str(distributed.device()), side=config.fvd_side or SIDE)
+            folder = None if config.real_features is None else Path(config.real_features)
+            self._kept = KnownFeatures(self._videos, folder=folder, device=distributed.device())
         clips = self._real_clips()
+        frames, height, width, _ = clips.shape
+        is_lawful = frames > 1 and height == width and self._stride == 1
+        self._shows_balls = clips.index.holds_balls and is_lawful
         blocks = map_over_teams(self._blocks, lambda block: self._known(clips, block), team=team)
         say_left_out([why for block in blocks for why in block.problems], of=config.num)
         self._given = [block.given for block in blocks]
         self._flows = [block.flow for block in blocks]
         self._captions = [block.captions for block in blocks]
         self._classes = [block.classes for block in blocks]
-        self._real = torch.cat([block.real for block in blocks if block.real is not None])
-        recon = torch.cat([block.recon for block in blocks if block.recon is not None])
-        self.floor = frechet_distance(self._real, recon)
+        self._real = _Measured.joined([block.real for block in blocks])
+        recon = _Measured.joined([block.recon for block in blocks])
+        floors = {f"{name}_floor": value for name, value in recon.distances(self._real).items()}
+        self._baselines = floors | self._real.exact("real_") | recon.exact("reconstruction_")
+        self.floor = floors.get("fvd_floor")
         """FVD of reconstructions of the real clips; samples of this VAE cannot be expected to be
         better."""
 
@@ -160,6 +210,8 @@ class SampleFVD:
         """``fvd`` of what ``denoiser`` generates, beside ``fvd_floor``; a collective call.
 
         With ``target`` also ``fvd_low`` and ``fvd_high``, and with ``known`` ``motion_explained``.
+        ``motion`` adds ``motion_distance`` and its floor. Bouncing balls get their exact scores,
+        beside ``real_...`` and ``reconstruction_...``.
 
         Args:
             denoiser: its velocity.
@@ -176,17 +228,23 @@ class SampleFVD:
         if distributed.is_main() and self._config.shown:
             sheet = contact_sheet([clip for shown, _, _ in made for clip in shown.numpy()])
             write_video(folder / "samples" / f"step_{step:08d}.mp4", sheet, fps=SAMPLE_FPS)
-        generated = torch.cat([features for _, features, _ in made])
-        fvd = frechet_distance(self._real, generated)
-        values = {"fvd": fvd, "fvd_floor": self.floor, **self._interval(fvd, generated)}
+        generated = _Measured.joined([measured for _, measured, _ in made])
+        values = generated.exact() | generated.distances(self._real) | self._baselines
+        if self._config.target is not None:
+            values |= self._interval(values["fvd"], torch.cat(generated.i3d))
+        if self._shows_balls:
+            say(
+                f"validation at step {step:,}: the samples' path error is "
+                f"{values['path_error']:.2f} pixels, their roundness is {values['roundness']:.2f}, "
+                f"and {values['good_clips']:.0%} of them are good"
+            )
         error, length = torch.cat([errors for _, _, errors in made]).sum(dim=0).tolist()
         return values | ({"motion_explained": 1 - error / length} if length else {})
 
     def _interval(self, fvd: float, generated: Tensor) -> dict[str, float]:
         """Ends of the 95% interval over clips, where steps to an FVD are asked for."""
-        if self._config.target is None:
-            return {}
-        found = jackknife_interval(fvd, frechet_distance, self._real, generated, seed=self._seed)
+        real = torch.cat(self._real.i3d)
+        found = jackknife_interval(fvd, frechet_distance, real, generated, seed=self._seed)
         return {} if found is None else {LOW: max(found[0], 0.0), HIGH: found[1]}
 
     def _real_clips(self) -> HeldOutClips:
@@ -223,19 +281,18 @@ class SampleFVD:
             return _RealBlock(problems)
         x = torch.cat(read).to(distributed.device())
         recon = self._backbone.decode(self._backbone.encode(x).mean)
-        judged = torch.from_numpy(to_uint8(x[:, :, self._seen :]))
-        real = [self._kept.of(clip) for clip in torch.split(judged, 1)]
+        real = to_uint8(x)
         given, flow = None, None
         if self._seen:
-            flow = future_flow(judged)
+            flow = future_flow(torch.from_numpy(real[:, self._seen :]))
             given = self._latents.normalize(self._backbone.encode(x[:, :, : self._seen]).mean).cpu()
         whole = [clip for clip in found if not isinstance(clip, ConfigError)]
         classes = tuple("" if clip.label is None else clips.classes[clip.label] for clip in whole)
         captions = tuple(clip.caption for clip in whole)
         return _RealBlock(
             problems,
-            torch.cat(real),
-            self._features(to_uint8(recon)),
+            self._measured(real, cached=True),
+            self._measured(to_uint8(recon)),
             given,
             flow,
             classes,
@@ -245,7 +302,7 @@ class SampleFVD:
     @torch.no_grad()
     def _sample(
         self, denoiser: Callable[..., Tensor], classes: int, block: int, encoder: TextEncoder | None
-    ) -> tuple[Tensor, Tensor, Tensor]:
+    ) -> tuple[Tensor, _Measured, Tensor]:
         """Clips of a block to show (M, T, H, W, C), uint8, and features and flow errors of all.
 
         Every process is told of them: all of 2,048 clips of 17 x 256 x 256 would be 7 GB in each.
@@ -254,7 +311,7 @@ class SampleFVD:
         errors = torch.empty(0, 2, dtype=torch.float64)
         if self._seen:
             if given is None:  # none of its clips can be read
-                return torch.empty(0), torch.empty(0, NUM_FEATURES), errors
+                return torch.empty(0), _Measured(), errors
             indices, given = indices[: len(given)], given.to(distributed.device())
         noise = torch.stack(
             [
@@ -283,7 +340,7 @@ class SampleFVD:
         shown = torch.from_numpy(clips[:left].copy())  # a view would be sent with all that it is of
         if (truth := self._flows[block]) is not None:
             errors = flow_errors(future_flow(torch.from_numpy(clips[:, self._seen :])), truth)
-        return shown, self._features(clips), errors
+        return shown, self._measured(clips), errors
 
     def _labels(self, indices: range, block: int) -> list[int]:
         """A continued clip's own class, or none; otherwise classes in the shares of the data."""
@@ -296,8 +353,17 @@ class SampleFVD:
         )
         return [drawn.of(i) for i in indices]
 
-    def _features(self, clips: object) -> Tensor:
-        return self._videos.features_of(torch.as_tensor(clips)[:, self._seen :])
+    def _measured(self, clips: Frames, *, cached: bool = False) -> _Measured:
+        """Measure clips (B, T, H, W, 3). With ``cached``, their I3D features are kept on disk."""
+        judged = torch.as_tensor(clips)[:, self._seen :]
+        each, i3d = torch.split(judged.contiguous(), 1), []
+        if self._config.fvd:
+            i3d = list(map(self._kept.of, each)) if cached else [self._videos.features_of(judged)]
+        return _Measured(
+            i3d,
+            list(map(motion_features, each)) if self._config.motion else [],
+            list(map(ball_scores, clips)) if self._shows_balls else [],
+        )
 
     def _indices(self, block: int) -> range:
         first = block * self._config.batch

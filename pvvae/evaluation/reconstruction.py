@@ -32,6 +32,8 @@ from pvvae.metrics.seams import column_steps
 from pvvae.metrics.ssim import frame_ssim
 from pvvae.model import PredictiveVAE
 from pvvae.run.item_results import ItemRow
+from pvvae.toy import tracking
+from pvvae.vae.held_out_motion import POSITION, position_errors
 
 FRAMES = ("psnr", "ssim", "lpips")
 JUDGE = "alex"
@@ -133,6 +135,17 @@ class Examiner:
         for name in self._controls:
             row |= self._control(name, x, number=number, predicts="prediction" in pictures)
         return row, pictures
+
+    @torch.inference_mode()
+    def ball_positions(self, x: Tensor, *, number: int) -> ItemRow:
+        """The errors () of the predicted position of a bouncing ball, and of its controls."""
+        if self.predictor is None:
+            return {}
+        found = position_errors(self.predictor, x, seed=self._seed, number=number)
+        if found and UNTRAINED in self._controls:
+            start = position_errors(self._controls[UNTRAINED], x, seed=self._seed, number=number)
+            found[f"{UNTRAINED}_{POSITION}"] = start[POSITION]
+        return {name: torch.tensor(value) for name, value in found.items()}
 
     def _control(self, name: str, x: Tensor, *, number: int, predicts: bool) -> dict[str, Tensor]:
         vae = self._controls[name]
@@ -241,6 +254,10 @@ def summarise(
         protocol["tfvd"] = TFVD_PROTOCOL
     if "prediction" in facts:
         protocol["prediction"] = PREDICTION_PROTOCOL
+    if POSITION in rows[0]:
+        errors = [{key: row[key] for key in row if key.endswith(POSITION)} for row in rows]
+        metrics |= tracking.summarise_scores(errors, seed=seed)
+        protocol["balls"] = tracking.PROTOCOL
     latents = [row["latent"] for row in rows if "latent" in row]
     if latents and latents[0].shape[2] > 1:
         facts["latent_distance"] = _latent_distance(latents)

@@ -13,8 +13,8 @@ from pvvae.run.overfitting import is_in_overfitting_test
 Line = Mapping[str, Any]
 
 HEADLINES = {
-    "reconstruction": ("psnr", "pca_psnr", "ssim", "lpips", "rfvd"),
-    "generation": ("fvd", "kvd", "is_c3d_ucf101"),
+    "reconstruction": ("psnr", "pca_psnr", "ssim", "lpips", "rfvd", "position_error"),
+    "generation": ("path_error", "roundness", "good_clips", "fvd", "kvd", "is_c3d_ucf101"),
     "continuation": ("motion_explained", "fvd", "frozen_fvd"),
     "effect": ("psnr_lost", "moving_error_ratio", "linear_share"),
     "scenes": ("psnr", "moving_predicted_mse"),

@@ -59,6 +59,16 @@ BLOCKS = 20
 """Ours: nineteen degrees of freedom widen the interval by 7%; FVD at 2,048 clips takes seconds."""
 
 
+def median_interval(values: ArrayLike) -> ConfidenceInterval | None:
+    """95% interval of the median of ``values`` (N,), from their ranks; None with fewer than six."""
+    known = np.sort(np.asarray(values, np.float64))
+    if len(known) < 6:
+        return None
+    # The number of values below the median is binomial, with a deviation of sqrt(N) / 2.
+    outside = max(int((len(known) - 1 - 1.96 * len(known) ** 0.5) / 2), 0)
+    return float(known[outside]), float(known[-1 - outside])
+
+
 def jackknife_interval(
     value: float,
     statistic: Callable[..., float],

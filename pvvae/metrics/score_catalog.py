@@ -108,7 +108,27 @@ ARTEFACTS: Mapping[str, ScoreEntry] = {
 }
 """Measures of docs/artefacts.md. Each has a twin of the source video, named ``source_...``."""
 
+
+def _exact(label: str, unit: str, better: Better | None) -> ScoreEntry:
+    return ScoreEntry(
+        label=label, in_study=label.lower(), unit=unit, better=better, form=".2f", parts=("balls",)
+    )
+
+
+BALL_SCORES: Mapping[str, ScoreEntry] = {
+    "path_error": _exact("Path error", "px", "lower"),
+    "velocity_error": _exact("Velocity error", "px a frame", "lower"),
+    "roundness": _exact("Roundness", "", "higher"),
+    "colour_constancy": _exact("Constancy of colour", "", "higher"),
+    "size_constancy": _exact("Constancy of size", "", "higher"),
+    "ball_speed": _exact("Speed of the ball", "px a frame", None),
+    "good_clips": _exact("Share of good clips", "", "higher"),
+}
+"""The exact scores of generated balls, which docs/balls.md defines."""
+
 SCORES: Mapping[str, ScoreEntry] = {
+    **BALL_SCORES,
+    "position_error": _exact("Error of the predicted position", "px", "lower"),
     **ARTEFACTS,
     "psnr": ScoreEntry(label="PSNR", unit="dB", better="higher", form=".2f", parts=("psnr",)),
     "pca_psnr": ScoreEntry(label="PSNR of the PCA", unit="dB", form=".2f", parts=("psnr",)),
@@ -198,6 +218,7 @@ HELD_OUT: Mapping[str, ScoreEntry] = {
         label="Prediction error over that of repeating", better="lower", form=".3f"
     ),
     "predicted_motion_explained": SCORES["predicted_motion_explained"],
+    "position_error": SCORES["position_error"],
     **{name: ARTEFACTS[name] for name in ("flicker", "psnr_flicker", "first_frame_shift")},
     "cell_pattern": replace(_LEVELS, label="Pattern of the latent cells"),
     "latent_rank": ScoreEntry(label="Effective rank of latents", form=".2f"),

@@ -8,12 +8,14 @@ from torch import Tensor
 
 from pvvae.data.clips import to_uint8
 from pvvae.metrics.motion_explained import LAST, future_flow_errors
+from pvvae.model import PredictiveVAE
 from pvvae.run.folder import read_metrics
 from pvvae.run.overfitting import is_in_overfitting_test
 
 EXPLAINED, FROZEN = "predicted_motion_explained", "frozen_motion_explained"
 ERROR, LENGTH = "flow_error", "flow_length"
 """A clip's sums over its moving pixels: the prediction's endpoint error, and the true motion."""
+POSITION, FROZEN_POSITION = "position_error", "frozen_position_error"
 
 
 def motion_sums(predicted: Tensor, x: Tensor, *, seen: int) -> dict[str, float]:
@@ -21,6 +23,27 @@ def motion_sums(predicted: Tensor, x: Tensor, *, seen: int) -> dict[str, float]:
     futures = (clip[:, :, seen:].nan_to_num(nan=0.0) for clip in (predicted, x))
     errors = future_flow_errors(*(torch.from_numpy(to_uint8(future)) for future in futures))
     return {} if errors is None else dict(zip((ERROR, LENGTH), errors[0].tolist(), strict=True))
+
+
+def position_errors(vae: PredictiveVAE, x: Tensor, *, seed: int, number: int) -> dict[str, float]:
+    """How far the VAE's prediction and a frozen frame are from the ball of a clip (1, 3, T, H, W).
+
+    The VAE sees the fewest groups that hold five frames. The result is empty if no frame follows
+    them. ``seed`` and the clip's ``number`` decide the noise of a Gaussian pad.
+    """
+    from pvvae.toy.tracking import OBSERVED, position_error  # real videos never need it
+
+    stride, frames = vae.backbone.stride.time, x.shape[2]
+    dropped = (frames - OBSERVED) // stride
+    if dropped < 1:
+        return {}
+    seen, noise = frames - dropped * stride, vae.draw_pad(x, seed=seed, clips=[number])
+    predicted = to_uint8(vae(x, dropped, pad_noise=noise)[0].float().nan_to_num(nan=0.0))[0]
+    clip = to_uint8(x.float())[0]
+    return {
+        POSITION: position_error(predicted, clip, seen=seen),
+        FROZEN_POSITION: position_error(clip[[seen - 1] * frames], clip, seen=seen),
+    }
 
 
 def with_motion_explained(means: Mapping[str, float]) -> dict[str, float]:
@@ -39,6 +62,11 @@ def motion_line(values: Mapping[str, float], *, run: Path, step: int, withheld: 
     """
     if is_in_overfitting_test(run):
         return None
+    if POSITION in values:
+        return (
+            f"validation at step {step:,}: PSNR {values['psnr']:.1f} dB, and the predicted ball "
+            f"errs by {values[POSITION]:.2f} pixels (frozen frame: {values[FROZEN_POSITION]:.2f})"
+        )
     if EXPLAINED in values:
         lines = read_metrics(run, "held_out") if step else []
         start = [line[EXPLAINED] for line in lines if line["step"] == 0 and EXPLAINED in line]

@@ -28,7 +28,12 @@ from pvvae.metrics.results import LOOKED_AT
 from pvvae.model import PredictiveVAE
 from pvvae.run.progress_bar import say
 from pvvae.vae.held_out_latents import HeldOutLatents
-from pvvae.vae.held_out_motion import motion_line, motion_sums, with_motion_explained
+from pvvae.vae.held_out_motion import (
+    motion_line,
+    motion_sums,
+    position_errors,
+    with_motion_explained,
+)
 from pvvae.vae.objective import Objective, SlotInputs, reconstruct
 from pvvae.vae.plugins import Draws
 
@@ -90,6 +95,8 @@ class HeldOut:
         self.baseline = None if baseline is None else baseline.to(distributed.device())
         self.clips: ValidationClips[Frames] | None = None
         self._split: ValidationSplit | None = None
+        is_square = config.height == config.width
+        self._shows_balls = clips is not None and clips.index.holds_balls and is_square
         if clips is not None:
             read = frames_of(clips, workers=workers)
             self.clips = ValidationClips(read, count=len(clips), team=team)
@@ -115,6 +122,7 @@ class HeldOut:
             1]), ``repeated_mse`` (the same for repeating the last observed frame) and their
             quotient ``prediction_ratio``. If enough frames are withheld and anything moves in them,
             there is also ``predicted_motion_explained``, beside ``frozen_motion_explained``.
+            Bouncing balls add ``position_error`` and ``frozen_position_error``.
         """
         if self.clips is None:
             return {}, None
@@ -203,6 +211,8 @@ class HeldOut:
             repeated = torch.cat([target[:, :, :seen], last], dim=2)
             row["repeated_mse"] = float(prediction_error(_unit(repeated), _unit(target), seen))
             row |= motion_sums(predicted, target, seen=seen)
+            if self._shows_balls:
+                row |= position_errors(vae, x, seed=self.seed, number=number)
             pictures["prediction"] = predicted
         return row, pictures, slot.posterior
 

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from pvvae.errors import ConfigError
-from pvvae.lab.scenes.moving_shapes import CLASSES, GROUND, draw
+from pvvae.toy.shapes import CLASSES, GROUND, draw
 from stages import program
 from tests.tiny import CONFIGS
 

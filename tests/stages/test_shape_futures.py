@@ -8,7 +8,7 @@ import pytest
 
 from pvvae.errors import ConfigError
 from pvvae.evaluation.futures import repeated
-from pvvae.lab.scenes.moving_shapes import GROUND
+from pvvae.toy.shapes import GROUND
 from stages import evaluate_shape_futures, program
 from tests.tiny import CONFIGS
 

@@ -133,7 +133,7 @@ def _weights(config: RunConfig) -> tuple[str, ...]:
     found = []
     if isinstance(config, VAETrainingConfig) and config.objective.weight_lpips:
         found.append(LPIPS_ALEX.name if config.objective.lpips_net == "alex" else LPIPS_VGG.name)
-    samples = isinstance(config, DenoiserTrainingConfig) and config.early.num > 0
+    samples = isinstance(config, DenoiserTrainingConfig) and config.early.num and config.early.fvd
     if samples or isinstance(config, EvaluationConfig):
         found.append(I3D_KINETICS.name)
     if isinstance(config, EvaluationConfig) and isinstance(config, EncodedClips):

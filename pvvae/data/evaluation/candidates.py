@@ -43,6 +43,8 @@ class Candidates(ABC):
     a video as it was recorded is enlarged, as the protocols do to UCF101, from 240 rows to 256."""
     rounds: Sequence[int]
     """Number of clips of the same video before each clip."""
+    holds_balls = False
+    """Whether they are the clips of ``toy:balls``."""
 
     def __len__(self) -> int:
         return len(self.ids)
@@ -134,7 +136,7 @@ class ShardClips(Candidates):
     def __init__(self, index: ShardIndex) -> None:
         """All samples of an index."""
         self._index = index
-        self.resized = True
+        self.resized, self.holds_balls = True, index.holds_balls
         sources = index.column("source")
         starts = index.column("start").tolist()
         self.sources = [source.decode() for source in sources.tolist()]
@@ -180,6 +182,7 @@ class WindowClips(Candidates):
         """Clip i begins at frame ``starts[i]`` of clip ``places[i]`` of ``whole``."""
         self._whole, self._places, self._starts = whole, places, starts
         self.resized, self.classes = whole.resized, whole.classes
+        self.holds_balls = whole.holds_balls
         self.ids = [f"{whole.ids[i]}+{start}" for i, start in zip(places, starts, strict=True)]
         self.sources = [whole.sources[i] for i in places]
         self.labels = [whole.labels[i] for i in places]

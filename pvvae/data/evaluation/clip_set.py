@@ -48,6 +48,10 @@ class EvaluationClips(FixedClips):
         self.shape = (draw.frames, draw.height, draw.width, 3)
         self.classes = tuple(candidates.classes)
         """Names of the labels; empty if the clips have none."""
+        is_whole = draw.height == draw.width and not draw.camera_motion
+        is_timed = draw.frame_stride != 1 or draw.fps is not None
+        self.shows_balls = candidates.holds_balls and is_whole and not is_timed
+        """Whether they show the balls of ``toy:balls``, with their walls and at their speed."""
         self._candidates = candidates
         places = {name: i for i, name in enumerate(candidates.ids)}
         self._places = [places[clip.id] for clip in chosen]

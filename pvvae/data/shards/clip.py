@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.index import BALL, ShardIndex
 from pvvae.data.video.conversion import Looked, everything
 from pvvae.data.video.images import IMAGE_SUFFIXES, read_image
 from pvvae.data.video.moments import nearest
@@ -48,6 +48,11 @@ def read_clip(
             times = np.arange(available) / (rate or fps)
         return timed_frames(times, frames=frames, fps=fps, choose=choose, where=where)
 
+    if sample.extension == BALL:
+        from pvvae.toy.shapes import Ball  # training on real videos never loads it
+
+        ball = Ball.from_uniform(np.frombuffer(data, "<f8"))
+        return ball.draw(np.array(picked(sample.frames, sample.fps, None)), side=sample.height)
     suffix = f".{sample.extension}"
     if suffix == ".npy":
         stored = _array(data, where)

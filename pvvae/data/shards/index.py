@@ -39,6 +39,8 @@ RECORDS = "sources.jsonl"
 """Beside it: a line for the tars of each unit, followed by one for each of its sources."""
 SUBSET = "subset.json"
 """What a subset is of; its index has the same under ``settings``."""
+BALL = "ball"
+"""The extension of a sample that holds the numbers of a bouncing ball, and no pixels."""
 UNFINISHED = {
     ".unfinished": "packing is unfinished; run the same `pvvae data` command again to finish it",
     ".scenes.json": "scenes are unfinished; run the same `pvvae data scenes` again to finish",
@@ -131,6 +133,11 @@ class ShardIndex:
     def rejects(self) -> tuple[Reject, ...]:
         """What was left out, and why."""
         return self._contents.rejects
+
+    @property
+    def holds_balls(self) -> bool:
+        """Whether its clips are those of ``toy:balls``, which have exact scores."""
+        return bool(self.column("extension")[:1].tolist() == [BALL.encode()])
 
     def __len__(self) -> int:
         return len(self._contents.columns["key"])

@@ -4,7 +4,7 @@ import pytest
 
 from launchers.cli import main
 from pvvae.data.shards.index import ShardIndex
-from pvvae.lab.scenes.moving_shapes import CLASSES
+from pvvae.toy.shapes import CLASSES
 
 
 def test_shapes_are_shards_with_their_ways_as_classes(tmp_path, capsys):

@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from pvvae.lab.evaluation.shape_course import centres_of, course_of
-from pvvae.lab.scenes.moving_shapes import CLASSES, FRAMES, GROUND, SIDE, WAYS, draw
+from pvvae.toy.shapes import CLASSES, FRAMES, GROUND, SIDE, WAYS, draw
+from pvvae.toy.tracking import centres_of, course_of
 
 
 @pytest.mark.parametrize("side", [SIDE, 32])
