@@ -1,7 +1,7 @@
 # The paper's claim on your videos: does a denoiser learn the latents of a predictive VAE better? Nothing is fitted or built in.
 # Run: pvvae study configs/studies/prediction.yaml videos=DIR size=small
 # backbone=vit takes the Transformer. camera_motion=1 adds pans and zooms, which videos from a fixed camera need.
-# size=mini follows another design, which is at the end of this file.
+# size=mini and videos=toy:balls each follow another design, which is further down in this file.
 title: "Does prediction make latents easier to learn?"
 folder: runs/studies/prediction
 note: >-
@@ -66,6 +66,13 @@ claims:
   - {subject: The paper's objective, measure: motion, arm: Paper's objective}
   - {subject: The paper's objective, measure: gfvd, arm: Paper's objective}
   - {subject: recoding the latents, measure: motion, arm: Recoded control, expected: worse}
+added:                           # a study that began without these keeps its runs
+  stages:
+    latte: {set: {early.motion: true}}
+    continued: {set: {judges: [motion]}}
+  measures:
+    motion_distance: {stage: continued, value: motion_distance, optional: true}
+    early_motion_distance: {stage: latte, of: held_out, value: motion_distance, label: motion distance in training, optional: true}
 with_size:
   # The paper's own protocol: fine-tuned decoders, and samples from noise. Allow 10 to 15 core-hours.
   # Rows, measures, claims and seeds were fixed before the runs. Latte's recipe was chosen on the baseline's latents alone (docs/results/latte-recipe).
@@ -108,6 +115,20 @@ with_size:
         Paper's objective: {continued: null}
         Dropped but not predicted:
           vae: {objective.weight_predicted: 0.0}
+    added:
+      stages:
+        continued: null
+        watched:                 # the real clips of Latte's validations, with the same camera motion as its latents
+          config: configs/shared/add_camera_motion.yaml
+          set: {train: null, held_out: "{held_out}", num_held_out: 128, repeat: true, camera_motion: "{camera_motion}"}
+          common: true
+        latte:
+          set:
+            early: {num: 128, batch: 16, real: $watched/held_out, vae: $decoder, fvd_side: 64, sampler: {steps: 20}, real_features: runs/studies/features}
+        generated: {set: {judges: [motion]}}
+      measures:
+        motion_distance: {stage: generated}
+        early_gfvd: {stage: latte, of: held_out, value: fvd, label: gFVD in training, optional: true}
     answer: {y: gfvd}
     measures:
       gfvd: {stage: generated, value: fvd}
@@ -133,3 +154,64 @@ with_size:
       - {subject: recoding the latents, measure: gfvd, arm: Recoded control, expected: worse}
       - {subject: recoding the latents, measure: steadiness, arm: Recoded control, expected: worse}
       - {subject: recoding the latents, measure: speed, arm: Recoded control, expected: worse}
+with_balls:
+  # The claim about speed, in a synthetic world with exact scores. docs/results/README.md has the plan of the analysis.
+  note: >-
+    The clips are synthetic bouncing balls, so the result need not carry over to real video. Each row trains the paper's VAE from random weights, and
+    fine-tunes its decoder in the same way. The same Latte then learns its latents at a constant rate, and samples from noise at every validation.
+    The main measure is the number of steps that it needs to reach the baseline's final path error; the paper reports 52% fewer. Every seed has its own VAE.
+    The positive control has the latents of the first row, recoded losslessly but nonlinearly.
+  variables: {backbone: vit}
+  seeds: [1, 2, 3, 4, 5]         # seed 0 is left for choosing the recipe
+  added: null
+  stages:
+    clips: null
+    continued: null
+    images:
+      set: {data.held_out: "{held_out}"}
+    vae:                         # the paper's dropping ratio, whatever the size has
+      set: {data.held_out: "{held_out}", objective.max_drop_ratio: 1.0}
+    decoder:
+      config: configs/cnn/decoder_finetune.yaml
+      set: {init: $vae, held_out.clips: 128}
+    latents:
+      set: {known: null, crops: null, held_out: "{held_out}"}
+    latte:
+      set:
+        history: 0.0
+        history_groups: null
+        optimizer.schedule: constant   # a cooldown would move every row's best scores to its last steps
+        early: {num: 512, batch: 32, known: null, real: null, vae: $decoder, fvd: false, real_features: null}
+        # A placeholder is filled in only where it is the whole value of a key.
+        early.real: "{held_out}"
+  sizes: null
+  factors:
+    latents:
+      Paper's objective: {continued: null}
+      Differences only:
+        vae: {objective.max_drop_ratio: 0.0}
+      Dropped but not predicted:
+        vae: {objective.weight_predicted: 0.0}
+  answer: {kind: curves, y: path, by: latents, steps: true}
+  measures:
+    path: {stage: latte, of: held_out, value: path_error, label: path error}
+    velocity: {stage: latte, of: held_out, value: velocity_error, label: velocity error}
+    roundness: {stage: latte, of: held_out, value: roundness, label: roundness}
+    good: {stage: latte, of: held_out, value: good_clips, label: share of good clips}
+    speed: {stage: latte, of: held_out, value: ball_speed, label: speed, better: higher}   # as long as it is below the real 1.75
+    floor: {stage: latte, of: held_out, value: reconstruction_path_error, label: path error of reconstructions}
+    position: {stage: vae, of: held_out, value: position_error}
+    psnr: {stage: decoder}
+    pca: {stage: decoder}
+    motion: null
+    ceiling: null
+    gfvd: null
+    frozen: null
+    prediction: null
+    early_motion: null
+    early_gfvd: null
+  claims:
+    - {subject: The paper's objective, measure: path, arm: Paper's objective}
+    - {subject: Prediction, measure: path, arm: Paper's objective, against: Differences only}
+    - {subject: Predicting the dropped groups, measure: path, arm: Paper's objective, against: Dropped but not predicted}
+    - {subject: recoding the latents, measure: path, arm: Recoded control, expected: worse}

@@ -1,6 +1,7 @@
 """A study's file, read and expanded: every config decoded by its stage, nothing run yet."""
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -169,6 +170,34 @@ def read(
     Raises:
         ConfigError: for anything wrong with the file or with the configs that it names.
     """
+    asked = _read(path, overrides, seeds=seeds, only=only)
+    if not (asked.study.added and asked.folder.exists()):
+        return asked
+    with suppress(ConfigError):  # a claim may need an added measure
+        before = _read(path, [*overrides, "added=null"], seeds=seeds, only=only)
+        if _has_own_runs(before, asked) and not _has_own_runs(asked, before):
+            note = (
+                f"{asked.folder}: began without the measurements under `added`, and keeps its "
+                "runs; set folder= to a new one to get them"
+            )
+            return replace(before, notes=(*before.notes, note))
+    return asked
+
+
+def _has_own_runs(design: StudyRequest, other: StudyRequest) -> bool:
+    """Whether a run that ``design`` has, and ``other`` has not, was begun or gave an outcome."""
+    used = {Path(run).name for one in read_outcomes(design.folder) for run in one.runs.values()}
+    own = (task for key, task in design.whole.tasks.items() if key not in other.whole.tasks)
+    return any(task.folder.name in used or task.folder.exists() for task in own)
+
+
+def _read(
+    path: Path,
+    overrides: Sequence[str],
+    *,
+    seeds: Sequence[int] | None,
+    only: str | Sequence[str] | None,
+) -> StudyRequest:
     stated, recipe, preparations = None, None, {}
     words, _ = take_skip_unreadable(overrides)
     if has_variables(codec.read_yaml(path), words):

@@ -10,6 +10,7 @@ from typing import Any
 from launchers.machines.resources import over_defaults
 from launchers.machines.shipped_configs import config_named
 from launchers.recipe import Recipe, Stage, apply_recipe, is_variable
+from launchers.recipe.balls import names_balls
 from launchers.recipe.clip_keys import with_frames
 from launchers.recipe.keys import keys_for
 from launchers.recipe.latent import LATENT, latent_label
@@ -64,9 +65,10 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
     own = [word for word in words if is_own(word) and word.partition("=")[0] not in declared]
     request = RecipeRequest.read([word for word in words if word not in own])
     typed, keys = request.variables, request.keys
-    usual = declared.get("size", "full") if isinstance(declared, Mapping) else "full"
-    asked = size_label(typed.get("size", str(usual)))
-    study = read_study(path, own, adapted=len(own) < len(words), size=asked)
+    given = {**(declared if isinstance(declared, Mapping) else {}), **typed}
+    asked = size_label(str(given.get("size", "full")))
+    on_balls = "videos" in given and names_balls(str(given["videos"]))
+    study = read_study(path, own, adapted=len(own) < len(words), size=asked, on_balls=on_balls)
     chosen = {name: str(value) for name, value in study.variables.items() if is_variable(name)}
     placeholders = {
         name: keys.pop(name, value) for name, value in study.variables.items() if name not in chosen

@@ -115,6 +115,8 @@ class Analysis:
         ranked = [lines[0] for lines in curves] + [line for lines in curves for line in lines[1:]]
         kept = set(ranked[:SUMMARY_LINES])
         lines = [line for lines in curves for line in lines if line in kept]
+        if self.study.answer.steps and self.concludes(self.study.answer.y):
+            lines += [sooner.sentence for sooner in self.sooner]
         if not lines:
             lines = list(dict.fromkeys([*self.sentences[:1], *self._savings, *self.sentences]))
         return lines[:SUMMARY_LINES]

@@ -15,7 +15,7 @@ from pvvae.study.statistics.effects import Effect, P, paired_effect
 
 DIFFERENCES = ("dB", "%")
 """Units that are ratios already: what changes them is a difference, not a share."""
-SHARES = ("motion_explained", "linear_share")
+SHARES = ("motion_explained", "linear_share", "good_clips")
 """Endings of the metrics for which the same holds."""
 SIGNED = ("_steadiness", "_text_gain", "_against_repeated", "_against_extrapolated")
 """Last words of other metrics that can be zero or negative. A ratio of two such values is

@@ -26,7 +26,7 @@ class Sooner:
     against: str = ""
     measure: Measure
     effect: Effect | None
-    """Relative difference of the steps; None unless every seed reaches the value."""
+    """Relative difference of the steps; None unless every seed has them."""
     never: tuple[int, ...]
     """Seeds that do not get as far."""
     sentence: str
@@ -40,7 +40,7 @@ def convergence(study: Study, cells: Sequence[Condition]) -> list[Sooner]:
     claimed = [pair for claim in study.comparisons for pair in compared_cells(study, claim, cells)]
     pairs = [*((cell, baseline) for cell in cells), *claimed]
     found = []
-    for measure in study.columns:
+    for measure in [study.drawn] if study.answer.steps else study.columns:
         own = {cell.name for cell in without_repeated_curves([baseline, *cells], measure)}
         curves = {cell.name: cell.looks(measure.name) for cell in cells}
         distinct = {
@@ -49,7 +49,7 @@ def convergence(study: Study, cells: Sequence[Condition]) -> list[Sooner]:
             if cell.name in own and curves[cell.name] != curves[other.name]
         }
         found += [
-            _sooner(measure, cell, other)
+            _sooner(measure, cell, other, every_seed=study.answer.steps)
             for cell, other in distinct.values()
             if curves[cell.name] and curves[other.name] and not _is_constant(other, measure)
         ]
@@ -62,7 +62,7 @@ def _is_constant(cell: Condition, measure: Measure) -> bool:
     return all(len(curve) > 1 and len(set(curve)) == 1 for curve in curves)
 
 
-def _sooner(measure: Measure, cell: Condition, baseline: Condition) -> Sooner:
+def _sooner(measure: Measure, cell: Condition, baseline: Condition, *, every_seed: bool) -> Sooner:
     own, theirs = cell.looks(measure.name), baseline.looks(measure.name)
     taken, needed, never = {}, {}, []
     ended = baseline.values(measure.name)  # one that ended in no number is no target
@@ -72,11 +72,14 @@ def _sooner(measure: Measure, cell: Condition, baseline: Condition) -> Sooner:
         steps = cost_of_reaching(own[seed], last, higher_is_better=higher)
         if steps is None:
             never.append(seed)
-        else:
+            if every_seed:  # the slower row sets the target, whichever of the two it is
+                last = own[seed][-1][1]
+                steps = cost_of_reaching(own[seed], last, higher_is_better=higher)
+        if steps is not None:
             taken[seed] = steps
             needed[seed] = cost_of_reaching(theirs[seed], last, higher_is_better=higher) or 0.0
     # The seeds that get there are the fast ones, so their mean alone would flatter the arm.
-    effect = None if never else paired_effect(taken, needed, relative=True)
+    effect = None if set(never) - taken.keys() else paired_effect(taken, needed, relative=True)
     return Sooner(
         arm=cell.name,
         against=baseline.name,
@@ -123,10 +126,11 @@ def _sentence(
     seeds = f"seed{'s' if len(never) > 1 else ''} {', '.join(map(str, never))}"
     if effect is None and not never:
         return f"{named(cell.name)}: nothing can be said of the steps to {target}"
-    if never and reached:
+    if never and reached and effect is None:
         share = f"{reached} of {reached + len(never)} seeds"
         return f"{named(cell.name)} reaches {target} with only {share} (not {seeds})"
     if effect is None:
         return f"{named(cell.name)} never reaches {target} ({seeds})"
     steps = replace(measure, label=f"the steps to {target}", unit="")
-    return sentence_of(named(cell.name), steps, effect)
+    short = f"; with {seeds} it falls short, so both are timed to its own last value there"
+    return sentence_of(named(cell.name), steps, effect) + (short if never else "")

@@ -55,6 +55,12 @@ class DeclaredStudy:
     with_size: dict[str, dict[str, Any]] = field(default_factory=dict)
     """Overrides of this study file for each value of ``size=``, applied after ``with_variables``
     and in the same way. It gives a study other stages, rows or measures at that size."""
+    with_balls: dict[str, Any] = field(default_factory=dict)
+    """Overrides of this study file for ``videos=toy:balls``, which take the place of those in
+    ``with_size``."""
+    added: dict[str, Any] = field(default_factory=dict)
+    """Overrides of this study file that apply last, unless the study has begun without them. A
+    file can so gain a measurement without making finished runs stale."""
     sizes: dict[str, dict[str, Sets]] = field(default_factory=dict)
     """Overrides of the stages' configs for each value of ``size=``, nested by size and stage. Those
     under a name such as ``cnn_tiny`` apply in addition, where ``backbone=`` or a factor chooses

@@ -228,6 +228,10 @@ class Answer:
     summary: bool = False
     """Open the page with at most five lines and the plot of ``y``: the scaling laws, or the first
     claims. The rest moves to Details. A law in which no floor shows is then fitted without one."""
+    steps: bool = field(default=False, metadata={"omit_default": True})
+    """Whether the main result of a study of curves is the steps that each row needs to reach the
+    baseline's final ``y``. In a seed where a row never does, both are timed to that row's own final
+    value, so that every seed counts."""
     targets: dict[str, Positive] = field(default_factory=dict)
     """Target loss for each scaling curve, for which the summary estimates the required size; by
     default 10% below the loss at the largest size."""

@@ -39,11 +39,17 @@ class Study(DeclaredStudy):
 
 
 def read_study(
-    path: Path, overrides: Sequence[str] = (), *, adapted: bool = False, size: str | None = None
+    path: Path,
+    overrides: Sequence[str] = (),
+    *,
+    adapted: bool = False,
+    size: str | None = None,
+    on_balls: bool = False,
 ) -> Study:
     """A study's file; nothing of what it names is opened.
 
-    ``adapted`` applies ``with_variables``, and ``size`` its entry of ``with_size``.
+    ``adapted`` applies ``with_variables``, and ``size`` its entry of ``with_size``. ``on_balls``
+    applies ``with_balls`` instead of that entry, if the file has it.
 
     Raises:
         ConfigError: for anything wrong with it.
@@ -51,8 +57,12 @@ def read_study(
     data = codec.read_yaml(path)
     if adapted:
         data = _merged(data, data.get("with_variables"))
-    if isinstance(by_size := data.get("with_size"), Mapping):
+    if on_balls and data.get("with_balls"):
+        data = _merged(data, data["with_balls"])
+    elif isinstance(by_size := data.get("with_size"), Mapping):
         data = _merged(data, by_size.get(size))
+    if data.get("added"):
+        data = _merged(data, codec.apply_overrides(data, overrides).get("added"))
     data = codec.apply_overrides(data, overrides)
     data["laws"] = _without_nulls(data.get("laws"), 1)
     if data.get("laws") and any(data.get(key) for key in MADE_BY_LAWS):

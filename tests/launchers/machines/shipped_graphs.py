@@ -86,7 +86,8 @@ def _request(job):
 
 def study_runs(name):
     """For each address of the first seed, its folder and the addresses that it waits for."""
-    tasks = read(ROOT / name, [], seeds=[0], only=None).expansion.tasks
+    # A study that a release began is read without the measurements that were added since.
+    tasks = read(ROOT / name, ["added=null"], seeds=[0], only=None).expansion.tasks
     return {
         address[:16]: [str(task.folder), [other[:16] for other in task.waits_for]]
         for address, task in tasks.items()

@@ -1,6 +1,7 @@
 """The study of the paper's claim: its variables, its rows, and that it finds a planted effect."""
 
 import json
+import math
 from pathlib import Path
 
 import pytest
@@ -74,6 +75,74 @@ def test_at_mini_it_follows_the_papers_protocol_with_a_vae_for_each_seed():
     assert paper["rebuilt"].plain["predictor"] == "$vae"
     vaes = {cell.runs["vae"].address for cell in asked.expansion.cells}
     assert len(vaes) == 3 * len(asked.study.seeds) >= 12
+
+
+@pytest.mark.parametrize(("size", "last"), [("mini", "generated"), ("small", "continued")])
+def test_on_real_videos_latte_is_scored_while_it_learns_and_by_its_motion(size, last):
+    asked = ask(f"size={size}")
+    runs = cells(asked)["Paper's objective"].runs
+    early = runs["latte"].plain["early"]
+    assert early["num"] >= 128 and early["motion"]
+    assert list(runs[last].plain.get("judges", ["motion"])) == ["motion"]
+    assert {"gfvd", "early_gfvd", "motion_distance"} <= asked.study.measures.keys()
+
+
+def test_a_study_that_began_without_the_added_measurements_keeps_its_runs():
+    def latte(*words):
+        asked = read(STUDY, ["size=mini", *words], seeds=[0], only=None)
+        return cells(asked)["Paper's objective"].runs["latte"].folder, " ".join(asked.notes)
+
+    before, now = latte("added=null")[0], latte()[0]
+    before.parent.mkdir(parents=True)
+    assert latte()[0] == now != before
+    before.mkdir()
+    folder, notes = latte()
+    assert folder == before and "began without the measurements" in notes
+
+
+@pytest.mark.parametrize(("size", "backbone"), [("mini", "vit"), ("base", "cnn")])
+def test_on_the_balls_five_rows_differ_only_in_what_their_names_say(size, backbone):
+    asked = ask("videos=toy:balls", f"size={size}", f"backbone={backbone}")
+    assert asked.study.folder == f"runs/studies/prediction/{backbone}_{size}_balls"
+    assert not asked.problems and len(asked.seeds) == 5 and 0 not in asked.seeds
+    rows = {cell.arm["latents"]: cell.runs for cell in asked.expansion.cells if cell.seed == 1}
+    paper = rows["Paper's objective"]
+
+    def changed(runs):
+        lines = (codec.differences(runs[stage].plain, paper[stage].plain) for stage in paper)
+        return {line.partition(":")[0].rpartition(".")[2] for some in lines for line in some}
+
+    assert {name: changed(runs) for name, runs in rows.items()} == {
+        "Reconstruction only": {"max_drop_ratio", "weight_diff"},
+        "Differences only": {"max_drop_ratio"},
+        "Dropped but not predicted": {"weight_predicted"},
+        "Paper's objective": set(),
+        "Recoded control": {"max_drop_ratio", "weight_diff", "recoding"},
+    }
+    assert len({cell.runs["vae"].address for cell in asked.expansion.cells}) == 4 * 5
+    latte = paper["latte"].plain
+    assert latte["optimizer"]["schedule"] == "constant" and not latte["early"]["fvd"]
+    assert latte["early"]["real"].endswith("/held_out") and latte["early"]["vae"] == "$decoder"
+
+
+def test_on_the_balls_the_page_opens_with_the_steps_and_every_seed_counts():
+    study = ask("videos=toy:balls", "size=mini").study
+    needs = {"Paper's objective": 0.48, "Recoded control": 3.0}
+
+    def outcome(arm, seed):
+        luck = 1.0 if arm == study.arm({}) else 1.05 ** (seed - 3)
+        factor = needs.get(arm["latents"], 1.0) * luck
+        curve = [(step, 5 - 0.4 * math.log(step / factor)) for step in range(250, 3001, 250)]
+        curves = {"path": ((0, 8.0), *curve)}
+        return Outcome(arm=arm, seed=seed, values={"path": curve[-1][1]}, curves=curves)
+
+    found = analyse(study, [outcome(arm, seed) for arm in study.arms for seed in study.seeds])
+    steps = {one.arm: one for one in found.sooner if one.against == "Reconstruction only"}
+    assert steps["Paper's objective"].effect.change == pytest.approx(-0.52)
+    assert steps["Recoded control"].effect.change == pytest.approx(2.0)
+    null = steps["Differences only"]
+    assert null.never == (4, 5) and null.effect.change == pytest.approx(0, abs=1e-9)
+    assert "lowers the steps to the last path error" in found.opening[0]
 
 
 def test_a_factor_may_name_the_videos_and_the_variables():
@@ -219,11 +288,13 @@ def test_at_mini_every_row_runs_and_gives_every_measure(monkeypatch):
     run_in_this_process(monkeypatch)
     write_waves("videos", count=24, side=64)
     words = ["videos=videos", "size=mini", "folder=study", "steps=2", "num=4", "sampler.steps=2"]
+    words += ["early.num=4", "early.sampler.steps=2"]
     words += ["held_out.clips=2", "data.workers=0", "--seeds", "0", "--pilot"]
     with small_i3d():
         assert cli.main(["study", str(STUDY), *words]) == 0
     outcomes = [json.loads(path.read_text()) for path in Path("study/outcomes").glob("*.json")]
     wanted = {"gfvd", "gfvd_reconstruction", "steadiness", "speed", "prediction", "psnr", "pca"}
+    wanted |= {"motion_distance", "early_gfvd", "early_motion_distance"}
     assert len(outcomes) == 4
     for outcome in outcomes:
         assert wanted | {"gfvd_untrained", "speed_untrained"} <= outcome["values"].keys()
