@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 
+from pvvae.metrics.score_catalog import BALL_SCORES
 from pvvae.report.tables.scores import GENERATION, RECONSTRUCTION, Found, Score, at, measured
 from pvvae.report.tables.table import ScoredSubject, Table, make_table
 
@@ -25,8 +26,9 @@ CONTROLLED = {
         "rfvd",
         "predicted_mse",
         "predicted_motion_explained",
+        "position_error",
     ),
-    GENERATION: ("fvd", "held_out_fvd", "steadiness", "speed"),
+    GENERATION: (*BALL_SCORES, "fvd", "held_out_fvd", "steadiness", "speed"),
     CONTINUATION: ("motion_explained", "fvd"),
 }
 """By stage, the metrics that can have controls."""

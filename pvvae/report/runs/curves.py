@@ -13,7 +13,7 @@ from matplotlib import ticker
 from matplotlib.figure import Figure
 
 from pvvae.files import write_text
-from pvvae.metrics.score_catalog import HELD_OUT, SCORES
+from pvvae.metrics.score_catalog import BALL_SCORES, HELD_OUT, SCORES
 from pvvae.report.runs.hover import with_values
 from pvvae.report.runs.run_records import RunGroup, find_groups
 from pvvae.report.svg import AMBER, INK, STYLE, scale, stand_alone, stand_in, svg_of
@@ -24,7 +24,7 @@ from pvvae.vae import TERM_PREFIX
 SIZE = (3.1, 2.0)
 """Ours: inches; four plots in a row of the page."""
 FRAME = "frame; lines between groups"
-Drawn = Literal["line", "points", "both", "floor"]
+Drawn = Literal["line", "points", "both", "floor", "real"]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -60,12 +60,33 @@ class Panel:
     log: bool = False
     floor: str | None = None
     """Second key, drawn as a dashed line in the same plot."""
+    real: str | None = None
+    """The key of real clips' value, drawn as a dotted line."""
     costly: bool = False
     """Whether what it took to get there is asked as well: plotted over GPU-hours too."""
 
 
 _PSNR = HELD_OUT["psnr"]
 PANELS = (
+    *(
+        Panel(
+            title=f"{score.label}{score.unit and f' ({score.unit})'}; dashed: reconstructions, "
+            "dotted: real clips",
+            name=name,
+            log=score.better == "lower",
+            floor=f"reconstruction_{name}",
+            real=f"real_{name}",
+            costly=True,
+        )
+        for name, score in BALL_SCORES.items()
+    ),
+    Panel(
+        title="Error of the predicted position (px); dashed: frozen frame",
+        name="position_error",
+        log=True,
+        floor="frozen_position_error",
+        costly=True,
+    ),
     Panel(title=HELD_OUT["mse"].label, name="mse", log=True),
     Panel(title=HELD_OUT["diff"].label, name="diff", log=True),
     Panel(title=HELD_OUT["lpips"].label, name="lpips"),
@@ -100,6 +121,13 @@ PANELS = (
         name="fvd",
         log=True,
         floor="fvd_floor",
+        costly=True,
+    ),
+    Panel(
+        title="Motion distance of samples; dashed: of reconstructions",
+        name="motion_distance",
+        log=True,
+        floor="motion_distance_floor",
         costly=True,
     ),
 )
@@ -167,6 +195,8 @@ def _logged(group: RunGroup, stage: str, panel: Panel) -> list[Series]:
     series = [(drawn[kind], points) for kind, points in found.items() if points]
     if panel.floor and series:
         series.insert(0, ("floor", _points(lines, "held_out", panel.floor)))
+    if panel.real and series:
+        series.insert(0, ("real", _points(lines, "held_out", panel.real)))
     return [
         Series(colour=group.colour, x=[*steps], y=[*values], drawn=kind, name=group.name)
         for kind, points in series
@@ -250,6 +280,8 @@ def draw(
             look: dict[str, Any] = {"color": stand_in(one.colour), "linewidth": 1.5}
             if one.drawn == "floor":
                 look |= {"linewidth": 1.0, "linestyle": (0, (3, 3))}
+            elif one.drawn == "real":
+                look |= {"linewidth": 1.0, "linestyle": (0, (1, 2))}
             elif one.drawn != "line":
                 size = 4.5 if len(one.x) < 12 else 2.5
                 look |= {"marker": "o", "markersize": size, "markeredgewidth": 0}

@@ -4,20 +4,26 @@ from collections.abc import Sequence
 from html import escape
 from pathlib import Path
 
+import cv2
 import numpy as np
 
 from pvvae.config.reading import read_json
+from pvvae.data.video.video import Frames
 from pvvae.evaluation.nearest_clips import Nearest, copies_sentence, nearest_path, read_nearest
 from pvvae.report.runs import film
 from pvvae.report.runs.player import alone
 from pvvae.report.runs.run_records import RunGroup, RunRecord
 from pvvae.report.runs.summary import name
 from pvvae.report.tables.scores import at
+from pvvae.toy.shapes import BOX
+from pvvae.toy.tracking import ball_scores, track_ball
 
 MOST_SAMPLES = 48
 """Ours: more are no longer looked at one by one."""
 MOST_PAIRS = 12
 """Of one run; they divide evenly into rows of two, three and four."""
+MOST_PATHS = 10
+"""Samples of one run whose paths are drawn: two rows of the page."""
 
 LONGEST_PROMPT = 600
 """Characters under a sample. Ours: about the 120 tokens that are encoded."""
@@ -93,6 +99,41 @@ def _labels(run: Path) -> dict[str, str]:
     names = read_json(path) if path.exists() else []
     texts = (text[:LONGEST_PROMPT] + "…" * (len(text) > LONGEST_PROMPT) for text in map(str, names))
     return {f"{i:06d}": text for i, text in enumerate(texts)}
+
+
+def ball_paths(groups: Sequence[RunGroup]) -> str:
+    """Samples of bouncing balls, under their tracked paths and the nearest lawful ones."""
+    parts: list[str] = []
+    for group in groups:
+        record = group.holding("samples")
+        if record is None or record.damage or not _generates_balls(group):
+            continue
+        cells = []
+        for path in sorted((record.folder / "clips").glob("[!.]*.npy"))[:MOST_PATHS]:
+            clip = np.load(path)
+            if len(clip) > 1 and clip.shape[1] == clip.shape[2]:
+                cells.append(_path_figure(f"p{len(parts)}-{path.stem}", clip))
+        parts.append(
+            f'<div data-run="{escape(group.name)}"><h3>{name(group)}</h3>'
+            f'<div class="grid samples">{"".join(cells)}</div></div>'
+        )
+    return "".join(parts)
+
+
+def _generates_balls(group: RunGroup) -> bool:
+    return any("path_error" in line for record in group.records for line in record.metrics)
+
+
+def _path_figure(key: str, clip: Frames) -> str:
+    track, frames = track_ball(clip), np.ascontiguousarray(film.enlarged(clip))
+    for path, colour in ((track.nearest_path()[0], film.PREDICTED), (track.centres, (255,) * 3)):
+        points = (np.stack([path.real, path.imag], axis=1) * frames.shape[1] / BOX).astype(np.int32)
+        for frame in frames:
+            cv2.polylines(frame, [points], False, colour, 1, cv2.LINE_AA)
+    error = ball_scores(clip)["path_error"]
+    caption = f"path error {error:.2f} px" if track.shows_ball else "no single round ball"
+    screen = alone(key, frames, words=f"A sample with its paths: {caption}")
+    return f"<figure>{screen}<figcaption>{caption}</figcaption></figure>"
 
 
 def continuations(groups: Sequence[RunGroup]) -> str:

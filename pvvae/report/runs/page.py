@@ -64,6 +64,13 @@ def report_page(runs: Path) -> str:
         *([predictions] if opens else []),
         Section(key="samples", head="Generated videos", body=leading),
         Section(
+            key="paths",
+            head="Paths of the balls",
+            lead="The first samples, with the tracked centre in white and the nearest lawful path "
+            "in amber. This world is synthetic, so a result need not carry over to real video.",
+            body=generated.ball_paths(groups),
+        ),
+        Section(
             key="continued",
             head="Continued videos",
             lead="Held-out clips. The frames under the amber bar are generated.",
