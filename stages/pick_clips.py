@@ -18,12 +18,14 @@ from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import FoundSources, Source
 from pvvae.data.picked_clips import PickedClips
 from pvvae.data.shards.index import PACKED_INDEX
+from pvvae.data.toy_shards import BALLS_FPS
 from pvvae.data.video.frames import crop_resize
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.run.interface import Input, Interface
 from pvvae.run.progress_bar import say
 from pvvae.run.run import Run, RunConfig
+from pvvae.toy.shapes import BALLS, ball_clips
 
 FEWEST = 3
 """Two clips to tell apart, and one for the stages to validate on."""
@@ -40,6 +42,8 @@ class Config(RunConfig):
 
     clips: str | None = None
     """Videos in any layout that ``pvvae data prepare`` reads; null takes the packaged ones."""
+    balls: bool = field(default=False, metadata={"omit_default": True})
+    """Whether to draw bouncing balls instead of reading videos, as ``videos=toy:balls`` asks."""
     files: str | None = None
     """Folder with the files of a table; null is beside it."""
     columns: dict[str, str] = field(default_factory=dict)
@@ -61,6 +65,12 @@ class Config(RunConfig):
 
     def check(self, processes: int) -> None:
         super().check(processes)
+        is_changed = self.clips or self.fps or self.frame_stride != 1 or self.height != self.width
+        if self.balls and is_changed:
+            raise ConfigError(
+                "balls: are drawn in square frames at their own speed; use equal height and width, "
+                "and leave out clips, fps and frame_stride"
+            )
         self.sources()
 
     def sources(self) -> list[Source]:
@@ -70,6 +80,8 @@ class Config(RunConfig):
     @cached_property
     def listing(self) -> FoundSources:
         """The videos, and the faults of their annotations, which a pipeline's check reports."""
+        if self.balls:
+            return FoundSources(())
         if self.clips is None:
             return FoundSources(tuple(Source(path=v.path(), name=v.name) for v in sample_videos()))
         place = Path(self.clips)
@@ -104,12 +116,7 @@ def _pick(config: Config, folder: Path) -> dict[str, int]:
     for fault in config.listing.faults:
         if fault.severity != "warning":
             say(f"{fault.text} (the file is skipped)")
-    found = moving_clips(
-        config.sources(),
-        PackSettings(frames=config.frames, stride=config.frame_stride, fps=config.fps),
-        size=(LARGER * height, LARGER * width),
-        wanted=config.memorised + HELD_OUT,
-    )
+    found = _candidates(config)
     if len(found) < FEWEST:
         raise ConfigError(
             f"{config.clips or 'the packaged videos'}: found {len(found)} clips of {config.frames} "
@@ -142,6 +149,18 @@ def _pick(config: Config, folder: Path) -> dict[str, int]:
     origins = {name: _origin(clip, config) for name, clip in zip(names, train, strict=False)}
     PickedClips(origins, np.stack(frames)).write(folder)
     return {"train": len(train), "held_out": len(found) - len(train)}
+
+
+def _candidates(config: Config) -> list[MovingClip]:
+    wanted, size = config.memorised + HELD_OUT, (LARGER * config.height, LARGER * config.width)
+    if not config.balls:
+        timing = PackSettings(frames=config.frames, stride=config.frame_stride, fps=config.fps)
+        return moving_clips(config.sources(), timing, size=size, wanted=wanted)
+    drawn = ball_clips(wanted, seed=config.seed, frames=config.frames, side=size[0])
+    return [
+        MovingClip(source=BALLS, shot=shot, span=range(len(clip)), fps=BALLS_FPS, frames=clip)
+        for shot, clip in enumerate(drawn)
+    ]
 
 
 def _origin(clip: MovingClip, config: Config) -> str:

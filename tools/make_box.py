@@ -6,6 +6,7 @@
 --baseline NAME=RUN[=LABEL] its PCA, RUN/baseline
 --latte VAE=RUN             a Latte on the latents of that VAE, as VAE_latte
 --generator NAME=RUN[=VAE]  a denoiser of any name; default VAE: the one that made its latents
+                            NAME=RUN=NAME gives a VAE and its denoiser one name
 --add                       add denoisers to the box in OUT, leaving its other files as they are
 --overwrite                 with --add, replace a denoiser of the same name
 --study FOLDER              outcomes of `pvvae study configs/studies/box.yaml`, for the card
@@ -79,7 +80,7 @@ def _make(words: argparse.Namespace) -> int:
     for name, run, label in map(_parts, words.baseline):
         vaes[name] = _vae(run / BASELINE, BoxedVAE(label=label or "PCA", role="baseline"))
     for name, run, vae in _denoisers(words):
-        if name in vaes:
+        if name in vaes and vae != name:
             raise ConfigError(f"{name}: is the name of a VAE; choose another for {run}")
         lattes[name] = _latte(run, vae, {key: packed.vae for key, packed in vaes.items()})
         label = f"Latte on {vaes[lattes[name].about.vae].about.label}"

@@ -58,12 +58,22 @@ set:                           # keys as on the command line: for every stage th
   evaluate_generation: {num: 64, fvd_side: 64, steadiness: true}
   evaluate_continuation: {fvd_side: 64}
 balls:                         # what changes with videos=toy:balls; see docs/balls.md
+  networks:
+    vit:                       # the paper's patches leave Latte a quarter of the tokens, so it sees four times the clips
+      backbone: {patch: [4, 16, 16], width: 160, heads: 5, rope_base: 10}
+      predictive: {data: {buckets: [{frames: 17, height: 32, width: 32, batch: 24}]}, optimizer: {lr: 4e-3}}
   set:
-    objective: {weight_kl: 1.0e-3}
-    predictive: {steps: 3000}
-    decoder_finetune: {steps: 200, objective: {weight_lpips: 0.0, weight_gan: 0.0}}
-    extract_latents: {num: 16384, crops: null, flips: false, batch: 64}
+    backbone: {latent_channels: 8}
+    objective: {weight_kl: 3.0e-3}
+    predictive:                # one frame does not show the velocity, so at least five are observed
+      steps: 2000
+      objective: {max_drop_ratio: 0.75, drop: sample}
+    decoder_finetune: {steps: 200, objective: {weight_lpips: 0.0, weight_gan: 0.0}, discriminator: null}
+    extract_latents: {num: 32768, crops: null, flips: false, batch: 64}
     latte:
+      steps: 3000
+      batch: 48
       denoiser: {depth: 6, heads: 3, positions: sinusoids, target: clean}
-      time_shift: 80
-      early: {batch: 32, sampler: {steps: 16, time_shift: 80}}
+      optimizer: {lr: 6e-3}
+      time_shift: 40
+      early: {batch: 32, sampler: {steps: 20}}

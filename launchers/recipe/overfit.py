@@ -15,6 +15,7 @@ from pvvae.config import read_overrides
 from pvvae.config.shipped import ROOT
 from pvvae.errors import ConfigError
 from pvvae.run.interface import Output
+from pvvae.toy.shapes import BALLS
 
 PICK, JUDGE = "pick_clips", "evaluate_overfit"
 JUDGED: Mapping[str, Output] = {
@@ -104,7 +105,9 @@ def _source_keys(variables: Mapping[str, str]) -> dict[str, Any]:
         option = name.removeprefix(PREPARE).replace("-", "_")
         if not value:
             raise ConfigError(f"{name}: needs a value; leave it out for the default")
-        if option in ("videos", "files"):
+        if (option, value) == ("videos", BALLS):
+            keys["balls"] = True
+        elif option in ("videos", "files"):
             keys["clips" if option == "videos" else option] = value
         elif option == "columns":
             keys[option] = dict(word.partition("=")[::2] for word in shlex.split(value))

@@ -5,7 +5,8 @@ README.md            model card
 NAME/                a VAE, as ``Autoencoder.save_pretrained`` writes it
 NAME/                a denoiser: ``latte.json`` (network, latents, sampler) and its weights
 
-The project has two: ``models``, and the lapped networks in ``models/lapped``.
+A VAE and its denoiser may share a name, and so a folder. The project has three boxes: ``models``,
+the lapped networks in ``models/lapped``, and those of the bouncing balls in ``models/toy``.
 Where a run's folder is asked for, ``box:NAME`` is network NAME of either, and
 ``hub:OWNER/NAME`` a model of the Hugging Face hub, ``hub:OWNER/NAME@REVISION`` one of its versions.
 """
@@ -43,6 +44,8 @@ SHIPPED = Path(__file__).parent / "models"
 """Where the project's own box lies."""
 LAPPED = "lapped"
 """Folder, within that one, of the box of lapped networks."""
+TOY = "toy"
+"""Likewise, the folder of the networks that learned synthetic worlds."""
 PREFIX, HUB = "box:", "hub:"
 
 
@@ -161,7 +164,8 @@ def read_manifest(folder: Path) -> Manifest:
 
 def shipped_folders() -> list[Path]:
     """The project's own boxes, the lapped one first."""
-    return [SHIPPED / LAPPED, SHIPPED] if (SHIPPED / LAPPED).is_dir() else [SHIPPED]
+    folders = (SHIPPED / LAPPED, SHIPPED, SHIPPED / TOY)
+    return [folder for folder in folders if folder == SHIPPED or folder.is_dir()]
 
 
 def _from_hub(source: str | Path) -> Path:
@@ -193,7 +197,7 @@ def located(source: str | Path) -> Path:
     name = str(source).removeprefix(PREFIX)
     known: list[str] = []
     for box in map(open_box, shipped_folders()):
-        known += (*box.vaes, *box.lattes)
+        known += {**box.vaes, **box.lattes}
         if name in known:
             return box.folder / name
     raise ConfigError(f"{source}: the box has no {shown(name)}; it has {', '.join(known)}")

@@ -45,10 +45,13 @@ DARK, BRIGHT = 0.2, 0.8
 these values. Faint noise in the background then moves no centre."""
 ROUND, VISIBLE = 0.8, 0.4
 """A clip shows a ball if its mean roundness exceeds the first, and every frame's the second."""
+BLURRED, SHARP = 0.83, 0.88
+"""Below the first sharpness a ball counts as lost, and a good clip exceeds the second. Gaussian
+blurs of 2, 1.5 and 1 pixels leave about 0.80, 0.87 and 0.93."""
 LOST = 8.0
 """The least error in pixels where no ball is found. Guessing the middle errs by about as much."""
-GOOD_PATH, CONSTANT = 1.0, 0.8
-"""A good clip's largest path error in pixels, and its least constancy of colour and of size."""
+GOOD_PATH, LEAST_SPEED, CONSTANT = 1.0, 0.8, 0.8
+"""A good clip's largest path error, its least speed, and its least constancy of colour and size."""
 FASTEST, GRID = 3.0, 0.25
 """Lawful paths are searched up to this speed along each axis, and this many pixels apart."""
 MEDIANS = ("path_error", "velocity_error")
@@ -150,12 +153,15 @@ class BallTrack:
     colours: NDArray[np.float64]
     """(T, 3), in [0, 1]."""
     roundness: NDArray[np.float64]
-    """The overlap (IoU) with a sharp disc of that radius, in which blur counts as an error."""
+    """The overlap (IoU) with a disc of that radius."""
+    sharpness: float
+    """How wholly its pixels belong to it, relative to those of a real ball."""
 
     @property
     def shows_ball(self) -> bool:
         """Whether there is one sharp, round ball throughout."""
-        return bool(self.roundness.mean() > ROUND and self.roundness.min() > VISIBLE)
+        is_round = self.roundness.mean() > ROUND and self.roundness.min() > VISIBLE
+        return bool(is_round and self.sharpness > BLURRED)
 
     def nearest_path(self) -> tuple[NDArray[np.complex128], float]:
         """The nearest lawful path (T,), and the speed that fits best if any speed is allowed.
@@ -191,16 +197,26 @@ def track_ball(clip: NDArray[np.uint8]) -> BallTrack:
             f"{clip.dtype} {clip.shape}"
         )
     side, pixels = clip.shape[1], clip.astype(np.float32) / 255
-    mass = _ball_mass(np.maximum(np.maximum(pixels[..., 0], pixels[..., 1]), pixels[..., 2]))
+    brightness = np.maximum(np.maximum(pixels[..., 0], pixels[..., 1]), pixels[..., 2])
+    mass = _ball_mass(brightness)
     centres = (_centres(mass) + 0.5 + 0.5j) * BOX / side
     radii = np.sqrt(mass.sum((1, 2), dtype=np.float64) / np.pi) * BOX / side
     radius = float(np.median(radii).clip(*BALL_RADIUS))
     disc = _ball_mass(discs(centres, radius, side=side))
-    core = mass**4  # the soft edge is darker than the ball
-    colours = np.einsum("thw,thwc->tc", core, pixels) / core.sum((1, 2)).clip(1e-9)[:, None]
-    roundness = np.minimum(mass, disc).sum((1, 2)) / np.maximum(mass, disc).sum((1, 2))
+    core = discs(centres, radius / 2, side=side)  # the soft edge is darker than the ball
+    colours = np.einsum("thw,thwc->tc", core, pixels) / core.sum((1, 2))[:, None]
+    found, ideal = mass > 0.5, disc > 0.5
+    roundness = (found & ideal).sum((1, 2)) / (found | ideal).sum((1, 2))
+    own, best = (float(np.square(one).sum() / max(one.sum(), 1e-9)) for one in (mass, disc))
+    # The same soft edge is a larger part of a smaller ball.
+    softness = (1 - own / best) * radius / float(np.mean(BALL_RADIUS))
     return BallTrack(
-        centres=centres, radii=radii, radius=radius, colours=colours, roundness=roundness
+        centres=centres,
+        radii=radii,
+        radius=radius,
+        colours=colours,
+        roundness=roundness,
+        sharpness=min(max(1 - softness, 0.0), 1.0) if own else 0.0,
     )
 
 
@@ -221,15 +237,19 @@ def ball_scores(clip: NDArray[np.uint8]) -> dict[str, float]:
         path_error, velocity_error = max(path_error, LOST), max(velocity_error, LOST)
         colour = size = 0.0
     # In a short clip, even a frozen ball is near a lawful path.
-    moves = speed > CONSTANT * BALL_SPEED[0]
+    moves_well = speed > LEAST_SPEED and path_error < GOOD_PATH
+    looks_good = min(colour, size) > CONSTANT and track.sharpness > SHARP
+    # Blur rounds any outline, which must not earn a good score.
+    discount = 1.0 if track.sharpness > BLURRED else track.sharpness
     return {
         "path_error": path_error,
         "velocity_error": velocity_error,
-        "roundness": float(track.roundness.mean()),
+        "roundness": float(track.roundness.mean()) * discount,
+        "sharpness": track.sharpness,
         "colour_constancy": colour,
         "size_constancy": size,
         "ball_speed": speed,
-        "good_clips": float(moves and path_error < GOOD_PATH and min(colour, size) > CONSTANT),
+        "good_clips": float(moves_well and looks_good),
     }
 
 

@@ -362,3 +362,18 @@ def test_recomputing_its_segments_changes_nothing():
         found[level] = [out.detach(), *(p.grad for p in network.parameters())]
     for level in ("half", "all"):
         assert all(torch.equal(a, b) for a, b in zip(found[level], found["none"], strict=True))
+
+
+@pytest.mark.parametrize("time", [[0.3, 1.0], [[0.0, 0.01, 0.01], [0.0, 0.0, 0.7]]])
+def test_with_a_clean_target_a_whole_euler_step_ends_at_the_last_layers_output(time):
+    clean = awake(dataclasses.replace(UNCONDITIONAL, target="clean"))
+    x, time = torch.randn(2, 6, 3, 2, 2), torch.tensor(time)
+    velocity, each = clean(x, time), time.reshape(2, 1, -1, 1, 1)
+    expected = torch.where(each > 0, awake(UNCONDITIONAL)(x, time), x)
+    torch.testing.assert_close(x - each * velocity, expected)
+    velocity.square().sum().backward()
+    assert all(parameter.grad.isfinite().all() for parameter in clean.parameters())
+
+
+def test_the_papers_target_leaves_stored_configs_as_they_were():
+    assert "target" not in codec.encode(TINY) and TINY.default_min_time == 0

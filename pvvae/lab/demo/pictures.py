@@ -92,10 +92,12 @@ def _samples(samplers: Sequence[Sampler]) -> dict[str, list[Frames]]:
     return rows
 
 
-def _sheet(rows: Mapping[str, Sequence[Frames]], *, scale: int) -> list[Image.Image]:
+def _sheet(
+    rows: Mapping[str, Sequence[Frames]], given: Mapping[str, int], *, scale: int
+) -> list[Image.Image]:
     """Rows of clips, each below its word; where frames are predicted a bar above them is amber."""
     bodies = [
-        film.beside([_with_bar(clip, GIVEN.get(name, len(clip)), scale) for clip in clips])
+        film.beside([_with_bar(clip, given.get(name, len(clip)), scale) for clip in clips])
         for name, clips in rows.items()
     ]
     frames, height, _, _ = bodies[0].shape
@@ -121,10 +123,15 @@ def _with_bar(clip: Frames, observed: int, scale: int) -> Frames:
     return film.with_bar(large, observed=observed)
 
 
-def write_rows(path: Path, rows: Mapping[str, Sequence[Frames]]) -> Path:
-    """Write labelled rows of clips as an animated WebP file that is small enough for a README."""
+def write_rows(
+    path: Path, rows: Mapping[str, Sequence[Frames]], *, given: Mapping[str, int] = GIVEN
+) -> Path:
+    """Write labelled rows of clips as an animated WebP file that is small enough for a README.
+
+    ``given`` has the frames before the amber bar, for each row that has one.
+    """
     for scale, quality in SIZES:
-        first, *rest = _sheet(rows, scale=scale)
+        first, *rest = _sheet(rows, given, scale=scale)
         file = io.BytesIO()
         first.save(
             file,
