@@ -4,6 +4,6 @@ import sys
 
 from pvvae.packages import ClashGuard
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 
 sys.meta_path.insert(0, ClashGuard())

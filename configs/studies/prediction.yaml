@@ -155,7 +155,7 @@ with_size:
       - {subject: recoding the latents, measure: steadiness, arm: Recoded control, expected: worse}
       - {subject: recoding the latents, measure: speed, arm: Recoded control, expected: worse}
 with_balls:
-  # The claim about speed, in a synthetic world with exact scores. docs/results/README.md has the plan of the analysis.
+  # The claim about speed, in a synthetic world with exact scores. docs/balls.md explains the analysis.
   note: >-
     The clips are synthetic bouncing balls, so the result need not carry over to real video. Each row trains the paper's VAE from random weights, and
     fine-tunes its decoder in the same way. The same Latte then learns its latents at a constant rate, and samples from noise at every validation.

@@ -112,8 +112,9 @@ class Ball:
 
     def path(self, times: NDArray[np.int64]) -> NDArray[np.complex128]:
         """Its centres (T,) in the frames of these numbers."""
-        free = self.start + self.velocity * times
-        return np.asarray(bounced(free.real, self.radius) + 1j * bounced(free.imag, self.radius))
+        free = np.asarray(self.start + self.velocity * times, np.complex128)
+        x, y = bounced(free.real, self.radius), bounced(free.imag, self.radius)
+        return np.asarray(x + 1j * y, np.complex128)
 
     def draw(self, times: NDArray[np.int64], *, side: int = BOX) -> NDArray[np.uint8]:
         """The frames (T, side, side, 3) of these numbers."""
