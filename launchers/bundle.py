@@ -12,8 +12,9 @@ from pathlib import Path
 
 from launchers.doctor.machine.devices import driver
 from launchers.job_standing import end_of_file, submitted_below
-from launchers.machines.queue import DESK, JOBS, told
+from launchers.machines.queue import DESK, JOBS
 from launchers.machines.site import describe_site
+from launchers.machines.slurm_client import told
 from launchers.outputs import check_output
 from launchers.redaction import HIDDEN, is_secret, redacted
 from launchers.run_status import Status, status_of

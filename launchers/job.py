@@ -6,7 +6,6 @@ counts is what is in the run folder: a launcher that a signal ends may well say 
 
 import argparse
 import os
-import re
 import signal
 import socket
 import subprocess
@@ -31,13 +30,22 @@ from launchers.machines.nodes import (
     examine_nodes,
     exclude,
     failed_first,
+    first_status,
     node_environment,
     not_yet_avoided,
     note_failed,
     step_environment,
 )
-from launchers.machines.queue import DESK, claim, patiently, queued_jobs, told
+from launchers.machines.queue import DESK, claim, queued_jobs
 from launchers.machines.shipped_configs import config_named
+from launchers.machines.slurm_client import (
+    amounts_in,
+    hostnames,
+    job_fields,
+    node_names,
+    patiently,
+    told,
+)
 from launchers.studies.array_task import ArrayTask, read_array_task
 from launchers.studies.attempt import MISTAKE
 from launchers.tuning.group import Group
@@ -134,6 +142,8 @@ def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) ->
         task.begin()
     try:
         status = _launch(_command(path, overrides, nodes, run=run), wish, node_environment(run))
+        # srun returns the highest status, which is that of the nodes that it has ended itself.
+        status = first_status(run) or status
     except OutOfTimeError:
         status = STOPPED
     status = 0 if is_finished(run) else status or UNFINISHED
@@ -197,14 +207,11 @@ def _may_exclude(run: Path, nodes: Sequence[str]) -> bool:
 
 def _others_suffice(run: Path, nodes: Sequence[str]) -> bool:
     """Whether the job could run without these and those that it avoids, or would wait for ever."""
-    where = f"--partition={os.environ['SLURM_JOB_PARTITION']}"
-    command = ["sinfo", "--noheader", "--Node", "--format=%N", where]
-    listed = patiently(lambda: told(command)).split()
+    listed = patiently(lambda: node_names(os.environ["SLURM_JOB_PARTITION"]))
     left = not_yet_avoided(run, dict.fromkeys(listed, "")).keys() - set(nodes)
     # A job that asked for a range of nodes needs only the lower end, which newer Slurms report.
-    job = patiently(lambda: told(["scontrol", "show", "job", _id(), "--oneliner"]))
-    fewest = re.search(r"\bReqTRES=\S*\bnode=(\d+)", job)
-    return len(left) >= (int(fewest[1]) if fewest else len(_nodes()))
+    asked = amounts_in(patiently(lambda: job_fields(_id())).get("ReqTRES", ""))
+    return len(left) >= (asked.get("node") or len(_nodes()))
 
 
 def _run(
@@ -237,7 +244,7 @@ def _id() -> str:
 
 def _nodes() -> list[str]:
     """Names of the job's nodes."""
-    return told(["scontrol", "show", "hostnames", os.environ["SLURM_JOB_NODELIST"]]).split()
+    return hostnames(os.environ["SLURM_JOB_NODELIST"])
 
 
 def _srun(nodes: Sequence[str]) -> list[str]:

@@ -6,17 +6,18 @@ these sources is used where the ones before it are silent.
 
 import os
 import re
-import shutil
 import sys
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
+from itertools import starmap
 from pathlib import Path
 
 from launchers import waiting_jobs
 from launchers.machines.job_ends import has_results
-from launchers.machines.queue import JOBS, Queued, Record, listed, read_jobs, told
+from launchers.machines.queue import JOBS, Queued, Record, read_jobs
+from launchers.machines.slurm_client import if_known, job_fields, job_states
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import find_below
@@ -42,6 +43,8 @@ IN_LOGS = {
 LOG_NAME = re.compile(r"-(\d+(?:_\d+)?)\.log$")
 NOISE = re.compile(r"srun: |slurmstepd\S*: |\[[\d :,-]+\] \[\w+\] \[launch")
 """Beginnings of the lines that Slurm and DeepSpeed's launcher add after a job's own last line."""
+REFUSED = re.compile(r"srun: error: .* Exited with exit code 2$")
+"""What srun writes when a node has ended with a message about a user's mistake."""
 LOG_BYTES = 2**15
 """Bytes that are read of the end of a log."""
 LONGEST = 500
@@ -130,17 +133,31 @@ class Standings:
 
     def stuck_lines(self) -> Iterator[str]:
         """For each reason that keeps these jobs or their guards from ever starting, a remedy."""
+        stuck: dict[str, list[str]] = {}
+        oversized: dict[str, list[str]] = {}
+        for job, found in self._own_queue.items():
+            if job in self._oversized:
+                oversized.setdefault(self._oversized[job], []).append(job)
+            elif found.state == "PENDING" and waiting_jobs.is_stuck(found.reason):
+                stuck.setdefault(found.reason, []).append(job)
+        yield from starmap(waiting_jobs.remedy_line, stuck.items())
+        yield from starmap(waiting_jobs.oversized_line, oversized.items())
+
+    @cached_property
+    def _own_queue(self) -> dict[str, Queued]:
+        """The queue without the user's other jobs."""
         own = {one["job"] for one in self._records} | {*self._others, *self._guards.values()}
         parts = {str(record.get("first")) for record in self._records}
-        stuck: dict[str, list[str]] = {}
-        for job, found in self._queue.items():
-            is_ours = job in own or job.partition("_")[0] in parts
-            if is_ours and found.state == "PENDING" and waiting_jobs.is_stuck(found.reason):
-                stuck.setdefault(found.reason, []).append(job)
-        return (waiting_jobs.remedy_line(reason, jobs) for reason, jobs in stuck.items())
+        return {j: one for j, one in self._queue.items() if j in own or j.split("_")[0] in parts}
+
+    @cached_property
+    def _oversized(self) -> dict[str, str]:
+        return waiting_jobs.oversized(self._own_queue)
 
     def _queued(self, record: Record) -> Standing:
         job = record["job"]
+        if why := self._oversized.get(job):
+            return Standing(f"stuck, job {job}", f"{why} (Slurm: {self._queue[job].reason})")
         standing = queued_standing(job, self._queue[job])
         more = [standing.detail]
         first = f"{record.get('first')}_"
@@ -203,29 +220,15 @@ class Standings:
     def _log(self, job: str) -> Path | None:
         if job in self._logs or job not in self._others:
             return self._logs.get(job)
-        path = Path(f"slurm-{job}.out")  # sbatch's default
-        with suppress(ConfigError):
-            if found := re.search(r"(?m)^ *StdOut=(.+)$", told(["scontrol", "show", "job", job])):
-                path = Path(found[1])
+        named = if_known(lambda: job_fields(job).get("StdOut"), None)
+        path = Path(named or f"slurm-{job}.out")  # sbatch's default
         return path if os.path.isfile(path) else None
 
     @cached_property
     def _states(self) -> dict[str, str]:
         """The states of ended jobs that the accounts or the controller remember."""
         jobs = {*self._others, *(one["job"] for one in self._records)} - self._queue.keys()
-        ids = sorted({job.partition("_")[0] for job in jobs if re.fullmatch(r"[\d_]+", job)})
-        rows: list[list[str]] = []
-        with suppress(ConfigError):
-            if ids and shutil.which("sacct"):
-                accounts = told(
-                    ["sacct", "-nPX", "--format=JobID,State", f"--jobs={','.join(ids)}"]
-                )
-                rows += [line.split("|") for line in accounts.splitlines()]
-        with suppress(ConfigError):
-            if ids and shutil.which("squeue"):
-                rows += listed("%i|%T", "--array", "--states=all")
-        states = {re.sub(r"\[.*", "[", row[0]): row[-1].partition(" ")[0] for row in rows}
-        return {job: state for job, state in states.items() if state in ENDS}
+        return {job: state for job, state in job_states(jobs).items() if state in ENDS}
 
 
 def _is_finished(record: Record) -> bool:
@@ -254,5 +257,8 @@ def end_of_file(path: Path, most: int = LOG_BYTES) -> str:
 def last_line(log: Path) -> str:
     """The line of a log that best says why its job failed: the last that the job itself wrote."""
     lines = [line.strip() for line in end_of_file(log).splitlines()]
+    ends = [line for line in lines if line.startswith("pvvae: ") or REFUSED.match(line)]
+    if ends and REFUSED.match(ends[-1]):  # other nodes write on until Slurm has ended them
+        lines = [line for line in ends if not NOISE.match(line)] or lines
     lines = [line for line in lines if line and not NOISE.match(line)]
     return one_line(lines[-1].removeprefix("pvvae: "), LONGEST) if lines else ""

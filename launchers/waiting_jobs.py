@@ -1,10 +1,12 @@
 """Slurm's reasons for a pending job in plain words, with a remedy if it cannot start by itself."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
-from launchers.machines.queue import listed, told
+from launchers.machines.queue import Queued
+from launchers.machines.site import read_site
+from launchers.machines.slurm_client import amounts_in, job_fields, listed, time_limits
 from pvvae.errors import ConfigError
 
 AGAIN = "run `scancel {jobs}`, and repeat the command"
@@ -54,6 +56,8 @@ STUCK = {
     ),
 }
 """By a pattern of Slurm's reason (squeue's manual): what it means, and the remedy."""
+AT_LIMIT = r"(QOS|Assoc).*|Max\w+PerAccount"
+"""Reasons that pass when other jobs end, unless the job exceeds the limit by itself."""
 PASSING = {
     "Priority": "other jobs come first",
     "Resources": "waiting for free nodes",
@@ -62,7 +66,7 @@ PASSING = {
     r"ReqNodeNotAvail.*|Nodes required for job are.*|NodeDown|Reservation": (
         "its nodes are down, busy or reserved"
     ),
-    r"(QOS|Assoc).*|MaxJobsPerAccount": "you or your group have reached a limit on running jobs",
+    AT_LIMIT: "you or your group have reached a limit on running jobs",
 }
 """Reasons that pass by themselves, likewise."""
 
@@ -91,15 +95,48 @@ def remedy_line(reason: str, jobs: Sequence[str]) -> str:
     if reason == "PartitionTimeLimit" and (limit := _partition_limit(jobs[0])):
         updates = "; ".join(f"scontrol update JobId={job} TimeLimit={limit}" for job in ids)
         remedy = f"run `{updates}`; a training saves at its limit and continues in a new job"
-    which = f"job {ids[0]}" if len(ids) == 1 else f"jobs {', '.join(ids)}"
-    return f"{which} cannot start: {in_words(reason)}; {remedy}"
+    return f"{_named(ids)} cannot start: {in_words(reason)}; {remedy}"
+
+
+def oversized(queue: Mapping[str, Queued]) -> dict[str, str]:
+    """The waiting jobs that exceed a limit by themselves, each with that limit in words."""
+    jobs = [
+        job
+        for job, one in queue.items()
+        if one.state == "PENDING" and re.fullmatch(AT_LIMIT, one.reason)
+        if not is_stuck(one.reason)
+    ]
+    if not jobs or (site := read_site()) is None:
+        return {}
+    found = {}
+    for array, job in {job.partition("_")[0]: job for job in jobs}.items():  # its tasks are alike
+        with suppress(ConfigError):
+            known = job_fields(job)
+            request = amounts_in(known.get("ReqTRES") or known.get("TRES", ""))
+            options = {key.lower(): known.get(key) for key in ("Partition", "Account", "QOS")}
+            if cap := site.exceeded(request, options):
+                found[array] = cap.objection(request)
+    return {job: why for job in jobs if (why := found.get(job.partition("_")[0]))}
+
+
+def oversized_line(why: str, jobs: Sequence[str]) -> str:
+    """One line for all jobs that exceed one limit."""
+    ids = list(dict.fromkeys(job.partition("_")[0] for job in jobs))
+    return (
+        f"{_named(ids)} cannot start: {why}; {AGAIN.format(jobs=' '.join(ids))} with a smaller "
+        "request, such as fewer slurm.nodes; the check of `--slurm` names one that Slurm accepts"
+    )
+
+
+def _named(ids: Sequence[str]) -> str:
+    return f"job {ids[0]}" if len(ids) == 1 else f"jobs {', '.join(ids)}"
 
 
 def _partition_limit(job: str) -> str | None:
     """The longest time that a job's partition allows, if Slurm tells it."""
     with suppress(ConfigError):
         for _, partition in listed("%i|%P", f"--jobs={job}")[:1]:
-            limits = told(["sinfo", "--noheader", "--format=%l", f"--partition={partition}"])
-            if len(found := set(limits.split())) == 1 and re.fullmatch(r"[\d:-]+", min(found)):
+            found = set(time_limits(partition))
+            if len(found) == 1 and re.fullmatch(r"[\d:-]+", min(found)):
                 return min(found)
     return None

@@ -1,8 +1,8 @@
 """Which generation of GPU a name stands for, so that kernels can be chosen without one."""
 
 import re
-import subprocess
 
+from launchers.machines.slurm_client import gpu_node_kinds, if_known
 from pvvae.errors import ConfigError, quoted
 
 NAMES = {
@@ -16,8 +16,6 @@ NAMES = {
     12: ("5070", "5080", "5090"),
 }
 """Names of GPUs by their major compute capability."""
-PATIENCE = 10.0
-"""Seconds that Slurm has to answer."""
 
 
 def majors_in(text: str) -> set[int]:
@@ -42,15 +40,6 @@ def major_named(name: str) -> int:
 
 def major_of_cluster() -> int | None:
     """The major compute capability of Slurm's GPUs, if their names or features all tell one."""
-    nodes = [majors_in(line) for line in _nodes().splitlines() if "gpu" in line.partition(" ")[0]]
+    nodes = if_known(lambda: [majors_in(kind) for kind in gpu_node_kinds()], [])
     found = {major for majors in nodes for major in majors}
     return found.pop() if all(nodes) and len(found) == 1 else None
-
-
-def _nodes() -> str:
-    """A line for each kind of node, with its generic resources and features; none without Slurm."""
-    command = ["sinfo", "--noheader", "--format=%G %f"]
-    try:
-        return subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE).stdout
-    except (OSError, subprocess.TimeoutExpired):
-        return ""

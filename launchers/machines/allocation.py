@@ -7,8 +7,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from launchers.machines.nodes import PROCESSES, most_processes, step_environment
-from launchers.machines.queue import told
-from launchers.machines.site import gpus_in
+from launchers.machines.slurm_client import gpus_of_node, told
 from pvvae.accelerator import GIVEN, VISIBLE, settle_accelerator
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import interface_of
@@ -69,6 +68,5 @@ def settle_allocation(stage: str, config: object, *, nodes: int) -> None:
 def _gpus_of_node() -> int:
     """The GPUs that Slurm manages on this node."""
     with suppress(ConfigError, KeyError):
-        node = told(["scontrol", "--oneliner", "show", "node", os.environ["SLURMD_NODENAME"]])
-        return gpus_in("".join(re.findall(r"\bGres=(\S+)", node)))
+        return gpus_of_node(os.environ["SLURMD_NODENAME"])
     return 0

@@ -1,16 +1,15 @@
 """How a Slurm job ended, from Slurm's records or else from the files that the job left."""
 
 import os
-import re
 import signal
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from types import FrameType
 from typing import Literal
 
-from launchers.machines.queue import Record, told
-from pvvae.errors import ConfigError
+from launchers.machines.queue import Record
+from launchers.machines.slurm_client import job_end
 from pvvae.files import names_in, write_text
 from pvvae.run.resume import is_longer
 from pvvae.study.outcomes import is_any_complete
@@ -53,7 +52,7 @@ def end_of(record: Record, notes: Path) -> End:
     """How a job ended that is no longer in the queue."""
     if has_results(record):
         return "finished"
-    state, number = _state_of(record["job"])
+    state, number = job_end(record["job"])
     if state == "TIMEOUT":
         return "out of time"
     if state in LOST or (state == "FAILED" and number):
@@ -61,16 +60,3 @@ def end_of(record: Record, notes: Path) -> End:
     if not state and record["job"] not in names_in(notes):
         return "forgotten"
     return "finished" if state == "COMPLETED" else "failed"
-
-
-def _state_of(job: str) -> tuple[str, int]:
-    """A job's state and the signal that ended it. The controller forgets them within minutes."""
-    questions: Mapping[str, list[str]] = {
-        r"(?ms)^ +JobState=(\w+).*?\bExitCode=\d+:(\d+)": ["scontrol", "show", "job", job],
-        r"(\w+)[^|]*\|\d+:(\d+)": ["sacct", "-nPX", "--format=State,ExitCode", f"--jobs={job}"],
-    }
-    for pattern, command in questions.items():
-        with suppress(ConfigError):
-            if found := re.search(pattern, told(command)):
-                return found[1], int(found[2])
-    return "", 0

@@ -1,6 +1,7 @@
 """Starting a job graph: checking it, printing its table of jobs, and submitting it."""
 
 import argparse
+import copy
 import sys
 from contextlib import redirect_stdout
 from dataclasses import replace
@@ -12,6 +13,7 @@ from launchers.machines.job_graph import Graph
 from launchers.machines.job_problems import Problem, problems_of
 from launchers.machines.job_table import job_table
 from launchers.machines.queue import need_sbatch
+from launchers.machines.resources import Options
 from launchers.machines.site import Site, read_site
 from launchers.machines.site_check import check_driver, check_requests
 from launchers.machines.site_fit import fitted
@@ -55,9 +57,10 @@ def launch_on_slurm(graph: Graph, arguments: argparse.Namespace) -> list[JobCost
         need_sbatch()
     slurm.check(graph)
     site = read_site()
+    given = graph.slurm
     graph, notes = _within_limits(graph, site)
     if site is not None and not (arguments.no_check or graph.problems or graph.refusal()):
-        _ask_slurm(graph, site, dry_run=arguments.dry_run)
+        _ask_slurm(graph, site, given=given, dry_run=arguments.dry_run)
     for note in notes:
         print(f"pvvae: {note}", file=sys.stderr)
     jobs = examine(graph, arguments)
@@ -79,16 +82,22 @@ def _within_limits(graph: Graph, site: Site | None) -> tuple[Graph, list[str]]:
     return (graph if options == graph.slurm else replace(graph, slurm=options)), notes
 
 
-def _ask_slurm(graph: Graph, site: Site, *, dry_run: bool) -> None:
+def _ask_slurm(graph: Graph, site: Site, *, given: Options, dry_run: bool) -> None:
     """Refuse what could never run on the site. A dry run only names the problem.
 
     This comes before the other checks, which may download weights for an hour.
     """
     if any(job.problem for job in graph.jobs):
         return  # the other checks name them all
-    batches = slurm.plan(graph, site=site)
+
+    def plan(options: Options) -> list[slurm.Batch]:
+        other = copy.copy(graph)  # unlike replace, this keeps the jobs, which are slow to load
+        vars(other)["slurm"] = fitted(options, site)[0]
+        return slurm.plan(other, site=site)
+
+    batches = plan(given)
     try:
-        check_requests(batches, site)
+        check_requests(batches, site, given=given, plan=plan)
     except ConfigError as error:
         if not dry_run:
             raise

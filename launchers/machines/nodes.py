@@ -11,8 +11,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from launchers.machines.local import LAUNCHER
-from launchers.machines.queue import DESK, told
+from launchers.machines.local import LAUNCHER, exit_status
+from launchers.machines.queue import DESK
+from launchers.machines.slurm_client import job_fields, told
 from pvvae.accelerator import GIVEN, VISIBLE
 from pvvae.config.reading import read_json
 from pvvae.denoiser.config import DenoiserTrainingConfig
@@ -148,14 +149,18 @@ def wrong_nodes(found: Mapping[str, Sequence[Mapping[str, Any]]]) -> dict[str, s
 
 def failed_first(run: Path, *, but: Sequence[int]) -> str | None:
     """The node that failed first in this attempt, ignoring the exit statuses in ``but``."""
+    return next((node for node, status in _failures(run) if status not in but), None)
+
+
+def first_status(run: Path) -> int | None:
+    """The exit status of the node that failed first in this attempt, if it has recorded one."""
+    return next((exit_status(status) for _, status in _failures(run)), None)
+
+
+def _failures(run: Path) -> list[tuple[str, int]]:
     path = Path(node_environment(run)["PVVAE_FAILED"])
-    if path.name not in names_in(path.parent):
-        return None
-    for line in path.read_text().splitlines():
-        node, _, status = line.partition(" ")
-        if status.isdecimal() and int(status) not in but:
-            return node
-    return None
+    text = path.read_text() if path.name in names_in(path.parent) else ""
+    return [(node, int(status)) for node, status in re.findall(r"(?m)^(\S*) (\d+)$", text)]
 
 
 def note_failed(run: Path, node: str) -> int:
@@ -187,8 +192,7 @@ def exclude(job: str, nodes: Sequence[str], run: Path) -> None:
     """
     with (run / DESK / "avoided").open("a") as file:  # first, so that a refusal is not retried
         file.writelines(f"{node}\n" for node in nodes)
-    known = told(["scontrol", "show", "job", job, "--oneliner"])
-    before = next((w for w in known.split() if w.startswith("ExcNodeList=")), "").partition("=")[2]
+    before = job_fields(job).get("ExcNodeList", "")
     names = [*([] if before in ("", "(null)") else [before]), *nodes]
     told(["scontrol", "update", f"jobid={job}", f"ExcNodeList={','.join(names)}"])
 

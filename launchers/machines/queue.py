@@ -1,15 +1,11 @@
 """Reading Slurm's queue, and which job a run folder belongs to."""
 
-import os
 import shutil
-import subprocess
-import sys
-import time
-from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
+from launchers.machines.slurm_client import listed
 from pvvae.config.reading import read_json, read_text
 from pvvae.errors import ConfigError
 
@@ -17,13 +13,6 @@ DESK = ".slurm"
 """The folder in a run that holds its Slurm job's id, its hosts and any request to stop."""
 JOBS = "slurm/jobs.json"
 """The file in a pipeline's folder that lists the submitted jobs."""
-TIMEOUT = 60.0  # seconds; ours: a controller that does not answer by then is taken for absent
-TRIES = 20
-"""How often a job asks a controller that does not answer. Ours: with the pauses, this takes longer
-than a restart of the controller."""
-PAUSE = 15.0
-"""Seconds between those attempts."""
-T = TypeVar("T")
 Record = dict[str, Any]
 """A job in ``jobs.json``: ``name``; ``job``, its id, which is empty while it waits for room in the
 queue; the names that it ``needs`` and ``when``; and what submits it: ``sbatch``, ``words``,
@@ -60,55 +49,6 @@ def queued_jobs() -> dict[str, Queued]:
         return {}
     parts = listed("%i|%T|%r", "--array")
     return {job: Queued(state, reason) for job, state, reason in parts}
-
-
-def listed(form: str, *options: str) -> list[list[str]]:
-    """The fields ``form`` of this user's jobs in all partitions, ignoring ``SQUEUE_`` variables."""
-    environment = {k: v for k, v in os.environ.items() if not k.startswith("SQUEUE_")}
-    command = ["squeue", "--me", "--all", *options, "--noheader", f"--format={form}"]
-    rows = (line.split("|", form.count("|")) for line in told(command, environment).splitlines())
-    return [row for row in rows if len(row) > form.count("|")]
-
-
-def told(
-    command: Sequence[str],
-    environment: Mapping[str, str] | None = None,
-    *,
-    timeout: float = TIMEOUT,
-) -> str:
-    """Run a Slurm command, and return its output.
-
-    Raises:
-        ConfigError: with its errors, if it fails.
-    """
-    try:
-        done = subprocess.run(
-            command, capture_output=True, text=True, timeout=timeout, env=environment
-        )
-    except (OSError, subprocess.TimeoutExpired) as error:
-        raise ConfigError(f"{command[0]}: {error}") from None
-    if done.returncode:
-        lines = done.stderr.strip().splitlines() or [f"status {done.returncode}"]
-        # A site's own rules print their reason first, and the last line is generic.
-        said = [line for line in lines if "error: " in line] or lines[-1:]
-        what = "; ".join(line.removeprefix(f"{command[0]}: ") for line in said)
-        raise ConfigError(f"{command[0]}: {what}")
-    return done.stdout
-
-
-def patiently(ask: Callable[[], T]) -> T:
-    """Call ``ask`` until it succeeds, since Slurm's controller may be down for minutes.
-
-    Raises:
-        ConfigError: the error of the last attempt.
-    """
-    for _ in range(TRIES - 1):
-        try:
-            return ask()
-        except ConfigError as error:
-            print(f"pvvae: {error}; trying again", file=sys.stderr, flush=True)
-            time.sleep(PAUSE)
-    return ask()
 
 
 def log_path(study: Path, stage: str, *, array: str, task: str) -> Path:

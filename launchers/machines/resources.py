@@ -13,6 +13,7 @@ from typing import Any
 from launchers.machines.command import ConsoleCommand
 from launchers.machines.job_graph import Job
 from launchers.machines.nodes import COUNT, PROCESSES, gpus_per_node, most_processes, node_counts
+from launchers.machines.slurm_client import gpus_by_type, gpus_in
 from launchers.machines.time_limits import minutes_of, time_limit
 from launchers.recipe.sizes import MOST_GPUS
 from pvvae import config as codec
@@ -212,9 +213,32 @@ def gpu_requests(slurm: Options, *, each: int, nodes: int = 1) -> dict[str, Any]
     }
 
 
+def gpu_type(slurm: Options) -> str:
+    """The type of GPU that the options request; empty if any will do."""
+    lists = (_as_gres(slurm, name) for name in _gpu_requests(slurm))
+    return next((kind for gres in lists for kind in gpus_by_type(gres)), "")
+
+
+def typed_requests(slurm: Options, kind: str) -> dict[str, str]:
+    """The options that request GPUs, changed to GPUs of this type."""
+    found = {}
+    for name in _gpu_requests(slurm):
+        if name == "gres":
+            others = [part for part in str(slurm[name]).split(",") if not gpus_in(part)]
+            found[name] = ",".join([*others, f"gpu:{kind}:{gpus_in(str(slurm[name]))}"])
+        else:
+            found[name] = f"{kind}:{gpus_in(_as_gres(slurm, name))}"
+    return found
+
+
 def _gpu_requests(slurm: Options) -> list[str]:
-    given = [name for name in GPU_REQUESTS if slurm.get(name) and str(slurm[name]) != "0"]
-    return [name for name in given if name != "gres" or "gpu" in str(slurm[name])]
+    given = [name for name in GPU_REQUESTS if slurm.get(name)]
+    return [name for name in given if gpus_in(_as_gres(slurm, name))]
+
+
+def _as_gres(slurm: Options, name: str) -> str:
+    """One of the options that request GPUs, written like ``gpu:h100:8``."""
+    return str(slurm[name]) if name == "gres" else f"gpu:{slurm[name]}"
 
 
 def _with_gpus(request: object, gpus: int) -> int | str:

@@ -8,7 +8,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import groupby
 from pathlib import Path
 
-from launchers.machines.queue import PAUSE, Record, listed, patiently, told
+from launchers.machines.queue import Record
+from launchers.machines.slurm_client import PAUSE, listed, patiently, told
 from pvvae.accelerator import CHOSEN
 from pvvae.errors import ConfigError
 
@@ -25,6 +26,13 @@ NO_MEMORY = re.compile(r"memory|MaxMem|--mem|node configuration is not available
 BUSY = re.compile(r"\(down, drained|nodes are busy|not available for scheduling", re.I)
 """Reasons for which a job cannot start now, but may later."""
 UNKNOWN_GPU = re.compile(r"invalid generic resource", re.I)
+TOPICS = {
+    "account": r"\baccounts?\b|\bproject\b",
+    "type": r"(gpu|gres)[^;]*\b(type|model)|\b(type|model)\b[^;]*(gpu|gres)",
+    "partition": r"partition",
+    "qos": r"(?<!accounting/)\bqos\b|quality of service",
+}
+"""What a refusal may be about. Sites word their own rules freely, so these are only hints."""
 
 ELSEWHERE = "slurm.cpu.partition=NAME sends jobs without GPUs elsewhere"
 
@@ -70,21 +78,29 @@ def submitted(
                 raise ConfigError(f"{error}; repeat the command when Slurm answers") from None
 
 
-def refusal_of(record: Record) -> ConfigError | None:
-    """Why Slurm would never run a job, even with the changes that :func:`submitted` may make."""
+def refusal_of(record: Record, *, strict: bool = False) -> ConfigError | None:
+    """Why Slurm would never run a job, even with the changes that :func:`submitted` may make.
+
+    With ``strict``, a refusal also counts if it may pass, as when the queue is full.
+    """
     record = dict(record)
     while True:
         try:
             told([*record["sbatch"], "--test-only", "--wrap=true"])
         except ConfigError as error:
             if any(pattern.search(str(error)) for pattern in (SILENT, FULL, BUSY)):
-                return None
+                return error if strict else None
             try:
                 _comply(record, error)
             except ConfigError:
                 return error
         else:
             return None
+
+
+def topics_of(refusal: str) -> list[str]:
+    """Those of ``TOPICS`` that a refusal mentions."""
+    return [topic for topic, words in TOPICS.items() if re.search(words, refusal, re.I)]
 
 
 def usual_remedy(record: Record, error: ConfigError) -> str:
@@ -94,6 +110,9 @@ def usual_remedy(record: Record, error: ConfigError) -> str:
         return f"{ELSEWHERE}, and `{consent}` gives each of them a GPU"
     if UNKNOWN_GPU.search(str(error)):
         return "slurm.gres=gpu:TYPE:N names the GPUs; slurm.gpus-per-node=false requests none"
+    if topics := topics_of(str(error)):
+        keys = ("slurm.gres=gpu:TYPE:N" if t == "type" else f"slurm.{t}=NAME" for t in topics)
+        return f"ask the cluster's admin what to give as {' or '.join(keys)}"
     return "slurm.OPTION=VALUE changes an option of sbatch"
 
 

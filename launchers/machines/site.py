@@ -3,35 +3,27 @@
 import getpass
 import os
 import re
-import shutil
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
 from launchers.closing import counted
-from launchers.machines.queue import told
+from launchers.machines import slurm_client
+from launchers.machines.slurm_client import Fields, amounts_in, if_known, number_in
+from launchers.machines.slurm_client import Node as Node
 from launchers.machines.time_limits import minutes_of, time_limit
-from pvvae.errors import ConfigError
 
-PATIENCE = 10.0
-"""Seconds that Slurm has for each answer. Without one, jobs are submitted as they are."""
 ANYWHERE = "ALL"
-
-
-@dataclass(frozen=True, kw_only=True)
-class Node:
-    """A compute node."""
-
-    name: str
-    cpus: int
-    memory: int
-    """In MiB."""
-    gpus: int
-    gres: str = ""
-    """Its generic resources, which may name the kind of its GPUs."""
-    cores: int = 0
-    """Physical cores; 0 if they are not known."""
+GPU = "gres/gpu"
+PER_NODE, GROUP = "MaxTRESPerNode", "GrpTRES"
+SCOPES = {
+    "MaxTRESPerUser": "for each user",
+    "MaxTRESPerAccount": "for each account",
+    "MaxTRESPerJob": "for each job",
+    PER_NODE: "on each node",
+    GROUP: "at a time",
+}
+"""Slurm's limits on resources, in words. A QOS has all, and an association the last three."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -51,11 +43,45 @@ class Partition:
     submit_hosts: str = ANYWHERE
     """The hosts that may submit to it, as a list in Slurm's notation."""
     qos: str = ""
+    is_hidden: bool = False
+    is_up: bool = True
 
     @property
     def gpus(self) -> int:
         """The most that one of its nodes has."""
         return max((node.gpus for node in self.nodes), default=0)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Cap:
+    """A limit on one resource. Slurm may queue a job that exceeds it, but never starts that job."""
+
+    scope: str
+    """One of ``SCOPES``."""
+    resource: str
+    """As Slurm names it: ``node``, ``cpu``, ``mem`` in MiB, ``gres/gpu`` or ``gres/gpu:TYPE``."""
+    most: int
+    owner: str
+    """Such as ``QOS normal``."""
+
+    def __str__(self) -> str:
+        return f"{self.owner} allows {self.in_words(self.most)} {SCOPES[self.scope]}"
+
+    def in_words(self, amount: int) -> str:
+        """An amount of its resource."""
+        if self.resource == "mem":
+            return f"{amount / 1024:g} GiB of memory"
+        gpu = f"{self.resource.partition(':')[2]} GPU".strip()
+        return counted(amount, {"node": "node", "cpu": "CPU"}.get(self.resource, gpu))
+
+    def share_of(self, request: Mapping[str, int]) -> int:
+        """How much of a job's resources counts towards this limit."""
+        nodes = request.get("node", 1) if self.scope == PER_NODE else 1
+        return request.get(self.resource, 0) // nodes
+
+    def objection(self, request: Mapping[str, int]) -> str:
+        """The limit and the request that exceeds it, in words."""
+        return f"{self}, and the job asks for {self.in_words(self.share_of(request))}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -66,10 +92,18 @@ class Limits:
     """The longest time limit of a job."""
     jobs: int | None = None
     """The most jobs that the user may have in the queue."""
+    caps: tuple[Cap, ...] = ()
+    overrides_partition: bool = False
+    """Whether these limits of a job's QOS come before those of the partition's QOS."""
 
     def before(self, other: "Limits") -> "Limits":
         """These limits, and those of ``other`` where these set none. Slurm combines them so."""
-        return Limits(minutes=self.minutes or other.minutes, jobs=self.jobs or other.jobs)
+        own = {(cap.scope, cap.resource) for cap in self.caps}
+        return Limits(
+            minutes=self.minutes or other.minutes,
+            jobs=other.jobs if self.jobs is None else self.jobs,
+            caps=(*self.caps, *(cap for cap in other.caps if (cap.scope, cap.resource) not in own)),
+        )
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -81,6 +115,7 @@ class Association:
     qos: str
     """The quality of service (QOS) of jobs that name none."""
     limits: Limits
+    allowed_qos: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -112,39 +147,56 @@ class Site:
             return found
         return [node for p in self.partitions for node in p.nodes if node.gpus]
 
+    def associations_for(self, options: Mapping[str, Any]) -> list[Association]:
+        """The user's associations with the account of a job with these options of sbatch."""
+        account = _option(options, "account").lower() or self.default_account
+        return [one for one in self.associations if one.account == account]
+
     def limits_in(self, partition: Partition, options: Mapping[str, Any]) -> Limits:
         """The limits on a job with these options: the partition's own, and those of accounting."""
-        account = _option(options, "account") or self.default_account
-        own = [one for one in self.associations if one.account == account]
+        own = self.associations_for(options)
         own = [one for name in (partition.name, "") for one in own if one.partition == name]
         of_qos = dict(self.qos_limits)
-        qos = _option(options, "qos") or (own[0].qos if own else "")
-        found = of_qos.get(partition.qos, Limits()).before(of_qos.get(qos, Limits()))
+        qos = _option(options, "qos").lower() or (own[0].qos if own else "")
+        first, second = of_qos.get(partition.qos, Limits()), of_qos.get(qos, Limits())
+        found = second.before(first) if second.overrides_partition else first.before(second)
         found = found.before(own[0].limits) if own else found
         minutes = min(filter(None, (found.minutes, partition.most_minutes)), default=None)
         return replace(found, minutes=minutes)
 
+    def exceeded(self, request: Mapping[str, int], options: Mapping[str, Any]) -> Cap | None:
+        """A limit that a job exceeds even when no other runs, in whichever partition it gets.
+
+        Args:
+            request: the job's resources on all its nodes, by the names of ``Cap.resource``.
+            options: its options of sbatch, of which the partition, account and QOS count.
+        """
+        able = [p for p in self.partitions if p.gpus or not p.nodes or not request.get(GPU)]
+        found = []
+        for partition in [p for p in self.partitions_for(options) if p in able] or able:
+            caps = self.limits_in(partition, options).caps
+            if not (over := [cap for cap in caps if cap.share_of(request) > cap.most]):
+                return None
+            found.append(min(over, key=lambda cap: (not cap.resource.startswith(GPU), cap.most)))
+        return next(iter(found), None)
+
 
 def read_site() -> Site | None:
     """The cluster that sbatch would submit to; None without Slurm, or if it does not answer."""
-    listed = _answer("scontrol", "--all", "--oneliner", "show", "partition").splitlines()
-    rows = [dict(re.findall(r"(\w+)=(\S*)", line)) for line in listed if "PartitionName=" in line]
+    texts = if_known(slurm_client.configuration, ("", ""))
+    settings, rows = slurm_client.settings_in(texts[0]), slurm_client.partitions_in(texts[1])
     if not rows:
         return None
-    settings = _answer("scontrol", "show", "config")
-    is_linear = "select/linear" in settings
-    nodes: dict[str, list[Node]] = {}
-    for partition, name, gres, *numbers in _table(
-        7, "sinfo", "--all", "--Node", "--noheader", "--format=%R|%N|%G|%c|%m|%X|%Y"
-    ):
-        cpus, memory, sockets, each = (_number(text) or 0 for text in numbers)
-        node = Node(
-            name=name, cpus=cpus, memory=memory, gpus=gpus_in(gres), gres=gres, cores=sockets * each
-        )
-        nodes.setdefault(partition, []).append(node)
+    is_linear = settings.get("SelectType") == "select/linear"
+    nodes = if_known(slurm_client.nodes_by_partition, {})
     site = Site(partitions=tuple(_partition(row, nodes, is_linear=is_linear) for row in rows))
-    enforced = re.search(r"AccountingStorageEnforce\s*=.*\b(limits|safe|all)\b", settings)
-    return _with_accounting(site) if enforced else site
+    if "slurmdbd" not in settings.get("AccountingStorageType", ""):
+        return site
+    site = _with_accounting(site, cluster=settings["ClusterName"])
+    if re.search(r"\b(limits|safe|all)\b", settings.get("AccountingStorageEnforce", "")):
+        return site
+    unlimited = tuple(replace(one, limits=Limits()) for one in site.associations)
+    return replace(site, associations=unlimited, qos_limits=())
 
 
 def _partition(
@@ -156,50 +208,80 @@ def _partition(
         is_default=row.get("Default") == "YES",
         nodes=tuple(nodes.get(row["PartitionName"], ())),
         most_minutes=minutes_of(row.get("MaxTime")),
-        most_nodes=_number(row.get("MaxNodes", "")),
-        most_cpus=_number(row.get("MaxCPUsPerNode", "")),
+        most_nodes=number_in(row.get("MaxNodes", "")),
+        most_cpus=number_in(row.get("MaxCPUsPerNode", "")),
         whole_nodes=is_linear or is_exclusive,
         submit_hosts=row.get("AllocNodes", ANYWHERE),
         qos=row.get("QoS", ""),
+        is_hidden=row.get("Hidden") == "YES",
+        is_up=row.get("State", "UP") == "UP",
     )
 
 
-def _with_accounting(site: Site) -> Site:
-    show, user = ("sacctmgr", "--noheader", "--parsable2", "show"), getpass.getuser()
-    columns = "format=Account,Partition,DefaultQOS,QOS,MaxWall,MaxSubmitJobs"
-    associations = tuple(
-        Association(
-            account=account,
-            partition=partition,
-            qos=default or ("normal" if "," in allowed else allowed),
-            limits=Limits(minutes=minutes_of(time), jobs=_number(jobs)),
+def _with_accounting(site: Site, *, cluster: str) -> Site:
+    user, here = getpass.getuser(), f"cluster={cluster}"  # a database may serve several clusters
+    columns = ["Account", "Partition", "DefaultQOS", "QOS", "MaxWall", "MaxSubmitJobs"]
+    rows = _table("associations", [*columns, *list(SCOPES)[-3:]], here, f"user={user}")
+    shared = _shared_caps({row["Account"] for row in rows}, here)
+    associations = []
+    for row in rows:
+        own = _limits(row, owner=f"your share of account {row['Account']}")
+        associations.append(
+            Association(
+                account=row["Account"],
+                partition=row["Partition"],
+                qos=row["DefaultQOS"] or ("normal" if "," in row["QOS"] else row["QOS"]),
+                limits=replace(own, caps=own.caps + shared.get(row["Account"], ())),
+                allowed_qos=tuple(filter(None, row["QOS"].split(","))),
+            )
         )
-        for account, partition, default, allowed, time, jobs in _table(
-            6, *show, "associations", "where", f"user={user}", columns
-        )
+    rows = _table("qos", ["Name", "Flags", "MaxWall", "MaxSubmitJobsPerUser", *SCOPES])
+    defaults = _table("user", ["DefaultAccount"], f"name={user}")
+    return replace(
+        site,
+        associations=tuple(associations),
+        default_account=defaults[0]["DefaultAccount"] if defaults else "",
+        qos_limits=tuple((row["Name"], _limits(row, owner=f"QOS {row['Name']}")) for row in rows),
     )
-    qos_limits = tuple(
-        (name, Limits(minutes=minutes_of(time), jobs=_number(jobs)))
-        for name, time, jobs in _table(3, *show, "qos", "format=Name,MaxWall,MaxSubmitJobsPerUser")
-    )
-    account = _answer(*show, "user", user, "format=DefaultAccount").strip()
-    return replace(site, associations=associations, default_account=account, qos_limits=qos_limits)
 
 
-def gpus_in(gres: str) -> int:
-    """The GPUs in a node's list of generic resources, such as ``gpu:h800:8(S:0-1),shard:64``."""
-    resources = re.sub(r"\([^)]*\)", "", gres).split(",")
-    return sum(_number(one.rpartition(":")[2]) or 1 for one in resources if re.match(r"gpu\b", one))
+def _shared_caps(accounts: set[str], here: str) -> dict[str, tuple[Cap, ...]]:
+    """For each account, the limits on all its users together, and those of the accounts above."""
+    if not accounts:
+        return {}
+    columns = ["Account", "User", "ParentName", GROUP]
+    rows = _table("associations", columns, here, f"account={','.join(sorted(accounts))}")
+    own = {row["Account"]: row for row in rows if not row["User"] and row["Account"] in accounts}
+    above = _shared_caps({row["ParentName"] for row in own.values()} - {""}, here)
+    return {
+        name: _limits(row, owner=f"account {name}").caps + above.get(row["ParentName"], ())
+        for name, row in own.items()
+    }
+
+
+def _table(name: str, columns: Sequence[str], *conditions: str) -> list[Fields]:
+    return if_known(lambda: slurm_client.accounting(name, columns, *conditions), [])
+
+
+def _limits(row: Fields, *, owner: str) -> Limits:
+    return Limits(
+        minutes=minutes_of(row.get("MaxWall")),
+        jobs=number_in(row.get("MaxSubmitJobs") or row.get("MaxSubmitJobsPerUser", "")),
+        caps=tuple(
+            Cap(scope=scope, resource=resource, most=most, owner=owner)
+            for scope in SCOPES
+            for resource, most in amounts_in(row.get(scope, "")).items()
+            if resource.partition(":")[0] in (GPU, "node", "cpu", "mem")
+        ),
+        overrides_partition="OverPartQOS" in row.get("Flags", ""),
+    )
 
 
 def nodes_can_submit(site: Site, here: Mapping[str, Any], there: Mapping[str, Any]) -> bool:
     """Whether a job with the options ``here`` may submit one with the options ``there``."""
     nodes = {node.name for partition in site.partitions_for(here) for node in partition.nodes}
-    return all(
-        partition.submit_hosts == ANYWHERE
-        or nodes <= set(_answer("scontrol", "show", "hostnames", partition.submit_hosts).split())
-        for partition in site.partitions_for(there)
-    )
+    lists = {partition.submit_hosts for partition in site.partitions_for(there)} - {ANYWHERE}
+    return if_known(lambda: all(nodes <= set(slurm_client.hostnames(one)) for one in lists), False)
 
 
 def describe_site() -> list[str]:
@@ -221,31 +303,13 @@ def describe(site: Site, partition: Partition) -> str:
         f"a time limit of {time_limit(limits.minutes)}" if limits.minutes else "no time limit",
         partition.most_nodes and f"at most {counted(partition.most_nodes, 'node')} for a job",
         limits.jobs and f"at most {limits.jobs} queued jobs",
+        *limits.caps,
         not nodes_can_submit(site, own, own) and "compute nodes cannot submit jobs",
     ]
-    default = " (the default)" if partition.is_default else ""
+    default = " (the default)" if partition.is_default else " (hidden)" * partition.is_hidden
     return f"{partition.name}{default}: {'; '.join(str(fact) for fact in facts if fact)}"
 
 
 def _option(options: Mapping[str, Any], name: str) -> str:
     """An option of sbatch, which may also come from the environment."""
     return str(options.get(name) or os.environ.get(f"SBATCH_{name.upper()}", ""))
-
-
-def _number(text: str) -> int | None:
-    found = re.match(r"\d+", text)
-    return int(found[0]) if found else None
-
-
-def _table(columns: int, *command: str) -> list[list[str]]:
-    rows = (line.split("|") for line in _answer(*command).splitlines())
-    return [row for row in rows if len(row) == columns]
-
-
-def _answer(*command: str) -> str:
-    """What one of Slurm's commands prints, whatever the shell tells it; empty if it fails."""
-    environment = {k: v for k, v in os.environ.items() if not k.startswith("SINFO_")}
-    with suppress(ConfigError):
-        if shutil.which(command[0]):
-            return told(command, environment, timeout=PATIENCE)
-    return ""

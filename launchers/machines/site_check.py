@@ -2,16 +2,30 @@
 
 import os
 import re
+import shlex
 import sys
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
 
 from launchers.machines import resources
 from launchers.machines.nodes import gpus_per_node
-from launchers.machines.queue import told
-from launchers.machines.sbatch_calls import parts_command, refusal_of, usual_remedy
+from launchers.machines.queue import Record
+from launchers.machines.sbatch_calls import (
+    NEEDS_GPU,
+    SILENT,
+    parts_command,
+    refusal_of,
+    topics_of,
+    usual_remedy,
+)
 from launchers.machines.site import Site
-from launchers.machines.site_fit import remedy
+from launchers.machines.site_fit import misfit, over_limit, partitions_to_try, smaller
 from launchers.machines.slurm import Batch, options
+from launchers.machines.slurm_client import gpus_by_type, told
+from pvvae.config import apply_values
+from pvvae.config.overrides import write_override
 from pvvae.cuda_driver import old_driver_line
 from pvvae.errors import ConfigError
 
@@ -20,14 +34,68 @@ WAIT = 10
 PLACEMENT = ("partition", "account", "qos", "constraint", "reservation", "nodelist", "exclude")
 """Options of sbatch that srun takes too, and that decide which nodes a job may get."""
 QUERY = ("nvidia-smi", "--query-gpu=driver_version", "--format=csv,noheader")
+MOST_TRIALS = 100
+"""Sets of options that are tried in search of a remedy. Ours: a few seconds of a controller."""
+Keys = dict[str, Any]
+"""Values by their paths below ``slurm``, such as ``nodes`` or ``cpu.partition``."""
+Plan = Callable[[resources.Options], Sequence[Batch]]
+"""Gives the batches that a command would submit with another ``slurm:`` mapping."""
 
 
-def check_requests(batches: Sequence[Batch], site: Site) -> None:
+@dataclass(frozen=True, kw_only=True)
+class _Refusal:
+    batch: Batch
+    record: Record
+    said: str
+    """Slurm's own words; empty if it would queue the job, and never start it."""
+    why: str
+    """What the site's rules show; it may be empty."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class _Trial:
+    keys: Keys
+    chosen: tuple[str, ...] = ()
+    """The choices that the keys make, such as the account. Each is made only once."""
+    guesses: int = 0
+    """How far-fetched they are: a choice counts if no refusal has mentioned it."""
+
+
+def check_requests(
+    batches: Sequence[Batch],
+    site: Site,
+    *,
+    given: resources.Options | None = None,
+    plan: Plan | None = None,
+) -> None:
     """Refuse requests that Slurm would reject, or would accept and never start.
 
+    Args:
+        batches: what would be submitted.
+        site: the cluster.
+        given: the ``slurm:`` mapping that the batches were planned for.
+        plan: plans them again, so that remedies can be tried.
+
     Raises:
-        ConfigError: with Slurm's reason and a remedy.
+        ConfigError: with Slurm's reason, and keys with which it accepts all jobs if any are found.
     """
+    if (refusal := _first_refusal(batches, site)) is None:
+        return
+    if plan and (keys := _accepted_keys(refusal, site, given or {}, plan)):
+        words = shlex.join(write_override(f"slurm.{key}", value) for key, value in keys.items())
+        what = f"add `{words}` to the command"
+    else:
+        # The offer of a GPU for each job has been tried too, so it is not repeated here.
+        untried = refusal.record | ({"with_gpu": []} if plan else {})
+        what = usual_remedy(untried, ConfigError(refusal.said or refusal.why))
+    verdict = f"not run this job ({refusal.said})" if refusal.said else "never start this job"
+    parts = [f"{refusal.batch.name}: Slurm would {verdict}", refusal.why, what]
+    raise ConfigError("; ".join(filter(None, parts)))
+
+
+def _first_refusal(
+    batches: Sequence[Batch], site: Site, *, strict: bool = False
+) -> _Refusal | None:
     tried = set()
     # The largest job comes first, so that one remedy serves all jobs.
     for batch in sorted(batches, key=lambda one: -_gpus(one.slurm or {})):
@@ -35,12 +103,83 @@ def check_requests(batches: Sequence[Batch], site: Site) -> None:
         for record in batch.records[:1]:
             first = parts_command(record) if record.get("parts") else record
             request = tuple(w for w in first["sbatch"] if not w.startswith(("--job-", "--output")))
-            if request not in tried and (error := refusal_of(first)):
-                is_elsewhere = own.get("partition") and not resources.asks_for_gpus(own)
-                prefix = "slurm.cpu." if is_elsewhere else "slurm."
-                what = remedy(own, site, prefix=prefix) or usual_remedy(first, error)
-                raise ConfigError(f"{batch.name}: Slurm would not run this job ({error}); {what}")
+            if request in tried:
+                continue
             tried.add(request)
+            # sbatch --test-only does not apply the limits on resources.
+            error, limit = refusal_of(first, strict=strict), over_limit(own, site)
+            if error or limit:
+                why = limit or misfit(own, site)
+                return _Refusal(batch=batch, record=first, said=str(error or ""), why=why)
+    return None
+
+
+def _accepted_keys(refusal: _Refusal, site: Site, given: resources.Options, plan: Plan) -> Keys:
+    """Keys with which Slurm accepts every job; empty if none are found.
+
+    A site reveals its rules one refusal at a time, so each refused trial leads to further ones.
+    """
+    waiting = list(_next_trials(_Trial(keys={}), refusal, site, given))
+    tried: list[Keys] = []
+    while waiting and len(tried) < MOST_TRIALS:
+        trial = min(waiting, key=lambda one: (one.guesses, len(one.chosen)))
+        waiting.remove(trial)
+        if trial.keys in tried:
+            continue
+        tried.append(trial.keys)
+        changed = apply_values(dict(given), trial.keys)
+        try:
+            found = _first_refusal(plan(changed), site, strict=True)
+        except ConfigError:  # a stage cannot run on this number of GPUs
+            continue
+        if found is None:
+            return trial.keys
+        if SILENT.search(found.said):
+            break
+        waiting += _next_trials(trial, found, site, changed)
+    return {}
+
+
+def _next_trials(
+    trial: _Trial, refusal: _Refusal, site: Site, given: resources.Options
+) -> Iterator[_Trial]:
+    """The trials that differ from a refused one by a smaller request, or by one more choice."""
+    own = refusal.batch.slurm or {}
+    # The jobs with GPUs were accepted before this one was tried, so their options stay.
+    is_apart = resources.asks_for_gpus(given) or "partition" in given.get(resources.CPU, {})
+    prefix = f"{resources.CPU}." if is_apart and not resources.asks_for_gpus(own) else ""
+
+    def merged(keys: Keys) -> Keys:
+        return trial.keys | {prefix + key: value for key, value in keys.items()}
+
+    if keys := smaller(own, site):
+        yield replace(trial, keys=merged(keys))
+    mentioned = topics_of(f"{refusal.said}; {refusal.why}")
+    if refusal.record.get("with_gpu") and NEEDS_GPU.search(refusal.said):
+        mentioned += ["partition", "gpu"]
+    hidden = [{"partition": one.name} for one in site.partitions if one.is_hidden]
+    for topic, choices in _choices(refusal, site, given).items():
+        for keys in choices if prefix + topic not in trial.chosen else ():
+            guesses = trial.guesses + (topic not in mentioned) + 2 * (keys in hidden)
+            yield _Trial(keys=merged(keys), chosen=(*trial.chosen, prefix + topic), guesses=guesses)
+
+
+def _choices(refusal: _Refusal, site: Site, given: resources.Options) -> dict[str, list[Keys]]:
+    """What the user could choose for a refused job, by topic. Defaults come first."""
+    own = refusal.batch.slurm or {}
+    accounts = [site.default_account, *(one.account for one in site.associations)]
+    qos = [name for one in site.associations_for(own) for name in (one.qos, *one.allowed_qos)]
+    partitions = [partition.name for partition in partitions_to_try(own, site)]
+    found: dict[str, list[Keys]] = {
+        key: [{key: name} for name in dict.fromkeys(names) if name and name != own.get(key)]
+        for key, names in {"account": accounts, "partition": partitions, "qos": qos}.items()
+    }
+    if resources.asks_for_gpus(own):
+        kinds = Counter(k for node in site.gpu_nodes_for(own) for k in gpus_by_type(node.gres) if k)
+        found["type"] = [resources.typed_requests(given, kind) for kind, _ in kinds.most_common()]
+    elif refusal.record.get("with_gpu"):
+        found["gpu"] = [resources.gpu_requests(given, each=1)]
+    return found
 
 
 def check_driver(batches: Sequence[Batch]) -> None:

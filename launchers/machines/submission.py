@@ -19,15 +19,7 @@ from pathlib import Path
 
 from launchers.closing import counted
 from launchers.machines.job_ends import NOTES, end_of, has_results
-from launchers.machines.queue import (
-    Queued,
-    Record,
-    check_free,
-    patiently,
-    queued_jobs,
-    read_jobs,
-    told,
-)
+from launchers.machines.queue import Queued, Record, check_free, queued_jobs, read_jobs
 from launchers.machines.sbatch_calls import (
     QueueFullError,
     array_command,
@@ -36,6 +28,7 @@ from launchers.machines.sbatch_calls import (
     parts_command,
     submitted,
 )
+from launchers.machines.slurm_client import patiently, told
 from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError

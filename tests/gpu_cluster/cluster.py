@@ -35,6 +35,7 @@ exit 1
 DATABASE = """\
 AuthType=auth/munge
 AuthInfo=socket={folder}/munge.socket
+CommunicationParameters=NoInAddrAny
 DbdHost=localhost
 DbdPort={port}
 SlurmUser=root
@@ -49,7 +50,14 @@ ACCOUNTING = """
 AccountingStorageType=accounting_storage/slurmdbd
 AccountingStoragePass={folder}/munge.socket
 AccountingStoragePort={port}
+AccountingStorageHost={host}
+AccountingStorageTRES=gres/gpu,gres/gpu:h800
 AccountingStorageEnforce=limits,qos
+"""
+DEMAND = 'if not ({}) then slurm.log_user("{}"); return slurm.ERROR end\n'
+FILTER = """\
+function slurm_job_submit(job) {} return slurm.SUCCESS end
+function slurm_job_modify() return slurm.SUCCESS end
 """
 
 
@@ -61,6 +69,12 @@ class Site:
     """Settings of the default partition, as in slurm.conf."""
     qos: str = ""
     """Limits of the user's QOS, as sacctmgr takes them. They need Slurm's database."""
+    accounts: tuple[str, ...] = ()
+    """Further commands of sacctmgr."""
+    more: str = ""
+    """Further lines of slurm.conf."""
+    demands: tuple[tuple[str, str], ...] = ()
+    """A submit filter: conditions on ``job`` in Lua, each with the message if it does not hold."""
     cpus: int = 128
     gpus: int = 8
     driver: str = "580.65.06"
@@ -77,7 +91,13 @@ class GPUCluster(Cluster):
         self._ports = {"port": _free_port(), "database_port": _free_port()}
         rules = f"GresTypes=gpu\nPartitionName=gpu Nodes=ALL Default=YES {site.partition}"
         rules += "" if site.nodes_submit else f" AllocNodes=localhost,{socket.gethostname()}"
-        rules += ACCOUNTING.format(folder=folder, **self._ports) if site.qos else ""
+        rules += f"\n{site.more}\n"
+        if site.qos or site.accounts:
+            rules += ACCOUNTING.format(folder=folder, host=socket.gethostname(), **self._ports)
+        if site.demands:
+            rules += "JobSubmitPlugins=lua\n"
+            checks = "".join(DEMAND.format(*demand) for demand in site.demands)
+            (folder / "job_submit.lua").write_text(FILTER.format(checks))
         node = f"RealMemory=1000000 Gres=gpu:h800:{site.gpus}"
         super().__init__(folder, cpus=site.cpus, node=node, rules=rules)
         for gpu in range(site.gpus):
@@ -100,7 +120,7 @@ class GPUCluster(Cluster):
         (self.folder / SETTINGS).write_text(json.dumps(asdict(self.site) | {"torch_cuda": cuda}))
 
     def start_accounting(self):
-        if not self.site.qos:
+        if not (self.site.qos or self.site.accounts):
             return
         install(("slurmdbd", "mariadbd"), ("slurmdbd", "mariadb-server"))
         own = ("--no-defaults", "--user=root", f"--datadir={self.folder}/database")
@@ -114,7 +134,15 @@ class GPUCluster(Cluster):
         settings.chmod(0o600)
         self._start("slurmdbd", "-D")
         until(lambda: self.shell("sacctmgr -i add cluster test", check=False)[0] == 0, "slurmdbd")
-        self.shell(f"sacctmgr -i modify qos normal set {self.site.qos}")
+
+    def start(self):
+        super().start()  # the database learns of GPUs from the controller
+        self.administer(*[f"modify qos normal set {self.site.qos}"] * bool(self.site.qos))
+        self.administer(*self.site.accounts)
+
+    def administer(self, *commands):
+        for command in commands:
+            self.tell("sacctmgr", "--immediate", *command.split())
 
     def shell(self, line, *, check=True):
         """Type a line on the login node; its exit status and all that it prints."""

@@ -6,7 +6,11 @@ import re
 import pytest
 import yaml
 
+from launchers.machines.site import read_site
+from launchers.machines.site_fit import over_limit
+from launchers.machines.slurm import options
 from tests.gpu_cluster.cluster import SIMULATED, Site
+from tests.launchers.slurm_cluster import until
 
 pytestmark = [pytest.mark.slurm, pytest.mark.timeout(900)]
 
@@ -155,3 +159,147 @@ def test_a_request_is_lowered_to_the_sites_time_and_cores(start, toy, site):
     assert "time limit of 0-04:00:00" in said and "at most 48 CPUs" in said
     assert finish(cluster) == 2
     assert "a time limit of 0-04:00:00" in cluster.shell("pvvae doctor", check=False)[1]
+
+
+TWO_NODES = ONE_NODE | {"nodes": 2, "gpus-per-node": 2, "doctor": False}
+LAB = (
+    "add account faculty",
+    "add account lab parent=faculty",
+    "add user root account=lab",
+    "modify user root set DefaultAccount=lab",
+)
+ACCOUNT = ("job.account", "You must specify an account")
+TYPE = ("not string.find(job.tres_per_node or '', 'gpu:%d')", "Please name a GPU type")
+PARTITIONS = """\
+PartitionName=secret Nodes=ALL Hidden=YES AllowAccounts=faculty
+PartitionName=theirs Nodes=ALL AllowAccounts=others
+PartitionName=closed Nodes=ALL State=DOWN"""
+NO_DEFAULT = "Default=NO MaxTime=1-00:00:00"
+RULES = {
+    "user": (Site(qos="MaxTRESPerUser=gres/gpu=2"), "2 GPUs for each user", "slurm.nodes=1"),
+    "account": (
+        Site(accounts=(*LAB, "modify account faculty set GrpTRES=gres/gpu=1")),
+        "account faculty allows 1 GPU at a time",
+        "slurm.gpus-per-node=1 slurm.nodes=1",
+    ),
+    "qos": (
+        Site(qos="GrpTRES=gres/gpu=3,cpu=16"),
+        "QOS normal allows 3 GPUs at a time",
+        "slurm.nodes=1 slurm.cpus-per-task=16",
+    ),
+    "required account": (
+        Site(partition=NO_DEFAULT, accounts=LAB, demands=(ACCOUNT,)),
+        ACCOUNT[1],
+        "slurm.account=lab slurm.partition=gpu",
+    ),
+    "required type": (Site(demands=(TYPE,)), TYPE[1], "slurm.gpus-per-node=h800:2"),
+    "hidden": (
+        Site(partition=NO_DEFAULT, more=PARTITIONS, accounts=LAB),
+        "names no partition",
+        "slurm.partition=gpu",
+    ),
+}
+
+
+def printed_remedy(cluster, command, reason):
+    status, said = cluster.shell(command, check=False)
+    assert status == 2 and reason in said and not cluster.queue(), said
+    print(said)
+    return re.search("add `(.+)` to the command", said)[1]
+
+
+@pytest.mark.parametrize("rule", RULES)
+def test_the_remedy_for_a_sites_rule_finishes_the_run(start, toy, rule):
+    site, reason, expected = RULES[rule]
+    cluster = start(site)
+    write_pipeline(cluster, f"pvvae train {toy} data.slots=4", TWO_NODES)
+    remedy = printed_remedy(cluster, SUBMIT, reason)
+    assert remedy == expected
+    cluster.type(f"{SUBMIT} {remedy}")
+    finish(cluster)
+
+
+def test_one_remedy_meets_all_rules_for_all_jobs_of_the_full_size(start):
+    rules = {"accounts": LAB, "demands": (ACCOUNT, TYPE), "more": PARTITIONS}
+    cluster = start(Site(partition=NO_DEFAULT, qos="MaxTRESPerUser=gres/gpu=8", **rules))
+    command = "pvvae pipeline configs/vit/pipeline.yaml size=full --slurm"
+    remedy = printed_remedy(cluster, command, ACCOUNT[1])
+    assert sorted(remedy.split()) == [
+        *("slurm.account=lab", "slurm.gpus-per-node=h800:8"),
+        *("slurm.nodes=1", "slurm.partition=gpu"),
+    ]
+    assert "guard: job" in cluster.type(f"{command} {remedy} --no-check slurm.hold=true")
+
+
+def test_a_queued_job_above_a_limit_is_stuck_and_one_that_awaits_its_turn_is_not(start, toy):
+    cluster = start(RULES["user"][0])
+    write_pipeline(cluster, f"pvvae train {toy} data.slots=4", TWO_NODES)
+
+    def status_after(*words):
+        job = re.search(r"runs/toy: job (\d+)", cluster.type(SUBMIT, "--no-check", *words))[1]
+        until(lambda: cluster.job(job)["Reason"] == "QOSMaxGRESPerUser", "Slurm's reason")
+        return cluster.type("pvvae status runs")
+
+    said = status_after()
+    assert "stuck, job 1" in said and "2 GPUs for each user, and the job asks for 4 GPUs" in said
+    cluster.type(re.search("`(scancel .+?)`", said)[1])
+    other = cluster.type("sbatch --parsable --gpus=1 --mem=1G --wrap='sleep 600'").strip()
+    cluster.wait(other, "RUNNING")
+    said = status_after("slurm.nodes=1")
+    assert "queued, job" in said and "cannot start" not in said
+
+
+def test_a_job_is_over_a_limit_exactly_if_slurm_does_not_start_it(start, monkeypatch):
+    elsewhere = ("add cluster other", "modify user root where cluster=other set MaxTRES=node=1")
+    cluster = start(Site(accounts=(*LAB, "add qos part", *elsewhere)))
+    cluster.tell("scontrol", "update", "PartitionName=gpu", "QOS=part")
+    monkeypatch.setenv("SLURM_CONF", str(cluster.settings))
+    asked = {"nodes": 2, "gres": "gpu:h800:4", "cpus-per-task": 8, "mem": "8G"}
+    assert not over_limit(asked | {"account": "root"}, read_site())
+    user = "user root where cluster=test"
+    for change, starts in [
+        ("account faculty set GrpTRES=gres/gpu=7", False),
+        ("qos normal set MaxTRESPerUser=gres/gpu=8", False),
+        ("qos normal set GrpTRES=gres/gpu=8", True),
+        ("account lab set MaxTRES=mem=15G", False),
+        (f"{user} set MaxTRES=mem=16G", True),
+        (f"{user} set GrpTRES=cpu=15", False),
+        (f"{user} set GrpTRES=cpu=16", True),
+        ("qos normal set MaxTRESPerNode=gres/gpu=3", False),
+        ("qos part set MaxTRESPerNode=gres/gpu=4", True),
+        ("qos normal set Flags=OverPartQOS", False),
+        ("qos normal set MaxTRESPerNode=gres/gpu=4", True),
+        ("qos part set MaxTRESPerAccount=gres/gpu:h800=7", False),
+    ]:
+        cluster.administer(f"modify {change}")
+        status, said = cluster.shell(f"srun -I3 {' '.join(options(asked))} true", check=False)
+        assert (status == 0) == starts, (change, said)
+        assert bool(over_limit(asked, read_site())) != starts, change
+
+
+REFUSING = """\
+import os
+from pvvae.errors import ConfigError
+from pvvae.vae.trainer import VAETrainer
+
+def refuse(*_, **__):
+    raise ConfigError("data.train: this node cannot read it")
+
+if os.environ.get("RANK") == "{rank}":
+    VAETrainer.step = refuse
+"""
+
+
+@pytest.mark.parametrize("rank", [0, 1])
+def test_a_refusal_on_one_of_two_nodes_is_quoted_and_not_requeued(start, toy, rank):
+    cluster = start(Site())
+    toy.with_name("refusing.py").write_text(REFUSING.format(rank=rank))
+    toy.write_text(yaml.safe_dump(yaml.safe_load(toy.read_text()) | {"plugins": ["refusing.py"]}))
+    write_pipeline(cluster, f"pvvae train {toy}", TWO_NODES | {"gpus-per-node": 1})
+    cluster.type(SUBMIT, "--no-check")
+    cluster.wait_for_all(times=2)
+    print(cluster.logs())
+    assert (cluster.job("1")["ExitCode"], cluster.job("1")["Restarts"]) == ("2:0", "0")
+    said = cluster.type("pvvae status runs")
+    assert "job 1 failed: data.train: this node cannot read it" in said
+    assert "the guard does not submit it again" in said

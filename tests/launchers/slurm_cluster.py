@@ -25,7 +25,8 @@ PATIENCE = 120.0  # seconds; for anything on a machine that has other things to 
 
 SETTINGS = """\
 ClusterName=test
-SlurmctldHost={host}(127.0.0.1)
+SlurmctldHost={host}({address})
+CommunicationParameters=NoCtldInAddrAny,NoInAddrAny
 SlurmctldPort={ports[0]}
 SlurmUser=root
 SlurmdUser=root
@@ -51,7 +52,7 @@ KillWait=5
 MinJobAge=600
 SchedulerParameters=sched_interval=1,bf_interval=1,batch_sched_delay=0,sched_min_interval=0
 NodeName=DEFAULT {node}
-NodeName=n[1-2] NodeHostname={host} NodeAddr=127.0.0.1 Port=[{ports[1]}-{ports[2]}] CPUs={cpus}
+NodeName=n[1-2] NodeHostname={host} NodeAddr={address} Port=[{ports[1]}-{ports[2]}] CPUs={cpus}
 {rules}
 """
 NODE = "RealMemory=16384"
@@ -69,10 +70,12 @@ class Cluster:
         self.settings = folder / "slurm.conf"
         self._daemons: dict[str, subprocess.Popen[bytes]] = {}
         host = socket.gethostname().partition(".")[0]
-        ports = _free_ports()
+        # The daemons listen only on the address of the machine's name, which is usually local.
+        self.address = socket.gethostbyname(socket.gethostname())
+        ports = _free_ports(self.address)
         (folder / "state").mkdir()
         values = {"host": host, "ports": ports, "cpus": cpus, "node": node, "rules": rules}
-        self.settings.write_text(SETTINGS.format(folder=folder, **values))
+        self.settings.write_text(SETTINGS.format(folder=folder, address=self.address, **values))
 
     def start(self) -> None:
         """Bring everything up."""
@@ -87,6 +90,7 @@ class Cluster:
         self._start("slurmctld", "-D", "-f", str(self.settings))
         for node in NODES:
             self.start_node(node)
+        assert self.listening() <= {self.address, "127.0.0.1"}
 
     def start_accounting(self) -> None:
         """Bring up what the controller needs besides munge; by default, nothing."""
@@ -140,6 +144,12 @@ class Cluster:
         )
         assert done.returncode == 0, f"{command}: {done.stderr}"
         return done.stdout.strip()
+
+    def listening(self) -> set[str]:
+        """The addresses on which its daemons accept connections."""
+        daemons = (psutil.Process(daemon.pid) for daemon in self._daemons.values())
+        sockets = (one for daemon in daemons for one in daemon.net_connections())
+        return {one.laddr.ip for one in sockets if one.status == psutil.CONN_LISTEN}
 
     def job(self, job: str) -> dict[str, str]:
         """What Slurm says of a job."""
@@ -251,16 +261,16 @@ def _no_services() -> Iterator[None]:
         policy.unlink()
 
 
-def _free_ports() -> tuple[int, int, int]:
+def _free_ports(address: str) -> tuple[int, int, int]:
     """The controller's, and two neighbours for the nodes."""
     with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
+        probe.bind((address, 0))
         controller = int(probe.getsockname()[1])
     for first in range(17001, 30000, 2):
         with socket.socket() as one, socket.socket() as two:
             try:
-                one.bind(("127.0.0.1", first))
-                two.bind(("127.0.0.1", first + 1))
+                one.bind((address, first))
+                two.bind((address, first + 1))
             except OSError:
                 continue
             return controller, first, first + 1

@@ -55,7 +55,7 @@ def made(tmp_path, monkeypatch):
     """A pipeline with a failed job, on a machine whose Slurm has forgotten it."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(run_status, "queued_jobs", dict)
-    monkeypatch.setattr(job_standing.shutil, "which", lambda _: None)
+    monkeypatch.setattr(job_standing, "job_states", lambda _: {})
     monkeypatch.setattr(bundle, "describe_site", lambda: ["gpu: four hours"])
     call = {"sbatch": ["sbatch", "--time=4:00:00"], "words": ["slurm.sbatch", "a.yaml"]}
     record = {"name": "runs/a", "stage": "predictive", "job": "7", "ended": "failed"} | call

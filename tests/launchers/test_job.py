@@ -9,7 +9,7 @@ import pytest
 from launchers import job
 from launchers.doctor.machine import devices
 from launchers.doctor.machine.examine import data
-from launchers.machines import nodes
+from launchers.machines import nodes, slurm_client
 
 OUTGOING = 32_768
 """First port that Linux gives to connections that begin here."""
@@ -57,10 +57,12 @@ def test_a_fault_on_every_node_requeues_a_few_times_and_then_the_run_starts(
     monkeypatch.setenv("SLURM_JOB_ID", "1")
     monkeypatch.setenv("SLURM_JOB_PARTITION", "gpu")
     monkeypatch.setattr(nodes, "told", lambda command: "")
+    monkeypatch.setattr(slurm_client, "told", lambda command: "")
     (tmp_path / job.DESK).mkdir()
     with mock.patch.multiple(
         job,
-        told=lambda command: " ".join(names) if command[0] == "sinfo" else "",
+        told=mock.DEFAULT,
+        node_names=lambda _: names,
         _nodes=lambda: [names[len(nodes.avoided(tmp_path))]],
         _run=lambda *_, **__: (tmp_path, {}),
         examine_nodes=lambda given, *_: dict.fromkeys(given, "driver: broken"),
@@ -72,3 +74,30 @@ def test_a_fault_on_every_node_requeues_a_few_times_and_then_the_run_starts(
         for _ in range(requeued + 1):
             job.main(["config.yaml"])
     assert (nodes.avoided(tmp_path), launch.call_count) == (names[:requeued], 1)
+
+
+@pytest.mark.parametrize(
+    ("recorded", "status"),
+    [("n2 2\n", 2), ("n1 2\nn2 1\n", 2), ("n1 75\n", 75), ("n1 247\nn2 2\n", 137), ("", 143)],
+)
+def test_the_node_that_failed_first_decides_whether_a_job_is_requeued(
+    recorded, status, tmp_path, monkeypatch
+):
+    def launch(command, wish, variables):
+        Path(variables["PVVAE_FAILED"]).write_text(recorded)
+        return 143
+
+    monkeypatch.setenv("SLURM_JOB_ID", "1")
+    with mock.patch.multiple(
+        job,
+        _nodes=lambda: ["n1", "n2"],
+        _run=lambda *_, **__: (tmp_path, {}),
+        examine_nodes=lambda *_: {},
+        _launch=launch,
+        _is_ended=lambda _: False,
+        told=mock.DEFAULT,
+        signal=mock.DEFAULT,
+        GRACE=0,
+    ) as mocks:
+        assert job.main(["config.yaml"]) == status
+    assert mocks["told"].call_count == (status != job.MISTAKE)

@@ -18,6 +18,7 @@ PROGRAMS = {
     "scontrol": "exit 1",
 }
 LOG = b"step 1 \xff\npvvae: no GPU was found\nsrun: error: n1: task 0: Exited with exit code 2\n"
+LOG += b"a last line of the other node\nsrun: error: n2: task 1: Terminated\n"
 
 
 def job(name, number, *needs, **more):

@@ -1,12 +1,12 @@
 """Slurm: whether it answers, and defaults that would end a long run."""
 
-import re
 import shutil
-import subprocess
 from collections.abc import Iterator
 
 from launchers.doctor.machine.finding import Finding, register_check
 from launchers.doctor.machine.wanted import Wanted
+from launchers.machines.slurm_client import Fields, configuration, partitions_in, settings_in
+from pvvae.errors import ConfigError
 
 PATIENCE = 3.0
 """Seconds that a controller has to answer. Ours: the whole command has ten."""
@@ -19,13 +19,11 @@ def slurm(wanted: Wanted) -> Iterator[Finding]:
         yield Finding(name="slurm", found="none here", right=None)
         return
     try:
-        settings = _told(["scontrol", "show", "config"])
-        partitions = _told(["scontrol", "--oneliner", "show", "partition"])
-    except (OSError, subprocess.SubprocessError) as error:
-        said = getattr(error, "stderr", None) or str(error)
+        settings, partitions = configuration(timeout=PATIENCE)
+    except ConfigError as error:
         yield Finding(
             name="slurm",
-            found=f"installed, and does not answer: {str(said).strip().splitlines()[0]}",
+            found=f"installed, and does not answer: {error}",
             right=None,
             advice="no matter unless you mean to use sbatch from here",
         )
@@ -40,7 +38,8 @@ def defaults(settings: str, partitions: str) -> Iterator[Finding]:
         settings: what ``scontrol show config`` prints.
         partitions: what ``scontrol --oneliner show partition`` prints.
     """
-    requeues = _value(settings, "JobRequeue") != "0"
+    cluster = settings_in(settings)
+    requeues = cluster.get("JobRequeue") != "0"
     yield Finding(
         name="slurm: requeue",
         found="a job may queue itself again"
@@ -52,7 +51,7 @@ def defaults(settings: str, partitions: str) -> Iterator[Finding]:
         else "launchers/slurm.sbatch asks for it with --requeue; if the "
         "cluster forbids it, give the same line again after each time limit",
     )
-    first = next((p for p in partitions.splitlines() if "Default=YES" in p), "")
+    first = next((p for p in partitions_in(partitions) if p.get("Default") == "YES"), None)
     if not first:
         yield Finding(
             name="slurm: partition",
@@ -61,31 +60,18 @@ def defaults(settings: str, partitions: str) -> Iterator[Finding]:
             advice="name one: sbatch --partition=..., or slurm.partition=... of a pipeline",
         )
         return
-    name = _value(first, "PartitionName")
-    time = _value(first, "DefaultTime")
-    most = _value(first, "MaxTime")
+    name, time, most = (first.get(key, "") for key in ("PartitionName", "DefaultTime", "MaxTime"))
     yield Finding(
         name="slurm: partition",
         found=f"{name}: {'no default time' if time == 'NONE' else time}, at most {most}; "
-        f"memory of a job {_memory(first, settings)}",
+        f"memory of a job {_memory(first, cluster)}",
         advice="pipelines and studies set both; give --time and --mem to an sbatch of your own",
     )
 
 
-def _memory(partition: str, settings: str) -> str:
-    for text in (partition, settings):
+def _memory(partition: Fields, settings: Fields) -> str:
+    for fields in (partition, settings):
         for key in ("DefMemPerNode", "DefMemPerCPU", "DefMemPerGPU"):
-            if (found := _value(text, key)) not in ("", "UNLIMITED"):
+            if (found := fields.get(key, "")) not in ("", "UNLIMITED"):
                 return f"{found} MB ({key})"
     return "unlimited"
-
-
-def _value(text: str, key: str) -> str:
-    """What stands behind ``key=`` or ``key   =``."""
-    found = re.search(rf"\b{key}\s*=\s*(\S+)", text)
-    return found[1] if found else ""
-
-
-def _told(command: list[str]) -> str:
-    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=True)
-    return done.stdout

@@ -9,17 +9,17 @@ import torch
 from arch.layers.attention import flash, kernels, unverified
 from arch.layers.attention.call import Call
 from launchers import cli
-from launchers.doctor import gpu_names
 from launchers.doctor import install_kernels as installer
 from launchers.doctor.machine import attention
 from launchers.doctor.machine.wanted import Wanted
+from launchers.machines import slurm_client
 from tests.processes import ROOT
 
 
 @pytest.fixture
 def install(monkeypatch, tmp_path):
     monkeypatch.setattr(sys, "prefix", str(tmp_path))
-    monkeypatch.setattr(gpu_names, "_nodes", lambda: "")
+    monkeypatch.setattr(slurm_client, "told", lambda *_, **__: "")
 
     def run(major, *names, verifies=True, nvcc="13", installed=(), sound=True, release="2.13.0"):
         commands = []
@@ -134,7 +134,7 @@ def test_a_login_node_installs_for_the_named_gpu_and_verifies_nothing(install, o
     ],
 )
 def test_the_gpu_is_read_from_slurm_if_all_nodes_agree(install, listed, commands, monkeypatch):
-    monkeypatch.setattr(gpu_names, "_nodes", lambda: listed)
+    monkeypatch.setattr(slurm_client, "told", lambda *_, **__: listed)
     assert install(None) == (0 if commands else 2, commands)
 
 

@@ -17,7 +17,8 @@ from launchers.machines import job_problems
 from launchers.machines.command import ConsoleCommand, StageCommand
 from launchers.machines.job_costs import Place, job_costs, place_of
 from launchers.machines.pipeline import read_pipeline
-from launchers.machines.site import Node, Partition, Site, gpus_in
+from launchers.machines.site import Node, Partition, Site
+from launchers.machines.slurm_client import gpus_in
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.planning import cost as cost_module
@@ -81,7 +82,7 @@ def test_all_problems_are_listed_at_once_and_nothing_starts(config, started, mon
 def test_a_missing_text_encoder_is_told_and_downloaded_only_if_all_else_is_right(
     monkeypatch, started, capsys
 ):
-    monkeypatch.setattr(hub_cache, "cached_copy", lambda *_: None)
+    monkeypatch.setattr(hub_cache, "cached_copy", lambda *_, **__: None)
     keys = "run=runs/a text.model=google/flan-t5-small denoiser.num_classes=0"
     pipeline = read_pipeline(Path(written(f"pvvae train {ROOT}/configs/cnn/latte.yaml {keys}")))
     jobs = job_costs(pipeline, place := Place(device=None))

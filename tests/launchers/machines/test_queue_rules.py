@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from launchers.machines import job_ends, queue, sbatch_calls, slurm, submission
+from launchers.machines import queue, sbatch_calls, slurm, slurm_client, submission
 from launchers.studies.request import read
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
@@ -36,7 +36,7 @@ class Queue:
         self.ids = map(str, itertools.count(1))
         self.rule = lambda options: None
 
-    def told(self, command, environment=None):
+    def told(self, command, environment=None, timeout=None):
         name, *words = command
         options = dict(word.lstrip("-").partition("=")[::2] for word in words)
         if name == "sbatch":
@@ -85,7 +85,7 @@ def model(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("SQUEUE_PARTITION", "other")
     found = Queue()
-    for module in (job_ends, queue, sbatch_calls, submission):
+    for module in (slurm_client, sbatch_calls, submission):
         monkeypatch.setattr(module, "told", found.told)
     monkeypatch.setattr(shutil, "which", str)
     monkeypatch.setattr(sbatch_calls, "PAUSE", 0)
