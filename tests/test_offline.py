@@ -1,5 +1,7 @@
 """With PVVAE_OFFLINE=1, nothing that loads weights asks the hub; its cache still works."""
 
+import json
+
 from arch.peers.image_vae import ImageVAEConfig
 from pvvae.data.packing.forecast import in_units
 from tests.hub_files import client_of, files_in, vae_files
@@ -84,3 +86,27 @@ def test_offline_reads_the_hubs_cache_and_sends_no_request(tmp_path):
     assert hub.requests == []
     refusals = [line for line in offline.stdout.splitlines() if line.startswith("refused:")]
     assert ["unset PVVAE_OFFLINE" in line for line in refusals] == [True] * 4
+
+
+ENCODE = """
+import os, sys, torch
+from pvvae.pretrained.text_encoder import TextConfig, TextEncoder, fetch_encoder
+
+fetch_encoder("someone/t5", download=True)
+os.environ["PVVAE_OFFLINE"] = "1"
+encoders = (TextEncoder.open(TextConfig(model=name)) for name in ("someone/t5", sys.argv[1]))
+assert torch.equal(*(one(["a red wall"], device=torch.device("cpu")).tokens for one in encoders))
+"""
+
+
+def test_a_text_encoder_is_downloaded_without_the_shards_of_its_decoder(tmp_path):
+    write_encoder(tmp_path / "whole")
+    write_encoder(tmp_path / "shards", shard_size="5KB")
+    files = files_in(tmp_path / "shards")
+    shards = json.loads(files["model.safetensors.index.json"])["weight_map"]
+    needed = {shard for key, shard in shards.items() if key.startswith(("encoder", "shared"))}
+    with Hub() as hub:
+        hub.files = {"someone/t5": files}
+        done = run_python(["-c", ENCODE, str(tmp_path / "whole")], env=client_of(hub, tmp_path))
+    assert done.returncode == 0, done.stderr
+    assert {p.name for p in tmp_path.glob("hub/**/*.safetensors")} == needed < {*shards.values()}

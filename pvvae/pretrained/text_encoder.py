@@ -33,9 +33,9 @@ SIZES = {
 DOWNLOADS = {
     "google/flan-t5-small": "0.3 GB",
     "google/flan-t5-base": "1 GB",
-    "google/flan-t5-xxl": "45 GB",
+    "google/flan-t5-xxl": "20 to 30 GB",
 }
-"""Their files, which hold the decoder too, in float32."""
+"""The files that hold their encoders, in float32. XXL's 19 GB lie in shards of up to 10 GB."""
 CACHED_VALUES = 2**26
 """Values of encoded captions that a CPU keeps. Ours: 256 MB."""
 CHARACTERS_PER_TOKEN = 100
@@ -80,7 +80,7 @@ def fetch_encoder(model: str, *, download: bool) -> None:
         ConfigError: if it cannot be downloaded, or is no text encoder.
     """
     with _loading(model, quiet=False):
-        if not (download or is_offline() or hub_cache.cached_copy(model)):
+        if not (download or is_offline() or hub_cache.cached_copy(model, decoder=False)):
             size = DOWNLOADS.get(model, "its weights")
             say(f"text.model: {model} needs a download of {size} to {hub_cache.cache_folder()}")
             return
@@ -114,10 +114,14 @@ class TextEncoder:
         on_gpu = device is not None and device.type == "cuda"
         # As they are stored, weights stay mapped from their files, which a node's processes share.
         dtype: Any = "auto" if device is None or on_gpu else torch.float32
-        with _loading(config.model) as library, torch.random.fork_rng(devices=[]):
+        with (
+            _loading(config.model) as library,
+            hub_cache.without_decoder(Path(model)) as weights,
+            torch.random.fork_rng(devices=[]),
+        ):
             settings = library.AutoConfig.from_pretrained(model, **_source())
             network, report = _auto_class(library, settings).from_pretrained(
-                model, dtype=dtype, use_safetensors=True, output_loading_info=True, **_source()
+                weights, dtype=dtype, use_safetensors=True, output_loading_info=True, **_source()
             )
             if missing := [key for key in report["missing_keys"] if not key.startswith("pooler.")]:
                 raise ValueError(f"its weights lack {min(missing)}")
@@ -197,7 +201,7 @@ class TextEncoder:
 def _folders(model: str) -> tuple[str, str]:
     """The local folders of the network and the tokenizer. Given a name, both would ask the hub."""
     with _loading(model, quiet=False):
-        folder = hub_cache.fetch(model)
+        folder = hub_cache.fetch(model, decoder=False)
     if (folder / TOKENIZER).is_dir() and (folder / ENCODER).is_dir():
         return str(folder / ENCODER), str(folder / TOKENIZER)
     return str(folder), str(folder)

@@ -9,7 +9,7 @@ from arch.interface import import_torchvision
 WORDS = ["<pad>", "</s>", "<unk>", "a", "video", "red", "green", "wall", "<", "/", "s", ">"]
 
 
-def write_encoder(folder: Path) -> None:
+def write_encoder(folder: Path, *, shard_size: str = "1GB") -> None:
     """A whole T5, as the hub has them, with its tokenizer."""
     import_torchvision()
     from tokenizers import Tokenizer, models, pre_tokenizers, processors
@@ -23,4 +23,6 @@ def write_encoder(folder: Path) -> None:
     sizes = {"d_model": 16, "d_kv": 8, "d_ff": 16, "num_layers": 1, "num_heads": 2}
     with torch.random.fork_rng():
         torch.manual_seed(0)
-        T5Model(T5Config(vocab_size=len(WORDS), **sizes)).save_pretrained(folder)
+        T5Model(T5Config(vocab_size=len(WORDS), **sizes)).save_pretrained(
+            folder, max_shard_size=shard_size
+        )
