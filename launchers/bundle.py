@@ -140,16 +140,22 @@ def _node_findings(runs: Path) -> Iterator[str]:
         with suppress(ConfigError, KeyError, TypeError):  # the job's log says that it is damaged
             for one in read_json(path) if path.match(f"{DESK}/found/*") and path.is_file() else ():
                 line = f"node {path.stem}: {one['name']}: {one['found']}; {one['advice']}"
-                if (one["right"] is False or one["name"] == "driver") and line not in seen:
+                if (
+                    one["right"] is False or one["name"] in ("driver", "cudnn")
+                ) and line not in seen:
                     seen.add(line)
                     yield line.removesuffix("; ")
 
 
 def _logs(runs: Path, failed: Sequence[Path]) -> Iterator[str]:
     folders = [path.parent for path in find_below(runs, Path(JOBS).name)]
-    folders += [path.parent / "logs" for path in find_below(runs, "journal.jsonl")]
+    # Local pipelines and studies keep their logs in a folder above their runs.
+    marks = [*find_below(runs, "journal.jsonl"), *find_below(runs, "config.yaml")]
+    folders += {up / "logs" for path in marks for up in path.parents if up.is_relative_to(runs)}
     others = {log for folder in folders for log in folder.glob("*.log") if log.is_file()}
-    recent = sorted(others - set(failed), key=lambda log: log.stat().st_mtime, reverse=True)
+    named = {log.absolute() for log in failed}
+    others = {log for log in others if log.absolute() not in named}
+    recent = sorted(others, key=lambda log: log.stat().st_mtime, reverse=True)
     return _files([*dict.fromkeys(failed), *recent[:RECENT_LOGS]], _ending)
 
 

@@ -55,22 +55,28 @@ def main(words: Sequence[str] | None = None) -> int:
         sys.stdout.flush()
         return status
     except ConfigError as error:
-        print(f"pvvae: {one_line(error)}", file=sys.stderr)
-        return 2
+        return _refuse(one_line(error))
     except BrokenPipeError:  # pvvae configs | head
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 0
     except OSError as error:
-        print(f"pvvae: {system_line(error)}", file=sys.stderr)
-        return 2
+        return _refuse(system_line(error))
     except (MemoryError, RuntimeError) as error:
         if (line := memory_line(error) or kernel_line(error)) is None:
             raise
-        print(f"pvvae: {line}", file=sys.stderr)
-        return 2
+        return _refuse(line)
     except KeyboardInterrupt as interrupt:
         print(f"pvvae: interrupted; {left}", file=sys.stderr)
         return 128 + (signal.SIGTERM if isinstance(interrupt, _Terminated) else signal.SIGINT)
+
+
+def _refuse(line: str) -> int:
+    """Print a line about a mistake, and add it to the log if this is a pipeline's command."""
+    from pvvae.run.progress_bar import log_line
+
+    print(f"pvvae: {line}", file=sys.stderr)
+    log_line(f"pvvae: {line}")
+    return 2
 
 
 def _close(arguments: argparse.Namespace) -> None:

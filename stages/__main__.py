@@ -6,6 +6,7 @@ import gc
 import os
 import sys
 import time
+import traceback
 from collections.abc import Sequence
 from pathlib import Path
 from typing import NoReturn
@@ -48,6 +49,7 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
         keep_freed_memory()
 
     from pvvae import distributed
+    from pvvae.run.progress_bar import log_line
     from pvvae.run.stop_request import STOPPED, Stopped
 
     try:
@@ -58,6 +60,7 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
             time.sleep(HEAD_START)
             print(file=sys.stderr)  # below the main process's progress bar
         line = system_line(error) if isinstance(error, OSError) else one_line(error)
+        log_line(f"pvvae: {line}")
         print(f"pvvae: {line}", file=sys.stderr, flush=True)
         status = 2
     except Stopped as stopped:
@@ -69,9 +72,11 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
     except Exception as error:
         if distributed.world_size() > 1:
             time.sleep(HEAD_START)
+        log_line(traceback.format_exc().rstrip())
         wanting = memory_line(error)
         if (trouble := wanting or kernel_line(error)) is None:
             raise
+        log_line(f"pvvae: {trouble}")
         print(f"pvvae: {trouble}", file=sys.stderr, flush=True)
         # Another program may have held the memory, so a retry can succeed.
         status = 2 if wanting is None else 1

@@ -21,6 +21,7 @@ from pvvae.errors import ConfigError
 from pvvae.launch import python_module
 from pvvae.run.folder import is_finished
 from pvvae.run.process_lifetime import hold_lifeline
+from pvvae.run.progress_bar import log_line
 from pvvae.run.stop_request import STOPPED
 
 LAUNCHER = "deepspeed.launcher.runner"
@@ -157,6 +158,8 @@ def explain(status: int, folder: Path) -> None:
         what = f"a process was ended by signal {status - 128}{reason}"
     else:
         what = f"a process ended with status {status}, see above"
+    if status == UNFINISHED or status > 128:  # the stage could not log these itself
+        log_line(f"pvvae: {what}")
     print(f"\npvvae: {folder}: {what}; run the same command again to continue", file=sys.stderr)
 
 

@@ -12,16 +12,19 @@ fallback under ``without_box:``, which is suggested if they are missing.
 
 import hashlib
 import os
+import platform
 import re
 import shlex
 import time
+import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, fields, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+from launchers.job_standing import last_line
 from launchers.machines.command import (
     Command,
     ConsoleCommand,
@@ -42,7 +45,14 @@ from pvvae.files import write_json
 from pvvae.run.folder import is_finished
 from pvvae.run.outdated import why_outdated
 from pvvae.run.progress_bar import LOG, PLACE, log_line
+from pvvae.run.stop_request import STOPPED
+from pvvae.study.runs.journal import FILE as JOURNAL
+from pvvae.study.runs.journal import Attempt, Journal
 from stages import program
+
+LOGS = "logs"
+INTERRUPTED = (130, 143, STOPPED)
+"""Exit statuses of commands that were asked to stop."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -124,6 +134,7 @@ class Pipeline(Graph):
         if line := self.refusal():
             raise ConfigError(line)
         clear_outdated(self.jobs)
+        (self.folder / LOGS / JOURNAL).unlink(missing_ok=True)  # it holds only the last failure
         super().get_ready()
 
 
@@ -205,7 +216,31 @@ class InOrder(Runner[int]):
         self._must_recheck |= not job.changes
         with _exported({PLACE: place, LOG: str(self._log(number).absolute())}):
             log_line(typed(job.command))
-            return self._give(job.command)
+            began = time.monotonic()
+            try:
+                status = self._give(job.command)
+            except Exception as error:
+                is_mistake = isinstance(error, ConfigError)
+                log_line(f"pvvae: {one_line(error)}" if is_mistake else traceback.format_exc())
+                self._note_failure(number, 2 if is_mistake else 1, began=began)
+                raise
+        if status and status not in INTERRUPTED:
+            self._note_failure(number, status, began=began)
+        return status
+
+    def _note_failure(self, number: int, status: int, *, began: float) -> None:
+        """Record a failure as a study does, for ``pvvae status`` and the bundle."""
+        job, log = self.jobs[number], self._log(number)
+        attempt = Attempt(
+            address=log.stem,
+            stage=job.plain.get("stage", ""),
+            run=job.name if isinstance(job.command, StageCommand) else f"pvvae {job.label}",
+            seconds=time.monotonic() - began,
+            machine=platform.node(),
+            failed=f"{last_line(log)} (status {status}, see {log.absolute()})",
+        )
+        with suppress(ConfigError, OSError):  # a full disk may be the failure
+            Journal(log.parent).add(attempt)
 
     def end(self, number: int, result: int) -> int:
         """Stop at a failure."""
@@ -219,9 +254,7 @@ class InOrder(Runner[int]):
         return result
 
     def _log(self, number: int) -> Path:
-        return (
-            self._pipeline.folder / "logs" / f"{number + 1:02d}_{self.jobs[number].file_name}.log"
-        )
+        return self._pipeline.folder / LOGS / f"{number + 1:02d}_{self.jobs[number].file_name}.log"
 
 
 @contextmanager

@@ -118,3 +118,42 @@ def test_it_replaces_an_earlier_bundle_and_no_other_file(made, capsys):
     assert Path("notes.txt").read_text() == "mine"
     assert cli.main(["doctor", "--bundle", "gone"]) == 2
     assert "gone: no such folder" in capsys.readouterr().err
+
+
+BROKEN = """\
+from dataclasses import dataclass
+from pvvae.run.run import Run, RunConfig
+
+@dataclass(frozen=True, kw_only=True)
+class Config(RunConfig):
+    pass
+
+def run(config):
+    with Run(config):
+        raise RuntimeError("it broke with --hub_token Zq7planted9Xw")
+"""
+
+
+@pytest.mark.parametrize(
+    ("command", "cause"),
+    [
+        ("train broken.yaml", "RuntimeError: it broke"),
+        ("train broken.yaml stpes=3", "has no such key"),
+        ("report nowhere", "nowhere: "),
+    ],
+)
+def test_a_local_pipelines_failure_is_there_until_it_is_repaired(made, command, cause):
+    def run(command):
+        write_json(Path("own.yaml"), {"folder": "runs/own", "result": "x", "commands": [command]})
+        return cli.main(["pipeline", "own.yaml", "--no-check"])
+
+    Path("bundled_stage.py").write_text(BROKEN)
+    stage = {"stage": "bundled_stage", "plugins": ["bundled_stage.py"], "run": "runs/own/broken"}
+    write_json(Path("broken.yaml"), stage)
+    assert run(f"pvvae {command}")
+    text = made()
+    failures, logs = text.partition("= Failures =")[2].split("= Ends of logs =")
+    assert cause in failures and cause in logs and logs.count("runs/own/logs/01_") == 1
+    assert SECRET not in text and "interrupted" not in text
+    assert run("pvvae configs") == 0
+    assert cause not in made().partition("= Ends of logs =")[0]
