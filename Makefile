@@ -159,7 +159,7 @@ format: $(READY)
 setup: $(READY)
 
 # The stamp is written last, so an interrupted setup starts again.
-$(READY): setup.py requirements.lock requirements-weights.lock tools/setup.sh
+$(READY): setup.py requirements.lock requirements-torch.lock requirements-source.lock requirements-weights.lock tools/setup.sh
 	@PYTHON=$(PYTHON) bash tools/setup.sh
 
 clean:

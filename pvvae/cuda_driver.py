@@ -20,6 +20,8 @@ OLDEST_DRIVER = {11: 450, 12: 525, 13: 580}
 """The oldest driver that runs programs of each major CUDA version (NVIDIA's release notes)."""
 FALLBACK_CUDA, FALLBACK_BUILD = 12, "cu126"
 """The build of the locked torch that runs on the oldest drivers."""
+SOUND_CUDNN = "9.15.1"
+"""The oldest cuDNN that torch uses for attention and for all 3D convolutions in bf16."""
 TOO_OLD = ("driver on your system is too old", "driver version is insufficient")
 """The words of torch and of the CUDA runtime for such a driver."""
 ROOT = Path(__file__).parents[1]
@@ -97,19 +99,26 @@ def _line(driver: str, built: str | None, *, can_fall_back: bool) -> str:
     needed, oldest = _needed_driver(built), OLDEST_DRIVER[FALLBACK_CUDA]
     remedy = f"update the driver to {needed} or newer" if needed else "update the driver"
     if can_fall_back and (needed is None or needed > oldest):
-        remedy += f", or install torch for CUDA 12.6 with `{_install_command()}`"
+        remedy += f", or install torch for CUDA 12.6 with {_install_commands()}"
     return f"the NVIDIA driver {driver} is too old for torch with CUDA {built}; {remedy}"
 
 
-def _install_command() -> str:
-    """The command that replaces torch in this environment, from any folder."""
+def _install_commands() -> str:
+    """The commands that replace torch and its cuDNN in this environment, from any folder."""
     setup = ROOT / "tools/setup.sh"
     if setup.is_file() and Path(sys.prefix).resolve() == (ROOT / ".venv").resolve():
-        return f"UV_TORCH_BACKEND={FALLBACK_BUILD} bash {shlex.quote(str(setup))}"
+        return f"`UV_TORCH_BACKEND={FALLBACK_BUILD} bash {shlex.quote(str(setup))}`"
     builds = [
         f"{package.name}=={package.version.partition('+')[0]}+{FALLBACK_BUILD}"
         for name in ("torch", "torchvision")
         for package in list(importlib.metadata.distributions(name=name))[:1]
     ]
     index = f"https://download.pytorch.org/whl/{FALLBACK_BUILD}"
-    return shlex.join([sys.executable, "-m", "pip", "install", *builds, "--extra-index-url", index])
+    torch = pip_command(*builds, "--extra-index-url", index)
+    cudnn = pip_command(f"nvidia-cudnn-cu{FALLBACK_CUDA}>={SOUND_CUDNN}")
+    return f"`{torch}`, and then, on an A100, an RTX 30 or later, `{cudnn}`"
+
+
+def pip_command(*words: str) -> str:
+    """The command that installs packages into this environment."""
+    return shlex.join([sys.executable, "-m", "pip", "install", *words])

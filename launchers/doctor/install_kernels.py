@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Sequence
-from importlib.metadata import version
+from importlib.metadata import distributions, version
 from pathlib import Path
 from typing import cast
 
@@ -110,7 +110,9 @@ def _install(name: str, *, major: int, is_here: bool) -> Finding:
         words.append(f"torch=={version('torch')}")
         if name == "flash-attn":
             if Version(version("torch")).release >= Version(NO_CXX17_FROM).release:
-                advice = "use the torch of requirements.lock, or do without: torch has this kernel"
+                advice = (
+                    "use the torch of requirements-torch.lock, or do without: torch has this kernel"
+                )
                 return failed(f"does not compile against torch {version('torch')}", advice)
             if (found := _nvcc_major()) != cuda.partition(".")[0]:
                 advice = f"load or install the CUDA {cuda} toolkit, or set CUDA_HOME"
@@ -119,9 +121,13 @@ def _install(name: str, *, major: int, is_here: bool) -> Finding:
             words.append("--no-build-isolation")  # its setup.py imports torch
         if not is_here:  # before pip runs, so that an interruption leaves nothing unmarked
             mark_of(name).touch()
+        cudnn = _cudnn()
         # One architecture and few jobs: by default the build takes hours and can exhaust memory.
         if not _run("pip", "install", *words, FLASH_ATTN_CUDA_ARCHS=f"{major}0", MAX_JOBS="4"):
             return failed("pip could not install it")
+        # pip goes back to the cuDNN that torch names, which the set-up may have replaced.
+        if cudnn and _cudnn() != cudnn and not _run("pip", "install", "--no-deps", *cudnn):
+            return failed("pip has replaced cuDNN", f"run `pip install {cudnn[0]}`")
     if not is_here:
         later = "installed, and unused until it is verified on a GPU"
         if not mark_of(name).exists():
@@ -134,6 +140,11 @@ def _install(name: str, *, major: int, is_here: bool) -> Finding:
     if new and _run("pip", "uninstall", "--yes", name):
         return failed("failed verification and was removed again")
     return failed("failed verification", f"run `pip uninstall {name}`, then this command again")
+
+
+def _cudnn() -> list[str]:
+    """The installed cuDNN for CUDA 12 as a requirement, if there is one."""
+    return [f"{one.name}=={one.version}" for one in distributions(name="nvidia-cudnn-cu12")]
 
 
 def _is_unsound(name: str) -> bool:

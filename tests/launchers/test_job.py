@@ -101,3 +101,11 @@ def test_the_node_that_failed_first_decides_whether_a_job_is_requeued(
     ) as mocks:
         assert job.main(["config.yaml"]) == status
     assert mocks["told"].call_count == (status != job.MISTAKE)
+
+
+def test_a_job_names_an_old_cudnn_and_keeps_its_node():
+    versions = {"n1": 91_002, "n2": 92_000}
+    found = {node: data([devices.cudnn(one, built="12.6")]) for node, one in versions.items()}
+    (line,) = nodes.told_of(found)
+    assert line.startswith("doctor: n1: cudnn: 9.10.2") and "'nvidia-cudnn-cu12>=9.15.1'" in line
+    assert nodes.wrong_nodes(found) == {}

@@ -113,6 +113,7 @@ def test_the_remedy_is_for_the_environment_in_use(monkeypatch, tmp_path):
     monkeypatch.setattr(cuda_driver, "ROOT", root)
     release = torch.__version__.partition("+")[0]
     assert remedy()[:5] == [sys.executable, "-m", "pip", "install", f"torch=={release}+cu126"]
+    assert "nvidia-cudnn-cu12>=9.15.1" in old_driver_line("535.1", built="13.0").split("`")[3]
     monkeypatch.setattr(sys, "prefix", str(root / ".venv"))
     assert remedy() == ["UV_TORCH_BACKEND=cu126", "bash", str(root / "tools/setup.sh")]
 

@@ -9,7 +9,7 @@ from launchers.doctor.machine.bytes_in_words import in_bytes
 from launchers.doctor.machine.finding import Finding, register_check
 from launchers.doctor.machine.wanted import Wanted
 from pvvae.accelerator import VISIBLE
-from pvvae.cuda_driver import driver_error_line, old_driver_line
+from pvvae.cuda_driver import SOUND_CUDNN, driver_error_line, old_driver_line, pip_command
 
 SMI = "nvidia-smi"
 NONE_FOUND = "No devices were found"
@@ -114,13 +114,12 @@ def cudnn(version: int, *, built: str) -> Finding:
     """
     recent = version > OLD_CUDNN
     package = f"nvidia-cudnn-cu{built.partition('.')[0]}"
+    install = pip_command(f"{package}>={SOUND_CUDNN}")
     return Finding(
         name="cudnn",
         found=f"{version // 10_000}.{version // 100 % 100}.{version % 100}",
         right=True if recent else None,
-        advice=""
-        if recent
-        else f"slow at attention and 3D convolutions in bf16: pip install '{package}>=9.15.1'",
+        advice="" if recent else f"slow at attention and 3D convolutions in bf16: {install}",
     )
 
 

@@ -15,7 +15,7 @@ from packaging.version import Version
 from launchers.doctor.machine.finding import Finding, register_check
 from launchers.doctor.machine.wanted import Wanted
 
-LOCKS = ("requirements.lock", "requirements-source.lock")
+LOCKS = ("requirements.lock", "requirements-torch.lock", "requirements-source.lock")
 ROOT = Path(__file__).parents[3]
 OLDEST = (3, 11)
 """setup.py's python_requires."""
@@ -108,7 +108,7 @@ def compare(
             name="versions",
             found=told or f"all {len(names)} packages as tested together",
             right=None if told else True,
-            advice="within bounds, untested together; requirements.lock has what was"
+            advice="within bounds, untested together; requirements*.lock have what was"
             if told
             else "",
         )

@@ -98,7 +98,9 @@ def test_the_pretended_device_is_tested_with_the_versions_that_users_get():
         word for p in (ROOT / "tests/fake_gpu").glob("*.lock") for word in p.read_text().split()
     }
     pins = installer.VERSIONS | {k: v for c in installer.COMPANIONS.values() for k, v in c.items()}
-    ours = [w for w in (ROOT / "requirements.lock").read_text().split() if w.startswith("torch==")]
+    ours = [
+        w for w in (ROOT / "requirements-torch.lock").read_text().split() if w.startswith("torch==")
+    ]
     assert {*ours, *(f"{name}=={release}" for name, release in pins.items())} <= locked
 
 
@@ -165,3 +167,9 @@ def test_no_network_uses_a_kernel_until_a_gpus_doctor_has_verified_it(
     monkeypatch.setattr(attention, "has_usable_gpu", lambda: True)
     monkeypatch.setattr(attention.subprocess, "run", lambda *_, **__: ended)
     assert (found().right, chosen()) == (right, used)
+
+
+def test_a_cudnn_that_pip_has_downgraded_is_restored(install, monkeypatch):
+    versions = iter([["nvidia-cudnn-cu12==9.20"], ["nvidia-cudnn-cu12==9.10"]])
+    monkeypatch.setattr(installer, "_cudnn", lambda: next(versions))
+    assert install(9) == (0, [FOUR[0], "install --no-deps nvidia-cudnn-cu12==9.20", FOUR[1]])
