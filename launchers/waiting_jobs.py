@@ -36,7 +36,7 @@ STUCK = {
         "your account or QOS has too little computing time left",
         f"ask the cluster's admin for more, or {AGAIN} with a shorter slurm.time",
     ),
-    "Invalid(Account|QOS)|(Account|QOS)NotAllowed": (
+    "Invalid(Account|QOS)|(Account|QOS)NotAllowed|Job's (account|QOS) not .*": (
         "this account or QOS may not use the partition",
         f"{AGAIN} with slurm.account=NAME or slurm.qos=NAME",
     ),

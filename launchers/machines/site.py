@@ -5,6 +5,7 @@ import os
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import chain
 from typing import Any
 
 from launchers.closing import counted
@@ -14,6 +15,7 @@ from launchers.machines.slurm_client import Node as Node
 from launchers.machines.time_limits import minutes_of, time_limit
 
 ANYWHERE = "ALL"
+FILTERS = ("JobSubmitPlugins", "CliFilterPlugins")
 GPU = "gres/gpu"
 PER_NODE, GROUP = "MaxTRESPerNode", "GrpTRES"
 SCOPES = {
@@ -24,6 +26,21 @@ SCOPES = {
     GROUP: "at a time",
 }
 """Slurm's limits on resources, in words. A QOS has all, and an association the last three."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Admission:
+    """The accounts, or the QOS, whose jobs a partition starts. It may queue those of others."""
+
+    allowed: frozenset[str] | None = None
+    """None is all that are not denied."""
+    denied: frozenset[str] = frozenset()
+
+    def admits(self, *names: str) -> bool:
+        """Whether it admits a job that goes by these names."""
+        if self.allowed is None:
+            return self.denied.isdisjoint(names)
+        return not self.allowed.isdisjoint(names)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -45,6 +62,8 @@ class Partition:
     qos: str = ""
     is_hidden: bool = False
     is_up: bool = True
+    by_account: Admission = Admission()
+    by_qos: Admission = Admission()
 
     @property
     def gpus(self) -> int:
@@ -116,6 +135,8 @@ class Association:
     """The quality of service (QOS) of jobs that name none."""
     limits: Limits
     allowed_qos: tuple[str, ...] = ()
+    lineage: tuple[str, ...] = ()
+    """Its account and those above it, as far as the user may see them."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -126,6 +147,10 @@ class Site:
     associations: tuple[Association, ...] = ()
     default_account: str = ""
     qos_limits: tuple[tuple[str, Limits], ...] = ()
+    has_filter: bool = False
+    """Whether a submit filter may change a job's account or QOS."""
+    admits_subaccounts: bool = False
+    """Whether a partition's list of accounts covers those below them, as in newer Slurms."""
 
     @property
     def manages_gpus(self) -> bool:
@@ -152,15 +177,40 @@ class Site:
         account = _option(options, "account").lower() or self.default_account
         return [one for one in self.associations if one.account == account]
 
+    def _association(self, partition: Partition, options: Mapping[str, Any]) -> Association:
+        """What a job with these options runs under. Unknown names are empty."""
+        own = {one.partition: one for one in self.associations_for(options)}
+        account = _option(options, "account").lower() or self.default_account
+        unknown = Association(account=account, partition="", qos="", limits=Limits())
+        found = own.get(partition.name) or own.get("", unknown)
+        return replace(found, qos=_option(options, "qos").lower() or found.qos)
+
+    def barred(self, partition: Partition, options: Mapping[str, Any], *, strict: bool) -> str:
+        """Why a partition would not start this user's job; empty if it would.
+
+        Unless ``strict`` is set, a job gets the benefit of any doubt.
+        """
+        own = self._association(partition, options)
+        above = own.lineage if self.admits_subaccounts else ()
+
+        def is_sure(key: str, name: str) -> bool:
+            return bool(_option(options, key) or (name and not self.has_filter))
+
+        is_traced = "root" in above or not self.admits_subaccounts
+        counts = strict or (is_traced and is_sure("account", own.account))
+        if counts and not partition.by_account.admits(own.account, *above):
+            return f"partition {partition.name} is closed to account {own.account or '(none)'}"
+        counts = bool(self.associations) and (strict or is_sure("qos", own.qos))
+        if counts and not partition.by_qos.admits(own.qos):
+            return f"partition {partition.name} is closed to QOS {own.qos}"
+        return ""
+
     def limits_in(self, partition: Partition, options: Mapping[str, Any]) -> Limits:
         """The limits on a job with these options: the partition's own, and those of accounting."""
-        own = self.associations_for(options)
-        own = [one for name in (partition.name, "") for one in own if one.partition == name]
-        of_qos = dict(self.qos_limits)
-        qos = _option(options, "qos").lower() or (own[0].qos if own else "")
-        first, second = of_qos.get(partition.qos, Limits()), of_qos.get(qos, Limits())
+        own, of_qos = self._association(partition, options), dict(self.qos_limits)
+        first, second = of_qos.get(partition.qos, Limits()), of_qos.get(own.qos, Limits())
         found = second.before(first) if second.overrides_partition else first.before(second)
-        found = found.before(own[0].limits) if own else found
+        found = found.before(own.limits)
         minutes = min(filter(None, (found.minutes, partition.most_minutes)), default=None)
         return replace(found, minutes=minutes)
 
@@ -189,7 +239,11 @@ def read_site() -> Site | None:
         return None
     is_linear = settings.get("SelectType") == "select/linear"
     nodes = if_known(slurm_client.nodes_by_partition, {})
-    site = Site(partitions=tuple(_partition(row, nodes, is_linear=is_linear) for row in rows))
+    site = Site(
+        partitions=tuple(_partition(row, nodes, is_linear=is_linear) for row in rows),
+        has_filter=any(settings.get(key, "(null)") != "(null)" for key in FILTERS),
+        admits_subaccounts=(number_in(settings.get("SLURM_VERSION", "")) or 0) >= 23,
+    )
     if "slurmdbd" not in settings.get("AccountingStorageType", ""):
         return site
     site = _with_accounting(site, cluster=settings["ClusterName"])
@@ -215,6 +269,16 @@ def _partition(
         qos=row.get("QoS", ""),
         is_hidden=row.get("Hidden") == "YES",
         is_up=row.get("State", "UP") == "UP",
+        by_account=_admission(row, "Accounts"),
+        by_qos=_admission(row, "Qos"),
+    )
+
+
+def _admission(row: Mapping[str, str], kind: str) -> Admission:
+    allowed, denied = row.get(f"Allow{kind}", ANYWHERE), row.get(f"Deny{kind}", "")
+    return Admission(
+        allowed=None if allowed == ANYWHERE else frozenset(allowed.lower().split(",")),
+        denied=frozenset(denied.lower().split(",")) - {""},
     )
 
 
@@ -226,12 +290,14 @@ def _with_accounting(site: Site, *, cluster: str) -> Site:
     associations = []
     for row in rows:
         own = _limits(row, owner=f"your share of account {row['Account']}")
+        lineage = shared.get(row["Account"], {})
         associations.append(
             Association(
                 account=row["Account"],
                 partition=row["Partition"],
                 qos=row["DefaultQOS"] or ("normal" if "," in row["QOS"] else row["QOS"]),
-                limits=replace(own, caps=own.caps + shared.get(row["Account"], ())),
+                limits=replace(own, caps=tuple(chain(own.caps, *lineage.values()))),
+                lineage=tuple(lineage),
                 allowed_qos=tuple(filter(None, row["QOS"].split(","))),
             )
         )
@@ -245,8 +311,8 @@ def _with_accounting(site: Site, *, cluster: str) -> Site:
     )
 
 
-def _shared_caps(accounts: set[str], here: str) -> dict[str, tuple[Cap, ...]]:
-    """For each account, the limits on all its users together, and those of the accounts above."""
+def _shared_caps(accounts: set[str], here: str) -> dict[str, dict[str, tuple[Cap, ...]]]:
+    """For each account, itself and those above it, each with the limits that its users share."""
     if not accounts:
         return {}
     columns = ["Account", "User", "ParentName", GROUP]
@@ -254,7 +320,7 @@ def _shared_caps(accounts: set[str], here: str) -> dict[str, tuple[Cap, ...]]:
     own = {row["Account"]: row for row in rows if not row["User"] and row["Account"] in accounts}
     above = _shared_caps({row["ParentName"] for row in own.values()} - {""}, here)
     return {
-        name: _limits(row, owner=f"account {name}").caps + above.get(row["ParentName"], ())
+        name: {name: _limits(row, owner=f"account {name}").caps} | above.get(row["ParentName"], {})
         for name, row in own.items()
     }
 

@@ -21,7 +21,7 @@ from launchers.machines.sbatch_calls import (
     usual_remedy,
 )
 from launchers.machines.site import Site
-from launchers.machines.site_fit import misfit, over_limit, partitions_to_try, smaller
+from launchers.machines.site_fit import barred, misfit, over_limit, partitions_to_try, smaller
 from launchers.machines.slurm import Batch, options
 from launchers.machines.slurm_client import gpus_by_type, told
 from pvvae.config import apply_values
@@ -34,8 +34,8 @@ WAIT = 10
 PLACEMENT = ("partition", "account", "qos", "constraint", "reservation", "nodelist", "exclude")
 """Options of sbatch that srun takes too, and that decide which nodes a job may get."""
 QUERY = ("nvidia-smi", "--query-gpu=driver_version", "--format=csv,noheader")
-MOST_TRIALS = 100
-"""Sets of options that are tried in search of a remedy. Ours: a few seconds of a controller."""
+MOST_TRIALS = 200
+"""Sets of options that are tried in search of a remedy. Ours: enough for a dozen partitions."""
 Keys = dict[str, Any]
 """Values by their paths below ``slurm``, such as ``nodes`` or ``cpu.partition``."""
 Plan = Callable[[resources.Options], Sequence[Batch]]
@@ -90,6 +90,8 @@ def check_requests(
         what = usual_remedy(untried, ConfigError(refusal.said or refusal.why))
     verdict = f"not run this job ({refusal.said})" if refusal.said else "never start this job"
     parts = [f"{refusal.batch.name}: Slurm would {verdict}", refusal.why, what]
+    if site.has_filter and not refusal.said:
+        parts.append("if your cluster gives jobs another QOS by itself, add --no-check instead")
     raise ConfigError("; ".join(filter(None, parts)))
 
 
@@ -106,8 +108,9 @@ def _first_refusal(
             if request in tried:
                 continue
             tried.add(request)
-            # sbatch --test-only does not apply the limits on resources.
-            error, limit = refusal_of(first, strict=strict), over_limit(own, site)
+            # sbatch --test-only ignores limits on resources, and whom a partition admits.
+            limit = barred(own, site, strict=strict) or over_limit(own, site)
+            error = refusal_of(first, strict=strict)
             if error or limit:
                 why = limit or misfit(own, site)
                 return _Refusal(batch=batch, record=first, said=str(error or ""), why=why)
@@ -153,7 +156,9 @@ def _next_trials(
         return trial.keys | {prefix + key: value for key, value in keys.items()}
 
     if keys := smaller(own, site):
-        yield replace(trial, keys=merged(keys))
+        # Limits depend on these choices, so a request shrinks only after they have been made.
+        is_early = {"account", "type"} & {*topics_of(refusal.said)} or not site.partitions_for(own)
+        yield replace(trial, keys=merged(keys), guesses=trial.guesses + bool(is_early))
     mentioned = topics_of(f"{refusal.said}; {refusal.why}")
     if refusal.record.get("with_gpu") and NEEDS_GPU.search(refusal.said):
         mentioned += ["partition", "gpu"]

@@ -66,6 +66,12 @@ def over_limit(options: Options, site: Site) -> str:
     return "this account or QOS may not submit jobs" if jobs == {0} else ""
 
 
+def barred(options: Options, site: Site, *, strict: bool) -> str:
+    """Why none of a job's partitions admits it, as in :meth:`Site.barred`; empty if one does."""
+    reasons = [site.barred(p, options, strict=strict) for p in _suitable(options, site)]
+    return reasons[0] if reasons and all(reasons) else ""
+
+
 def misfit(options: Options, site: Site) -> str:
     """Why the job's partition has no room for it; empty if it has."""
     if not (chosen := site.partitions_for(options)):

@@ -171,7 +171,7 @@ LAB = (
 ACCOUNT = ("job.account", "You must specify an account")
 TYPE = ("not string.find(job.tres_per_node or '', 'gpu:%d')", "Please name a GPU type")
 PARTITIONS = """\
-PartitionName=secret Nodes=ALL Hidden=YES AllowAccounts=faculty
+PartitionName=secret Nodes=ALL Hidden=YES AllowAccounts=others
 PartitionName=theirs Nodes=ALL AllowAccounts=others
 PartitionName=closed Nodes=ALL State=DOWN"""
 NO_DEFAULT = "Default=NO MaxTime=1-00:00:00"
@@ -204,7 +204,6 @@ RULES = {
 def printed_remedy(cluster, command, reason):
     status, said = cluster.shell(command, check=False)
     assert status == 2 and reason in said and not cluster.queue(), said
-    print(said)
     return re.search("add `(.+)` to the command", said)[1]
 
 
@@ -294,11 +293,11 @@ if os.environ.get("RANK") == "{rank}":
 def test_a_refusal_on_one_of_two_nodes_is_quoted_and_not_requeued(start, toy, rank):
     cluster = start(Site())
     toy.with_name("refusing.py").write_text(REFUSING.format(rank=rank))
-    toy.write_text(yaml.safe_dump(yaml.safe_load(toy.read_text()) | {"plugins": ["refusing.py"]}))
+    data = yaml.safe_load(toy.read_text())
+    toy.write_text(yaml.safe_dump(data | {"plugins": [*data["plugins"], "refusing.py"]}))
     write_pipeline(cluster, f"pvvae train {toy}", TWO_NODES | {"gpus-per-node": 1})
     cluster.type(SUBMIT, "--no-check")
     cluster.wait_for_all(times=2)
-    print(cluster.logs())
     assert (cluster.job("1")["ExitCode"], cluster.job("1")["Restarts"]) == ("2:0", "0")
     said = cluster.type("pvvae status runs")
     assert "job 1 failed: data.train: this node cannot read it" in said

@@ -130,14 +130,14 @@ class Config(RunConfig):
 
 def run(config):
     with Run(config):
-        raise RuntimeError("it broke with --hub_token Zq7planted9Xw")
+        raise RuntimeError("it gave up with --hub_token Zq7planted9Xw")
 """
 
 
 @pytest.mark.parametrize(
     ("command", "cause"),
     [
-        ("train broken.yaml", "RuntimeError: it broke"),
+        ("train broken.yaml", "RuntimeError: it gave up"),
         ("train broken.yaml stpes=3", "has no such key"),
         ("report nowhere", "nowhere: "),
     ],
@@ -155,5 +155,5 @@ def test_a_local_pipelines_failure_is_there_until_it_is_repaired(made, command, 
     failures, logs = text.partition("= Failures =")[2].split("= Ends of logs =")
     assert cause in failures and cause in logs and logs.count("runs/own/logs/01_") == 1
     assert SECRET not in text and "interrupted" not in text
-    assert run("pvvae configs") == 0
+    assert run("pvvae configs --sbatch") == 0
     assert cause not in made().partition("= Ends of logs =")[0]

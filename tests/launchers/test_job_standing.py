@@ -126,6 +126,7 @@ def test_a_job_that_was_submitted_by_hand_has_its_log_too(status):
         ("DependencyNeverSatisfied", "`scancel 1_0 1_1`"),
         ("QOSMaxWallDurationPerJobLimit", "slurm.time"),
         ("QOSMaxGRESPerJob", "`scancel 1`"),
+        ("Job's account not permitted to use this partition (a allows b not c)", "slurm.account"),
         ("PartitionNodeLimit", "slurm.nodes"),
     ],
 )

@@ -140,7 +140,7 @@ def test_an_unrelated_refusal_adds_no_gpu(model):
     ("refusal", "remedy"),
     [
         ("Invalid generic resource (gres) specification", "slurm.gpus-per-node=false"),
-        ("Invalid account or account/partition combination specified", "slurm.OPTION=VALUE"),
+        ("Invalid account or account/partition combination specified", "slurm.account=NAME"),
     ],
 )
 def test_a_refusal_names_the_job_and_a_remedy(refusal, remedy, model):

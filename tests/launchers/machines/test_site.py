@@ -9,7 +9,7 @@ from launchers.machines.nodes import gpus_per_node
 from launchers.machines.queue import Queued
 from launchers.machines.site import Node, Partition, Site, describe_site, read_site
 from launchers.machines.site_check import check_requests
-from launchers.machines.site_fit import fitted, remedy
+from launchers.machines.site_fit import barred, fitted, remedy
 from launchers.machines.slurm import Batch, options
 from launchers.machines.slurm_client import gpus_in
 from launchers.waiting_jobs import oversized
@@ -200,3 +200,20 @@ def test_a_job_at_a_limit_is_stuck_only_if_it_exceeds_it_alone(database, most, s
     queue = dict.fromkeys(["1_0", "1_1"], Queued("PENDING", "QOSMaxGRESPerUser"))
     why = "QOS normal allows 7 GPUs for each user, and the job asks for 8 GPUs"
     assert oversized(queue) == dict.fromkeys(stuck, why)
+
+
+@pytest.mark.parametrize(
+    ("rule", "setting", "keys"),
+    [
+        ("AllowAccounts=other,faculty", "SLURM_VERSION = 22.05.8", "slurm.account=other"),
+        ("DenyAccounts=lab", "", "slurm.account=other"),
+        ("AllowQos=long", "", "slurm.qos=long"),
+        ("AllowAccounts=faculty", "SLURM_VERSION = 24.11.0", None),
+        ("AllowQos=long", "JobSubmitPlugins = lua", None),
+    ],
+)
+def test_a_partition_that_surely_bars_a_job_is_refused(refusal, monkeypatch, rule, setting, keys):
+    monkeypatch.setitem(ANSWERS, "partition", f"{ANSWERS['partition']} {rule}")
+    monkeypatch.setitem(ANSWERS, "config", f"{ANSWERS['config']}\n{setting}")
+    assert bool(barred(BASE | {"partition": "gpu"}, read_site(), strict=False)) == bool(keys)
+    assert keys is None or f"add `{keys}` to" in refusal()
