@@ -23,6 +23,7 @@ from pvvae import config as codec
 from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
 from pvvae.launch import python_module
+from pvvae.run.progress_bar import log_line
 from pvvae.run.resume import is_done
 from stages import program
 
@@ -210,4 +211,5 @@ def give_status(command: Command) -> int:
         return command.run()
     except ConfigError as error:
         print(f"pvvae: {error}", file=sys.stderr)
+        log_line(f"pvvae: {error}")
         return 2

@@ -219,10 +219,9 @@ class InOrder(Runner[int]):
             began = time.monotonic()
             try:
                 status = self._give(job.command)
-            except Exception as error:
-                is_mistake = isinstance(error, ConfigError)
-                log_line(f"pvvae: {one_line(error)}" if is_mistake else traceback.format_exc())
-                self._note_failure(number, 2 if is_mistake else 1, began=began)
+            except Exception:
+                log_line(traceback.format_exc())
+                self._note_failure(number, 1, began=began)
                 raise
         if status and status not in INTERRUPTED:
             self._note_failure(number, status, began=began)

@@ -40,5 +40,5 @@ def test_a_cluster_s_own_reason_for_refusing_a_job_is_told(sbatch: Sbatch) -> No
     assert str(refused.value).endswith(
         "sbatch: error: name an account; "
         "sbatch: error: Batch job submission failed: Unspecified error; "
-        "slurm.OPTION=VALUE changes an option of sbatch"
+        "ask the cluster's admin what to give as slurm.account=NAME"
     )
