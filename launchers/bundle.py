@@ -11,13 +11,14 @@ from itertools import chain
 from pathlib import Path
 
 from launchers.doctor.machine.devices import driver
-from launchers.job_standing import end_of_file, submitted_below
+from launchers.job_standing import submitted_below
+from launchers.machines.job_ends import end_of_file
 from launchers.machines.queue import DESK, JOBS
 from launchers.machines.site import describe_site
-from launchers.machines.slurm_client import told
 from launchers.outputs import check_output
 from launchers.redaction import HIDDEN, is_secret, redacted
 from launchers.run_status import Status, status_of
+from launchers.slurm_client import told
 from pvvae import __version__
 from pvvae.config.reading import read_json
 from pvvae.cuda_driver import ROOT, installed_cuda

@@ -38,7 +38,7 @@ from launchers.machines.nodes import (
 )
 from launchers.machines.queue import DESK, claim, queued_jobs
 from launchers.machines.shipped_configs import config_named
-from launchers.machines.slurm_client import (
+from launchers.slurm_client import (
     amounts_in,
     hostnames,
     job_fields,

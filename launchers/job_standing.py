@@ -15,9 +15,9 @@ from itertools import starmap
 from pathlib import Path
 
 from launchers import waiting_jobs
-from launchers.machines.job_ends import has_results
+from launchers.machines.job_ends import end_of_file, has_results, last_line
 from launchers.machines.queue import JOBS, Queued, Record, read_jobs
-from launchers.machines.slurm_client import if_known, job_fields, job_states
+from launchers.slurm_client import if_known, job_fields, job_states
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import find_below
@@ -41,14 +41,6 @@ IN_LOGS = {
 }
 """What Slurm writes at the end of a log, and the state that it stands for."""
 LOG_NAME = re.compile(r"-(\d+(?:_\d+)?)\.log$")
-NOISE = re.compile(r"srun: |slurmstepd\S*: |\[[\d :,-]+\] \[\w+\] \[launch")
-"""Beginnings of the lines that Slurm and DeepSpeed's launcher add after a job's own last line."""
-REFUSED = re.compile(r"srun: error: .* Exited with exit code 2$")
-"""What srun writes when a node has ended with a message about a user's mistake."""
-LOG_BYTES = 2**15
-"""Bytes that are read of the end of a log."""
-LONGEST = 500
-"""Characters that are quoted of a log's line. Ours: enough for a message with its remedy."""
 
 
 @dataclass(frozen=True)
@@ -241,24 +233,3 @@ def _guard_of(desk: Path) -> str:
     with suppress(ConfigError):
         return str(read_object(desk / "guard.json").get("job") or "")
     return ""
-
-
-def end_of_file(path: Path, most: int = LOG_BYTES) -> str:
-    """The whole lines within the last ``most`` bytes of a file; nothing if it cannot be read."""
-    try:
-        with path.open("rb") as file:
-            start = file.seek(max(file.seek(0, os.SEEK_END) - most, 0))
-            text = file.read(most).decode(errors="replace")
-    except OSError:
-        return ""
-    return re.sub(r"\A[^\r\n]*", "", text) if start else text
-
-
-def last_line(log: Path) -> str:
-    """The line of a log that best says why its job failed: the last that the job itself wrote."""
-    lines = [line.strip() for line in end_of_file(log).splitlines()]
-    ends = [line for line in lines if line.startswith("pvvae: ") or REFUSED.match(line)]
-    if ends and REFUSED.match(ends[-1]):  # other nodes write on until Slurm has ended them
-        lines = [line for line in ends if not NOISE.match(line)] or lines
-    lines = [line for line in lines if line and not NOISE.match(line)]
-    return one_line(lines[-1].removeprefix("pvvae: "), LONGEST) if lines else ""

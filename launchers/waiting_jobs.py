@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from launchers.machines.queue import Queued
 from launchers.machines.site import read_site
-from launchers.machines.slurm_client import amounts_in, job_fields, listed, time_limits
+from launchers.slurm_client import amounts_in, job_fields, listed, time_limits
 from pvvae.errors import ConfigError
 
 AGAIN = "run `scancel {jobs}`, and repeat the command"

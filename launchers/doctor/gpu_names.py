@@ -2,7 +2,7 @@
 
 import re
 
-from launchers.machines.slurm_client import gpu_node_kinds, if_known
+from launchers.slurm_client import gpu_node_kinds, if_known
 from pvvae.errors import ConfigError, quoted
 
 NAMES = {
@@ -40,6 +40,7 @@ def major_named(name: str) -> int:
 
 def major_of_cluster() -> int | None:
     """The major compute capability of Slurm's GPUs, if their names or features all tell one."""
-    nodes = if_known(lambda: [majors_in(kind) for kind in gpu_node_kinds()], [])
+    kinds: list[str] = if_known(gpu_node_kinds, [])
+    nodes = [majors_in(kind) for kind in kinds]
     found = {major for majors in nodes for major in majors}
     return found.pop() if all(nodes) and len(found) == 1 else None

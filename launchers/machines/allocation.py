@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from launchers.machines.nodes import PROCESSES, most_processes, step_environment
-from launchers.machines.slurm_client import gpus_of_node, told
+from launchers.slurm_client import gpus_of_node, told
 from pvvae.accelerator import GIVEN, VISIBLE, settle_accelerator
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import interface_of

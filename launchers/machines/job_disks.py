@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from launchers.doctor.machine.file_system import locks
-from launchers.machines.slurm_client import told
+from launchers.slurm_client import told
 from pvvae.errors import ConfigError
 
 

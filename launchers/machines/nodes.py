@@ -13,7 +13,7 @@ from typing import Any
 
 from launchers.machines.local import LAUNCHER, exit_status
 from launchers.machines.queue import DESK
-from launchers.machines.slurm_client import job_fields, told
+from launchers.slurm_client import job_fields, told
 from pvvae.accelerator import GIVEN, VISIBLE
 from pvvae.config.reading import read_json
 from pvvae.denoiser.config import DenoiserTrainingConfig

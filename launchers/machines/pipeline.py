@@ -24,7 +24,6 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from launchers.job_standing import last_line
 from launchers.machines.command import (
     Command,
     ConsoleCommand,
@@ -34,6 +33,7 @@ from launchers.machines.command import (
     read_command,
     typed,
 )
+from launchers.machines.job_ends import last_line
 from launchers.machines.job_graph import Graph, Job, jobs_of
 from launchers.machines.job_runner import Runner
 from launchers.machines.job_states import clear_outdated, lacking, with_states

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from launchers.machines.slurm_client import listed
+from launchers.slurm_client import listed
 from pvvae.config.reading import read_json, read_text
 from pvvae.errors import ConfigError
 

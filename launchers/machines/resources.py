@@ -13,9 +13,9 @@ from typing import Any
 from launchers.machines.command import ConsoleCommand
 from launchers.machines.job_graph import Job
 from launchers.machines.nodes import COUNT, PROCESSES, gpus_per_node, most_processes, node_counts
-from launchers.machines.slurm_client import gpus_by_type, gpus_in
 from launchers.machines.time_limits import minutes_of, time_limit
 from launchers.recipe.sizes import MOST_GPUS
+from launchers.slurm_client import gpus_by_type, gpus_in
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import interface_of

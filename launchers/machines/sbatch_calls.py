@@ -9,7 +9,7 @@ from itertools import groupby
 from pathlib import Path
 
 from launchers.machines.queue import Record
-from launchers.machines.slurm_client import PAUSE, listed, patiently, told
+from launchers.slurm_client import PAUSE, listed, patiently, told
 from pvvae.accelerator import CHOSEN
 from pvvae.errors import ConfigError
 

@@ -8,11 +8,11 @@ from dataclasses import dataclass, replace
 from itertools import chain
 from typing import Any
 
+from launchers import slurm_client
 from launchers.closing import counted
-from launchers.machines import slurm_client
-from launchers.machines.slurm_client import Fields, amounts_in, if_known, number_in
-from launchers.machines.slurm_client import Node as Node
 from launchers.machines.time_limits import minutes_of, time_limit
+from launchers.slurm_client import Fields, amounts_in, if_known, number_in
+from launchers.slurm_client import Node as Node
 
 ANYWHERE = "ALL"
 FILTERS = ("JobSubmitPlugins", "CliFilterPlugins")
@@ -238,7 +238,7 @@ def read_site() -> Site | None:
     if not rows:
         return None
     is_linear = settings.get("SelectType") == "select/linear"
-    nodes = if_known(slurm_client.nodes_by_partition, {})
+    nodes: dict[str, list[Node]] = if_known(slurm_client.nodes_by_partition, {})
     site = Site(
         partitions=tuple(_partition(row, nodes, is_linear=is_linear) for row in rows),
         has_filter=any(settings.get(key, "(null)") != "(null)" for key in FILTERS),

@@ -23,7 +23,7 @@ from launchers.machines.sbatch_calls import (
 from launchers.machines.site import Site
 from launchers.machines.site_fit import barred, misfit, over_limit, partitions_to_try, smaller
 from launchers.machines.slurm import Batch, options
-from launchers.machines.slurm_client import gpus_by_type, told
+from launchers.slurm_client import gpus_by_type, told
 from pvvae.config import apply_values
 from pvvae.config.overrides import write_override
 from pvvae.cuda_driver import old_driver_line

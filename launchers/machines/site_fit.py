@@ -12,9 +12,9 @@ from launchers.machines import resources
 from launchers.machines.nodes import gpus_per_node
 from launchers.machines.resources import Options
 from launchers.machines.site import GPU, PER_NODE, Cap, Node, Partition, Site
-from launchers.machines.slurm_client import amounts_in, gpus_by_type
 from launchers.machines.submission import RESERVED
 from launchers.machines.time_limits import minutes_of, time_limit
+from launchers.slurm_client import amounts_in, gpus_by_type
 
 
 def fitted(options: Options, site: Site | None) -> tuple[dict[str, Any], list[str]]:

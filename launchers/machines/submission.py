@@ -28,7 +28,7 @@ from launchers.machines.sbatch_calls import (
     parts_command,
     submitted,
 )
-from launchers.machines.slurm_client import patiently, told
+from launchers.slurm_client import patiently, told
 from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError

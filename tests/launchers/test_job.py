@@ -6,10 +6,10 @@ from unittest import mock
 
 import pytest
 
-from launchers import job
+from launchers import job, slurm_client
 from launchers.doctor.machine import devices
 from launchers.doctor.machine.examine import data
-from launchers.machines import nodes, slurm_client
+from launchers.machines import nodes
 
 OUTGOING = 32_768
 """First port that Linux gives to connections that begin here."""

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from launchers.doctor.machine.finding import Finding, register_check
 from launchers.doctor.machine.wanted import Wanted
-from launchers.machines.slurm_client import Fields, configuration, partitions_in, settings_in
+from launchers.slurm_client import Fields, configuration, partitions_in, settings_in
 from pvvae.errors import ConfigError
 
 PATIENCE = 3.0

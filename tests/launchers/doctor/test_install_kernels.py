@@ -8,11 +8,10 @@ import torch
 
 from arch.layers.attention import flash, kernels, unverified
 from arch.layers.attention.call import Call
-from launchers import cli
+from launchers import cli, slurm_client
 from launchers.doctor import install_kernels as installer
 from launchers.doctor.machine import attention
 from launchers.doctor.machine.wanted import Wanted
-from launchers.machines import slurm_client
 from tests.processes import ROOT
 
 

@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from launchers.machines import queue, sbatch_calls, slurm, slurm_client, submission
+from launchers import slurm_client
+from launchers.machines import queue, sbatch_calls, slurm, submission
 from launchers.studies.request import read
 from pvvae.errors import ConfigError
 from pvvae.files import write_json

@@ -11,7 +11,7 @@ import yaml
 
 from launchers import cli
 from launchers.machines.queue import JOBS, job_of, read_jobs
-from launchers.machines.slurm_client import told
+from launchers.slurm_client import told
 from launchers.studies.request import StudyRequest
 from pvvae.files import write_json
 from pvvae.run.folder import read_config

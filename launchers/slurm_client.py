@@ -182,7 +182,7 @@ def job_fields(job: str) -> Fields:
 
 def job_end(job: str) -> tuple[str, int]:
     """A job's state and the signal that ended it. The state is empty if Slurm has forgotten it."""
-    known = if_known(lambda: job_fields(job), {})
+    known: Fields = if_known(lambda: job_fields(job), {})
     state, code = known.get("JobState", ""), known.get("ExitCode", "")
     if not state:
         state, code = next(iter(_accounted("State,ExitCode", [job])), ["", ""])
