@@ -6,8 +6,16 @@ from contextlib import contextmanager
 
 LONGEST = 2000
 """Characters of a line about a mistake. Ours: the longest that names all keys has 900."""
-NO_MEMORY = ("out of memory", "can't allocate memory", "MemoryError")
-"""How torch says it of a GPU and of the machine, and Python within what a process of ours read."""
+NO_MEMORY = (
+    "out of memory",
+    "can't allocate memory",
+    "MemoryError",
+    "_ALLOC_FAILED",
+    "_ALLOCATION_FAILED",
+)
+"""How torch, Python and CUDA's libraries, such as cuBLAS and cuDNN, say that memory ran out."""
+NO_WORKSPACE = ("unable to find an engine", "Unable to find a valid cuDNN algorithm")
+"""What torch says when no convolution's workspace fits. A broken cuDNN gives the same words."""
 CUT = " ... "
 """What stands in the place of what was left out."""
 
@@ -46,12 +54,14 @@ def system_line(error: OSError) -> str:
 def memory_line(error: Exception) -> str | None:
     """A line about memory that was not there, of the machine or of a GPU; None for other errors."""
     said = str(error).strip()
-    if not isinstance(error, MemoryError) and not any(words in said for words in NO_MEMORY):
+    is_certain = isinstance(error, MemoryError) or any(words in said for words in NO_MEMORY)
+    if not is_certain and not any(words in said for words in NO_WORKSPACE):
         return None
     what = shown(said.splitlines()[-1], 200) if said else "none was left"
+    otherwise = "" if is_certain else "; if memory is free, check cuDNN with `pvvae doctor`"
     return (
         f"not enough memory ({what}); use fewer or smaller clips at a time (`pvvae plan CONFIG` "
-        "says what fits)"
+        f"says what fits){otherwise}"
     )
 
 

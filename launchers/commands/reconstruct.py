@@ -12,7 +12,7 @@ from launchers.arguments import UNTOUCHED, add_command, existing_file, number
 from launchers.doctor.machine.bytes_in_words import in_bytes
 from launchers.outputs import add_overwrite, check_ending, check_output
 from launchers.tile_options import add_tiles, chosen_tiling
-from pvvae.errors import ConfigError, memory_line
+from pvvae.errors import ConfigError, memory_line, shown
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
@@ -182,11 +182,14 @@ def _within_memory(
         except (MemoryError, RuntimeError) as error:
             if memory_line(error) is None:
                 raise
+            cause = shown(str(error) or "none was left", 120)
         gc.collect()  # only now has the traceback let go of the failed attempt's tensors
         room = min(memory_budget.room(arguments.memory), room, memory.needed(cuts, room)) * 2 // 3
         failed, cuts = cuts, fitted(room)
         if cuts == failed:
-            raise ConfigError(f"not enough memory for {_as_options(cuts)}; {_remedy(arguments)}")
+            raise ConfigError(
+                f"not enough memory for {_as_options(cuts)} ({cause}); {_remedy(arguments)}"
+            )
         say("the memory ran out, so the reconstruction starts again in smaller pieces")
 
 

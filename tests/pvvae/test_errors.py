@@ -27,6 +27,11 @@ def test_an_error_of_a_network_is_said_of_a_key():
     [
         (RuntimeError("CUDA out of memory. Tried to allocate 2.00 GiB."), "(CUDA out of memory. "),
         (RuntimeError("DefaultCPUAllocator: can't allocate memory: you"), "(DefaultCPUAllocator"),
+        (RuntimeError("CUDA error: CUBLAS_STATUS_ALLOC_FAILED when calling"), "(CUDA error: CUB"),
+        (RuntimeError("cuDNN error: CUDNN_STATUS_ALLOC_FAILED"), "(cuDNN error"),
+        (RuntimeError("CUDNN_STATUS_INTERNAL_ERROR_DEVICE_ALLOCATION_FAILED"), "(CUDNN_STATUS"),
+        (RuntimeError("FIND was unable to find an engine to execute this computation"), "(FIND"),
+        (RuntimeError("Unable to find a valid cuDNN algorithm to run convolution"), "(Unable"),
         (MemoryError(), "(none was left)"),
     ],
 )

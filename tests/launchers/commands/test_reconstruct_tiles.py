@@ -9,7 +9,6 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-import torch
 
 from launchers import cli, memory_budget
 from pvvae.autoencoder import long_video
@@ -93,15 +92,22 @@ def test_a_budget_that_cannot_be_met_is_refused(told, tmp_path):
     assert not out.exists()
 
 
-@pytest.mark.parametrize("most", [5 * 128 * 128, 0])
+@pytest.mark.parametrize(
+    ("most", "message"),
+    [
+        (5 * 128 * 128, "CUDA out of memory. Tried to allocate 2.00 GiB"),
+        (5 * 128 * 128, "CUDA error: CUBLAS_STATUS_ALLOC_FAILED when calling `cublasCreate`"),
+        (0, "GET was unable to find an engine to execute this computation"),
+    ],
+)
 def test_running_out_of_memory_starts_again_in_smaller_pieces(
-    most, only_tensors, monkeypatch, capsys, tmp_path
+    most, message, only_tensors, monkeypatch, capsys, tmp_path
 ):
     round_trip = long_video.round_trip
 
     def limited(vae, x, past, *, streams):
         if past is not None and x[:, 0].numel() > most:  # when a part is already written
-            raise torch.OutOfMemoryError("CUDA out of memory. Tried to allocate 2.00 GiB")
+            raise RuntimeError(message)
         return round_trip(vae, x, past, streams=streams)
 
     monkeypatch.setattr(long_video, "round_trip", limited)
@@ -115,7 +121,7 @@ def test_running_out_of_memory_starts_again_in_smaller_pieces(
         assert read_video(out).shape == (21, 128, 256, 3)
     else:
         assert status == 2
-        assert "pvvae: not enough memory for --frames 5 --tile" in said.err
+        assert "pvvae: not enough memory for --frames 5 --tile" in said.err and message in said.err
         assert not out.exists()
 
 
