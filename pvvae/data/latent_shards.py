@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from fnmatch import filter as filter_names
 from functools import partial
 from pathlib import Path
+from threading import Lock
 from typing import Any
 
 import numpy as np
@@ -34,6 +35,8 @@ INDEX = "index.safetensors"
 few shards that an earlier version wrote has none: its shards are all looked at first."""
 KEPT_OPEN = 256
 """Shards. Ours: a process may map 65,530 files, and has others to map."""
+_RECENT = Lock()
+"""Guards the order of open shards, which several threads read."""
 NUMBERED = "[0-9]*.safetensors"
 """Names of the shards."""
 SUMS = "statistics"
@@ -257,16 +260,17 @@ class LatentDataset(LatentScale):
 
     def _shard(self, number: int, rows: slice) -> Any:
         """A shard, which has the latents ``rows``; it stays open while it is among the last."""
-        if number not in self._opened:
+        if (opened := self._opened.get(number)) is None:
             path = shard_path(self.folder, number)
             opened, labels, shape = open_shard(path)
             if shape != self.shape or not torch.equal(labels, self._labels[rows]):
                 raise ConfigError(f"{path}: its latents do not match {INDEX}")
+        with _RECENT:
             self._opened[number] = opened
+            self._opened.move_to_end(number)
             if len(self._opened) > KEPT_OPEN:
                 self._opened.popitem(last=False)
-        self._opened.move_to_end(number)
-        return self._opened[number]
+        return opened
 
     def _class_clips(self, classes: int) -> list[int]:
         """Latents of each class."""

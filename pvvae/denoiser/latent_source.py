@@ -5,11 +5,14 @@
 
 from abc import ABC, abstractmethod
 from collections import deque
-from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
-from itertools import chain, islice
+from itertools import chain, cycle, islice
+from math import prod
 from pathlib import Path
+from threading import Lock
 
 import numpy as np
 import torch
@@ -43,7 +46,14 @@ are lost, all 64 fail for only one position in 10^19."""
 EXAMINED = 20_000
 """Captions that are examined before training. Ours: seconds of tokenizing."""
 AHEAD = 2
-"""Batches of cached latents to prefetch. One is enough unless the disk is occasionally slow."""
+"""Batches that each thread prefetches. One is enough unless the disk is occasionally slow."""
+THREADS = 4
+"""Threads that read cached latents. Ours: at the paper's size, a read may then take a step."""
+TINY = 2**14
+"""Elements of a latent below which a run on a CPU reads with one thread. Ours: such latents stay in
+the page cache, and more threads would only compete with training for the GIL."""
+_ORDER = Lock()
+"""Guards the permutations that a schedule caches."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -243,20 +253,30 @@ class CachedLatents(LatentSource):
             for step in range(start_step, self.schedule.steps)
             for slot in slots
         )
-        # A thread prefetches during the previous step. Copying from a memory map releases the GIL
-        # while it waits for the disk.
-        reads = OwnReads(lambda i: str(self._train.path_of(i)))
-        with reads.watched() as note, ThreadPoolExecutor(1, "latents") as thread:
-            ahead = deque(thread.submit(self._batch, draw, note) for draw in islice(draws, AHEAD))
+        is_tiny = distributed.device().type == "cpu" and prod(self._train.shape) < TINY
+        with ExitStack() as stack:
+            readers = [
+                stack.enter_context(self._reader()) for _ in range(1 if is_tiny else THREADS)
+            ]
+            asked = (ask(draw) for ask, draw in zip(cycle(readers), draws))
+            ahead = deque(islice(asked, AHEAD * len(readers)))
             while ahead:
                 batch, unusable = ahead.popleft().result()
-                ahead.extend(thread.submit(self._batch, draw, note) for draw in islice(draws, 1))
+                ahead.extend(islice(asked, 1))
                 self.quarantine.add(unusable)  # recorded when used, not when read
                 yield replace(batch, posterior=_on_device(batch.posterior))
 
+    @contextmanager
+    def _reader(self) -> Iterator[Callable[[SlotDraw], Future[tuple[LatentBatch, list[Unusable]]]]]:
+        """A watched thread that prefetches batches. Waiting for the disk releases the GIL."""
+        reads = OwnReads(lambda i: str(self._train.path_of(i)))
+        with reads.watched() as note, ThreadPoolExecutor(1, "latents") as thread:
+            yield lambda draw: thread.submit(self._batch, draw, note)
+
     def _batch(self, draw: SlotDraw, note: Note) -> tuple[LatentBatch, list[Unusable]]:
         """A slot's latents, and the damaged shards for which substitutes were used."""
-        ids = [self._chosen[i] for i in self.schedule.sample_ids(draw.positions).tolist()]
+        with _ORDER:
+            ids = [self._chosen[i] for i in self.schedule.sample_ids(draw.positions).tolist()]
         places = zip(ids, draw.positions.tolist(), strict=True)
         found = [self._latent(*place, note) for place in places]
         note(NOTHING)

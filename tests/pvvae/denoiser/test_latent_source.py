@@ -2,13 +2,16 @@
 
 import json
 import os
+import threading
 
 import pytest
 import torch
 
+from pvvae.data import latent_shards
 from pvvae.data.latent_shards import channel_statistics, shard_path, write_shard, write_statistics
 from pvvae.data.loading import own_reads
 from pvvae.data.loading.readers import Patience
+from pvvae.denoiser import latent_source
 from pvvae.denoiser.latent_source import CachedLatents, Demand
 from pvvae.errors import ConfigError
 
@@ -98,14 +101,17 @@ def test_damaged_held_out_latents_are_left_out_of_what_is_measured(run, capsys):
     assert capsys.readouterr().err.count("left out of what is measured") == 4
 
 
-def test_a_shard_that_hangs_is_named_and_its_latents_come_all_the_same(run, monkeypatch):
+@pytest.mark.parametrize("tiny", [latent_source.TINY, 0], ids=["one thread", "several"])
+def test_a_shard_that_hangs_is_named_and_its_latents_come_all_the_same(tiny, run, monkeypatch):
+    monkeypatch.setattr(latent_source, "TINY", tiny)
+    first = threading.Lock()
     whole = learned(source(run))
     latents, path = source(run), shard_path(run / "train", 3)
     stored, said = path.rename(run / "stored"), []
     os.mkfifo(path)  # whoever opens it waits
 
     def say(text):
-        if str(path) in text and not said:
+        if str(path) in text and first.acquire(blocking=False):
             said.append(text)
             with path.open("wb"):  # lets them go on
                 stored.rename(path)
@@ -114,3 +120,25 @@ def test_a_shard_that_hangs_is_named_and_its_latents_come_all_the_same(run, monk
     monkeypatch.setattr(own_reads, "say_here", say)
     assert learned(latents) == whole
     assert said[0].startswith(f"waiting for data: {path} is being read for ")
+
+
+@pytest.mark.parametrize(("tiny", "threads"), [(latent_source.TINY, 1), (0, 4)])
+def test_all_but_tiny_latents_are_read_by_several_threads_at_once_in_the_same_order(
+    tiny, threads, run, monkeypatch
+):
+    cut(run, "train", 3)
+    alone = learned(source(run))
+    together, seen, copied = threading.Barrier(threads), set(), latent_source._copied
+
+    def copied_together(stored):
+        if threading.get_ident() not in seen:
+            seen.add(threading.get_ident())
+            together.wait(timeout=60)
+        return copied(stored)
+
+    monkeypatch.setattr(latent_source.distributed, "device", lambda: torch.device("cpu"))
+    monkeypatch.setattr(latent_source, "TINY", tiny)
+    monkeypatch.setattr(latent_source, "_copied", copied_together)
+    monkeypatch.setattr(latent_shards, "KEPT_OPEN", 1)
+    assert list(learned(source(run)).items()) == list(alone.items())
+    assert len(seen) == threads
