@@ -2,8 +2,9 @@
 
 Every storage is labelled as the host's or the GPU's. Tensors report the device of their label, and
 an operator that mixes the two raises ``PlacementError``. Whatever would make the host wait for a
-real GPU is appended to ``WAITS``. Kernels, streams and memory are not simulated. A ``Machine`` says
-which GPUs there are; that of ``tests/gpu_cluster`` shares them between processes.
+real GPU is appended to ``WAITS``. A non-blocking copy to the host holds NaN until the next wait.
+Kernels, streams and memory are not simulated. A ``Machine`` says which GPUs there are; that of
+``tests/gpu_cluster`` shares them between processes.
 
 ``install`` changes torch for good, so the fixture ``simulated_gpu`` gives it a process of its own.
 """
@@ -11,6 +12,7 @@ which GPUs there are; that of ``tests/gpu_cluster`` shares them between processe
 import os
 import sys
 import threading
+from collections import deque
 from collections.abc import Callable
 from contextlib import nullcontext
 from functools import wraps
@@ -23,11 +25,13 @@ import torch
 import torch.distributed as dist
 from torch import Tensor
 from torch.utils._device import _device_constructors
-from torch.utils._python_dispatch import TorchDispatchMode
+from torch.utils._python_dispatch import TorchDispatchMode, _disable_current_modes
 
 HOST, GPU = torch.device("cpu"), torch.device("cuda", 0)
 WAITS: list[str] = []
 """What waited, and the line that asked for it."""
+_IN_FLIGHT: deque[tuple[Tensor, Tensor]] = deque()
+"""The targets of non-blocking copies to the host, and the values that they get at the next wait."""
 
 READS = {"_local_scalar_dense", "item", "is_nonzero", "equal", "nonzero", "masked_select"}
 """Operators whose result, or its size, the host has to read."""
@@ -114,7 +118,26 @@ def _named(device: Any) -> torch.device | None:
     return {"cuda": GPU, "cpu": HOST}.get(kind)
 
 
+def _delay(target: Tensor) -> None:
+    """Hide what was copied to the host, as if it had not arrived yet."""
+    with _disable_current_modes(), torch.inference_mode():
+        target = target.data  # autograd must not see these writes
+        _IN_FLIGHT.append((target, target.clone()))
+        if target.is_floating_point() or target.is_complex():
+            target.fill_(torch.nan)
+        else:
+            target.bitwise_not_()
+
+
+def _arrive() -> bool:
+    while _IN_FLIGHT:
+        with _disable_current_modes(), torch.inference_mode():
+            _BASE.copy_(*_IN_FLIGHT.popleft())
+    return True
+
+
 def _wait(what: str) -> None:
+    _arrive()
     frame = sys._getframe()
     while frame.f_back and frame.f_code.co_filename.startswith((__file__, _TORCH)):
         frame = frame.f_back
@@ -163,6 +186,10 @@ class _Rules(TorchDispatchMode):
             result = _cast(func(*_cast(args, torch.float32), **kwargs), torch.bfloat16)
         else:
             result = func(*args, **kwargs)
+        if name in COPIES and any(args[2:]):
+            for target, source in zip(_tensors(args[0]), _tensors(args[1]), strict=False):
+                if _place(target) is HOST and _place(source) is GPU:
+                    _delay(target)
         known = any(t.ndim for t in on_host) or (on_host and None not in places)
         place = GPU if GPU in places else HOST if known else None
         for tensor in _tensors(result):
@@ -214,7 +241,10 @@ def _to(tensor: Tensor, *args: Any, copy: bool = False, **kwargs: Any) -> Tensor
         return result
     if not non_blocking and _place(result) is not None:
         _wait(f"copy to {place}")
-    return _Transfer.apply(result, place)
+    moved = _Transfer.apply(result, place)
+    if non_blocking and _place(result) is GPU:
+        _delay(moved)
+    return moved
 
 
 def _placing(factory: Callable[..., Tensor]) -> Callable[..., Tensor]:
@@ -287,10 +317,10 @@ def _returning(value: Any) -> Callable[..., Any]:
 
 
 class _Queue:
-    """A stream or an event, whose work is always done."""
+    """A stream or an event, whose work is done as soon as the host asks."""
 
     __init__ = record = wait = wait_event = wait_stream = _returning(None)
-    query, elapsed_time = _returning(True), _returning(1.0)
+    query, elapsed_time = staticmethod(_arrive), _returning(1.0)
 
     def record_event(self) -> "_Queue":
         return self
