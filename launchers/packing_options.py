@@ -134,6 +134,13 @@ def _add_clip_words(command: "Parser") -> None:
         help="smaller videos keep their size, so --short-side is a maximum",
     )
     command.add_argument(
+        "--no-fast-decode",
+        dest="fast_decode",
+        action="store_false",
+        default=None,
+        help="with --store video, write a tenth fewer bytes, which take twice as long to decode",
+    )
+    command.add_argument(
         "--min-side",
         type=number(Number),
         metavar="PIXELS",

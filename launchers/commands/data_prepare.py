@@ -197,6 +197,7 @@ def _run(arguments: argparse.Namespace) -> int:
             quality=settings.quality,
             drop_cuts=settings.drop_cuts,
             enlarge=settings.enlarge,
+            fast_decode=settings.fast_decode,
             held_out=arguments.held_out,
             held_out_fraction=arguments.held_out_fraction,
             drop_copies=arguments.drop_copies,

@@ -1,6 +1,7 @@
 """The warning that jobs have too few CPUs to decode clips as fast as their GPUs take them."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 from launchers.machines.job_costs import JobCost, Place
 from launchers.machines.nodes import gpus_per_node
@@ -54,12 +55,17 @@ def _remedy(starved: Sequence[JobCost], jobs: Sequence[JobCost], place: Place) -
     needed, most = gpus * (workers + 1), place.cpus.count
     if most is not None and needed > most:
         line = f"they need {needed} CPUs, and the machine has {most}"
-        scales = any(one.job.plain.get("data", {}).get("resize") != "swscale" for one in starved)
+        scales = any(_uses_pillow(one.job.plain.get("data", {})) for one in starved)
         faster = "; `data.resize=swscale` scales clips faster, in runs that have not begun"
         if (workers := most // gpus - 1) <= min(one.cost.workers for one in starved):
             return line + faster * scales
         return f"{line}; `{_words(keys, workers, gpus, place)}` uses them all{faster * scales}"
     return f"add `{_words(keys, workers, gpus, place)}` to the command"
+
+
+def _uses_pillow(data: Mapping[str, Any]) -> bool:
+    resize = data.get("resize")
+    return bool(resize == "pillow" or (resize is None and data.get("min_scale", 1) < 1))
 
 
 def _words(keys: set[str], workers: int, gpus: int, place: Place) -> str:

@@ -93,6 +93,8 @@ class PreparedFolder:
     def has_settings(self, settings: PackSettings) -> bool:
         """Whether its clips were made with these settings."""
         asked, stored = asdict(settings), (index["settings"] for index in self.indexes.values())
+        if settings.fast_decode is None:  # the folder decides
+            del asked["fast_decode"]
         return not any(
             differences({k: one.get(k, asked[k]) for k in asked}, asked) for one in stored
         )

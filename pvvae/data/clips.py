@@ -79,10 +79,10 @@ class DataConfig:
     crop's position, not its scale. A crop is never smaller than the bucket's size. Our default is
     1, which matches the scale used in evaluation."""
     resize: Resize | None = None
-    """How frames are downscaled to the bucket's size: with Pillow after conversion to RGB, as in
-    evaluation (pillow, or null), or with FFmpeg during that conversion (swscale). From 1280 x 720
-    to 256 x 256, swscale takes two fifths of the loader's time, and its pixels differ by 0.3 levels
-    of 255 on average."""
+    """How video frames are downscaled to the bucket's size: with FFmpeg before they become RGB
+    where that gives the same crop (null), always so, with the crop's edges rounded to even pixels
+    (swscale), or with Pillow after conversion to RGB, as in evaluation (pillow). In a run that
+    began before version 0.7, null means pillow."""
     flip: Share = 0.5
     """Probability of flipping a clip horizontally. The default is Latte's."""
     camera_motion: Share | None = None
@@ -164,10 +164,12 @@ class TrainingClips:
         seed: int,
         mixed: bool = True,
         keeps_sides: bool = False,
+        planar: bool = True,
     ) -> None:
         """Open the shards and draw the schedule; ``mixed`` is as in :class:`Schedule`.
 
         With ``keeps_sides``, a clip whose class or caption names left or right is never flipped.
+        Without ``planar``, videos give exactly the pixels that they gave before version 0.7.
 
         Raises:
             ConfigError: if shards are missing, or all samples of a folder are known to be too
@@ -210,6 +212,7 @@ class TrainingClips:
             camera_motion=config.camera_motion or 0.0,
             key_frames=config.key_frames,
             keeps_sides=keeps_sides,
+            planar=planar and config.resize != "pillow",
         )
 
     def _look(self, i: int, folder: int) -> None:

@@ -9,10 +9,27 @@ from pathlib import Path
 from typing import Any
 
 from pvvae import formats
+from pvvae.config.reading import read_object
 from pvvae.data.schedule import Schedule
+from pvvae.errors import ConfigError
 from pvvae.files import write_json
+from pvvae.run.folder import checkpoint_folders, is_run, read_config
 
 FILE = "data.json"
+PLANAR = "planar_crops"
+"""Key in it: whether a VAE's run crops videos before they become RGB."""
+
+
+def crops_planes(run: Path) -> bool:
+    """Whether a run uses ``PlanarCrop``. Runs from before 0.7, and their branches, do not."""
+    if not checkpoint_folders(run / "checkpoints"):
+        return True
+    if not (run / FILE).exists() and is_run(run):  # a branch that has only just begun
+        run = Path(read_config(run).get("branch") or run)
+    try:
+        return read_object(run / FILE).get(PLANAR) is True
+    except ConfigError:
+        return False
 
 
 def data_facts(schedule: Schedule, *, unique: int, steps: int | None = None) -> dict[str, Any]:
@@ -59,4 +76,6 @@ def record_data(
     facts = data_facts(schedule, unique=unique, steps=steps)
     if tokens:
         facts["tokens"] = schedule.tokens_in(facts["steps"], tokens)
+    if is_run(run) and "data" in read_config(run) and crops_planes(run):
+        facts[PLANAR] = True
     write_json(run / FILE, facts | known | formats.stamp())

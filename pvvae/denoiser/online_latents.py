@@ -124,6 +124,7 @@ class OnlineConfig(ClipShape):
             frame_stride=self.frame_stride,
             fps=self.fps,
             min_scale=self.min_scale,
+            resize="pillow",  # the pixels from which latents are cached, too
             flip=self.flip,
             workers=self.workers,
         )

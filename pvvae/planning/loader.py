@@ -8,7 +8,10 @@ import numpy as np
 from pvvae.addresses import is_remote
 from pvvae.data.clips import DataConfig
 from pvvae.data.schedule import Bucket
+from pvvae.data.shards.digests import SEAL, SEAL_SIZE
 from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.tars import Extent, read_extent
+from pvvae.data.video.planar import is_even
 from pvvae.errors import ConfigError
 
 PIXELS_A_SECOND = 40e6
@@ -19,6 +22,11 @@ DECODED_A_SECOND = 53e6
 RESIZED_A_SECOND = 35e6
 """Pixels of a crop that pillow scales down in a second. Both measured on clips of 512 rows, on a
 busy core of 2.4 GHz."""
+PLANAR_A_SECOND, FAST_DECODE_A_SECOND = 65e6, 110e6
+"""The same as ``DECODED_A_SECOND`` with ``PlanarCrop``, without and with ``fast_decode``."""
+SHRUNK_A_SECOND = 300e6
+"""Pixels of a crop that ``PlanarCrop`` scales down in a second. These three follow from the two
+above and the ratios of `pvvae bench data`."""
 KEY_FRAME = 2.0
 """Mean frames that take as long as opening a clip and decoding one key frame. Ours."""
 USUAL_KEY_EVERY = 8
@@ -37,6 +45,8 @@ class StoredClips:
     """Number of clips, if it is known."""
     frames: int = 1
     """Frames of each clip; 1 for images, and where it is not known."""
+    fast_decode: bool = False
+    """Whether it is a video that was prepared with this setting."""
 
 
 def stored_clips(data: DataConfig) -> StoredClips:
@@ -49,12 +59,27 @@ def stored_clips(data: DataConfig) -> StoredClips:
             if height:  # foreign shards may not say
                 every = int(np.median(index.column("key_every"))) or USUAL_KEY_EVERY
                 frames = int(np.median(index.column("frames"))) if every > 1 else 1
-                return StoredClips(height=height, width=width, key_every=every, frames=frames)
+                is_fast = every > 1 and _is_fast_to_decode(index)
+                return StoredClips(
+                    height=height, width=width, key_every=every, frames=frames, fast_decode=is_fast
+                )
     side = max(min(bucket.height, bucket.width) for bucket in data.buckets)
     is_video = any(bucket.frames > 1 for bucket in data.buckets)
     return StoredClips(
-        height=side, width=side * 16 // 9, key_every=USUAL_KEY_EVERY if is_video else 1
+        height=side,
+        width=side * 16 // 9,
+        key_every=USUAL_KEY_EVERY if is_video else 1,
+        fast_decode=is_video,
     )
+
+
+def _is_fast_to_decode(index: ShardIndex) -> bool:
+    """Judged by the end of the first clip, since subsets and joined folders keep no settings."""
+    shard, offset, size = (int(index.column(name)[0]) for name in ("shard", "offset", "size"))
+    with suppress(ConfigError):
+        end = Extent(offset + size - SEAL_SIZE, SEAL_SIZE)
+        return read_extent(index.folder / index.shards[shard].name, end).startswith(SEAL)
+    return False
 
 
 def _lead_in(span: int, stored: StoredClips) -> float:
@@ -65,16 +90,22 @@ def _lead_in(span: int, stored: StoredClips) -> float:
     return (groups * every * (every - 1) + rest * (rest - 1)) / 2 / starts
 
 
-def clip_seconds(bucket: Bucket, stored: StoredClips, data: DataConfig) -> float:
-    """Seconds of one core for one clip of a bucket."""
-    seconds = 0.0
+def clip_seconds(
+    bucket: Bucket, stored: StoredClips, data: DataConfig, *, planar: bool = True
+) -> float:
+    """Seconds of one core for one clip of a bucket; ``planar`` is as for ``TrainingClips``."""
+    short, long = sorted((stored.height, stored.width))
+    scale = min(short / min(bucket.height, bucket.width), long / max(bucket.height, bucket.width))
+    pixels, seconds = bucket.frames * bucket.height * bucket.width, 0.0
     if stored.key_every > 1:
         span = bucket.span(data.frame_stride)
         frames = KEY_FRAME if bucket.is_image and data.key_frames else span + _lead_in(span, stored)
-        seconds += frames * stored.height * stored.width / DECODED_A_SECOND
-    short, long = sorted((stored.height, stored.width))
-    scale = min(short / min(bucket.height, bucket.width), long / max(bucket.height, bucket.width))
-    pixels = bucket.frames * bucket.height * bucket.width
+        decoded = frames * stored.height * stored.width
+        fits = data.min_scale == 1 and is_even(scale * bucket.height, scale * bucket.width)
+        if planar and data.resize != "pillow" and (scale <= 1 or fits or data.resize == "swscale"):
+            seconds = decoded / (FAST_DECODE_A_SECOND if stored.fast_decode else PLANAR_A_SECOND)
+            return seconds + (pixels * scale**2 / SHRUNK_A_SECOND if scale > 1 else 0.0)
+        seconds = decoded / DECODED_A_SECOND
     if scale > 1 and not (data.resize == "swscale" and stored.key_every > 1):
         seconds += pixels * scale**2 / RESIZED_A_SECOND
     return max(seconds, pixels / PIXELS_A_SECOND)

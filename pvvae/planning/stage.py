@@ -4,11 +4,13 @@ import dataclasses
 import functools
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
 from torch import nn
 
 from arch.interface import Backbone, Network
+from pvvae.data.data_facts import crops_planes
 from pvvae.data.schedule import Bucket, BucketPer, SlotDraw
 from pvvae.engine import LEVELS, EngineConfig, Recomputed
 from pvvae.engine.settings import OptimizerConfig
@@ -196,7 +198,10 @@ def _vae_stage(config: VAETrainingConfig, stored: StoredClips, *, freeze_encoder
         bucket_per=config.data.bucket_per or "slot",
         mixed=not config.objective.by_slot,
         readers=max(config.data.workers, 1),
-        clip_seconds={one: clip_seconds(one, stored, config.data) for one in config.data.buckets},
+        clip_seconds={
+            one: clip_seconds(one, stored, config.data, planar=crops_planes(Path(config.run)))
+            for one in config.data.buckets
+        },
     )
 
 

@@ -11,7 +11,13 @@ from pvvae.planning.beside import PIXELS_A_SECOND
 from pvvae.planning.cpus import SECOND_THREAD, TOLERATED, waiting_share
 from pvvae.planning.dry_run import DryRun
 from pvvae.planning.floors import OF_PEAK
-from pvvae.planning.loader import DECODED_A_SECOND, RESIZED_A_SECOND
+from pvvae.planning.loader import (
+    DECODED_A_SECOND,
+    FAST_DECODE_A_SECOND,
+    PLANAR_A_SECOND,
+    RESIZED_A_SECOND,
+    SHRUNK_A_SECOND,
+)
 from pvvae.planning.plan import ZERO_STAGES, Machines, Plan
 from pvvae.training.monitoring.flops import RESERVED
 
@@ -36,8 +42,10 @@ What this rests on
             {bandwidth:.1f} TB/s and its FLOPs at {best:.0%} of the peak, half that in fp32; and
             {launch:.0f} microseconds of the host to launch it. All ours, and not measured.
   Sending   What ZeRO sends, at the full rate of {link}.
-  Clips     Million pixels a second of a core: {decoded:.0f} decoded, {resized:.0f} scaled down,
-            {read:.0f} handed over. Without data, stored clips are 16:9 and fill the largest bucket.
+  Clips     Million pixels a second of a core: {fast:.0f} of prepared video decoded, {planar:.0f} of
+            other video, {shrunk:.0f} scaled down. With Pillow: {decoded:.0f} decoded,
+            {resized:.0f} scaled down, {read:.0f} handed over.
+            Without data, stored clips are 16:9 and fill the largest bucket.
             Each is decoded from the key frame before its start.
   CPUs      {cpus} (--cpus), {threads} (--hyperthreads).
   Disk      {keep} kept checkpoints, the best, and the one being written; shards of all GPUs."""
@@ -215,6 +223,9 @@ def _assumptions(plan: Plan, *, own_fraction: bool) -> str:
         if machines.cpus.hyperthreads
         else "each a whole core",
         read=PIXELS_A_SECOND / 1e6,
+        fast=FAST_DECODE_A_SECOND / 1e6,
+        planar=PLANAR_A_SECOND / 1e6,
+        shrunk=SHRUNK_A_SECOND / 1e6,
         decoded=DECODED_A_SECOND / 1e6,
         resized=RESIZED_A_SECOND / 1e6,
         bandwidth=machines.limits.bandwidth / 1e12,

@@ -11,6 +11,7 @@ from pvvae import seeding
 from pvvae.config import check_ranges
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.clips import DataConfig, HeldOutClips, TrainingClips
+from pvvae.data.data_facts import crops_planes
 from pvvae.data.schedule import Bucket
 from pvvae.distributed.slots import check_clips, check_sharing
 from pvvae.engine import EngineConfig
@@ -180,7 +181,11 @@ class VAETrainingConfig(RunConfig):
         """Open the training and validation data; raises ConfigError if they cannot be used."""
         return OpenedData(
             train=TrainingClips(
-                self.data, steps=self.steps, seed=self.seed, mixed=not self.objective.by_slot
+                self.data,
+                steps=self.steps,
+                seed=self.seed,
+                mixed=not self.objective.by_slot,
+                planar=crops_planes(Path(self.run)),
             ),
             held_out=self.data.with_camera_motion(self.held_out.open(self.data)),
         )

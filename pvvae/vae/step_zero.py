@@ -4,6 +4,7 @@ from pathlib import Path
 
 from pvvae import config as codec
 from pvvae.data.clips import TrainingClips
+from pvvae.data.data_facts import crops_planes
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.runs import load_run_plugins
 from pvvae.run.declarations import interface_of
@@ -40,10 +41,13 @@ def untrained_vae(run: Path) -> PredictiveVAE:
         if before.resolve() in seen or config.narrower_init is not None:
             break
         seen.add(before.resolve())
-        output, config = _stored(before)
+        run = before
+        output, config = _stored(run)
     vae = build_vae(config)
     if config.init is None and vae.backbone.starts_from_data:
-        data = TrainingClips(config.data, steps=config.steps, seed=config.seed)
+        data = TrainingClips(
+            config.data, steps=config.steps, seed=config.seed, planar=crops_planes(run)
+        )
         DataFit(vae.backbone, data).initialise()
     copy_from_teacher(vae, config, freeze_encoder=output == "decoder")
     return vae.eval().requires_grad_(False)

@@ -15,7 +15,10 @@ EXAMPLE = """\
 example:
   pvvae bench data --workers 2 --json data.json
 
-Videos of 34 and 300 frames of 256x256 are made first. The loader, bare decoding from the key frame
+First, clips of a 720p video are read as sizes base and full read them, in turn with the way of
+release 0.6.0 (commit 73809de2). Each ratio is the CPU time now, divided by the CPU time then.
+
+Videos of 34 and 300 frames of 256x256 are made next. The loader, bare decoding from the key frame
 before each clip, and webdataset's own pipeline then read clips of 17 frames in turn, each with as
 many processes; by the clock, and by seconds of all their processes on a core. Then the loader
 alone, with one clip of a hundred broken, and out of the cache of an address, beside itself without.
@@ -39,6 +42,13 @@ def declare(parser: argparse.ArgumentParser) -> None:
         metavar="N",
         help="processes that read clips; default: 2",
     )
+    parser.add_argument(
+        "--video",
+        type=Path,
+        metavar="FILE",
+        help="the video for the comparison with release 0.6.0; default: the 720p sample video",
+    )
+    parser.add_argument("--only-clips", action="store_true", help="measure only that comparison")
     add_blocks(parser, default=BLOCKS, what="way of reading")
     parser.add_argument(
         "--samples",
@@ -62,8 +72,10 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     Returns:
         ``ratios`` of the loader to each rival, by the clock and by the cores, and of draws from
         many samples to those from few; above 1 the first is faster. ``figures``: milliseconds of
-        the training process for a batch, and what large indexes cost.
+        the training process for a batch, and what large indexes cost. ``clips``: the rows of
+        ``clip_costs``.
     """
+    from launchers.lab.bench.clip_costs import clip_costs
     from launchers.lab.bench.data_sizes import (
         batch_costs,
         draw_costs,
@@ -74,12 +86,17 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     from launchers.lab.bench.data_troubles import seconds_to_name_a_stall, trouble_costs
     from launchers.lab.bench.decoders import bare, loader, make_videos, webdataset
     from pvvae.accelerator import keep_freed_memory
+    from pvvae.data.packing.sample_videos import BUNNY
 
     keep_freed_memory()  # as a stage's process does
     ratios: dict[str, float] = {}
     details: dict[str, Any] = {}
     with tempfile.TemporaryDirectory(prefix="pvvae-bench-") as name:
         folder = Path(name)
+        video = arguments.video or BUNNY.path()
+        clips = clip_costs(video, folder / "clips", blocks=arguments.blocks)
+        if arguments.only_clips:
+            return {"ratios": {}, "details": {}, "figures": {}, "clips": clips}
         for frames in LENGTHS:
             shards = make_videos(folder / str(frames), frames=frames)
             ways = {
@@ -105,12 +122,27 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
         figures["a clip that does not come is named, s"] = seconds_to_name_a_stall(folder / "stall")
         figures |= index_costs(folder / "index", arguments.samples)
         figures |= latent_costs(folder / "latents", arguments.latent_shards)
-    return {"ratios": ratios, "details": details, "figures": figures}
+    return {"ratios": ratios, "details": details, "figures": figures, "clips": clips}
 
 
 def table(result: Mapping[str, Any]) -> str:
     """The result as lines for a terminal."""
     lines = []
+    if "clips" in result:
+        lines.append(
+            f"{'CPU ms of a clip':40} 73809de2    now  ratio  (quartiles)     levels apart"
+        )
+    for row in result.get("clips", ()):
+        low, high = row["quartiles"]
+        lines.append(
+            f"{row['name']:40} {row['before_ms']:8.0f} {row['now_ms']:6.0f} {row['ratio']:6.2f}  "
+            f"({low:.2f} to {high:.2f})  {row['levels']:.2f}"
+            + (
+                f", or {row['levels_of_encodings']:.2f} across encodings"
+                if row["levels_of_encodings"]
+                else ""
+            )
+        )
     for title, ratio in result["details"].items():
         low, high = ratio["quartiles"]
         lines.append(f"{title:34} {ratio['value']:6.2f}  ({low:.2f} to {high:.2f})")

@@ -10,8 +10,9 @@ from pvvae.data.mirroring import is_sided
 from pvvae.data.schedule import Bucket
 from pvvae.data.shards.clip import read_clip
 from pvvae.data.video.camera_motion import write_moving
-from pvvae.data.video.conversion import everything
+from pvvae.data.video.conversion import Looked, everything
 from pvvae.data.video.crops import Crop, Resize
+from pvvae.data.video.planar import PlanarCrop
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 
@@ -46,6 +47,7 @@ class ClipReader:
         camera_motion: float = 0.0,
         key_frames: bool = False,
         keeps_sides: bool = False,
+        planar: bool = False,
     ) -> None:
         """See ``DataConfig`` and ``TrainingClips``."""
         self.samples, self._fitting = fitting.samples, fitting
@@ -54,7 +56,7 @@ class ClipReader:
         self._seed, self._stride, self._fps = seed, stride, fps
         self._min_scale, self._flip, self._resize = min_scale, flip, resize
         self._camera_motion, self._key_frames = camera_motion, key_frames
-        self._keeps_sides = keeps_sides
+        self._keeps_sides, self._planar = keeps_sides, planar
 
     def read(
         self,
@@ -112,7 +114,12 @@ class ClipReader:
             where=index.sample(number).key,
         )
         moves = not bucket.is_image and generator.random() < self._camera_motion
-        looked = crop.shrunk if self._resize == "swscale" else crop.looked
+        mirrored = flip < self._flip
+        if mirrored and self._keeps_sides:
+            mirrored = not is_sided(index, index.sample(number))
+        looked: Looked = crop.shrunk if self._resize == "swscale" else crop.looked
+        if self._planar:
+            looked = PlanarCrop(out, box=crop.box, looked=looked, mirrored=mirrored)
         every = (
             max(index.sample(number).key_every, 1) if self._key_frames and bucket.is_image else 1
         )
@@ -125,10 +132,7 @@ class ClipReader:
             choose=lambda starts: every * int(begin * -(-starts // every)),
             looked=everything if moves else looked,
         )
-        mirrored = flip < self._flip
-        if mirrored and self._keeps_sides:
-            mirrored = not is_sided(index, index.sample(number))
         if moves:
             write_moving(clip, out, crop=crop, generator=generator, mirrored=mirrored)
-        else:
+        elif clip is not out:
             crop.write(clip, out, mirrored=mirrored)

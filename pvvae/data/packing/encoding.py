@@ -16,13 +16,14 @@ from pvvae.data.video.video import REPEATABLE, SLOWEST, Frames
 class ShotFile:
     """An H.264 file in memory that grows frame by frame; equal frames make equal bytes."""
 
-    def __init__(self, *, fps: float, group: int, quality: int) -> None:
+    def __init__(self, *, fps: float, group: int, quality: int, fast_decode: bool = False) -> None:
         """Begin a file.
 
         Args:
             fps: frames a second.
             group: frames from one key frame to the next.
             quality: x264's CRF; smaller is better and larger.
+            fast_decode: whether to do without arithmetic coding and the deblocking filter.
         """
         self._file = io.BytesIO()
         self._container = av.open(self._file, "w", format="mp4")
@@ -30,6 +31,8 @@ class ShotFile:
             "crf": str(quality),
             "x264-params": f"{REPEATABLE}:keyint={group}:min-keyint={group}",
         }
+        if fast_decode:
+            options["tune"] = "fastdecode"
         rate = max(Fraction(fps).limit_denominator(1001), SLOWEST)  # 30000/1001 exactly
         self._stream: Any = self._container.add_stream("libx264", rate=rate, options=options)
         self._stream.codec_context.thread_count = 1

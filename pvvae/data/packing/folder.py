@@ -24,7 +24,7 @@ from pvvae.data.packing.records import (
     read_units,
     unit_lines,
 )
-from pvvae.data.packing.settings import PackSettings
+from pvvae.data.packing.settings import UNSTATED, PackSettings
 from pvvae.data.packing.sources import Member, Source
 from pvvae.data.packing.writing import AGAIN, UnitWork
 from pvvae.data.shards import tars
@@ -232,9 +232,8 @@ class FolderPacker:
                     f"{RECORDS} are missing; {ANOTHER}"
                 )
             return None
-        usual = {"enlarge": PackSettings.enlarge}
         about = {name: there[name] for name in there if name not in ("sources", "fingerprint")}
-        if changed := differences(usual | about, usual | self.settings.plain()):
+        if changed := differences(UNSTATED | about, UNSTATED | self.settings.plain()):
             raise ConfigError(f"{self.out}: holds another pack ({'; '.join(changed)}); {ANOTHER}")
         if index is not None and first is None:
             raise ConfigError(
@@ -415,6 +414,19 @@ class FolderPacker:
                 shards[number] = replace(shards[number], name=name)
             sources = (replace(r, copy_of=self.copies.get(r.identity, "")) for r in unit.sources)
             yield Unit(tuple(shards), tuple(sources), self.settings.plain())
+
+
+def is_fast_to_decode(out: Path) -> bool:
+    """The setting ``fast_decode`` with which a pack was begun; true for a new one."""
+    for side in (out / "train", out / "held_out", out):
+        if (index := read_index(side / PACKED_INDEX)) is not None:
+            return bool(index["settings"].get("fast_decode"))
+        if (begun := side / UNFINISHED / SETTINGS).exists():
+            with suppress(ConfigError):  # another call may just have finished the pack
+                return bool(read_object(begun).get("fast_decode"))
+        for unit in read_units(side / RECORDS):
+            return bool((unit.settings or {}).get("fast_decode"))
+    return True
 
 
 def _place_of(path: Path) -> int | None:

@@ -12,7 +12,7 @@ from pathlib import Path
 from pvvae.data.packing import first_release
 from pvvae.data.packing.alike import alike
 from pvvae.data.packing.copies import leave_out_copies
-from pvvae.data.packing.folder import FolderPacker
+from pvvae.data.packing.folder import FolderPacker, is_fast_to_decode
 from pvvae.data.packing.forecast import Forecast
 from pvvae.data.packing.growth import growth_of
 from pvvae.data.packing.headers import Header, read_headers
@@ -57,6 +57,7 @@ def pack(
     quality: int = PackSettings.quality,
     drop_cuts: bool = False,
     enlarge: bool = True,
+    fast_decode: bool | None = None,
     held_out: Sequence[str] = (),
     held_out_fraction: float | None = 0.0,
     drop_copies: bool = False,
@@ -111,6 +112,8 @@ def pack(
             written (a full disk leaves whole shards only), or headers do not tell what is asked.
     """
     out = Path(out)
+    if fast_decode is None and store == "video":
+        fast_decode = is_fast_to_decode(out)
     settings = PackSettings(
         frames=frames,
         stride=stride,
@@ -125,6 +128,7 @@ def pack(
         shards=shards,
         clips_per_shard=clips_per_shard,
         enlarge=enlarge,
+        fast_decode=fast_decode if store == "video" else None,
     )
     if check == "headers" and (settings.store != "file" or settings.drop_cuts):
         asked = "--drop-cuts" if settings.store == "file" else f"--store {settings.store}"

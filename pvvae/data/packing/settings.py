@@ -8,6 +8,8 @@ from pvvae.config import check_ranges
 from pvvae.errors import ConfigError
 
 Store = Literal["frames", "file", "video"]
+UNSTATED = {"enlarge": True, "fast_decode": False}
+"""The values of settings that an index leaves out, because earlier releases lacked them."""
 SMALLEST = 16
 """Pixels below which a source is of no use even at its own size: one latent of the paper's VAE."""
 
@@ -47,6 +49,9 @@ class PackSettings:
     """Most clips in a tar: 1.1 GB of arrays at 256 x 340 (ours; 50 MB to 10 GB do)."""
     enlarge: bool = True
     """Whether smaller sources are enlarged to ``short_side``; otherwise they keep their size."""
+    fast_decode: bool | None = None
+    """Whether re-encoded videos use x264's tuning for fast decoding; null is true, except
+    in a folder that was begun without it."""
 
     def __post_init__(self) -> None:
         check_ranges(self)
@@ -59,7 +64,8 @@ class PackSettings:
 
     def plain(self) -> dict[str, Any]:
         """As an index stores them. Runs know their data by it, so a later default is left out."""
-        return {k: v for k, v in asdict(self).items() if k != "enlarge" or not self.enlarge}
+        values = asdict(self) | {"fast_decode": self.store == "video" and bool(self.fast_decode)}
+        return {k: v for k, v in values.items() if (k, v) not in UNSTATED.items()}
 
     def stored_side(self, side: int) -> int:
         """The shorter side of the clips of a source whose own is ``side``."""

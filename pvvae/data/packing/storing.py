@@ -10,6 +10,7 @@ import numpy as np
 from pvvae.data.packing.alike import look
 from pvvae.data.packing.cutting import Cutting
 from pvvae.data.packing.encoding import ShotFile
+from pvvae.data.shards.digests import sealed
 from pvvae.data.video.arrays import read_array
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
@@ -91,7 +92,7 @@ def _videos(cutting: Cutting) -> Iterator[Stored]:
 
     def ended() -> Iterator[Stored]:
         if file is not None:
-            data = file.close()
+            data = sealed(file.close()) if settings.fast_decode else file.close()
             if file.frames >= settings.frames:
                 yield Stored("mp4", data, file.height, file.width, ((begin, file.frames),))
 
@@ -110,7 +111,12 @@ def _videos(cutting: Cutting) -> Iterator[Stored]:
                 begin = at
                 cutting.looks.append(look(small))
                 rate = settings.stored_rate(cutting.fps)
-                file = ShotFile(fps=rate, group=settings.group, quality=settings.quality)
+                file = ShotFile(
+                    fps=rate,
+                    group=settings.group,
+                    quality=settings.quality,
+                    fast_decode=bool(settings.fast_decode),
+                )
             file.add(small)
         kept += 1
     yield from ended()

@@ -18,7 +18,7 @@ from pvvae import formats
 from pvvae.addresses import is_remote
 from pvvae.data.shards import tars
 from pvvae.data.shards.captions import Captions, packed
-from pvvae.data.shards.digests import stored_digest
+from pvvae.data.shards.digests import is_intact
 from pvvae.data.shards.foreign_index import FOREIGN_INDEX, changed_shards, foreign_index
 from pvvae.data.shards.remote import RemoteFolder
 from pvvae.data.shards.samples import (
@@ -252,7 +252,7 @@ class ShardIndex:
         digest = self.column("digest")[i]
         if not digest or self.column("extension")[i] == b"npy":
             return
-        if stored_digest(data).encode() != digest:
+        if not is_intact(data, digest):
             raise ConfigError(
                 f"{self.name(i)}: damaged since it was packed (its bytes have another digest than "
                 "the index says); copy the tar again, or delete it and pack it again"

@@ -93,7 +93,7 @@ class Colours:
             for side, wide in zip(part, sides, strict=True)
         )
         planes = self._converted(frame, "gbrp", height=frame.height, width=frame.width).planes
-        green, blue, red = (_values(plane, np.uint8)[rows, columns] for plane in planes)
+        green, blue, red = (plane_values(plane, np.uint8)[rows, columns] for plane in planes)
         cv2.merge((red, green, blue), dst=out[part])
 
     def shrink(self, frame: Any, out: NDArray[np.uint8], part: Region) -> None:
@@ -105,7 +105,7 @@ class Colours:
         is_whole = part == (slice(0, frame.height), slice(0, frame.width))
         cut = frame if is_whole else self._cut_out(frame, *part)
         planes = self._converted(cut, "gbrp", height=height, width=width, way=SHRINKING).planes
-        green, blue, red = (_values(plane, np.uint8)[:, :width] for plane in planes)
+        green, blue, red = (plane_values(plane, np.uint8)[:, :width] for plane in planes)
         cv2.merge((red, green, blue), dst=out)
 
     def _converted(
@@ -121,18 +121,26 @@ class Colours:
             columns.stop - columns.start,
             frame.format.name,
         )
-        cut = self._cut
-        if cut is None or (cut.height, cut.width, cut.format.name) != (height, width, kind):
-            # Scaled, to be written over: PyAV lets nobody say where a new frame's colours lie.
-            cut = self._cut = VideoReformatter().reformat(frame, width, height, threads=1)
-        cut.colorspace, cut.color_range = frame.colorspace, frame.color_range
+        cut = self._cut = blank_like(frame, height=height, width=width, spare=self._cut)
         for plane, target, by in zip(frame.planes, cut.planes, (1, 2, 2), strict=True):
             part = (
                 slice(rows.start // by, rows.stop // by),
                 slice(columns.start // by, columns.stop // by),
             )
-            _values(target, QUICK[kind])[:, : width // by] = _values(plane, QUICK[kind])[part]
+            plane_values(target, QUICK[kind])[:, : width // by] = plane_values(plane, QUICK[kind])[
+                part
+            ]
         return cut
+
+
+def blank_like(frame: Any, *, height: int, width: int, spare: Any = None) -> Any:
+    """A smaller frame to write over, in the format of ``frame``; ``spare`` if that fits."""
+    wanted = (height, width, frame.format.name)
+    if spare is None or (spare.height, spare.width, spare.format.name) != wanted:
+        # Scaled, to be written over: PyAV lets nobody say where a new frame's colours lie.
+        spare = VideoReformatter().reformat(frame, width, height, threads=1)
+    spare.colorspace, spare.color_range = frame.colorspace, frame.color_range
+    return spare
 
 
 def shrinks(frame: Any) -> bool:
@@ -148,6 +156,6 @@ def _widened(side: slice, size: int) -> slice:
     return slice(max(start - start % 2, 0), min(stop + stop % 2, size))
 
 
-def _values(plane: Any, kind: type[np.generic]) -> NDArray[Any]:
+def plane_values(plane: Any, kind: type[np.generic]) -> NDArray[Any]:
     """Numbers (H, W) of a plane, and behind each row what fills it up."""
     return np.frombuffer(plane, kind).reshape(plane.height, -1)

@@ -4,6 +4,7 @@ from fractions import Fraction
 from typing import Any
 
 import numpy as np
+from av.sidedata.sidedata import SideDataContainer
 from numpy.typing import NDArray
 from PIL import Image
 
@@ -22,7 +23,8 @@ class DisplayError(Exception):
 
 def display_matrix(frame: Any) -> tuple[int, ...] | None:
     """The nine 32-bit numbers of an ``av.VideoFrame``'s display matrix; None if it has none."""
-    data = frame.side_data.get("DISPLAYMATRIX")
+    # `frame.side_data` would tie the frame into a cycle, and keep its pixels from being freed.
+    data = SideDataContainer(frame).get("DISPLAYMATRIX")
     return None if data is None else tuple(memoryview(data).cast("i").tolist())
 
 

@@ -1,7 +1,7 @@
 """Frames from the middle of a video, decoded from the key frame before them and no further."""
 
 from bisect import bisect_left
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import accumulate, chain, islice, pairwise
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -38,13 +38,22 @@ class _Coded(NamedTuple):
     stream: Any
 
 
+Keep = Callable[[Any, int], Any]
+"""What to keep of a wanted frame, given its place among them. It is called as each is decoded."""
+
+
+def whole_frame(frame: Any, place: int) -> Any:
+    """Keep the frame itself."""
+    return frame
+
+
 def first_frames(
-    container: Any, stream: Any, wanted: Sequence[int], *, source: bytes
+    container: Any, stream: Any, wanted: Sequence[int], *, source: bytes, keep: Keep = whole_frame
 ) -> list[Any] | None:
     """FFmpeg's frames of these numbers, from the beginning; None if there are fewer."""
-    numbers = frozenset(wanted)
+    places = {number: place for place, number in enumerate(wanted)}
     frames = enumerate(islice(decoded(container, stream, source), wanted[-1] + 1))
-    found = [frame for number, frame in frames if number in numbers]
+    found = [keep(frame, places[number]) for number, frame in frames if number in places]
     return found if len(found) == len(wanted) else None
 
 
@@ -53,7 +62,9 @@ def lists_frames(container: Any, stream: Any) -> bool:
     return counts_frames(container) and len(stream.index_entries) == stream.frames
 
 
-def near_frames(container: Any, stream: Any, wanted: Sequence[int]) -> list[Any] | None:
+def near_frames(
+    container: Any, stream: Any, wanted: Sequence[int], *, keep: Keep = whole_frame
+) -> list[Any] | None:
     """The frames of :func:`sought`, without reading more of a file that lists them than they need.
 
     What is coded before a key frame is shown before it, so that its place in the list is its
@@ -73,7 +84,7 @@ def near_frames(container: Any, stream: Any, wanted: Sequence[int]) -> list[Any]
     shown = _shown(packets)
     if shown is None or len(shown) <= wanted[-1] - key or packets[0].dts != listed[key].timestamp:
         return None
-    return _decoded(packets, [shown[frame - key] for frame in wanted])
+    return _decoded(packets, [shown[frame - key] for frame in wanted], keep)
 
 
 def _until_shown(packets: Iterable[Any], last: int) -> list[Any]:
@@ -90,7 +101,9 @@ def _until_shown(packets: Iterable[Any], last: int) -> list[Any]:
     return found
 
 
-def sought(container: Any, stream: Any, wanted: Sequence[int]) -> list[Any] | None:
+def sought(
+    container: Any, stream: Any, wanted: Sequence[int], *, keep: Keep = whole_frame
+) -> list[Any] | None:
     """FFmpeg's frames of these numbers, the same as decoding from the beginning gives.
 
     None where only that can tell which they are, or whether they are there: :func:`_shown` does not
@@ -101,7 +114,7 @@ def sought(container: Any, stream: Any, wanted: Sequence[int]) -> list[Any] | No
     shown = _shown(packets)
     if shown is None or len(shown) <= wanted[-1]:
         return None
-    return _decoded(packets, [shown[frame] for frame in wanted])
+    return _decoded(packets, [shown[frame] for frame in wanted], keep)
 
 
 def frames_from(
@@ -241,7 +254,7 @@ def _may_be_empty(packet: Any) -> bool:
     return bool(packet.size <= NO_PICTURE and packet.stream.codec_context.name == "mpeg4")
 
 
-def _decoded(packets: Sequence[Any], wanted: Sequence[int]) -> list[Any] | None:
+def _decoded(packets: Sequence[Any], wanted: Sequence[int], keep: Keep) -> list[Any] | None:
     """The frames shown at the times ``wanted``, in order; None if one does not come."""
     keys = [i for i, packet in enumerate(packets) if packet.is_keyframe and packet.pts <= wanted[0]]
     if not keys:
@@ -264,7 +277,7 @@ def _decoded(packets: Sequence[Any], wanted: Sequence[int]) -> list[Any] | None:
             if doubtful and frame.pts != next(due, None):
                 return None
             if frame.pts in wanted and not frame.is_corrupt:
-                found[frame.pts] = frame
+                found[frame.pts] = keep(frame, wanted.index(frame.pts))
         if len(found) == len(wanted):
             return [found[time] for time in wanted]
     return None

@@ -6,6 +6,7 @@ blocks, drops frames, stops early. PyAV because it is maintained and brings its 
 is abandoned and torchvision has dropped video.
 """
 
+import re
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -25,6 +26,8 @@ from numpy.typing import NDArray
 from pvvae.data.video.colours import EXACT
 from pvvae.data.video.conversion import Conversion, Looked, everything, sample_aspect, tag_colours
 from pvvae.data.video.decoding import (
+    ANY,
+    UNDECODED,
     counts_frames,
     decoded,
     has_leading,
@@ -33,13 +36,17 @@ from pvvae.data.video.decoding import (
     opened,
     source_name,
 )
+from pvvae.data.video.display import is_square
 from pvvae.data.video.interlacing import deinterlaced, with_neighbours
+from pvvae.data.video.planar import PlanarCrop
 from pvvae.data.video.seeking import (
+    Keep,
     first_frames,
     frames_from,
     lists_frames,
     near_frames,
     sought,
+    whole_frame,
 )
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
@@ -60,6 +67,11 @@ CRF = 18  # ours: x264's customary "visually lossless"; written videos are looke
 REPEATABLE = "rc-lookahead=0:bframes=0:mbtree=0:scenecut=0:weightp=0"
 """Without reading frames ahead, and in one thread, x264 makes equal bytes of equal frames. With
 either it does so only mostly (seen on x264 165 at widths such as 390)."""
+PREPARED = re.compile(
+    rb"(?s).{4}ftypisom.{,64}mdat.{,64}x264 .{,900} bframes=0 weightp=0 .{,64} scenecut=0 "
+)
+"""How a prepared video begins: x264 notes those settings in its first packet. Its header tells all
+that decoding needs, so FFmpeg need not decode a frame in order to open it."""
 FINEST_TICK = 10**6  # ours: seconds divide by so much at most; players show no microseconds
 SLOWEST = Fraction(1, 1001)  # frames a second; ours: rates are rounded to such fractions
 
@@ -201,23 +213,33 @@ def read_frames(
         source: the bytes of a file.
         wanted: the numbers.
         name: what to call ``source`` in errors.
-        looked: says which part will be looked at; the rest of the pixels may be anything.
+        looked: says which part will be looked at; the rest of the pixels may be anything. If it
+            is a ``PlanarCrop`` that can take all frames, the result is its ``out``.
 
     Raises:
         ConfigError: as :func:`read_video`.
     """
+    ways: list[Callable[..., list[Any] | None]]
     ways = [near_frames, sought] if wanted[0] else [partial(first_frames, source=source)]
+    crop = looked if isinstance(looked, PlanarCrop) else None
+    is_prepared = bool(crop and PREPARED.match(source))
     while ways:
-        with opened(source, name) as (container, stream):
+        with opened(source, name, options=UNDECODED if is_prepared else ANY) as (container, stream):
             if ways[0] is near_frames and not lists_frames(container, stream):
                 ways.pop(0)
             if has_side_alpha(stream):
                 break
             aspect, declared = sample_aspect(stream), _declared_size(container, stream)
-            found = ways.pop(0)(container, stream, wanted)
+            keep: Keep = whole_frame
+            if crop and is_square(aspect):
+                write = partial(crop.write, is_prepared=is_prepared)
+                keep = partial(_unless_written, write, declared or _first_size(source, name))
+            found = ways.pop(0)(container, stream, wanted, keep=keep)
             if found is None:
                 continue
-            if any(frame.interlaced_frame for frame in found):
+            if crop and all(frame is None for frame in found):
+                return crop.out
+            if any(frame is None or frame.interlaced_frame for frame in found):
                 break
             is_declared = declared == (found[0].height, found[0].width)
             size = None if is_declared or not wanted[0] else _first_size(source, name)
@@ -228,6 +250,13 @@ def read_frames(
         return read_video(source, name=name, start=first, frames=len(wanted), stride=steps.pop())
     whole = read_video(source, name=name, start=first, frames=wanted[-1] - first + 1)
     return whole[[frame - first for frame in wanted]]
+
+
+def _unless_written(
+    write: Callable[[Any, int], bool], size: tuple[int, int] | None, frame: Any, place: int
+) -> Any:
+    """None for a frame that has the video's ``size`` and that ``write`` takes; else the frame."""
+    return None if (frame.height, frame.width) == size and write(frame, place) else frame
 
 
 def count_frames(source: Path | str | bytes, *, name: str | None = None) -> int:
