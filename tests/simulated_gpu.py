@@ -247,6 +247,18 @@ def _to(tensor: Tensor, *args: Any, copy: bool = False, **kwargs: Any) -> Tensor
     return moved
 
 
+class Generator(torch.Generator):
+    """A stand-in for ``torch.Generator`` that may be the GPU's; it draws the CPU's numbers."""
+
+    device = HOST
+
+    def __new__(cls, device: Any = HOST) -> "Generator":
+        return super().__new__(cls)
+
+    def __init__(self, device: Any = HOST) -> None:
+        self.device = torch.device(device)
+
+
 def _placing(factory: Callable[..., Tensor]) -> Callable[..., Tensor]:
     """A tensor factory that labels its result with the device it was asked for."""
     name = factory.__name__
@@ -259,8 +271,9 @@ def _placing(factory: Callable[..., Tensor]) -> Callable[..., Tensor]:
             default = [HOST, *(mode.device for mode in modes if hasattr(mode, "device"))][-1]
             device = args[0].device if like else default
         place = _named(device)
-        if place is GPU and kwargs.get("generator") is not None:
-            raise PlacementError(f"{name} on the GPU with a host generator")
+        generator = kwargs.get("generator")
+        if place and generator is not None and generator.device.type != place.type:
+            raise PlacementError(f"{name} on {place} with a generator of {generator.device}")
         result = factory(*args, device=HOST if place else device, **kwargs)
         if name == "as_tensor":  # may share memory with its argument
             return _to(result, device)

@@ -65,6 +65,18 @@ def test_the_simulation_counts_reads_and_blocking_copies():
     assert len(WAITS) == 6
 
 
+@pytest.mark.parametrize("dtype", [torch.float32, torch.int64])
+def test_a_non_blocking_copy_reaches_the_host_only_at_the_next_wait(dtype):
+    x = torch.ones(2, dtype=dtype, device=GPU)
+    copies = [
+        x.to("cpu", non_blocking=True),
+        torch.ones(2, dtype=dtype).copy_(x, non_blocking=True),
+    ]
+    too_early = torch.cat(copies)
+    torch.cuda.synchronize()
+    assert 1 not in too_early.tolist() and torch.cat(copies).tolist() == [1] * 4
+
+
 @pytest.fixture(scope="module")
 def runs(shards: Path, tmp_path_factory: pytest.TempPathFactory, group: None) -> Path:
     folder = tmp_path_factory.mktemp("stages")

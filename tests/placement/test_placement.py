@@ -31,4 +31,10 @@ def simulated_gpu(tmp_path: Path) -> Callable[..., None]:
 @pytest.mark.timeout(900)
 def test_stages_and_the_doctors_checks_keep_their_tensors_on_the_right_device(simulated_gpu):
     engine = ("test_engine.py", "test_activation_checkpointing.py")
-    simulated_gpu("tests/placement/on_gpu.py", *(f"tests/pvvae/engine/{name}" for name in engine))
+    own = ("tests/placement/on_gpu.py", "tests/placement/commands_on_gpu.py")
+    simulated_gpu(*own, *(f"tests/pvvae/engine/{name}" for name in engine))
+
+
+@pytest.mark.matrix
+def test_the_demo_the_tables_and_more_peers_keep_their_tensors_on_the_right_device(simulated_gpu):
+    simulated_gpu("tests/placement/commands_on_gpu.py", "-m", "matrix")
