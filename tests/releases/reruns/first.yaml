@@ -1,0 +1,4 @@
+folder: runs
+result: runs/vae/finished.json
+commands:
+  - pvvae train vae.yaml optimizer.lr=0.01

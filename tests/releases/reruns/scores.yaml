@@ -1,0 +1,10 @@
+stage: evaluate_reconstruction
+run: scores
+plugins: [last_group.py]
+vae: runs/vae
+clips: data/held_out
+num: 2
+height: 32
+width: 32
+shown: 1
+workers: 0
