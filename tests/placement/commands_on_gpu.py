@@ -10,6 +10,7 @@ from launchers import cli
 from pvvae.data.video.video import write_video
 from pvvae.evaluation.timing import speed
 from pvvae.lab.demo import samples
+from pvvae.planning import reconstruction
 from tests import simulated_gpu
 from tests.arch.peers.tiny_diffusers import save_tiny
 from tests.launchers.machines.pipelines import run_stages_here
@@ -97,6 +98,7 @@ def run(project, group, tmp_path, monkeypatch):
     monkeypatch.chdir(project)
     monkeypatch.setattr(simulated_gpu, "_check", noted)
     monkeypatch.setattr(torch, "Generator", simulated_gpu.Generator)
+    monkeypatch.setattr(reconstruction, "GENEROUS", 2**40)  # measures memory, as for large frames
     monkeypatch.setattr(samples, "STEPS", 1)
     monkeypatch.setitem(speed.SIDES, "cuda", 64)
     run_stages_here(monkeypatch)
@@ -113,7 +115,7 @@ def test_weights_are_exported_without_the_gpu(line, run):
     assert not run(line)
 
 
-@pytest.mark.parametrize("peer", ["ltx-timestep", *map(long, ("cosmos", "mochi", "kl"))])
+@pytest.mark.parametrize("peer", ["ltx", *map(long, ("cosmos", "mochi", "kl"))])
 def test_a_peer_reconstructs_on_the_gpu(peer, run, project):
     save_tiny(peer, project / peer)
     assert run(f"reconstruct videos/0.mp4 OUT.mp4 --run {peer}")

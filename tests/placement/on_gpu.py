@@ -21,12 +21,14 @@ from pvvae.evaluation.timing import speed
 from pvvae.planning.synthetic_data import on_made_up_data
 from pvvae.planning.trial import for_trials, take_trial
 from pvvae.run.folder import is_finished
+from pvvae.run.fragments import FragmentReader
 from pvvae.run.stop_request import VARIABLE
 from pvvae.training.monitoring.monitor import Monitor
 from pvvae.vae.objective import Objective
 from stages import program
 from tests.arch.published_wan import WAN22
 from tests.objective_plugins import all_terms, write_small_dino
+from tests.pvvae.engine.test_engine import build, train
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.simulated_gpu import GPU, WAITS, PlacementError
 from tests.stages.curves import in_words
@@ -75,6 +77,16 @@ def test_a_non_blocking_copy_reaches_the_host_only_at_the_next_wait(dtype):
     too_early = torch.cat(copies)
     torch.cuda.synchronize()
     assert 1 not in too_early.tolist() and torch.cat(copies).tolist() == [1] * 4
+
+
+def test_a_snapshot_waits_for_its_copies(tmp_path, monkeypatch):
+    engine = build(2, precision="bf16")
+    train(engine)
+    # Reading the fused optimizer's step count happens to wait too, which would hide a mistake.
+    monkeypatch.setattr(type(engine._sharding), "steps", 4)
+    engine.snapshot()(tmp_path)
+    saved = FragmentReader(tmp_path).network(averaged=False)
+    assert all(torch.equal(saved[name], value) for name, value in engine.weights().items())
 
 
 @pytest.fixture(scope="module")
