@@ -16,7 +16,9 @@ from launchers.lab.gpu_checks.measurements import MODULES, measurement_named
 from pvvae import distributed
 from pvvae.config import encode
 from pvvae.denoiser.trainer import DenoiserTrainer
+from pvvae.engine import Engine, EngineConfig
 from pvvae.engine.optimizers import muon
+from pvvae.engine.settings import OptimizerConfig
 from pvvae.evaluation.timing import speed
 from pvvae.planning.synthetic_data import on_made_up_data
 from pvvae.planning.trial import for_trials, take_trial
@@ -28,7 +30,6 @@ from pvvae.vae.objective import Objective
 from stages import program
 from tests.arch.published_wan import WAN22
 from tests.objective_plugins import all_terms, write_small_dino
-from tests.pvvae.engine.test_engine import build, train
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.simulated_gpu import GPU, WAITS, PlacementError
 from tests.stages.curves import in_words
@@ -80,10 +81,12 @@ def test_a_non_blocking_copy_reaches_the_host_only_at_the_next_wait(dtype):
 
 
 def test_a_snapshot_waits_for_its_copies(tmp_path, monkeypatch):
-    engine = build(2, precision="bf16")
-    train(engine)
+    config = EngineConfig(zero_stage=2, precision="bf16")
+    engine = Engine(
+        torch.nn.Linear(4, 4), config=config, optimizer=OptimizerConfig(lr=0.1), accumulation=1
+    )
     # Reading the fused optimizer's step count happens to wait too, which would hide a mistake.
-    monkeypatch.setattr(type(engine._sharding), "steps", 4)
+    monkeypatch.setattr(type(engine._sharding), "steps", 0)
     engine.snapshot()(tmp_path)
     saved = FragmentReader(tmp_path).network(averaged=False)
     assert all(torch.equal(saved[name], value) for name, value in engine.weights().items())

@@ -65,7 +65,7 @@ def read_clips(index: ShardIndex, clips: int, workers: int) -> None:
     schedule = Schedule([bucket], slots=1, steps=clips // 4, num_samples=len(index), seed=0)
     samples = FittingSamples(Samples([index]), seed=0)
     reader = ClipReader(
-        samples, seed=0, stride=1, fps=None, min_scale=1.0, flip=0.5, resize="pillow", planar=True
+        samples, seed=0, stride=1, fps=None, min_scale=1.0, flip=0.5, resize="pillow"
     )
 
     def choose(draw: SlotDraw) -> NDArray[np.int64]:

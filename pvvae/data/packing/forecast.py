@@ -15,7 +15,7 @@ OVERHEAD = 3584
 """Bytes that a tar adds to a sample: headers, padding and the JSON member."""
 VIDEO_BYTES = 0.05
 """Bytes a pixel of H.264 at CRF 18 with a key frame every 8 frames; 6 more halve it. Ours: six
-videos at 256 rows took 0.03 to 0.085."""
+videos at 256 rows took 0.03 to 0.085, and about 12% more with ``fast_decode``."""
 VIDEO_MARGIN = 3
 """Factor by which encoded video may be smaller than expected, since that depends on the content."""
 
