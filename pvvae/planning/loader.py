@@ -11,7 +11,7 @@ from pvvae.data.schedule import Bucket
 from pvvae.data.shards.digests import SEAL, SEAL_SIZE
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.tars import Extent, read_extent
-from pvvae.data.video.planar import is_even
+from pvvae.data.video.colours import is_even
 from pvvae.errors import ConfigError
 
 PIXELS_A_SECOND = 40e6

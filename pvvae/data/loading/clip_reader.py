@@ -12,8 +12,7 @@ from pvvae.data.shards.clip import read_clip
 from pvvae.data.video.camera_motion import write_moving
 from pvvae.data.video.conversion import Looked, everything
 from pvvae.data.video.crops import Crop, Resize
-from pvvae.data.video.planar import PlanarCrop
-from pvvae.data.video.video import Frames
+from pvvae.data.video.video import VIDEO_SUFFIXES, Frames
 from pvvae.errors import ConfigError
 
 SUBSTITUTES = 16
@@ -118,7 +117,9 @@ class ClipReader:
         if mirrored and self._keeps_sides:
             mirrored = not is_sided(index, index.sample(number))
         looked: Looked = crop.shrunk if self._resize == "swscale" else crop.looked
-        if self._planar:
+        if self._planar and f".{index.sample(number).extension}" in VIDEO_SUFFIXES:
+            from pvvae.data.video.planar import PlanarCrop  # training on arrays never loads it
+
             looked = PlanarCrop(out, box=crop.box, looked=looked, mirrored=mirrored)
         every = (
             max(index.sample(number).key_every, 1) if self._key_frames and bucket.is_image else 1

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -20,7 +20,6 @@ from pvvae.data.shards import tars
 from pvvae.data.shards.captions import Captions, packed
 from pvvae.data.shards.digests import is_intact
 from pvvae.data.shards.foreign_index import FOREIGN_INDEX, changed_shards, foreign_index
-from pvvae.data.shards.remote import RemoteFolder
 from pvvae.data.shards.samples import (
     CAPTION,
     Contents,
@@ -32,6 +31,9 @@ from pvvae.data.shards.samples import (
 )
 from pvvae.errors import ConfigError
 from pvvae.run.progress_bar import say
+
+if TYPE_CHECKING:
+    from pvvae.data.shards.remote import RemoteFolder
 
 PACKED_INDEX = "index.json"
 """Written by ``pvvae data pack`` when a folder is complete."""
@@ -57,7 +59,7 @@ class ShardIndex:
         contents: Contents,
         *,
         cut: Sequence[str] = (),
-        remote: RemoteFolder | None = None,
+        remote: "RemoteFolder | None" = None,
     ) -> None:
         """See :meth:`open`."""
         self.folder, self._remote = folder, remote
@@ -88,6 +90,8 @@ class ShardIndex:
         if is_remote(folder):
             if headers:
                 raise ConfigError(f"{folder}: headers are read where the tars are on disk")
+            from pvvae.data.shards.remote import RemoteFolder  # most data is local
+
             return _open_remote(RemoteFolder(str(folder)))
         folder = Path(folder)
         packed = load_contents(folder / PACKED_INDEX)
@@ -259,7 +263,7 @@ class ShardIndex:
             )
 
 
-def _open_remote(remote: RemoteFolder) -> ShardIndex:
+def _open_remote(remote: "RemoteFolder") -> ShardIndex:
     """An index out of another machine's folder, which must have been made there.
 
     Raises:
@@ -287,7 +291,7 @@ def _open_remote(remote: RemoteFolder) -> ShardIndex:
     return ShardIndex(path.parent, contents, remote=remote)
 
 
-def _fetch_columns(remote: RemoteFolder, stored: object, *, beside: Path) -> None:
+def _fetch_columns(remote: "RemoteFolder", stored: object, *, beside: Path) -> None:
     """Have the file that columns of an index are in, if they are not in the index itself.
 
     Raises:

@@ -37,6 +37,9 @@ Both have the same values if the height is even; if it is odd, some differ by on
 MARGIN = 8
 """Pixels around a part that are converted with it. Ours: colours of 4:2:0 take two; but pictures of
 6 rows or columns come out otherwise (seen on swscale 9.5)."""
+SIZE_TOLERANCE = 0.25
+"""Pixels by which a crop's side may differ from an even number, which 4:2:0 planes need. Ours: its
+edges then move by an eighth of a pixel at most."""
 
 Region = tuple[slice, slice]
 """Rows and columns."""
@@ -141,6 +144,11 @@ def blank_like(frame: Any, *, height: int, width: int, spare: Any = None) -> Any
         spare = VideoReformatter().reformat(frame, width, height, threads=1)
     spare.colorspace, spare.color_range = frame.colorspace, frame.color_range
     return spare
+
+
+def is_even(*sides: float) -> bool:
+    """Whether a crop with these sides can be cut out of 4:2:0 planes."""
+    return all(abs(side - 2 * round(side / 2)) <= SIZE_TOLERANCE for side in sides)
 
 
 def shrinks(frame: Any) -> bool:

@@ -19,6 +19,7 @@ from pvvae.data.video.colours import (
     Region,
     Shrunk,
     blank_like,
+    is_even,
     plane_values,
     shrinks,
 )
@@ -31,20 +32,12 @@ _RGB_OF_YUV = np.array([[1, 0, 1.402], [1, -0.344136, -0.714136], [1, 1.772, 0]]
 _RGB_OF_LEVELS = _RGB_OF_YUV / (219, 224, 224)
 BT601 = np.column_stack([_RGB_OF_LEVELS, -_RGB_OF_LEVELS @ (16, 128, 128)]).astype(np.float32)
 """The affine map (3, 4) from limited-range Y, U and V to R, G and B."""
-SIZE_TOLERANCE = 0.25
-"""Pixels by which a crop's side may differ from an even number, which 4:2:0 planes need. Ours: its
-edges then move by an eighth of a pixel at most."""
-
-
-def is_even(*sides: float) -> bool:
-    """Whether a crop with these sides can be cut out of 4:2:0 planes."""
-    return all(abs(side - 2 * round(side / 2)) <= SIZE_TOLERANCE for side in sides)
 
 
 class PlanarCrop:
     """Writes the crop of one clip, frame by frame.
 
-    It is also a ``Looked``, for arrays, images and videos whose frames it cannot take.
+    It is also a ``Looked``, for videos whose frames it cannot take.
     """
 
     def __init__(

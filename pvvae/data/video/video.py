@@ -38,7 +38,6 @@ from pvvae.data.video.decoding import (
 )
 from pvvae.data.video.display import is_square
 from pvvae.data.video.interlacing import deinterlaced, with_neighbours
-from pvvae.data.video.planar import PlanarCrop
 from pvvae.data.video.seeking import (
     Keep,
     first_frames,
@@ -219,6 +218,8 @@ def read_frames(
     Raises:
         ConfigError: as :func:`read_video`.
     """
+    from pvvae.data.video.planar import PlanarCrop  # training on arrays never loads it
+
     ways: list[Callable[..., list[Any] | None]]
     ways = [near_frames, sought] if wanted[0] else [partial(first_frames, source=source)]
     crop = looked if isinstance(looked, PlanarCrop) else None
