@@ -24,7 +24,7 @@ class DisplayError(Exception):
 def display_matrix(frame: Any) -> tuple[int, ...] | None:
     """The nine 32-bit numbers of an ``av.VideoFrame``'s display matrix; None if it has none."""
     # `frame.side_data` would tie the frame into a cycle, and keep its pixels from being freed.
-    data = SideDataContainer(frame).get("DISPLAYMATRIX")
+    data = SideDataContainer(frame).get("DISPLAYMATRIX")  # type: ignore[call-arg]
     return None if data is None else tuple(memoryview(data).cast("i").tolist())
 
 

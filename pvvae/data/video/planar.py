@@ -201,4 +201,4 @@ def _catmull_rom(t: float) -> NDArray[np.float32]:
     """The weights of the pixels at -1, 0, 1 and 2 for the value at ``t``, between 0 and 1."""
     s = 1 - t
     doubled = [-t * s * s, 2 + t * t * (3 * t - 5), 2 + s * s * (3 * s - 5), -s * t * t]
-    return np.array(doubled, np.float32) / 2
+    return np.array([weight / 2 for weight in doubled], np.float32)
