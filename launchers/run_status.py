@@ -99,7 +99,7 @@ def status_of(folder: Path) -> Status:
         row = (str(run), *_described(run, record["job"] if record else None, queue, config))
         found = _of_begun(run, row[2], standings.of(record) if record else None)
         failure = failures.pop(run.absolute(), None)
-        if found is None and failure and row[2].startswith("interrupted"):
+        if found is None and failure and row[2].startswith(("interrupted", "failed")):
             found = _of_attempt(failure)
         if found is not None:
             row = (
@@ -146,7 +146,8 @@ def _of_begun(run: Path, state: str, found: Standing | None) -> Standing | None:
         return None
     if ", job " in state:
         return found
-    if not state.startswith("interrupted") or (found.log and _is_newer(run, than=found.log)):
+    has_ended = state.startswith(("interrupted", "failed"))
+    if not has_ended or (found.log and _is_newer(run, than=found.log)):
         return None
     return found if found.state.startswith("failed") else replace(found, state=state)
 
@@ -236,6 +237,8 @@ def describe(
     state = _state(run, job, queue or {})
     if state == "finished" and (why := why_outdated(run)):
         state, metrics = "outdated", one_line(why, MOST)
+    if state.startswith("interrupted") and "collapse" in newest.lines:
+        state = "failed, collapsed"
     if "steps" in plain:
         steps, pace = _steps(newest, plain["steps"])
     else:
@@ -303,6 +306,8 @@ def _is_held(run: Path) -> bool:
 def _values(line: Mapping[str, Any]) -> str:
     if line["kind"] == "verdict":
         return str(line["verdict"]).partition(":")[0]
+    if line["kind"] == "collapse":
+        return f"since step {line.get('since')}, best step {line.get('best_step')}"
     numbers = {k: v for k, v in line.items() if isinstance(v, int | float) and k != "step"}
     names = [name for name in SHOWN.get(line["kind"], ()) if name in numbers]
     return " ".join(f"{name} {numbers[name]:.4g}" for name in (names or list(numbers))[:ROOM])

@@ -98,7 +98,7 @@ class Writer:
             self._given_up.set()
             self._thread.join()
 
-    def save(self, step: int, *, write: Write, facts: dict[str, Any]) -> None:
+    def save(self, step: int, *, write: Write, facts: dict[str, Any], fallback: int = -1) -> None:
         """Begin one checkpoint, when the one before is done; a collective call.
 
         Args:
@@ -106,6 +106,7 @@ class Writer:
             write: writes copies of this process's state into the folder it is given, which no other
                 process's files may have the names of, and lists what it wrote; called later.
             facts: plain data for :attr:`Checkpoint.facts`; ``score``, if there, ranks checkpoints.
+            fallback: the newest checkpoint up to this step is kept too.
 
         Raises:
             ConfigError: as :meth:`wait`.
@@ -117,7 +118,7 @@ class Writer:
         distributed.barrier()
         partial = self._partial(step)
         facts = facts | {"processes": distributed.world_size()}
-        inputs = (partial, write, step, facts)
+        inputs = (partial, write, step, facts, fallback)
         self._thread = threading.Thread(target=self._write, args=inputs, daemon=True)
         self._thread.start()
 
@@ -153,14 +154,16 @@ class Writer:
             self._thread = None
         self.check()
 
-    def _write(self, partial: Path, write: Write, step: int, facts: dict[str, Any]) -> None:
+    def _write(
+        self, partial: Path, write: Write, step: int, facts: dict[str, Any], fallback: int
+    ) -> None:
         try:
             with _reporting_disk_errors(partial):
                 files = {str(p.relative_to(partial)): description(p) for p in write(partial)}
                 _write_list(partial / LISTS / f"{self._rank}.json", files)
                 if self._rank == 0:
                     self._collect(partial, step, facts)
-                    self._prune(step)
+                    self._prune(step, fallback)
         except BaseException as error:  # raised by check(), where it can be handled
             self._error = error
 
@@ -171,13 +174,14 @@ class Writer:
                 return  # another process could not write, and says so
         _complete(partial, step, facts, lists)
 
-    def _prune(self, step: int) -> None:
+    def _prune(self, step: int, fallback: int) -> None:
         """Remove the checkpoints before ``step``, which was just written, that need not stay.
 
         Later ones are damaged leftovers from before the run went back, so they do not count.
         """
         done = [path for path in checkpoint_folders(self._folder) if step_of_folder(path) <= step]
         kept = set(done[-self._keep_last :])
+        kept.update([path for path in done if step_of_folder(path) <= fallback][-1:])
         for mark in self._marks:
             kept.update([path for path in done if step_of_folder(path) >= mark][:1])
         if best_one := best(self._folder, since=self._best_since, until=step):
@@ -187,12 +191,16 @@ class Writer:
                 _remove(path)
 
 
-def newest(folder: Path, *, warn: Callable[[str], None]) -> Checkpoint | None:
-    """The newest checkpoint that matches its manifest, or None.
+def newest(
+    folder: Path, *, warn: Callable[[str], None], until: float = math.inf
+) -> Checkpoint | None:
+    """The newest checkpoint up to step ``until`` that matches its manifest, or None.
 
     Each damaged checkpoint is reported to ``warn`` and skipped.
     """
     for path in reversed(checkpoint_folders(folder)):
+        if step_of_folder(path) > until:
+            continue
         problem = damage(path)
         if problem is None:
             return _read(path)

@@ -47,6 +47,11 @@ def step_of_folder(path: Path) -> int:
     return int(path.name.removeprefix("step_"))
 
 
+def newest_step(run: Path) -> int:
+    """The step of a run's newest checkpoint; 0 if it has none."""
+    return max(map(step_of_folder, checkpoint_folders(run / "checkpoints")), default=0)
+
+
 def is_finished(folder: Path) -> bool:
     """Whether ``folder`` holds a run that has ended, and has no file to make again."""
     return (folder / FINISHED).exists() and lost_file(folder) is None

@@ -8,6 +8,10 @@ from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 
 PROVENANCE = "provenance.json"
+STOPS_COLLAPSE = "stops_collapse"
+"""Key that is true if the release that began the run rolls back after a collapse by default."""
+NEW_DATA_STEP = "new_data_step"
+"""Key of the step after which a training run last went on with other data."""
 
 
 def read_provenance(folder: Path) -> dict[str, Any]:

@@ -52,10 +52,11 @@ FREE_GOING_ON = (
     "loop.checkpoint_minutes",
     "loop.keep_last",
     "loop.keep_steps",
+    "loop.on_collapse",
     "branch",
 )
-"""Keys that decide what a run writes and when, but not what it learns. They may change when a run
-resumes, but they are part of its address in a study."""
+"""Keys that decide what a run writes and when, but not what a healthy run learns. They may change
+when a run resumes, but they are part of its address in a study."""
 MICRO_BATCHES = ("slots", "data.slots", "data.buckets")
 """Paths of keys that cut a step into micro-batches. They may change if the step keeps its size."""
 LENGTH = (

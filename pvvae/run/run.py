@@ -27,7 +27,15 @@ from pvvae.run.completeness import FINISHED, lost_file, record_results
 from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, value_at
 from pvvae.run.declarations import INTERFACE
 from pvvae.run.fingerprints import INPUTS
-from pvvae.run.folder import INHERITED, QUARANTINE, is_begun, is_finished, lines_until, read_config
+from pvvae.run.folder import (
+    INHERITED,
+    QUARANTINE,
+    is_begun,
+    is_finished,
+    lines_until,
+    newest_step,
+    read_config,
+)
 from pvvae.run.inputs import GENERATOR, keep_inputs, notes_on_inputs
 from pvvae.run.interface import DECLARED
 from pvvae.run.migrations import (
@@ -39,7 +47,7 @@ from pvvae.run.migrations import (
 from pvvae.run.plugin_use import unused_plugins
 from pvvae.run.process_lifetime import lock_folder, unlock_folder
 from pvvae.run.progress_bar import say
-from pvvae.run.provenance_file import PROVENANCE, read_provenance
+from pvvae.run.provenance_file import NEW_DATA_STEP, PROVENANCE, STOPS_COLLAPSE, read_provenance
 from pvvae.run.request import CURRENT
 from pvvae.run.resume import (
     changes,
@@ -166,7 +174,7 @@ class Run:
         if not (self.folder / "provenance.json").exists():
             interface = DECLARED.get(file_name(type(config)))
             declared = {INTERFACE: asdict(interface)} if interface else {}
-            write_json(self.folder / "provenance.json", provenance() | declared)
+            write_json(self.folder / PROVENANCE, provenance() | declared | {STOPS_COLLAPSE: True})
         if not self.finished:  # a run that is complete asks no server
             self._record_data()
             for line in notes_on_inputs(self.folder, self._plain):
@@ -191,6 +199,8 @@ class Run:
         path = self.folder / "provenance.json"
         known = json.loads(path.read_text()) if path.exists() else provenance()
         line = {"command": " ".join(sys.argv), "at": _clock(), "keys": changed}
+        if self._other and (step := newest_step(self.folder)):
+            known[NEW_DATA_STEP] = step
         write_json(path, known | {"changes": [*known.get("changes", []), line]})
         for key in changed:
             say(f"{self.folder}: goes on with another {key}")

@@ -6,7 +6,7 @@ early in ``best_step.py``.
 
 import math
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +20,7 @@ from pvvae.run.run import Run
 from pvvae.training.best_step import BestStep
 from pvvae.training.monitoring.monitor import MonitorConfig
 from pvvae.training.monitoring.slow_steps import Planned
-from pvvae.training.recovery import Recovery
+from pvvae.training.recovery import OnCollapse, Recovery
 from pvvae.training.saving import Saver
 from pvvae.training.trainer import Trainer
 from pvvae.training.training_log import TrainingLog
@@ -30,7 +30,7 @@ __all__ = ["LoopConfig", "Trainer", "run_loop", "write_snapshot"]
 
 @dataclass(frozen=True, kw_only=True)
 class LoopConfig:
-    """Intervals for logging, validation and checkpoints, and limits for non-finite steps."""
+    """Intervals for logging, validation and checkpoints, and when to roll back."""
 
     log_every: Steps = 50
     """Steps between log lines. Our default gives about a line a minute at the paper's scale."""
@@ -62,6 +62,10 @@ class LoopConfig:
     max_rollbacks: Number = 3
     """Rollbacks to the same checkpoint before the run fails. Our default: if three different data
     orders fail from the same weights, the data is not the cause."""
+    on_collapse: OnCollapse | None = field(default=None, metadata={"omit_default": True})
+    """What to do when validations stay far worse than the best: roll_back (and fail if that does
+    not help), warn or ignore; null is roll_back, but warn in a run from before 0.7.0. The
+    overfitting test ignores collapses by default, because it has a verdict of its own."""
     patience: Count | None = None
     """Stop after this many validations without a better score (PSNR, or the flow loss), and end the
     run at its best step; ``steps`` is then only a limit. Use it with a constant learning rate and
@@ -109,8 +113,8 @@ def run_loop(
     :class:`BestStep`. The checkpoint of ``cooldown_start`` is kept.
 
     Raises:
-        ConfigError: if rollbacks do not cure non-finite steps, a network has stopped learning, or
-            the disk is full.
+        ConfigError: if rollbacks do not cure non-finite steps or a collapse, a network has stopped
+            learning, or the disk is full.
         Stopped: after a stop request, once a checkpoint has been saved.
     """
     log = TrainingLog(trainer, run, watch, steps=steps, every=config.log_every, planned=planned)
@@ -123,10 +127,18 @@ def run_loop(
     )
     if cooldown_start:
         config = replace(config, keep_steps=(*config.keep_steps, cooldown_start))
-    saver = _saver(trainer, run, log, best, steps=steps, config=config)
     recovery = Recovery(
-        trainer, run, log, best, max_skips=config.max_skips, max_rollbacks=config.max_rollbacks
+        trainer,
+        run,
+        log,
+        best,
+        max_skips=config.max_skips,
+        max_rollbacks=config.max_rollbacks,
+        on_collapse=config.on_collapse,
+        evaluate_every=config.evaluate_every,
+        gan_start=gan_start,
     )
+    saver = _saver(trainer, run, log, best, recovery, steps=steps, config=config)
     step = recovery.resume()
     with log.monitor.on(), progress(run.title, steps, start=step) as bar, saver.writer:
         if not recovery.resumed:
@@ -136,16 +148,19 @@ def run_loop(
                 values = trainer.step(step)
             step += 1
             bar.update()
-            if recovery.must_roll_back(skipped=values is None):
+            score, goes_back = None, recovery.must_roll_back(skipped=values is None)
+            if not goes_back:
+                log.add(step, values, bar)
+                if step % config.evaluate_every == 0 or step == steps:
+                    score = log.validate(step)
+                    goes_back = recovery.has_collapsed(ends=step == steps or best.is_over(step))
+            if goes_back:
                 saver.wait()
                 step = recovery.roll_back(step)
                 bar.reset()
                 bar.update(step)
-                continue
-            log.add(step, values, bar)
-            validates = step % config.evaluate_every == 0 or step == steps
-            score = log.validate(step) if validates else None
-            saver.after_step(step, score=score, skipped=values is None)
+            else:
+                saver.after_step(step, score=score, skipped=values is None)
     distributed.barrier()  # now every process's files are on disk
     if best.step is not None:
         best.end(trainer, trained=step)
@@ -155,7 +170,14 @@ def run_loop(
 
 
 def _saver(
-    trainer: Trainer, run: Run, log: TrainingLog, best: BestStep, *, steps: int, config: LoopConfig
+    trainer: Trainer,
+    run: Run,
+    log: TrainingLog,
+    best: BestStep,
+    recovery: Recovery,
+    *,
+    steps: int,
+    config: LoopConfig,
 ) -> Saver:
     older = min(config.keep_older, steps)
     marks = [steps * number // (older + 1) for number in range(1, older + 1)]
@@ -174,6 +196,7 @@ def _saver(
         steps=steps,
         every=config.checkpoint_every,
         kept=config.keep_steps,
+        fallback=recovery.fallback_step,
     )
 
 

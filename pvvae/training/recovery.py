@@ -1,20 +1,26 @@
-"""Going back to the latest checkpoint: at a start, and after steps that were not finite."""
+"""Going back to a checkpoint: at a start, after non-finite steps, and after a collapse."""
 
-import torch
+import math
+import shlex
+from typing import Literal, NoReturn
 
 from pvvae import distributed
 from pvvae.errors import ConfigError
 from pvvae.run import checkpoints
 from pvvae.run.folder import read_metrics
+from pvvae.run.overfitting import is_in_overfitting_test
 from pvvae.run.progress_bar import say
+from pvvae.run.provenance_file import STOPS_COLLAPSE, read_provenance
 from pvvae.run.run import Run
 from pvvae.training.best_step import BestStep
+from pvvae.training.collapse import DENOISER_KEYS, LOWER_RATE, Verdict
 from pvvae.training.trainer import Trainer
 from pvvae.training.training_log import TrainingLog
 
+OnCollapse = Literal["roll_back", "warn", "ignore"]
 ADVICE = (
-    "try a lower optimizer.lr, engine.precision=fp32 or (VAEs) a later objective.gan_start in "
-    "another run=..."
+    f"try {LOWER_RATE}, engine.precision=fp32, (Latte) {DENOISER_KEYS} or (VAEs) a later "
+    "objective.gan_start in another run=..."
 )
 
 
@@ -30,9 +36,15 @@ class Recovery:
         *,
         max_skips: int,
         max_rollbacks: int,
+        on_collapse: OnCollapse | None = "ignore",
+        evaluate_every: int = 1,
+        gan_start: int | None = None,
     ) -> None:
         self._trainer, self._run, self._log, self._best = trainer, run, log, best
         self._max_skips, self._max_rollbacks, self._skips = max_skips, max_rollbacks, 0
+        self._on_collapse = on_collapse or distributed.from_main(self._default_on_collapse)
+        self._evaluate_every, self._gan_start = evaluate_every, gan_start
+        self._verdict, self._has_overfitted = Verdict(), False
         self.resumed = False
         """Whether :meth:`resume` found a checkpoint."""
 
@@ -47,38 +59,114 @@ class Recovery:
         distributed.barrier()
         say(f"{self._run.folder}: going on from step {found.step}")
         self.resumed = True
-        return self._start(found.step, rollbacks=self._rollbacks(found.step)[0])
+        return self._start(found.step, rollbacks=self._rollbacks(until=found.step))
 
     def must_roll_back(self, *, skipped: bool) -> bool:
         """Count a step; whether too many in a row have been skipped."""
         self._skips = self._skips + 1 if skipped else 0
         return self._skips == self._max_skips
 
-    def roll_back(self, done: int) -> int:
-        """Continue from the latest checkpoint with other data; returns its step.
+    def has_collapsed(self, *, ends: bool) -> bool:
+        """Report what the latest validation shows; whether the run must roll back.
 
+        ``ends`` says that the run would otherwise finish now, with no time left to recover.
+        """
+        if self._on_collapse == "ignore":
+            return False
+        folder, before = self._run.folder, self._verdict
+        self._verdict = now = distributed.from_main(lambda: self._log.collapse.verdict)
+        if now.overfits and not self._has_overfitted:
+            self._has_overfitted = True
+            say(
+                f"{folder}: {now.finding}, while the training loss has fallen; the run seems to "
+                "overfit, so consider more videos, fewer steps or loop.patience"
+            )
+        if now.since is None:
+            if before.since is not None and not now.overfits:
+                say(f"{folder}: has recovered from the collapse at step {before.since}")
+            return False
+        if self._best.step is not None and self._best.step <= now.healthy_step:
+            outlook = "loop.patience will end the run at its best step"
+        elif self._on_collapse == "warn":
+            outlook = "The run does not roll back without loop.on_collapse=roll_back"
+        elif now.lasts or ends:
+            return True
+        else:
+            outlook = "If this lasts, the run will roll back or fail"
+        if before.since is None or ends:
+            say(
+                f"{folder}: warning: training has collapsed: {now.finding}; {now.advice}. {outlook}"
+            )
+        return False
+
+    def fallback_step(self) -> int:
+        """The step up to which a checkpoint must be kept for a collapse. Not a collective call."""
+        return self._log.collapse.verdict.healthy_step if self._on_collapse == "roll_back" else -1
+
+    def roll_back(self, done: int) -> int:
+        """Continue with other data from an earlier checkpoint; returns its step.
+
+        That is the latest one after non-finite steps, and the latest healthy one after a collapse.
         The rollback is logged to metrics.jsonl, where a resumed run counts it.
 
         Raises:
             ConfigError: if there is no checkpoint, or it has been tried ``max_rollbacks`` times.
         """
+        is_skipping = self._skips == self._max_skips
+        found, why = self._before_skips(done) if is_skipping else self._before_collapse(done)
+        rollbacks = self._rollbacks(until=found.step) + 1
+        self._load(found)
+        self._run.log(found.step, "rollback", {"number": rollbacks, "from_step": done}, times={})
+        say(f"{why}; going on from step {found.step} with other data")
+        return self._start(found.step, rollbacks=rollbacks)
+
+    def _before_skips(self, done: int) -> tuple[checkpoints.Checkpoint, str]:
         run, found = self._run, self._newest()
         skipped = f"{run.folder}: {self._skips} steps in a row up to step {done} were not finite"
         if found is None:
             raise ConfigError(f"{skipped}, before the first checkpoint; {ADVICE}")
-        rollbacks, here = self._rollbacks(found.step)
+        here = self._rollbacks(since=found.step, until=found.step)
         if here >= self._max_rollbacks:
             raise ConfigError(
                 f"{skipped}, after {here} rollbacks to step {found.step} and other data; {ADVICE}"
             )
-        self._load(found)
-        run.log(found.step, "rollback", {"number": rollbacks + 1, "from_step": done}, times={})
-        say(f"{skipped}; going on from step {found.step} with other data")
-        return self._start(found.step, rollbacks=rollbacks + 1)
+        return found, skipped
 
-    def _newest(self) -> checkpoints.Checkpoint | None:
+    def _before_collapse(self, done: int) -> tuple[checkpoints.Checkpoint, str]:
+        run, verdict = self._run, self._verdict
+        why = f"{run.folder}: training has collapsed: {verdict.finding}"
+        found = self._newest(until=verdict.healthy_step)
+        if found is None:
+            self._fail(done, f"{why}, and there is no healthy checkpoint to return to")
+        # Attempts count together until one brings a new best, even if each gets a little further.
+        tried = self._rollbacks(since=min(found.step, verdict.best_step), until=found.step)
+        if tried >= self._max_rollbacks:
+            after = f", after {tried} rollback{'s' * (tried > 1)} with other data" if tried else ""
+            folder = shlex.quote(str(run.folder))
+            export = f"pvvae export {folder} healthy --format pretrained --step {found.step}"
+            self._fail(done, why + after, f", with init=healthy after `{export}`")
+        # These go before the log is rewound. A run that is killed in between repeats the collapse.
+        distributed.from_main(lambda: checkpoints.remove_after(run.checkpoints, found.step))
+        return found, why
+
+    def _fail(self, done: int, why: str, start: str = "") -> NoReturn:
+        verdict = self._verdict
+        facts = {"since": verdict.since, "best_step": verdict.best_step}
+        self._run.log(done, "collapse", facts, times={})
+        raise ConfigError(
+            f"{why}; {verdict.advice} in a new run{start}. To go on anyway, add "
+            "loop.on_collapse=warn"
+        )
+
+    def _default_on_collapse(self) -> OnCollapse:
+        if is_in_overfitting_test(self._run.folder):
+            return "ignore"
+        return "roll_back" if read_provenance(self._run.folder).get(STOPS_COLLAPSE) else "warn"
+
+    def _newest(self, *, until: float = math.inf) -> checkpoints.Checkpoint | None:
         # Verifying a checkpoint reads all of it, so only the main process does.
-        return distributed.from_main(lambda: checkpoints.newest(self._run.checkpoints, warn=say))
+        folder = self._run.checkpoints
+        return distributed.from_main(lambda: checkpoints.newest(folder, warn=say, until=until))
 
     def _load(self, checkpoint: checkpoints.Checkpoint) -> None:
         self._trainer.load(checkpoint.folder)
@@ -86,17 +174,17 @@ class Recovery:
         self._run.rewind(checkpoint.step)
 
     def _start(self, step: int, *, rollbacks: int) -> int:
-        self._skips = 0
+        self._skips, self._verdict = 0, Verdict()
         self._log.restart()
+        distributed.from_main(
+            lambda: self._log.replay(evaluate_every=self._evaluate_every, gan_start=self._gan_start)
+        )
         self._trainer.start(step, rollbacks=rollbacks)
         self._best.load(step)
         return step
 
-    def _rollbacks(self, step: int) -> tuple[int, int]:
-        """Count rollbacks to ``step`` or earlier, and to exactly ``step``."""
-        steps = []
-        if distributed.is_main():  # only the main process writes the log
-            steps = [line["step"] for line in read_metrics(self._run.folder, "rollback")]
-        counts = (sum(at <= step for at in steps), steps.count(step))
-        total, here = distributed.sum_(torch.tensor(counts, device=distributed.device())).tolist()
-        return total, here
+    def _rollbacks(self, *, since: int = 0, until: int) -> int:
+        """Count the rollbacks to the steps from ``since`` to ``until``."""
+        # Only the main process writes the log.
+        lines = distributed.from_main(lambda: read_metrics(self._run.folder, "rollback"))
+        return sum(since <= line["step"] <= until for line in lines)

@@ -1,6 +1,6 @@
 """When a training run saves a checkpoint, and when it leaves on request."""
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from typing import NoReturn
 
 from pvvae import distributed
@@ -27,10 +27,11 @@ class Saver:
         steps: int,
         every: int,
         kept: Collection[int] = (),
+        fallback: Callable[[], int] = lambda: -1,
     ) -> None:
         self._trainer, self._run, self._log, self._best = trainer, run, log, best
         self.writer, self._clock, self._steps, self._every = writer, clock, steps, every
-        self._kept = kept
+        self._kept, self._fallback = kept, fallback
 
     def at_start(self, score: float | None) -> None:
         """Save the initial weights if early stopping may come back to them."""
@@ -78,6 +79,7 @@ class Saver:
             done,
             write=lambda folder: [path for write in parts for path in write(folder)],
             facts={"score": score},
+            fallback=self._fallback(),
         )
         self._log.monitor.alive(f"the checkpoint of step {done}")
 

@@ -10,8 +10,11 @@ from tqdm import tqdm
 
 from pvvae import distributed
 from pvvae.run import checkpoints
+from pvvae.run.folder import read_metrics
 from pvvae.run.progress_bar import say, say_step
+from pvvae.run.provenance_file import NEW_DATA_STEP, read_provenance
 from pvvae.run.run import Run
+from pvvae.training.collapse import CollapseDetector
 from pvvae.training.monitoring.data_wait import DataWait
 from pvvae.training.monitoring.dead_networks import DeadNetworks, end_if
 from pvvae.training.monitoring.interval import first, summary
@@ -41,11 +44,19 @@ class TrainingLog:
         self._interval = self.monitor.window(trainer.wait, trainer.work)
         self._dead = DeadNetworks(watch.max_dead)
         self._advisers = (DataWait(), SlowSteps(planned)) if distributed.is_main() else ()
+        self.collapse = CollapseDetector()
+        """Only the main process's detector knows the lines from before a resume."""
 
     def restart(self) -> None:
         """Forget what was counted before a resume or a rollback."""
         self._trainer.quarantine.restart(share=self._watch.max_unusable)
         self._dead = DeadNetworks(self._watch.max_dead)
+
+    def replay(self, *, evaluate_every: int, gan_start: int | None) -> None:
+        """Give the stored lines to a new collapse detector."""
+        start = read_provenance(self._run.folder).get(NEW_DATA_STEP, 0)
+        self.collapse = CollapseDetector(gan_start=gan_start, start=start)
+        self.collapse.replay(read_metrics(self._run.folder), every=evaluate_every)
 
     @contextmanager
     def timed(self, step: int) -> Iterator[None]:
@@ -75,6 +86,7 @@ class TrainingLog:
         rates = {} if values is None else trainer.rates(done - 1)
         times = interval.times | memory() | note_ranks(run.folder, done, interval.own)
         run.log(done, "train", means | rates, times=times)
+        self.collapse.add(done, means | rates)
         say_step(summary(done, self._steps, means, times))
         for adviser in self._advisers:
             if advice := adviser.advice(times, steps=self.every):
@@ -88,6 +100,7 @@ class TrainingLog:
         values = self._trainer.evaluate(done)
         if values:
             self._run.log(done, "held_out", values, times={"seconds": time.perf_counter() - began})
+        self.collapse.judge(done, values)
         self.monitor.alive(f"the evaluation after step {done}")
         return values.get("score")
 

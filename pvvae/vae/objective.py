@@ -14,7 +14,7 @@ from torch import Tensor, nn
 
 from arch.interface import Backbone, Posterior, Stride
 from arch.layers.transfer import to_device
-from arch.ranges import Decay, Length, Share, Step, Weight
+from arch.ranges import Decay, Length, Positive, Share, Step, Weight
 from pvvae import seeding
 from pvvae.config import check_ranges
 from pvvae.data.schedule import MeanOver, SlotDraw
@@ -83,8 +83,13 @@ class ObjectiveConfig:
     """Precision of the LPIPS trunk in training steps; null is fp32. Validation and evaluation
     always use fp32."""
     weight_gan: Weight = 0.1
-    """Weight of the GAN loss (lambda_gan), before adaptive scaling. Our default lies between
-    Open-Sora's 0.05 and VidTok's 0.2."""
+    """Weight of the GAN loss (lambda_gan), before adaptive scaling. Ours. Open-Sora has 0.05 and
+    VidTok 0.2, but their scaling has a far lower ceiling; see ``max_gan_scale``."""
+    max_gan_scale: Positive = field(default=AdaptiveWeight.LARGEST, metadata={"omit_default": True})
+    """Ceiling of the adaptive factor on the GAN loss, which is logged as gan_scale. VidTok,
+    Open-Sora and SSVAE also use 10,000, but they sum the pixel losses, where we average them. In
+    our units at 256 pixels, their weight times this factor cannot exceed 0.0025 to 0.01, and
+    WF-VAE's cannot exceed 2.5."""
     gan_weighting: Literal["adaptive", "fixed"] = "adaptive"
     """Whether the GAN loss is rescaled so that its gradient norm at the last layer matches that of
     the pixel losses (adaptive), or keeps a constant weight (fixed). SSVAE and WF-VAE do this too,
@@ -383,7 +388,9 @@ class Objective:
             empty = device.type == "meta"
             self.perceptual = Perceptual(config.lpips_net, empty=empty).to(device)
         self._adaptive = (
-            None if config.gan_weighting == "fixed" else AdaptiveWeight(head.to(device))
+            None
+            if config.gan_weighting == "fixed"
+            else AdaptiveWeight(head.to(device), largest=config.max_gan_scale)
         )
         self._plugins = build_pixel_losses(config, device)
 

@@ -62,8 +62,9 @@ class AdaptiveWeight:
     EPSILON = 1e-4  # SSVAE, VQGAN
     LARGEST = 1e4  # SSVAE, VQGAN
 
-    def __init__(self, head: nn.Module) -> None:
+    def __init__(self, head: nn.Module, *, largest: float = LARGEST) -> None:
         """Copy ``head`` before an engine shards it, and listen to its input from then on."""
+        self._largest = largest
         self._copy = deepcopy(head).requires_grad_(True)
         self._input: Tensor | None = None
         head.register_forward_pre_hook(self._capture)
@@ -92,4 +93,4 @@ class AdaptiveWeight:
         """Weight () from :meth:`gradients` (2, P) of a batch, or from their sum over its parts."""
         reconstruction, adversarial = torch.linalg.vector_norm(gradients, dim=1)
         ratio: Tensor = reconstruction / (adversarial + self.EPSILON)
-        return ratio.clamp(0.0, self.LARGEST)
+        return ratio.clamp(0.0, self._largest)
