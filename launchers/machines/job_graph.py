@@ -7,6 +7,7 @@ what happens after a failure.
 
 import re
 from abc import ABC, abstractmethod
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -47,10 +48,14 @@ class Job:
     preparation: "Preparation | None" = None
     state: State = "new"
     why: str = ""
+    advice: str = ""
+    """For an outdated run, a sentence on how to keep what it has learned."""
     changes: bool = False
     """Whether running it outdates what was made from its folder."""
     earlier: Path | None = None
     """The replaced run that is moved back into its folder before any job starts."""
+    trunk_step: int | None = None
+    """If it continues for more steps than its schedule had: the step from which it branches."""
     array: str = ""
     """Jobs with the same name here form one Slurm array."""
     task: str = ""
@@ -77,6 +82,11 @@ class Job:
     def trains(self) -> bool:
         """Whether it is a stage that trains a network."""
         return self.interface.trains
+
+    @property
+    def branches(self) -> bool:
+        """Whether its run is moved aside, and a longer one takes over from a checkpoint of it."""
+        return self.trunk_step is not None and self.state == "continues" and not self.earlier
 
     @property
     def needs_consent(self) -> bool:
@@ -156,11 +166,21 @@ def jobs_of(commands: Sequence[Command]) -> list[Job]:
 
 def input_writers(job: Job, earlier: Sequence[Job]) -> list[tuple[NamedInput, int]]:
     """The inputs that are at or inside an earlier job's folder, each with that job's position."""
-    folders = [(n, other.folder.resolve()) for n, other in enumerate(earlier) if other.folder]
-    paths = {
-        one: Path(one.name).resolve() for one in inputs_of(job.plain, unrecorded=True).values()
-    }
-    return [(one, n) for one, path in paths.items() for n, at in folders if path.is_relative_to(at)]
+    folders = defaultdict(list)
+    for number, other in enumerate(earlier):
+        if other.folder:
+            folders[other.folder.resolve()].append(number)
+    return writers_among(job, folders)
+
+
+def writers_among(job: Job, folders: Mapping[Path, Sequence[int]]) -> list[tuple[NamedInput, int]]:
+    """:func:`input_writers`, given the positions of the jobs that write each resolved folder."""
+    found = []
+    for one in dict.fromkeys(inputs_of(job.plain, unrecorded=True).values()):
+        path = Path(one.name).resolve()
+        numbers = sorted(n for folder in (path, *path.parents) for n in folders.get(folder, ()))
+        found += [(one, number) for number in numbers]
+    return found
 
 
 def stage_job(command: StageCommand) -> Job:

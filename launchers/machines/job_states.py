@@ -3,8 +3,11 @@
 A run is outdated if its config or its inputs have changed, or if an earlier job is about to change
 them. Latents, samples and scores are then made again. Replacing trained weights needs the user's
 consent, and can be undone: the earlier settings bring the earlier runs back.
+
+A run that is only given more steps is not outdated if its schedule lets it continue or branch.
 """
 
+import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -17,12 +20,12 @@ from launchers.outputs import discard_results
 from pvvae.errors import ConfigError
 from pvvae.run.completeness import lost_file, lost_weights
 from pvvae.run.data_seen import DIGITS, data_named, index_digest
-from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_config, step_of_folder
+from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, newest_step, read_config
 from pvvae.run.inputs import OutOfDateError, changed_captions, in_words
 from pvvae.run.interface import Input
 from pvvae.run.outdated import matters, outdating
-from pvvae.run.replaced import set_aside
-from pvvae.run.resume import check_inputs, forbidden_changes, is_done, other_data
+from pvvae.run.replaced import bring_back, set_aside
+from pvvae.run.resume import check_inputs, forbidden_changes, is_done, is_longer, other_data
 
 RETRAIN = "--retrain was given"
 
@@ -84,23 +87,33 @@ def clear_outdated(jobs: Sequence[Job]) -> None:
     Raises:
         ConfigError: if one of the runs is being written.
     """
-    leaving = [job for job in jobs if job.plain and (job.state == "outdated" or job.earlier)]
+    leaving = [j for j in jobs if j.plain and (j.state == "outdated" or j.earlier or j.branches)]
     for job in leaving:
         check_free(Path(job.name))
     keeps_all = any(job.trains or job.earlier for job in leaving)
     for job in reversed(leaving):  # so that the runs which a kill leaves are still outdated
         if not (run := Path(job.name)).exists():
             continue
-        # A link to another disk stays, so that the new results go there too.
-        if job.trains or job.earlier or (keeps_all and not run.is_symlink()):
-            print(f"{run}: moved to {set_aside(run, for_good=job.why == RETRAIN)}")
+        if keeps_all:
+            _set_aside(job)
         else:
             discard_results(run, stage=job.plain["stage"])
             (run / "config.yaml").unlink(missing_ok=True)
     for job in leaving:
         if job.earlier:
-            job.earlier.rename(job.name)
+            bring_back(job.earlier, Path(job.name))
             print(f"{job.name}: brought back from {job.earlier}")
+
+
+def _set_aside(job: Job) -> None:
+    run = Path(job.name)
+    aside = set_aside(run, for_good=job.why == RETRAIN)
+    links = [str(path.resolve()) for path in (aside, aside / "checkpoints") if path.is_symlink()]
+    print(f"{run}: moved to {aside}" + f", with its files in {' and '.join(links)}" * bool(links))
+    if job.branches and job.trunk_step is not None:
+        from pvvae.training.branch import replace_by_longer  # imports torch
+
+        replace_by_longer(aside, run, step=job.trunk_step, steps=job.plain["steps"])
 
 
 def by_progress(job: Job) -> Job:
@@ -116,8 +129,7 @@ def by_progress(job: Job) -> Job:
         return replace(job, state="new", changes=changes)
     why = "it was interrupted"
     if job.trains:
-        step = max(map(step_of_folder, checkpoint_folders(run / "checkpoints")), default=0)
-        why = f"at step {step:,} of {job.plain['steps']:,}"
+        why = f"at step {newest_step(run):,} of {job.plain['steps']:,}"
     return replace(job, state="continues", why=why, changes=changes)
 
 
@@ -131,16 +143,39 @@ def _with_own_state(job: Job) -> Job:
             return job
         if (stage := read_config(run).get("stage")) != job.plain["stage"]:
             raise ConfigError(f"{run}: holds a run of stage {stage}; move it elsewhere")
-        if found := forbidden_changes(run, job.plain, job.config):
+        found, why = forbidden_changes(run, job.plain, job.config), ""
+        if found:
+            found.sort(key=lambda line: line.startswith("steps: "))  # it may be no obstacle
             more = f", and {len(found) - 1} more" * (len(found) > 1)
             why = found[0].replace(": ", " was ", 1).replace(" != ", " and is now ", 1) + more
-        else:
-            why = (
-                "" if _is_accepted(job) else in_words(outdating(run, job.plain, finished=job.done))
-            )
+            if not (found[0].startswith("steps: ") and is_longer(run, job.plain)):
+                return _outdated(job, why)
+        if not _is_accepted(job) and (changes := outdating(run, job.plain, finished=job.done)):
+            return _outdated(job, in_words(changes))
     except ConfigError as error:
         return replace(job, state="continues", problem=str(error))
-    return _outdated(job, why) if why else job
+    return _lengthened(job, why) if why else job
+
+
+def _lengthened(job: Job, why: str) -> Job:
+    """A job with more steps than its run's schedule was made for: it branches, or is outdated."""
+    from pvvae.training.branch import Branching, longer_from  # imports torch
+
+    run, steps = Path(job.name), job.plain["steps"]
+    if not (isinstance(job.config, Branching) and newest_step(run)):
+        return _outdated(job, why)
+    try:
+        step = longer_from(job.config)
+    except ConfigError as error:
+        weights = f"{run.parent.name}_{run.name}_{newest_step(run)}"
+        export = shlex.join(["pvvae", "export", job.name, weights, "--format", "pretrained"])
+        keys = [f"{run.name}.init={weights}", f"{run.name}.steps={steps - newest_step(run)}"]
+        advice = (
+            f"To train its weights further under a new schedule, run `{export}`, and add "
+            f"`{shlex.join(keys)} --rerun` to the pipeline's command"
+        )
+        return replace(_outdated(job, f"{why}, but {error}"), advice=advice)
+    return replace(job, trunk_step=step, why=f"{why}, so it branches from step {step:,}")
 
 
 def _is_accepted(job: Job) -> bool:
@@ -191,7 +226,7 @@ def _propagate(own: Sequence[Job], *, restore: bool) -> tuple[list[Job], dict[in
 
 def _restored(job: Job, before: Sequence[Job]) -> Job:
     """A new or outdated job with the replaced run that it can take back, if there is one."""
-    if not job.plain or job.state not in ("new", "outdated"):
+    if not job.plain or not (job.state in ("new", "outdated") or job.branches):
         return job
     writers = (before[number] for _, number in _deciding_inputs(job, before))
     if any(other.changes and other.state != "restored" for other in writers):

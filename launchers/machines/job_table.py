@@ -55,6 +55,7 @@ def job_table(jobs: Sequence[JobCost], place: Place) -> list[str]:
     lines += [f"{name}: not estimated: {note}" for name, note in notes.items()]
     for job in (one.job for one in jobs if one.job.why):
         lines.append(one_line(f"{job.name if job.plain else _name(job)}: {job.state}: {job.why}"))
+        lines += [one_line(f"  {job.advice}")] if job.advice and job.needs_consent else []
     return lines
 
 

@@ -1,12 +1,13 @@
 """A study as a job graph: an array for each stage, and last the job that writes its page."""
 
 import itertools
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
 from launchers.machines.command import ConsoleCommand, StageCommand, typed
-from launchers.machines.job_graph import Graph, Job, command_job
+from launchers.machines.job_graph import Graph, Job, command_job, writers_among
 from launchers.machines.job_states import by_progress
 from launchers.studies.array_task import array_task
 from launchers.studies.request import StudyRequest
@@ -46,16 +47,25 @@ class StudyGraph(Graph):
 
     @cached_property
     def jobs(self) -> list[Job]:
-        """One job for each task, in order, and a last job that writes the report."""
+        """One job for each task, in order, and a last job that writes the report.
+
+        As in a pipeline, a stage waits for the jobs that write its declared inputs. It also waits
+        for what only the study knows: its sweep, and other stages that its entry names.
+        """
+        folders: dict[Path, list[int]] = {}
         jobs: list[Job] = []
         numbers: dict[str, int] = {}
         for address, task in self.asked.expansion.tasks.items():
             job = self._job(task, tuple(numbers[other] for other in task.waits_for))
+            declared = (number for _, number in writers_among(job, folders))
+            job = replace(job, after=tuple(dict.fromkeys((*job.after, *declared))))
             if self.on_slurm and job.preparation and job.preparation.sources and not job.done:
                 # As in a pipeline, an array does the work; the task then finds it done.
                 jobs.append(replace(job, name=typed(job.command), array="", task=""))
                 job = replace(job, preparation=None, why="", after=(len(jobs) - 1,))
             numbers[address] = len(jobs)
+            for folder in _written_by(job):
+                folders.setdefault(folder, []).append(len(jobs))
             jobs.append(job)
         report, after = self.asked.asking(self.asked.seeds, "--report"), tuple(numbers.values())
         return [*jobs, Job(name="report", command=report, after=after, state="repeats")]
@@ -103,3 +113,12 @@ class StudyGraph(Graph):
             return by_progress(replace(job, config=program.decode(line.config, task.folder)[1]))
         except ConfigError as error:
             return job if job.done else replace(job, problem=str(error))
+
+
+def _written_by(job: Job) -> set[Path]:
+    """A job's own folder, and that which the output argument of a command names."""
+    folders = [job.folder]
+    if isinstance(job.command, ConsoleCommand) and not job.done:
+        with suppress(ConfigError):  # the command reports its own mistakes
+            folders.append(vars(job.command.arguments).get("out"))
+    return {Path(folder).resolve() for folder in folders if folder}

@@ -11,8 +11,8 @@ from pvvae.errors import ConfigError
 from pvvae.planning.measured import is_option
 from pvvae.run.completeness import lost_weights
 from pvvae.run.folder import is_finished, read_config
-from pvvae.run.inputs import changed_inputs
 from pvvae.run.migrations import MIGRATED
+from pvvae.run.outdated import changes_under
 from pvvae.run.provenance_file import read_provenance
 from pvvae.run.resume import bound
 
@@ -34,7 +34,7 @@ class PipelineRuns:
                 _is_equal(plain, stored)
                 and (stored.get("controls") or not plain.get("controls"))
                 and not lost_weights(folder)
-                and not changed_inputs(folder)
+                and not changes_under(folder, scored=True)
             ):
                 return folder
         return None

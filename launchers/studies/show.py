@@ -8,7 +8,9 @@ from launchers.machines.command import typed
 from launchers.run_status import hours
 from launchers.studies.request import StudyRequest, taken
 from launchers.studies.time_left import expected_seconds
+from pvvae.errors import one_line
 from pvvae.study.runs.gathering import is_done
+from pvvae.study.runs.staleness import why_another
 from pvvae.study.spec.expansion import Task
 
 
@@ -28,6 +30,8 @@ def plan_lines(asked: StudyRequest, *, commands: bool) -> Iterator[str]:
         yield from _cells(asked, done)
     yield from _stages(asked, done)
     yield from _shared(asked)
+    for why in dict.fromkeys(filter(None, (why_another(cell, study) for cell in expansion.cells))):
+        yield one_line(f"outdated, so its cells get no scores: {why}")
     left = [task for address, task in tasks.items() if address not in done]
     yield estimate(asked, left, at_once=study.at_once)
     if commands:

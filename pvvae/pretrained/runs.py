@@ -31,7 +31,8 @@ from pvvae.run.checkpoints import Checkpoint
 from pvvae.run.completeness import FINISHED, lost_file, lost_weights
 from pvvae.run.declarations import interface_of
 from pvvae.run.folder import read_config
-from pvvae.run.inputs import changed_inputs, in_words
+from pvvae.run.inputs import in_words
+from pvvae.run.outdated import changes_under
 from pvvae.run.places import path_in_run
 from pvvae.run.progress_bar import say
 
@@ -184,7 +185,7 @@ def channel_facts(latents: Path, *, vae: PredictiveVAE, run: Path) -> ChannelFac
             f"{latents}: has latents of another encoder, that of {maker}, not of "
             f"{run}; name the latents that {run} made"
         )
-    if changes := [change for change in changed_inputs(latents) if change.input.holds != "encoder"]:
+    if changes := [change for change in changes_under(latents) if change.input.holds != "encoder"]:
         say(f"{latents}: its statistics are out of date: {in_words(changes)}")
     with expected_form(path):
         mean, std = (tuple(map(float, facts[name])) for name in ("mean", "std"))

@@ -8,8 +8,9 @@ from typing import Any
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import interface_of
 from pvvae.run.folder import checkpoint_folders, is_finished, is_run, read_config
-from pvvae.run.inputs import changed_inputs, in_words
+from pvvae.run.inputs import in_words
 from pvvae.run.interface import VAES, Output
+from pvvae.run.outdated import changes_under
 from pvvae.run.places import path_in_run
 from pvvae.run.progress_bar import say
 from pvvae.run.replaced import version_read_by
@@ -57,7 +58,7 @@ def scored_vae(source: Path, *, key: str = "vae") -> Path:
 def latents_in(folder: Path) -> Path | None:
     """A pipeline's finished run of extract_latents, if it has exactly one that is current."""
     found = _holding(_runs_in(folder), "latents")
-    usable = [run for run in found if is_finished(run) and not changed_inputs(run)]
+    usable = [run for run in found if is_finished(run) and not changes_under(run)]
     return usable[0] if len(usable) == 1 else None
 
 
@@ -93,6 +94,8 @@ def _decoder_of(latte: Path) -> Path | None:
     """The fine-tuned decoder with which a pipeline, a table or a study has sampled a denoiser."""
     own = latte.resolve()
     runs = _runs_in(own.parent)
+    if not _holding(runs, "samples"):  # the run alone may be linked to another disk
+        runs = _runs_in(latte.absolute().parent)
     if (own.parent.parent.parent / "outcomes").is_dir():  # a study has runs/STAGE/RUN
         runs = _runs_in(own.parent.parent, pattern="[!.]*/[!.]*")
     samples = {
@@ -156,7 +159,7 @@ def _only(found: list[Path], folder: Path, what: str) -> Path:
 
 
 def _say_choice(folder: Path, what: str, scoring: Runs) -> None:
-    changes = [one for run in scoring for one in changed_inputs(run) if one.key in ("vae", "latte")]
+    changes = [one for run in scoring for one in changes_under(run) if one.key in ("vae", "latte")]
     if changes:
         what += f"; its report is outdated, since {in_words(changes)}"
     say(f"{folder}: using {what}{'' if scoring else ', which has not been scored'}")

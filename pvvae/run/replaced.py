@@ -1,9 +1,11 @@
-"""Runs that ``--rerun`` has replaced: moving them aside, and finding the inputs that they had."""
+"""Runs that ``--rerun`` has replaced: moving them aside and back, and finding their inputs."""
 
+import shutil
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from pvvae.errors import ConfigError
 from pvvae.run.fingerprints import fingerprint, recorded
 from pvvae.run.places import REPLACED, replaced_versions, version_number
 from pvvae.run.process_lifetime import lock_folder
@@ -15,17 +17,76 @@ RETRAINED = ".retrained"
 def set_aside(run: Path, *, for_good: bool = False) -> Path:
     """Move a run to ``.replaced/NAME-N`` beside it, and return that folder.
 
+    If the run or its checkpoints are a link to another disk, the link stays for the next run. Its
+    contents move to ``.replaced`` on that disk, and the returned folder links to them.
+
     Raises:
-        ConfigError: if another process is writing the run.
+        ConfigError: if another process is writing the run, or it cannot be moved.
     """
-    number = 1 + max(map(version_number, replaced_versions(run)), default=0)
-    aside = run.parent / REPLACED / f"{run.name}-{number}"
-    aside.parent.mkdir(exist_ok=True)
-    with lock_folder(run):
-        run.rename(aside)
+    checkpoints = run / "checkpoints"
+    disk = checkpoints.resolve() if checkpoints.is_symlink() and checkpoints.exists() else None
+    try:
+        with lock_folder(run):
+            aside = _next_version(run)
+            # Both places are made first, so that a disk which refuses leaves the run as it was.
+            old_checkpoints = disk and _next_version(disk)
+            if run.is_symlink():
+                target = run.resolve()
+                aside.symlink_to(_vacate(target, _next_version(target)))
+            else:
+                run.rename(aside)
+            if disk and old_checkpoints:
+                _vacate(disk, old_checkpoints)
+                (aside / "checkpoints").unlink()
+                (aside / "checkpoints").symlink_to(old_checkpoints)
+                run.mkdir(exist_ok=True)
+                checkpoints.symlink_to(disk)
+    except OSError as error:
+        raise ConfigError(
+            f"{run}: cannot be moved aside: {error.filename}: {error.strerror}; move its contents "
+            "elsewhere, or choose another folder=..."
+        ) from None
     if for_good:
         (aside / RETRAINED).touch()
     return aside
+
+
+def _next_version(folder: Path) -> Path:
+    number = 1 + max(map(version_number, replaced_versions(folder)), default=0)
+    (folder.parent / REPLACED).mkdir(exist_ok=True)
+    return folder.parent / REPLACED / f"{folder.name}-{number}"
+
+
+def _vacate(folder: Path, to: Path) -> Path:
+    """Rename a folder, and leave an empty one with the same permissions in its place."""
+    folder.rename(to)
+    folder.mkdir()
+    shutil.copymode(to, folder)
+    return to
+
+
+def bring_back(earlier: Path, run: Path) -> None:
+    """Undo :func:`set_aside`, which must have cleared ``run``; its links decide the disks."""
+    if (checkpoints := run / "checkpoints").is_symlink():
+        disk = checkpoints.resolve()
+        if (earlier / "checkpoints").exists():
+            bring_back(earlier / "checkpoints", checkpoints)
+        (earlier / "checkpoints").unlink(missing_ok=True)
+        (earlier / "checkpoints").symlink_to(disk)
+        checkpoints.unlink()
+    source, target = earlier.resolve(), run.resolve()
+    if earlier.is_symlink() and source.parent.name != REPLACED and not run.exists():
+        earlier.rename(run)  # releases before 0.7.0 moved the link itself
+        return
+    # Between two disks this is a copy, which gets its name only when it is complete.
+    partial = target.with_name(f".{target.name}.partial")
+    try:
+        source.rename(target)
+    except OSError:
+        shutil.rmtree(partial, ignore_errors=True)
+        shutil.copytree(source, partial, symlinks=True).rename(target)
+        shutil.rmtree(source)
+    earlier.unlink(missing_ok=True)
 
 
 def version_read_by(run: Path, stored: Mapping[str, Any], key: str) -> Path | None:

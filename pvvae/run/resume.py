@@ -1,7 +1,7 @@
 """Whether a run may continue: which keys, data and inputs may differ from those it began with.
 
-``inputs.py``, ``fingerprints.py`` and ``data_seen.py`` find out what has changed, and
-``migrations.py`` what an earlier release meant. This module decides. It imports nothing heavy.
+``outdated.py`` says which changes of inputs matter, and ``migrations.py`` what an earlier release
+meant. This module refuses or accepts them. It imports nothing heavy.
 """
 
 from collections.abc import Mapping, Sequence
@@ -14,11 +14,13 @@ from pvvae.config.defaults import restricted, with_defaults
 from pvvae.errors import ConfigError
 from pvvae.run.completeness import lost_file
 from pvvae.run.data_seen import DIGITS, LATENTS, data_named, data_seen, index_digest, value_at
-from pvvae.run.declarations import INDEXED, declared_inputs, interface_of
+from pvvae.run.declarations import declared_inputs, interface_of
 from pvvae.run.fingerprints import digest_of
 from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_config
-from pvvae.run.inputs import Change, OutOfDateError, changed_inputs, has_moved, in_words
+from pvvae.run.inputs import Change, OutOfDateError, has_moved, in_words
 from pvvae.run.migrations import migrated_settings
+from pvvae.run.outdated import NEEDLESS_LATER as NEEDLESS_LATER
+from pvvae.run.outdated import blocking, outdating
 
 FREE_KEYS = (
     *("run", "tracking", "plugins", "watch", "sequence_parallel", "real_features"),
@@ -69,8 +71,8 @@ LENGTH = (
     "loop.patience",
 )
 """Paths of keys that decide when and how a run ends. A branch may differ from its trunk in them."""
-NEEDLESS_LATER = ("start", "monitoring")
-"""Uses of inputs that do not affect the remaining steps of a training run."""
+EXTENSIBLE = ("constant", "cooldown")
+"""Schedules under which a longer run begins with the same learning rates as a shorter one."""
 
 
 def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None) -> None:
@@ -92,6 +94,10 @@ def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None
         other.sort(key=lambda line: "optimizer.name: " not in line)  # it explains the others
         if other[0].startswith("batch: ") and "slots" in plain:
             other[0] += " (batch counts a whole step; to need less memory, raise only slots)"
+        if other[0].startswith("steps: ") and is_longer(folder, plain):
+            other[0] += " (the learning rates depend on it"
+            can_branch = not schedules_other_than(plain, *EXTENSIBLE)
+            other[0] += f"; a new run can go on with branch={folder})" if can_branch else ")"
         has_weights = "init" in plain and checkpoint_folders(folder / "checkpoints")
         keeping = f" (with init={folder} to keep its weights)" if has_weights else ""
         raise ConfigError(
@@ -162,7 +168,7 @@ def is_longer(folder: Path, plain: Mapping[str, Any]) -> bool:
 def _may_change(path: str, folder: Path, plain: Mapping[str, Any]) -> bool:
     """Whether changing the key ``path`` leaves the rest of the run as it would have been."""
     if path == "steps":
-        return is_longer(folder, plain) and _has_constant_rates(plain)
+        return is_longer(folder, plain) and not schedules_other_than(plain, "constant")
     if path.partition(".")[0] == "sampler" and _recommends(plain):
         return True
     if path.endswith(".attention_backend") and interface_of(plain).trains:  # only rounding changes
@@ -193,12 +199,12 @@ def _clips_per_step(plain: Mapping[str, Any]) -> Any:
     return plain.get("batch")
 
 
-def _has_constant_rates(plain: Mapping[str, Any]) -> bool:
-    """Whether the learning rates are independent of the total number of steps."""
+def schedules_other_than(plain: Mapping[str, Any], *schedules: str) -> list[str]:
+    """The keys of the optimizers in use that have none of these schedules."""
     names = ["optimizer"]
     if plain.get("discriminator") is not None:
         names.append("discriminator_optimizer")
-    return all(value_at(plain, f"{name}.schedule") == "constant" for name in names)
+    return [name for name in names if value_at(plain, f"{name}.schedule") not in schedules]
 
 
 def bound(plain: Mapping[str, Any]) -> dict[str, Any]:
@@ -248,12 +254,8 @@ def check_inputs(folder: Path, plain: Mapping[str, Any], *, done: bool) -> None:
     Raises:
         OutOfDateError: unless ``accept_data`` has the digest that it names.
     """
-    trains, found = interface_of(plain).trains, changed_inputs(folder, plain)
-    if not done:  # ``other_data`` refuses changed shards and latents
-        found = [c for c in found if c.input.use not in NEEDLESS_LATER]
-        found = [c for c in found if c.input.holds not in INDEXED]
-    if trains:
-        found = [] if done else found
+    found = blocking(folder, plain, done=done)
+    if interface_of(plain).trains:
         _refuse(found, plain, f"{folder}: since it began", "choose another run=...")
     else:
         _refuse(found, plain, f"{folder}: is out of date", _redo(folder))
@@ -267,7 +269,8 @@ def check_latents_current(plain: Mapping[str, Any]) -> None:
     """
     for key, one in declared_inputs(plain).items():
         if one.holds == "latents" and ((run := Path(one.name)) / "config.yaml").is_file():
-            _refuse(changed_inputs(run), plain, f"{key}: {one.name} is out of date", _redo(run))
+            found = outdating(run, finished=True)
+            _refuse(found, plain, f"{key}: {one.name} is out of date", _redo(run))
 
 
 def check_samples_whole(plain: Mapping[str, Any]) -> None:

@@ -6,30 +6,40 @@ weights are those of one uninterrupted run with its own config.
 
 import os
 import shutil
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Protocol
+from typing import Protocol, runtime_checkable
+
+import yaml
 
 from pvvae import config as codec
 from pvvae import distributed
 from pvvae.errors import ConfigError
-from pvvae.files import raise_if_unwritable, write_bytes, write_text
+from pvvae.files import raise_if_unwritable, write_bytes, write_json, write_text
 from pvvae.run import checkpoints
+from pvvae.run.completeness import missing_part
+from pvvae.run.data_seen import DATA_SEEN
+from pvvae.run.fingerprints import INPUTS
 from pvvae.run.folder import (
+    INHERITED,
     QUARANTINE,
     checkpoint_folders,
     lines_until,
+    newest_step,
     read_config,
     step_of_folder,
 )
 from pvvae.run.inputs import GENERATOR
 from pvvae.run.progress_bar import say
-from pvvae.run.resume import check_same_as_trunk
+from pvvae.run.provenance_file import NEW_DATA_STEP, PROVENANCE, read_provenance
+from pvvae.run.resume import EXTENSIBLE, check_same_as_trunk, other_data, schedules_other_than
 from pvvae.training.loop import LoopConfig
 
 FITTED = ("baseline/*", "latents.json", GENERATOR, "clips/*_start.npy")
 """Files that a run makes before its first step, and that a branch need not make again."""
 
 
+@runtime_checkable
 class Branching(Protocol):
     """What a branch needs of a training stage's config."""
 
@@ -99,17 +109,61 @@ def start_branch(config: Branching, *, stage: str) -> None:
     def start() -> None:
         if (source := branch_point(config, stage=stage)) is None:
             return
-        trunk, run, step = source.parents[1], Path(config.run), step_of_folder(source)
-        checkpoints.at_step(source.parent, step)  # verifies it
-        for path in (path for pattern in FITTED for path in trunk.glob(pattern)):
-            write_bytes(run / path.relative_to(trunk), path.read_bytes())
-        for name in ("metrics.jsonl", QUARANTINE):
-            if (trunk / name).exists():
-                write_text(run / name, lines_until(trunk / name, step))
-        _link(source, run / "checkpoints")  # last, since it marks the branch as started
-        say(f"{run}: branches from step {step} of {trunk}")
+        checkpoints.at_step(source.parent, step := step_of_folder(source))  # verifies it
+        run, known = Path(config.run), read_provenance(source.parents[1])
+        has_other_data = other_data(source.parents[1], {"stage": stage, **codec.encode(config)})
+        if since := step if has_other_data else min(step, known.get(NEW_DATA_STEP, 0)):
+            write_json(run / PROVENANCE, read_provenance(run) | {NEW_DATA_STEP: since})
+        _take_over(source.parents[1], run, step=step, files=FITTED)
 
     distributed.from_main(start)
+
+
+def longer_from(config: Branching) -> int:
+    """The step from which the run in a config's own folder can go on to more ``steps``.
+
+    Raises:
+        ConfigError: with the reason, as a part of a sentence, if there is no such step.
+    """
+    run = Path(config.run)
+    stored = {key: value for key, value in read_config(run).items() if key != "stage"}
+    if config.loop.patience is not None:
+        raise ConfigError("a run with loop.patience needs constant learning rates to go on")
+    shorter = codec.decode(type(config), stored, f"{run}/config.yaml")
+    shared = shared_steps(config, shorter)
+    whole = (path for path in checkpoint_folders(run / "checkpoints") if not missing_part(path))
+    step = max((step for step in map(step_of_folder, whole) if step <= shared), default=0)
+    # A cosine shares only its warm-up, unless it is that of a discriminator which joins late. To
+    # repeat most of a run is to train it again, which needs the user's consent.
+    if (names := schedules_other_than(stored, *EXTENSIBLE)) and 2 * step < newest_step(run):
+        keys = " and ".join(f"{name}.schedule" for name in names)
+        raise ConfigError(f"under cosine ({keys}), unlike cooldown, steps sets all learning rates")
+    if step:
+        return step
+    raise ConfigError(f"it has no checkpoint up to step {shared}, after which its rates differ")
+
+
+def replace_by_longer(trunk: Path, run: Path, *, step: int, steps: int) -> None:
+    """Fill ``run`` as if the run that was moved from there to ``trunk`` had had ``steps`` from the
+    start, and had been interrupted at ``step``."""
+    stored = read_config(trunk) | {"steps": steps}
+    write_text(run / "config.yaml", yaml.safe_dump(stored, sort_keys=False))
+    _take_over(trunk, run, step=step, files=(PROVENANCE, INPUTS, DATA_SEEN, INHERITED, *FITTED))
+    for path in checkpoint_folders(trunk / "checkpoints"):
+        if step_of_folder(path) < step:
+            _link(path, run / "checkpoints")
+
+
+def _take_over(trunk: Path, run: Path, *, step: int, files: Sequence[str]) -> None:
+    """Give a run some files of its trunk, and the trunk's log and checkpoint of ``step``."""
+    for path in (path for pattern in files for path in trunk.glob(pattern)):
+        write_bytes(run / path.relative_to(trunk), path.read_bytes())
+    for name in ("metrics.jsonl", QUARANTINE):
+        if (trunk / name).exists():
+            write_text(run / name, lines_until(trunk / name, step))
+    # This comes last, since it marks the branch as started.
+    _link(trunk / "checkpoints" / f"step_{step:08d}", run / "checkpoints")
+    say(f"{run}: branches from step {step} of {trunk}")
 
 
 def _link(checkpoint: Path, folder: Path) -> None:

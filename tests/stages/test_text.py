@@ -15,6 +15,8 @@ import torch
 from safetensors.torch import load_file, save_file
 
 from launchers import cli
+from launchers.studies.request import read
+from pvvae.config import read_overrides
 from pvvae.config.shipped import ROOT
 from pvvae.data.latent_captions import FILE, latent_captions
 from pvvae.data.latent_shards import LatentDataset
@@ -180,6 +182,32 @@ def test_a_run_resumes_exactly_and_refuses_other_captions():
     caption("a red video")
     with pytest.raises(ConfigError, match="the captions have changed since it began"):
         train("latte", *words, "label_dropout=0.5")
+
+
+def test_a_study_neither_scores_nor_reuses_a_run_whose_captions_were_edited(capsys):
+    study = {
+        "title": "Text",
+        "folder": "study",
+        "seeds": [0],
+        "stages": {"latte": {"config": "latte.yaml", "set": read_overrides(TEXT)}},
+        "factors": {"length": {"short": {}}},
+        "measures": {"flow": {"stage": "latte", "of": "held_out", "value": "flow"}},
+    }
+    write_json(Path("study.yaml"), study)
+
+    def folder(*words):
+        asked = read(Path("study.yaml"), words, seeds=None, only=None)
+        return asked.expansion.cells[0].runs["latte"].folder
+
+    train("latte", *TEXT, f"run={folder()}")
+    reusing = ("folder=other", f"pipelines=[{folder().parent}]")
+    assert cli.main(["study", "study.yaml"]) == 0 and folder(*reusing) == folder()
+    caption("a red video")
+    assert cli.main(["study", "study.yaml"]) == 1 and folder(*reusing) != folder()
+    said = "the captions in data have changed"
+    assert said in capsys.readouterr().out and said in Path("study/index.html").read_text()
+    caption()
+    assert cli.main(["study", "study.yaml"]) == 0
 
 
 def test_edited_captions_outdate_a_finished_run_which_goes_on_if_accepted(monkeypatch, capsys):

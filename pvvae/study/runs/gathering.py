@@ -69,7 +69,7 @@ def found_now(
     """
     if not all(is_done(task) for task in cell.runs.values()):
         return _unfinished(study, cell, journal)
-    other = why_another(cell)
+    other = why_another(cell, study)
     if other:
         return _failed(cell, other)
     found = _found(study, cell, journal, flops)

@@ -9,8 +9,9 @@ from typing import Any
 from pvvae import config as codec
 from pvvae.config.defaults import restricted
 from pvvae.run.folder import is_run, read_config
-from pvvae.run.inputs import changed_inputs, in_words
+from pvvae.run.inputs import CAPTIONS, in_words
 from pvvae.run.migrations import MIGRATED, migrate
+from pvvae.run.outdated import changes_under
 from pvvae.run.provenance_file import read_provenance
 from pvvae.run.resume import bound
 from pvvae.study.outcomes import Outcome
@@ -21,8 +22,11 @@ from pvvae.study.spec.study import Study
 from pvvae.study.spec.sweeps import RATE
 
 
-def why_another(cell: Trial) -> str:
-    """The first run of a cell that has another config or changed inputs, and how; else nothing."""
+def why_another(cell: Trial, study: Study | None = None) -> str:
+    """The first run of a cell that has another config or changed inputs, and how; else nothing.
+
+    Validation clips matter in the stages whose scores ``study`` reads, and without it in all.
+    """
     for stage, task in cell.runs.items():
         if "command" in task.plain or not is_run(task.folder):
             continue
@@ -33,8 +37,9 @@ def why_another(cell: Trial) -> str:
                 f"stage {stage}: {task.folder} was made with another config: {lines[0]}; move "
                 "it aside and run the study again"
             )
-        # Runs of the study itself are known by their addresses.
-        if changes := [c for c in changed_inputs(task.folder) if not A_RUN.match(c.input.name)]:
+        found = changes_under(task.folder, scored=study is None or stage in study.read)
+        # Runs of the study itself are known by their addresses, which do not cover captions.
+        if changes := [c for c in found if c.key == CAPTIONS or not A_RUN.match(c.input.name)]:
             return (
                 f"stage {stage}: since {task.folder} was made, {in_words(changes)}; give the "
                 "study another folder=..., or restore them"

@@ -103,6 +103,57 @@ def test_longer_training_makes_the_samples_again_and_the_terminal_stays_short(st
     assert all(text in log and text not in said for text in ("pvvae train ", "step 5"))
 
 
+def test_a_cooled_down_stage_branches_to_more_steps_and_the_later_ones_follow(started, capsys):
+    words = ["optimizer.schedule=cooldown", "discriminator_optimizer.schedule=cooldown"]
+    words += ["predictive.steps=4", "--no-check"]
+    assert run(*words, "--rerun") == 0
+    short, longer = weights(), [*words[:-1], "predictive.steps=6"]
+    assert list(states(*longer).values()) == ["continues", *["outdated"] * 4]
+    assert states(*longer, "predictive.seed=1")["predictive"] == "outdated"
+    assert states(*longer, "latte.steps=6")["latte"] == "outdated"
+    assert run(*longer) == 2 and weights() == short  # later weights are replaced only on request
+    assert cli.main(remedies(capsys)["--rerun"]) == 0 and not states(*longer)
+    assert "predictive: going on from step 3" in capsys.readouterr().err
+    started.clear()
+    assert run(*words) == 0 and weights() == short
+    assert run(*longer) == 0 and not started
+    longer += ["latte.steps=6", "decoder.steps=6"]
+    assert run(*longer) == 0 and started == ["decoder_finetune", "latte", "samples"]
+    assert run(*longer, "folder=fresh", "--no-check") == 0
+    assert np.array_equal(clips(RUNS / "samples"), clips(Path("fresh/samples")))
+    for name in ("predictive", "decoder_finetune", "latte"):
+        assert losses(RUNS / name) == losses(Path("fresh", name))
+
+
+def test_a_cosine_stage_says_why_it_cannot_go_on_and_what_works_instead(started, capsys):
+    assert run("decoder.steps=7") == 2
+    said = "".join(capsys.readouterr())
+    assert "under cosine (optimizer.schedule" in said
+    export, keys = re.search(r"run `pvvae (.*?)`, and add `(.*?)`", said).groups()
+    assert cli.main(shlex.split(export)) == 0
+    assert run("decoder.steps=7", *shlex.split(keys)) == 0
+    assert started == ["decoder_finetune", "samples"]
+    assert read_metrics(RUNS / "decoder_finetune")[-1]["step"] < 7
+
+
+def test_a_rerun_and_its_undoing_keep_runs_on_their_linked_disks(started):
+    Path("scratch").mkdir()
+    links = [RUNS / name for name in ("predictive/checkpoints", "latents", "latte")]
+    for link in links:
+        link.symlink_to(os.path.relpath(link.rename(f"scratch/{link.name}"), link.parent))
+    first, disks = weights(), [link.resolve() for link in links]
+    assert run("predictive.seed=1", "--rerun") == 0 and (second := weights()) != first
+    assert [link.resolve() for link in links] == disks
+    assert len(list(Path("scratch/.replaced").iterdir())) == 3
+    assert (
+        Path(open_as_scored(RUNS / ".replaced/latte-1").own_vae()[0]).name == "decoder_finetune-1"
+    )
+    started.clear()
+    assert run() == 0 and weights() == first
+    assert run("predictive.seed=1") == 0 and weights() == second and not started
+    assert [link.resolve() for link in links] == disks
+
+
 def test_status_and_report_do_not_show_samples_of_earlier_weights(capsys):
     def page():
         assert cli.main(["report", str(RUNS), "--out", "page"]) == 0

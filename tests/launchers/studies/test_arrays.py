@@ -27,6 +27,14 @@ def test_an_array_has_a_task_for_each_run_and_waits_for_what_it_builds_on(ask: A
     assert (vae.name, len(vae.records), vae.after) == ("vae", 4, ["images"])
 
 
+def test_a_stage_waits_for_the_command_that_writes_its_declared_input(ask, plain, tmp_path) -> None:
+    weights = tmp_path / "weights.safetensors"
+    plain["stages"]["export"] = {"command": f"pvvae export box:vit {weights}", "common": True}
+    plain["stages"]["images"]["after"] = ["export"]
+    plain["stages"]["vae"] |= {"set": {"init": str(weights)}, "after": ["images"]}
+    assert set(arrays(ask())[-1].after) == {"export", "images"}
+
+
 def test_the_script_of_a_dry_run_is_what_a_shell_takes(
     ask: Ask, plain: dict[str, Any], tmp_path: Path
 ) -> None:
