@@ -383,6 +383,13 @@ class Denoiser(Shareable, ABC):
         """Initial values of some parameters, fitted to training latents (B, c, t, h, w)."""
         return {}
 
+    def largest_logit(self, forward: Callable[[], object]) -> Tensor | None:
+        """The largest magnitude of a self-attention logit while ``forward`` runs this network.
+
+        Logits that keep growing precede a divergence. None means that the network does not tell.
+        """
+        return None
+
     def check_label(self, label: Tensor | None) -> None:
         """Raise ValueError unless a label is given exactly when the network has classes."""
         if self.num_classes and label is None:

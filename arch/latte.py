@@ -7,6 +7,7 @@ once per sample instead of once per row, and position embeddings are computed fo
 of stored.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Annotated, Literal
 
@@ -18,7 +19,16 @@ from arch import ranges
 from arch.interface import Denoiser, DenoiserConfig, Text
 from arch.layers.attention import Backend, Call, explained
 from arch.layers.conditioning import LabelTable, Linear, TimeEmbedding
-from arch.layers.latte_block import SPACE, TIME, Block, Final, Widths, line_angles, plane_angles
+from arch.layers.latte_block import (
+    SPACE,
+    TIME,
+    Attention,
+    Block,
+    Final,
+    Widths,
+    line_angles,
+    plane_angles,
+)
 from arch.layers.sinusoids import plane_positions, sinusoids
 from arch.layers.text_attention import TextEmbedding
 from arch.layers.token_group import TokenGroup
@@ -230,6 +240,20 @@ class Latte(Denoiser):
             return None, None
         plane = plane_angles(h, w, head_dim=self.head_dim, device=device)
         return plane, line_angles(t, pairs=self.head_dim // 2, device=device)
+
+    def largest_logit(self, forward: Callable[[], object]) -> Tensor:
+        layers = [module for module in self.modules() if isinstance(module, Attention)]
+        logits: list[Tensor] = []
+        try:
+            for layer in layers:
+                layer.logits = logits
+            # Compiled blocks would be compiled again for this one pass.
+            with torch.compiler.set_stance("force_eager"):
+                forward()
+        finally:
+            for layer in layers:
+                layer.logits = None
+        return torch.stack(logits).max()
 
     def attention_used(self, device: torch.device, dtype: torch.dtype) -> str:
         return explained(self.backend, Call.on(device, dtype, self.head_dim, learns=True))

@@ -51,6 +51,9 @@ class Widths(NamedTuple):
 class Attention(nn.Module):
     """Self-attention among the cells of one latent frame, or along the frames at one cell."""
 
+    logits: list[Tensor] | None = None
+    """While this is a list, it receives the largest magnitude of each head's logits."""
+
     def __init__(self, widths: Widths, axis: Axis) -> None:
         super().__init__()
         self.heads = widths.heads
@@ -71,6 +74,9 @@ class Attention(nn.Module):
         q, k = self.norm_q(q), self.norm_k(k)
         if angle is not None:
             q, k = rope.rotate(q, angle), rope.rotate(k, angle)
+        if self.logits is not None:  # head by head, since all logits at once may take gigabytes
+            for queries, keys in zip(q.float().unbind(1), k.float().unbind(1), strict=True):
+                self.logits.append((queries @ keys.mT).abs().max() / q.shape[-1] ** 0.5)
         mixed = attention(q, k, v, backend=self.backend)  # (B t, heads, n, d) or (B n, heads, t, d)
         result: Tensor = self.out(rearrange(mixed, self.axis.merge, b=x.shape[0]))
         return result

@@ -5,11 +5,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from typing import cast
 
 import torch
 from torch import Tensor
 
-from arch.interface import Text
+from arch.interface import Denoiser, Text
 from arch.layers.transfer import to_device
 from pvvae import distributed, seeding
 from pvvae.data.data_facts import record_data
@@ -25,7 +26,7 @@ from pvvae.denoiser.steps_to_fvd import steps_to_fvd
 from pvvae.denoiser.text_training import check_captions, say_captions, shuffled, text_gain
 from pvvae.denoiser.times import TIME_LAWS, shift_of, shifted
 from pvvae.denoiser.validation_fvd import SampleFVD
-from pvvae.distributed.slots import map_over_teams, once, process_slots, teams_of
+from pvvae.distributed.slots import map_over_teams, numbers_of_team, once, process_slots, teams_of
 from pvvae.engine import Engine, KernelFlags, share_clips, step_all_or_none
 from pvvae.pretrained.generator_facts import latents_of
 from pvvae.pretrained.learned_latents import check_same_captions, keep_latents
@@ -290,7 +291,24 @@ class DenoiserTrainer:
                     step=step,
                     encoder=self._text_encoder,
                 )
-        return values
+        return values | self._attention_logit() if self.latents.held_out else values
+
+    def _attention_logit(self) -> dict[str, float]:
+        """The largest attention logit on the first held-out clip; a collective call.
+
+        It is that of the trained weights, because their average would show a growth too late.
+        """
+        network, team = self.engine.network, self.config.sequence_parallel
+        assert isinstance(network, Denoiser)
+        # ZeRO 3 needs a pass from every process, and each holds only its own clips.
+        count = min(self.config.validation_clips, self.latents.held_out)
+        own = numbers_of_team(count, team=team)[0]
+        with self.kernels.for_metrics().applied():
+            logit = network.largest_logit(lambda: self._held_out_flow(own, ""))
+        if logit is None:
+            return {}
+        logits = cast(list[float], distributed.gather_objects(float(logit)))
+        return {"attention_logit": max(logits[:team])}
 
     def _validation(self) -> dict[str, float]:
         """Mean loss of the held-out clips, which are split over processes; a collective call."""

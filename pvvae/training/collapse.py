@@ -38,7 +38,7 @@ LARGE_LOGIT = 100.0
 """Attention logit above which the attention is blamed. Ours: bf16 has steps of 0.5 there."""
 
 LOWER_RATE = "a lower optimizer.lr"
-DENOISER_KEYS = "denoiser.qk_norm=true, engine.gradient_clipping=0.1"
+DENOISER_KEYS = "denoiser.qk_norm=true (from scratch), engine.gradient_clipping=0.1"
 
 
 @dataclass(frozen=True, kw_only=True)

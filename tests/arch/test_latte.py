@@ -52,6 +52,17 @@ def inputs(batch: int = 2, *, t: int = 3, h: int = 2, w: int = 4) -> tuple[Tenso
     return x, time, torch.arange(batch) % (TINY.num_classes + 1)
 
 
+@torch.no_grad()
+def test_the_largest_logit_is_that_of_the_queries_and_keys_of_any_block():
+    network = awake(TINY)
+    qkv = network.blocks[3].attention.qkv
+    qkv.weight.zero_()
+    qkv.bias.copy_(torch.tensor([20.0, -30.0, 0.0]).repeat_interleave(TINY.width))
+    found = network.largest_logit(lambda: network(*inputs()))
+    assert float(found) == pytest.approx(20 * 30 * math.sqrt(TINY.head_dim))
+    assert all(block.attention.logits is None for block in network.blocks)
+
+
 def wave(position: float, width: int) -> list[float]:
     omega = [10000 ** (-i / (width // 2)) for i in range(width // 2)]
     return [math.sin(position * o) for o in omega] + [math.cos(position * o) for o in omega]

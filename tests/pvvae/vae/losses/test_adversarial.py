@@ -10,6 +10,7 @@ from pvvae.vae.losses.adversarial import (
     generator_loss,
     lecam,
 )
+from pvvae.vae.objective import Objective, ObjectiveConfig
 
 ANCHORS = Anchors(real=1.0, fake=-1.0)
 
@@ -68,3 +69,10 @@ def test_the_adaptive_weight_is_the_ratio_of_gradients_at_the_heads_weights(head
     pulls = [torch.autograd.grad(loss, recon, retain_graph=True)[0] for loss in (first, second)]
     expected = by_autograd[0] / (by_autograd[1] + AdaptiveWeight.EPSILON)
     torch.testing.assert_close(adaptive.ratio(adaptive.gradients(*pulls)), expected)
+
+
+@pytest.mark.parametrize(("keys", "ceiling"), [({}, 1e4), ({"max_gan_scale": 0.25}, 0.25)])
+def test_the_adaptive_weight_stops_at_its_ceiling(keys, ceiling):
+    config = ObjectiveConfig(weight_lpips=0.0, **keys)
+    objective = Objective(config, head=nn.Linear(4, 3), device=torch.device("cpu"))
+    assert objective.scale(torch.tensor([[50.0], [0.0]])) == ceiling
