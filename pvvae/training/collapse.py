@@ -12,6 +12,7 @@ The verdict depends only on the lines of metrics.jsonl, so a resumed run comes t
 import math
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
+from itertools import pairwise
 from statistics import fmean
 from typing import Any
 
@@ -20,8 +21,9 @@ Line = Mapping[str, Any]
 PSNR_DROP = 4.0
 """Decibels below the best PSNR at which a VAE has collapsed. Ours: the healthy curves in
 docs/results dip by up to 3.5 dB, when a new stage raises the learning rate again."""
-GAN_ALLOWANCE = 1.0
-"""Further decibels if the best step came before the GAN, which trades PSNR for texture. Ours."""
+START_ALLOWANCE = 1.0
+"""Further decibels if the best step had another objective: it is step 0, or it came before the GAN,
+which trades PSNR for texture. Ours."""
 GREY_PSNR = 10.0
 """Roughly the PSNR of a VAE that returns grey. One that is near it has less to lose."""
 FLOW_RISE = 1.0
@@ -115,12 +117,13 @@ class CollapseDetector:
             step=step, held_out=held_out, train=self._train, error=_error(held_out), loss=loss
         )
         best, lowest, previous = self._best or now, self._lowest or now, self._previous or now
+        limit, noise = self._held_out_limit(best, step), self._noise()
+        loss_limit = TRAINING_MARGIN * self._limit + noise
         # Both are fractions of their limits, so 1 is a collapse.
-        limit, loss_limit = self._held_out_limit(best, step), TRAINING_MARGIN * self._limit
         drop, rise = (now.error - best.error) / limit, (loss - lowest.loss) / loss_limit
         # One bad batch can raise the mean of a window, so the window before it must agree.
         has_risen = rise > 1 and self._mean_loss(window_start)[0] - lowest.loss > loss_limit
-        overfits = self._overfits(now, best)
+        overfits = self._overfits(now, best, noise=noise)
 
         verdict = Verdict(healthy_step=self.verdict.healthy_step, best_step=best.step)
         if drop > 1 and not overfits:
@@ -161,6 +164,20 @@ class CollapseDetector:
                 losses.append(loss)
         return _decibels(fmean(losses)) if losses else math.nan, before
 
+    def _noise(self) -> float:
+        """Decibels by which the loss of a window may be higher by chance, as with small batches.
+
+        Only rises between healthy lines count, since falls may be progress. Their mean is about
+        half a standard deviation. Each is capped, so that one spike does not blind the detector.
+        """
+        healthy = [one for one in self._losses if one[0] <= self.verdict.healthy_step][-100:]
+        rises = [
+            min(3.0, max(0.0, _decibels(loss) - _decibels(before)))
+            * math.sqrt(min(1.0, (step - earlier) / WINDOW))
+            for (earlier, before), (step, loss) in pairwise(healthy)
+        ]
+        return 5 * fmean(rises) if rises else 0.0
+
     @property
     def _limit(self) -> float:
         return FLOW_RISE if self._is_denoiser else PSNR_DROP
@@ -174,9 +191,11 @@ class CollapseDetector:
         limit = min(PSNR_DROP, max(PSNR_DROP, -best.error - GREY_PSNR) / 2)
         meets_gan = self._gan_start is not None and best.step <= self._gan_start < step
         # The allowance does not help a run that has collapsed to count as recovered.
-        return limit + GAN_ALLOWANCE * (meets_gan and self.verdict.since is None)
+        return limit + START_ALLOWANCE * (
+            (meets_gan or best.step == 0) and self.verdict.since is None
+        )
 
-    def _overfits(self, now: _Validation, best: _Validation) -> bool:
+    def _overfits(self, now: _Validation, best: _Validation, *, noise: float) -> bool:
         """Whether progress on the training clips explains a worse validation."""
         # A denoiser that memorises its clips can get arbitrarily bad on others, but a VAE cannot.
         most = math.inf if self._is_denoiser else 2 * PSNR_DROP
@@ -187,7 +206,7 @@ class CollapseDetector:
         if math.isnan(best.loss):  # step 0 has none, and the first line may be collapsed already
             return has_gap and now.loss < _decibels(self._losses[0][1])
         # A denoiser trains at other noise levels than it is validated at, so its gap says little.
-        return now.loss < best.loss and (has_gap or self._is_denoiser)
+        return now.loss < best.loss + noise and (has_gap or self._is_denoiser)
 
     def _collapsed(
         self, now: _Validation, best: _Validation, severity: float, finding: str

@@ -40,13 +40,13 @@ def verdicts(line, held_out, train=None, **options):
 
 CURVES = {
     "sudden": (vae, [10, 21.4, 10.6, 10.6, 10.7], None, "..!!X"),
-    "slow": (vae, [30, 28.5, 27, 25.5, 24, 22.5], None, "...!!X"),
+    "slow": (vae, [10, 30, 28.5, 27, 25.5, 24, 22.5], None, "....!!X"),
     "barely trained": (vae, [10, 14, 10.6, 10.6, 10.6], None, "..!!X"),
     "spike": (vae, [10, 25, 15, 24, 26], None, "..!.."),
     "recovering": (vae, [30, 18, 22, 25, 28], None, ".!!!."),
     "not finite": (vae, [10, 11, math.nan], [10, 11, 11], "..!"),
     "the clips turn black": (vae, [10, 25, 12, 9, 9], [10, 25, 50, 60, 60], "..!!X"),
-    "a VAE memorises": (vae, [25, 23, 20, 20, 20], [25, 27, 30, 33, 35], "..ooo"),
+    "a VAE memorises": (vae, [25, 23, 19, 19, 19], [25, 27, 30, 33, 35], "..ooo"),
     "no held-out clips": (vae, [None] * 7, [10, 25, 25, 11, 11, 11, 11], "....!!X"),
     "Latte forgets": (latte, [2, 1.4, 2, 2, 2], None, "..!!X"),
     "Latte memorises": (latte, [2, 1.7, 2.9, 4.1, 4.9], [2, 1.2, 0.6, 0.3, 0.2], "..ooo"),
@@ -87,7 +87,7 @@ def test_no_stored_curve_raises_an_alarm():
 def test_the_noise_of_tiny_batches_raises_no_alarm(seed):
     chance, detector = random.Random(seed), CollapseDetector()
     for step in range(1, 5001):
-        detector.add(step, latte(chance.lognormvariate(0, 0.4)))
+        detector.add(step, latte(chance.lognormvariate(0, 0.8)))
         assert step % 50 or not detector.judge(step, latte(1.0)).finding
 
 
