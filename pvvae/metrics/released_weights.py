@@ -26,7 +26,6 @@ from pvvae.errors import ConfigError, said_of, shown
 from pvvae.files import apply_umask, write_bytes
 from pvvae.metrics.array_pickle import ArrayUnpickler
 from pvvae.metrics.weight_catalog import Download, WeightFile, default_cache, is_offline
-from pvvae.metrics.weight_download import REMEDY, download, download_lock
 from pvvae.metrics.weight_layouts import renamed
 from pvvae.run.progress_bar import say
 
@@ -55,6 +54,8 @@ def load(
         return tensors
     if is_offline() and (tensors := _load_first([source.find()], source, cache, rejected)):
         return tensors
+    from pvvae.metrics.weight_download import REMEDY, download_lock  # only the first run needs it
+
     with ExitStack() as stack:
         try:
             stack.enter_context(download_lock(cache))
@@ -94,6 +95,8 @@ def fetch(source: Download, *, cache: Path | None = None) -> Path:
 
     if path := intact():
         return path
+    from pvvae.metrics.weight_download import download, download_lock
+
     with download_lock(cache):
         if path := intact():
             return path
@@ -153,6 +156,8 @@ def _load_first(
 
 def _load_remote(source: WeightFile, cache: Path) -> dict[str, Tensor]:
     read = partial(_read_named, source=source)
+    from pvvae.metrics.weight_download import download
+
     path = download(source.name, source.releases, cache, verify=read)
     tensors = read(path)
     if _keep(tensors, source, cache):

@@ -20,7 +20,6 @@ from pvvae.engine import Engine, KernelFlags, compile_static, share_clips, step_
 from pvvae.pretrained.runs import checkpoint_of
 from pvvae.run import checkpoints
 from pvvae.run.run import Run
-from pvvae.training.branch import start_branch
 from pvvae.training.loop import run_loop, write_snapshot
 from pvvae.training.monitoring.flops import CountFlops, SlotWork, Work, peak_flops, say_attention
 from pvvae.training.monitoring.latent_health import (
@@ -46,7 +45,6 @@ from pvvae.vae.objective import (
 from pvvae.vae.plugins import Draws, Grid
 from pvvae.vae.regularized import regularized
 from pvvae.vae.step_zero import copy_from_teacher
-from pvvae.vae.teacher_comparison import compare_with_teacher
 from pvvae.vae.validation import HeldOut
 
 
@@ -72,7 +70,10 @@ def train(
     """
     with Run(config, stage=stage) as run:
         if not run.finished:
-            start_branch(config, stage=stage)
+            if config.branch is not None:
+                from pvvae.training.branch import start_branch
+
+                start_branch(config, stage=stage)
             trainer = VAETrainer(config, run, count=count, freeze_encoder=freeze_encoder)
             data = trainer.data
             videos = subset_videos(data.index) if distributed.is_main() else None
@@ -99,6 +100,8 @@ def train(
                 planned=planned,
             )
             if config.teacher is not None and distributed.is_main():
+                from pvvae.vae.teacher_comparison import compare_with_teacher
+
                 compare_with_teacher(config)
 
 

@@ -293,7 +293,8 @@ def test_a_run_folder_that_was_made_with_another_config(
     config: Path, tmp_path: Path, told: Told, told_by_stage: Told
 ) -> None:
     _begin(config, tmp_path / "run")
-    right = "this run folder was made with another config: steps: 2 != 3; choose another run=..."
+    right = "this run folder was made with another config: steps: 2 != 3 "
+    right += "(the learning rates depend on it); choose another run=..."
     for line in (told("train", config, "steps=3"), told_by_stage(config, "steps=3")):
         assert line.startswith(f"{tmp_path / 'run'}: {right}")
     assert (tmp_path / "run/metrics.jsonl").read_text() == "{}\n"

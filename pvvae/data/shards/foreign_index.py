@@ -7,12 +7,15 @@ It therefore leaves the headers of videos alone unless it is asked for them.
 import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from pvvae.data.shards import tars
 from pvvae.data.shards.samples import Contents, Shard, load_contents, read_index, save_contents
-from pvvae.data.shards.scan_record import ScanRecord, scan_record
 from pvvae.errors import ConfigError
 from pvvae.run.progress_bar import say
+
+if TYPE_CHECKING:
+    from pvvae.data.shards.scan_record import ScanRecord
 
 FOREIGN_INDEX = "index.pvvae.json"
 """Our index of shards that someone else made; an ``index.json`` may be theirs."""
@@ -35,6 +38,8 @@ def foreign_index(folder: Path, *, headers: bool = False) -> Contents:
     known = _indexed(folder)
     if known is None:
         with_headers = headers or _has_headers(folder)
+        from pvvae.data.shards.scan_record import scan_record  # most runs never scan
+
         with scan_record(folder / SCAN, headers=with_headers) as record:
             # Another process may have scanned while this one waited.
             known = _indexed(folder) or _scanned(folder, record)
@@ -74,7 +79,7 @@ def _has_headers(folder: Path) -> bool:
     return known is not None and known["settings"].get("headers") is True
 
 
-def _scanned(folder: Path, record: ScanRecord) -> Contents:
+def _scanned(folder: Path, record: "ScanRecord") -> Contents:
     """Scan foreign shards, and keep the index beside them."""
     from pvvae.data.shards.foreign import scan_foreign  # most readers find an index
 

@@ -9,7 +9,9 @@ from pvvae.metrics.artefacts.cycles import cycle_at
 from pvvae.metrics.artefacts.findings import Frames
 from pvvae.metrics.artefacts.periods import folded
 from pvvae.metrics.artefacts.residual import column_means, row_means
-from pvvae.metrics.artefacts.temporal import ROUNDING
+
+ROUNDING = 1 / 12
+"""Mean squared error of rounding to whole levels; smaller errors count as this."""
 
 CELL_PATTERN = "cell_pattern"
 

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 import numpy as np
 from scipy.ndimage import maximum_filter1d
 
+from pvvae.metrics.artefacts.cheap import ROUNDING as ROUNDING
 from pvvae.metrics.artefacts.cycles import Cycle, cycle_at, find_cycle
 from pvvae.metrics.artefacts.findings import (
     ClipArtefacts,
@@ -23,8 +24,6 @@ LEAST_DECIBELS = 1.0
 """Least difference in error between the best and the worst position of a cycle."""
 LEAST_Z = 6.0
 """Least size of a single jump, in standard deviations of the other changes between frames."""
-ROUNDING = 1 / 12
-"""Mean squared error of rounding to whole levels; smaller errors count as this."""
 PLOTTED = 65
 """Most frames in a plot."""
 COLUMNS = 10

@@ -205,7 +205,7 @@ def test_a_run_that_decays_to_its_last_step_cannot_be_lengthened(folder: Path) -
     plain = PLAIN | {"optimizer": {"schedule": "cosine"}}
     (folder / "metrics.jsonl").write_text("")
     (folder / "config.yaml").write_text(yaml.safe_dump(plain))
-    with pytest.raises(ConfigError, match="another config: steps: 10 != 20; choose"):
+    with pytest.raises(ConfigError, match=r"10 != 20 \(the learning rates depend on it\); choose"):
         check_same_config(folder, plain | {"steps": 20})
 
 
