@@ -47,6 +47,7 @@ def runs(shards, tmp_path_factory, measured_fast):
         "history=0.5",
         "engine.ema_decay=0.1",
         "optimizer.lr=0.1",
+        "loop.on_collapse=ignore",  # the weights only have to differ from the initial ones
     )
     sample(folder, folder / "samples")
     return folder

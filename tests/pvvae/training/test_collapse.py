@@ -16,7 +16,7 @@ from pvvae.training.collapse import CollapseDetector
 from pvvae.training.loop import LoopConfig, run_loop
 from pvvae.training.monitoring.monitor import MonitorConfig
 from tests.processes import ROOT
-from tests.pvvae.training.test_best_step import KilledError, Scripted
+from tests.pvvae.training.scripted import KilledError, Scripted
 from tests.stages.cuts import metrics
 
 
