@@ -130,6 +130,12 @@ class Cluster:
                 daemon.kill()
         for process in self._processes():
             process.kill()
+        # The daemons of cancelled steps wait for the controller. Their logs show whose they are.
+        for process in psutil.process_iter():
+            with suppress(psutil.Error):
+                files = process.open_files() if process.name().startswith("slurmstepd") else ()
+                if any(Path(file.path).parent == self.folder for file in files):
+                    process.kill()
         self._daemons.clear()
 
     @property
