@@ -135,6 +135,7 @@ def _expected(
         key_every=settings.group if is_video else 1,
         count=round(scale * sum(_clips(header, settings) for header in usable)),
         frames=1 if typical.source.is_image else settings.frames,
+        fast_decode=is_video and settings.store == "video" and settings.fast_decode is not False,
     )
 
 

@@ -250,6 +250,8 @@ def script(batches: Sequence[Batch], graph: Graph) -> Iterator[str]:
         yield f"# First move these outdated runs away: {one_line(shlex.join(outdated))}"
     for job in (job for job in graph.jobs if job.earlier):
         yield one_line(f"# First move {job.earlier} back, in place of {job.name}")
+    for job in (job for job in graph.jobs if job.branches):
+        yield one_line(f"# {job.name} must first branch; run the command without --dry-run")
     yield shlex.join(["mkdir", "-p", str((graph.folder / JOBS).parent)])
     variables: dict[str, str] = {}  # by batch
     tasks: dict[str, dict[str, str]] = {}  # ids, by batch and name

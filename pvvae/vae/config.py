@@ -31,7 +31,6 @@ from pvvae.pretrained.widening import is_narrower, widen
 from pvvae.run.folder import is_run
 from pvvae.run.interface import HELD_OUT, OPTIONAL_CLIPS, TRAIN, UNRECORDED, Input
 from pvvae.run.run import RunConfig
-from pvvae.training.branch import branch_point
 from pvvae.training.loop import LoopConfig
 from pvvae.training.monitoring.monitor import MonitorConfig
 from pvvae.training.tuning import TuningConfig
@@ -159,7 +158,10 @@ class VAETrainingConfig(RunConfig):
     def check(self, processes: int) -> None:
         if isinstance(self.teacher, PeerConfig) and self.teacher.weights is None:
             raise ConfigError("teacher.weights: null means random weights; name trained ones")
-        branch_point(self)
+        if self.branch is not None:
+            from pvvae.training.branch import branch_point  # few runs need it
+
+            branch_point(self)
         self.open(processes)
 
     def open(self, processes: int) -> "OpenedData":

@@ -116,6 +116,7 @@ PANELS = (
     Panel(title="Discriminator loss", name="discriminator"),
     Panel(title=HELD_OUT["flow"].label, name="flow", log=True),
     Panel(title="Use of text; dashed: its lower bound", name="text_gain", floor="text_gain_low"),
+    Panel(title="Largest attention logit", name="attention_logit", log=True),
     Panel(
         title="FVD of samples; dashed: of reconstructions",
         name="fvd",
