@@ -119,7 +119,7 @@ BALL_SCORES: Mapping[str, ScoreEntry] = {
     "path_error": _exact("Path error", "px", "lower"),
     "velocity_error": _exact("Velocity error", "px a frame", "lower"),
     "roundness": _exact("Roundness", "", "higher"),
-    "sharpness": _exact("Sharpness", "", "higher"),
+    "ball_sharpness": _exact("Sharpness", "", "higher"),
     "colour_constancy": _exact("Constancy of colour", "", "higher"),
     "size_constancy": _exact("Constancy of size", "", "higher"),
     "ball_speed": _exact("Speed of the ball", "px a frame", None),

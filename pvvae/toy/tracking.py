@@ -245,7 +245,7 @@ def ball_scores(clip: NDArray[np.uint8]) -> dict[str, float]:
         "path_error": path_error,
         "velocity_error": velocity_error,
         "roundness": float(track.roundness.mean()) * discount,
-        "sharpness": track.sharpness,
+        "ball_sharpness": track.sharpness,
         "colour_constancy": colour,
         "size_constancy": size,
         "ball_speed": speed,
