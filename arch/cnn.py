@@ -11,6 +11,7 @@ follows Wan and SSVAE.
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from itertools import takewhile
 from typing import Any, Literal
 
 import torch
@@ -19,7 +20,15 @@ from einops import rearrange, reduce, repeat
 from torch import Tensor, nn
 
 from arch import ranges
-from arch.interface import Backbone, BackboneConfig, LatentFacts, Posterior, Stride
+from arch.interface import (
+    Backbone,
+    BackboneConfig,
+    LatentFacts,
+    Posterior,
+    Stride,
+    Tap,
+    WithBottleneck,
+)
 from arch.latents import INITIAL_LOGVAR
 from arch.layers.attention import attention
 from arch.layers.causal_conv import CausalConv3d, CausalUpsampleConv3d
@@ -47,7 +56,7 @@ VAEs put time first, which preserves the two halves in time; images have no such
 
 @register(BackboneConfig, "cnn")
 @dataclass(frozen=True, kw_only=True)
-class CNNConfig(BackboneConfig):
+class CNNConfig(WithBottleneck, BackboneConfig):
     """Stages that halve space and time, then stages that halve only space (section 3.1)."""
 
     encoder_channels: tuple[Channels, ...]
@@ -183,6 +192,11 @@ class CNN(Backbone):
         layers = [*self.encoder.layers, *self.decoder.layers]
         return tuple(layer for layer in layers if isinstance(layer, SEGMENTS))
 
+    def hidden_taps(self) -> tuple[Tap, ...]:
+        """The residual and attention blocks at the resolution of the latents."""
+        coarse = takewhile(lambda layer: not isinstance(layer, Upsample), self.decoder.layers)
+        return tuple(Tap(layer, self.decoder.enter.out_channels) for layer in coarse)
+
     def encode(self, x: Tensor, observed: Tensor | None = None) -> Posterior:
         """Posterior of every group. ``observed`` is ignored, since no group sees a later one."""
         self.latent_frames(x.shape[2])
@@ -231,6 +245,7 @@ class Encoder(Stream, nn.Module):
         assert self.moments.bias is not None
         nn.init.zeros_(self.moments.weight[config.latent_channels :])
         nn.init.constant_(self.moments.bias[config.latent_channels :], INITIAL_LOGVAR)
+        self.bottleneck = config.build_bottleneck(config.latent_channels)
 
     def forward(self, x: Tensor) -> Tensor:
         x = x.contiguous(memory_format=torch.channels_last_3d)
@@ -241,7 +256,7 @@ class Encoder(Stream, nn.Module):
             x = by_group(layers[: self.fine], x, stride=self.time_stride)
             for layer in layers[self.fine :]:
                 x = layer(x)
-        out: Tensor = self.moments(self.out(x) + self._average(x))
+        out: Tensor = self.bottleneck(self.moments(self.out(x) + self._average(x)))
         return out
 
     def stream(self, x: Tensor, past: Past | None = None) -> tuple[Tensor, Past]:
@@ -249,7 +264,7 @@ class Encoder(Stream, nn.Module):
         x = x.contiguous(memory_format=torch.channels_last_3d)
         x, layers = through(self.layers, x, part(past, 0))
         y, out = through(self.out, x, part(past, 1))
-        moments: Tensor = self.moments(y + self._average(x))
+        moments: Tensor = self.bottleneck(self.moments(y + self._average(x)))
         return moments, (layers, out)
 
     def _average(self, x: Tensor) -> Tensor:

@@ -18,8 +18,15 @@ from typing import Annotated, Any, ClassVar, NamedTuple
 import torch
 from torch import Tensor, nn
 
+from arch.bottlenecks import Bottleneck as Bottleneck
+from arch.bottlenecks import BottleneckConfig as BottleneckConfig
+from arch.bottlenecks import WithBottleneck as WithBottleneck
+from arch.bottlenecks import bottleneck_of as bottleneck_of
 from arch.interop import wan_file as wan_file
 from arch.interop.diffusers_source import find_vae as find_vae
+from arch.interop.features import DEFAULT_MODEL as DEFAULT_MODEL
+from arch.interop.features import FrozenFeatures as FrozenFeatures
+from arch.interop.features import frozen_in as frozen_in
 from arch.interop.torchvision import import_torchvision as import_torchvision
 from arch.interop.weights import check_finite as check_finite
 from arch.interop.weights import check_fits as check_fits
@@ -31,6 +38,9 @@ from arch.latents import Stride as Stride
 from arch.layers.streaming import Past as Past
 from arch.layers.streaming import Stream as Stream
 from arch.layers.streaming import check_chunk as check_chunk
+from arch.layers.taps import Tap as Tap
+from arch.layers.taps import tapped as tapped
+from arch.layers.taps import widths_of as widths_of
 from arch.layers.token_group import TokenGroup as TokenGroup
 from arch.ranges import Channels, Range
 from arch.registry import family_in
@@ -47,6 +57,10 @@ class Network(nn.Module):
         ``forward``, contain neither another segment nor the head, and draw no random numbers. Empty
         by default.
         """
+        return ()
+
+    def hidden_taps(self) -> tuple[Tap, ...]:
+        """The blocks whose outputs a loss may read, in forward order; a VAE gives its decoder's."""
         return ()
 
     def attention_used(self, device: torch.device, dtype: torch.dtype) -> str | None:
@@ -228,10 +242,20 @@ class Backbone(Shareable, ABC):
         """Whether a clip can be processed in chunks, with exactly the same result.
 
         ``encoder.stream`` maps pixels to moments (for :meth:`Posterior.from_moments`), and
-        ``decoder.stream`` latents to pixels; see :class:`arch.layers.streaming.Stream`.
+        ``decoder.stream`` latents to pixels; see :class:`arch.layers.streaming.Stream`. They do
+        not run :meth:`encode` and :meth:`decode`, so a subclass that changes those does not stream.
         """
         coders = (self.encoder, self.decoder)
-        return self.causal and all(isinstance(coder, Stream) for coder in coders)
+        has_streams = all(isinstance(coder, Stream) for coder in coders)
+        return self.causal and has_streams and not self.overridden_coding()
+
+    def overridden_coding(self) -> list[str]:
+        """The methods of encoding and decoding that this class changes in its parent network."""
+        own = [vars(base) for base in type(self).__mro__ if base is not Backbone]
+        names = ("encode", "decode", "decode_padded")
+        # Every network defines encode, so the first that does so is the parent.
+        parent = max(i for i, methods in enumerate(own) if "encode" in methods)
+        return [name for name in names if any(name in methods for methods in own[:parent])]
 
     def look_back(self, frames: int) -> None:
         """Limit the temporal context to that of a clip of ``frames`` frames.

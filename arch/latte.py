@@ -7,8 +7,9 @@ once per sample instead of once per row, and position embeddings are computed fo
 of stored.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Annotated, Literal
 
 import torch
@@ -16,7 +17,7 @@ from einops import rearrange
 from torch import Tensor, nn
 
 from arch import ranges
-from arch.interface import Denoiser, DenoiserConfig, Text
+from arch.interface import Denoiser, DenoiserConfig, Tap, Text
 from arch.layers.attention import Backend, Call, explained
 from arch.layers.conditioning import LabelTable, Linear, TimeEmbedding
 from arch.layers.latte_block import (
@@ -169,6 +170,15 @@ class Latte(Denoiser):
     def segments(self) -> tuple[nn.Module, ...]:
         """The Transformer blocks."""
         return tuple(self.blocks)
+
+    def hidden_taps(self) -> tuple[Tap, ...]:
+        def on_grid(index: int, tokens: Tensor, grid: Sequence[int]) -> Tensor:
+            t, h, w = grid
+            dim, length = (2, h * w) if index % 2 else (1, t)
+            whole = self.sequence.gather(tokens, dim=dim, length=length)
+            return rearrange(whole, "b t (h w) d -> b d t h w", h=h)
+
+        return tuple(Tap(one, self.width, partial(on_grid, i)) for i, one in enumerate(self.blocks))
 
     def forward(
         self, x: Tensor, time: Tensor, label: Tensor | None = None, text: Text | None = None

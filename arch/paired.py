@@ -6,7 +6,7 @@ import torch
 from torch import Tensor, nn
 
 from arch import ranges
-from arch.interface import Backbone, BackboneConfig, PeerConfig, Posterior
+from arch.interface import Backbone, BackboneConfig, PeerConfig, Posterior, Tap
 from arch.peers.diffusers import DiffusersConfig
 from arch.registry import register
 
@@ -84,6 +84,12 @@ class Paired(Backbone):
     def segments(self) -> tuple[nn.Module, ...]:
         """Those of the two halves."""
         return self._segments
+
+    def hidden_taps(self) -> tuple[Tap, ...]:
+        return self.decoding.hidden_taps()
+
+    def overridden_coding(self) -> list[str]:
+        return [*self.encoding.overridden_coding(), *self.decoding.overridden_coding()]
 
     def fitted_weights(self, clips: list[Tensor]) -> dict[str, Tensor]:
         fitted = self._student.build().fitted_weights(clips)

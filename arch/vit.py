@@ -14,7 +14,15 @@ import torch
 from einops import rearrange, reduce
 from torch import Tensor, nn
 
-from arch.interface import Backbone, BackboneConfig, LatentFacts, Posterior, Stride
+from arch.interface import (
+    Backbone,
+    BackboneConfig,
+    LatentFacts,
+    Posterior,
+    Stride,
+    Tap,
+    WithBottleneck,
+)
 from arch.latents import INITIAL_LOGVAR
 from arch.layers import token_group as sharing
 from arch.layers.attention import Call, explained
@@ -32,7 +40,7 @@ costs less than dropping the coefficients that do not fit into the latent (35 dB
 
 @register(BackboneConfig, "vit")
 @dataclass(frozen=True, kw_only=True)
-class ViTConfig(BackboneConfig, TrunkConfig):
+class ViTConfig(WithBottleneck, BackboneConfig, TrunkConfig):
     """Patch embedding, pre-norm blocks, a linear map to the latent, and the same way back."""
 
     patch: tuple[Cells, Cells, Cells]
@@ -89,7 +97,8 @@ class ViT(Backbone):
 
     attends_globally = True
 
-    def __init__(self, config: ViTConfig) -> None:
+    def __init__(self, config: ViTConfig, *, encoder: Any = None) -> None:
+        """``encoder`` replaces the paper's, and has a ``trunk`` like it."""
         super().__init__()
         self.stride = Stride(time=config.patch[0], space=config.patch[1])
         self.latent_channels = config.latent_channels
@@ -97,7 +106,7 @@ class ViT(Backbone):
         self.heads = config.heads
         self.head_dim = config.width // config.heads
         self.backend = config.attention_backend
-        self.encoder: Encoder = Encoder(config)
+        self.encoder: Encoder = encoder or Encoder(config)
         self.decoder: Decoder = Decoder(config)
 
     @property
@@ -108,6 +117,16 @@ class ViT(Backbone):
     def segments(self) -> tuple[nn.Module, ...]:
         """The Transformer blocks."""
         return (*self.encoder.trunk.blocks, *self.decoder.trunk.blocks)
+
+    def hidden_taps(self) -> tuple[Tap, ...]:
+        trunk = self.decoder.trunk
+
+        def on_grid(tokens: Tensor, grid: Sequence[int]) -> Tensor:
+            t, h, w = grid
+            whole = trunk.sequence.gather(tokens, dim=1, length=t * h * w)
+            return rearrange(whole, "b (t h w) d -> b d t h w", t=t, h=h)
+
+        return tuple(Tap(block, self.heads * self.head_dim, on_grid) for block in trunk.blocks)
 
     def encode(self, x: Tensor, observed: Tensor | None = None) -> Posterior:
         """Posterior of every group; full attention hides the tokens of unobserved groups."""
@@ -178,6 +197,7 @@ class Encoder(Stream, nn.Module):
             _pass_on(self.embed)
             nn.init.eye_(self.moments.weight[: config.latent_channels])
             nn.init.constant_(self.moments.bias[config.latent_channels :], COSINES_LOGVAR)
+        self.bottleneck = config.build_bottleneck(config.latent_channels)
 
     def forward(self, x: Tensor, observed: Tensor | None = None) -> Tensor:
         return self._moments(self.trunk(self._embed(x, first=True), observed))
@@ -202,8 +222,8 @@ class Encoder(Stream, nn.Module):
         return tokens
 
     def _moments(self, tokens: Tensor) -> Tensor:
-        moments: Tensor = self.moments(tokens)
-        return rearrange(moments, "b t h w c -> b c t h w")
+        moments: Tensor = self.bottleneck(rearrange(self.moments(tokens), "b t h w c -> b c t h w"))
+        return moments
 
 
 class Decoder(Stream, nn.Module):

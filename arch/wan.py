@@ -114,9 +114,17 @@ class WanConfig(BackboneConfig):
 
     def export(self, folder: Path, weights: Mapping[str, Tensor]) -> None:
         """A folder of diffusers; its latents are not normalised (mean 0, deviation 1)."""
+        self._check_plain()
         names = {_ours(name): name for name in self._on_meta().state_dict()}
         theirs = {names[name]: value for name, value in weights.items()}
         write_folder(folder, class_of_diffusers(CLASS), self.arguments(), theirs)
+
+    def _check_plain(self) -> None:
+        """Refuse to write a plugin's weights for Wan's own code, which lacks its methods."""
+        with torch.device("meta"):
+            own = self.build().overridden_coding()
+        if own:
+            raise ValueError(f"{self.name} has its own {own[0]}; use --format pretrained")
 
     def narrowed(self, source: BackboneConfig) -> BackboneConfig:
         if isinstance(source, WanConfig):
@@ -135,6 +143,7 @@ class WanConfig(BackboneConfig):
         return {_ours(name): value.float() for name, value in theirs.items()}
 
     def to_single_file(self, weights: Mapping[str, Tensor]) -> dict[str, Tensor]:
+        self._check_plain()
         return {new: weights[_ours(old)].contiguous() for old, new in self._authors_names().items()}
 
     def _check_version(self, *, shortcuts: bool, where: str = "") -> None:

@@ -9,7 +9,9 @@ import torch
 
 from arch import registry
 from arch.interface import import_torchvision
+from pvvae.config import read_yaml
 from pvvae.vae.plugins import MaskingConfig, PixelLossConfig, RegularizerConfig
+from tests.tiny import CONFIGS
 
 MANUAL = (Path(__file__).parents[1] / "docs/objective.md").read_text()
 OF_VAE, OF_DENOISER = MANUAL.split("## The denoiser's loss and sampler")
@@ -52,3 +54,35 @@ def write_small_dino(folder: Path) -> str:
         '{"image_mean": [0.485, 0.456, 0.406], "image_std": [0.229, 0.224, 0.225]}'
     )
     return str(folder)
+
+
+def write_small_jepa(folder: Path) -> str:
+    """A V-JEPA 2 with random weights, for frames of 32 pixels."""
+    import_torchvision()
+    from transformers import VJEPA2Config, VJEPA2Model
+
+    torch.manual_seed(0)
+    trunk = {"hidden_size": 24, "num_hidden_layers": 2, "num_attention_heads": 2}
+    predictor = {f"pred_{key}": value for key, value in trunk.items()}
+    config = VJEPA2Config(crop_size=32, initializer_range=0.2, **trunk, **predictor)
+    VJEPA2Model(config).save_pretrained(folder)
+    (folder / "video_preprocessor_config.json").write_text('{"do_normalize": true}')
+    return str(folder)
+
+
+def small_rae(model: str, **keys: Any) -> dict[str, Any]:
+    """The shipped rae at a small size, as plain data."""
+    sizes = {"width": 32, "heads": 2, "encoder_blocks": 1, "decoder_blocks": 2, "mlp_ratio": 2}
+    shipped = read_yaml(CONFIGS / "rae/backbone.yaml")["backbone"]
+    return shipped | sizes | {"model": model, "latent_channels": 8} | keys
+
+
+def write_tokenizer_examples(folder: Path) -> list[str]:
+    """Save the plugins of docs/tokenizers.md under their names, and return their paths."""
+    page = (CONFIGS.parent / "docs/tokenizers.md").read_text()
+    examples = dict(re.findall(r"(\w+\.py):\n\n```python\n(.*?)```", page, re.DOTALL))
+    assert len(examples) == 3
+    for name, text in examples.items():
+        assert len(text.splitlines()) <= 40
+        (folder / name).write_text(text)
+    return [str(folder / name) for name in examples]

@@ -168,6 +168,8 @@ class Lapped(Backbone):
         return out
 
     def decode_padded(self, z: Tensor, observed: int | Tensor) -> Tensor:
+        if {"decode"} == {"decode", "decode_padded"} & set(self.overridden_coding()):
+            return self.decode(z)  # a plugin's own must not be bypassed
         out: Tensor = self.decoder(z, observed)
         return out
 

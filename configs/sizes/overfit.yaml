@@ -26,6 +26,13 @@ networks:
     decoder_finetune: {steps: 300, optimizer: {lr: 1e-2}, objective: {gan_start: 297}}
   vit:
     backbone: {width: 192, heads: 3, encoder_blocks: 1, decoder_blocks: 1, mlp_ratio: 2}
+  rae:                         # on 32 pixels, since the frozen encoder takes most of the time
+    backbone: {model: facebook/dinov2-small, width: 192, heads: 3, encoder_blocks: 1, decoder_blocks: 1, mlp_ratio: 2}
+    height: 32
+    width: 32
+    held_out: {height: 32, width: 32}
+    data: {buckets: [{frames: 17, height: 32, width: 32, batch: 6}]}
+    image_pretrain: {data: {buckets: [{frames: 1, height: 32, width: 32, batch: 6}]}}
 set:                           # keys as on the command line: for every stage that has them, or for the one named
   backbone: {latent_channels: 32}
   height: 64

@@ -1,6 +1,6 @@
 # The CNN against the Transformer on your videos: at equal training FLOPs, each at its own learning rate.
 # Run: pvvae study configs/studies/backbones.yaml videos=DIR size=small
-# The last two rows show what shared rates would have changed.
+# The last two rows show what shared rates would have changed. include=rae adds a VAE on a frozen pretrained encoder.
 title: "CNN or Transformer, at equal FLOPs"
 folder: runs/studies/backbones
 note: >-
@@ -50,6 +50,13 @@ factors:
     Transformer, other's rates:
       images: {config: configs/vit/image_pretrain.yaml, rate_of: CNN}
       vae: {config: configs/vit/predictive.yaml, rate_of: CNN}
+optional:
+  rae:                           # its FLOPs include running the frozen encoder, but not that encoder's pretraining
+    factors:
+      backbone:
+        Frozen encoder:
+          images: {network: rae}
+          vae: {network: rae}
 data: vae
 costs:
   parameters: {stage: rebuilt, value: parameters}

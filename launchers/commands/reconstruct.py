@@ -142,6 +142,9 @@ def _opened(source: Path) -> "tuple[PredictiveVAE, WeightFacts]":
         return open_vae(peer).to(distributed.device()), WeightFacts()
     run = scored_vae(source)
     vae = load_vae(run).to(distributed.device())
+    backbone = vae.backbone
+    if backbone.causal and not backbone.streams and (own := backbone.overridden_coding()):
+        print(f"{run}: its plugin has its own {own[0]}, so it takes clips and does not stream")
     return vae, WeightFacts(trained_frames=trained_frames(run), trained_sizes=trained_sizes(run))
 
 

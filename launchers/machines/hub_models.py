@@ -32,8 +32,9 @@ def hub_problems(configs: Sequence[Mapping[str, Any]], *, fetch: bool) -> Iterat
             elif fetch and name.startswith(HUB):
                 located(name)
             elif fetch and not Path(name).exists() and _is_transformers_model(key, name):
+                pinned = key.removesuffix("model") + "revision"
                 with hub_errors(f"{key}: {name} is no folder, and the hub does not give it"):
-                    hub_cache.fetch(name)
+                    hub_cache.fetch(name, revision=value_at(plain, pinned))
         except ConfigError as error:
             yield str(error)
 

@@ -31,6 +31,8 @@ class Stage:
     """A further name by which keys can address it."""
     latent: str | None = None
     """The latent of its VAE, such as ``t4s8c16``, if a variable or a study's factor chooses one."""
+    network: str | None = None
+    """A value of ``backbone=`` that a study's factor chooses for this stage."""
 
     @cached_property
     def plain(self) -> dict[str, Any]:

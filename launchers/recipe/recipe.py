@@ -34,8 +34,8 @@ from stages import program
 VARIABLES = ("videos", "images", "size", "backbone", LATENT, "text", "recipe", "optimizer")
 PREPARE = "prepare."
 """Prefix of the options of ``pvvae data prepare``, as in ``prepare.fps=10``."""
-NETWORKS = ("cnn", "vit")
-"""The paper's backbones, which ``backbone=`` takes by name and every size scales."""
+NETWORKS = ("cnn", "vit", "rae")
+"""The backbones that ``backbone=`` takes by name and every size scales."""
 WIDTH_PER_CHANNEL = 4
 """Least width of Latte for each latent channel. Ours: it learned motion at 6, and none at 2."""
 
@@ -217,11 +217,13 @@ def _sized(
 
     The keys of a user's size ``file`` are checked.
     """
-    chosen = {} if backbone is None else _backbone_sets(backbone)
-    bare = [
-        replace(stage, sets={k: v for k, v in chosen.items() if k in stage.plain})
-        for stage in stages
-    ]
+
+    def with_backbone(stage: Stage) -> Stage:
+        name = stage.network or backbone
+        chosen = {} if name is None else _backbone_sets(name)
+        return replace(stage, sets={k: v for k, v in chosen.items() if k in stage.plain})
+
+    bare = [with_backbone(stage) for stage in stages]
     names, main = set(program.names()), _backbone_of(bare)
     if file:  # a study may lack stages that the size names
         absent = names - {stage.kind for stage in stages}
@@ -233,7 +235,7 @@ def _sized(
 
     def scaled(stage: Stage) -> Stage:
         network = stage.plain.get("backbone", main.plain["backbone"]).get("name")
-        keys = size.keys(network if backbone in (None, *NETWORKS) else None)
+        keys = size.keys(network if (stage.network or backbone) in (None, *NETWORKS) else None)
         sets = keys_for(stage, keys, names=names)
         if file:
             check_values(stage, sets, file=file)
@@ -266,7 +268,7 @@ def _backbone_sets(backbone: str) -> dict[str, Any]:
     path = ROOT / backbone / "backbone.yaml" if backbone in NETWORKS else find_config(backbone)
     if not path.is_file():
         raise ConfigError(
-            f"backbone: must be {' or '.join(NETWORKS)}, or a YAML file like "
+            f"backbone: must be {', '.join(NETWORKS)}, or a YAML file like "
             f"configs/cnn/backbone.yaml; there is no file {quoted(backbone)}"
         )
     data = codec.read_yaml(path)

@@ -38,11 +38,12 @@ OUT = "out"
 """Key of such a stage that names the prepared folder."""
 SHORT_SIDE = "prepare.short_side"
 SIDES = ("train", "held_out")
-BUCKETS, CLIP_FRAMES = "data.buckets", "clip_frames"
-SHAPING = (CONFIG, BUCKETS, CLIP_FRAMES, LATENT)
-"""The keys of a factor that sizes and data depend on. Two are not config keys. ``clip_frames``
+BUCKETS, CLIP_FRAMES, NETWORK = "data.buckets", "clip_frames", "network"
+SHAPING = (CONFIG, BUCKETS, CLIP_FRAMES, LATENT, NETWORK)
+"""The keys of a factor that sizes and data depend on. Three are not config keys. ``clip_frames``
 gives every bucket that many frames, and keeps the pixels of a batch about equal. ``latent`` sets
-the variable of that name for the whole cell, in whichever stage it appears."""
+the variable of that name for the whole cell, in whichever stage it appears. ``network`` does for
+one stage what the variable ``backbone`` does for all."""
 Variant = tuple[str, str]
 """A stage's name, and as JSON the ``SHAPING`` keys that a cell's factors set in it."""
 PLAIN = "{}"
@@ -204,7 +205,7 @@ def _stage(study: Study, variant: Variant, stated: Sets, variables: Mapping[str,
     sets = {key: value for key, value in stated.items() if not _is_late(key, value)}
     sets |= {key: value for key, value in shape.items() if key == BUCKETS}
     config = config_named(str(shape.get(CONFIG, study.stages[name].config)))
-    stage = Stage(config, label=name, latent=shape.get(LATENT))
+    stage = Stage(config, label=name, latent=shape.get(LATENT), network=shape.get(NETWORK))
     if CONFIG in shape and (network := stage.plain.get("backbone")):  # a factor chose the network
         size = size_label(variables.get("size", "full"))
         sets |= study.sizes.get(f"{network.get('name')}_{size}", {}).get(name, {})

@@ -13,6 +13,7 @@ from typing import Any, Self
 import torch
 from torch import Tensor, nn
 
+from arch.interface import Bottleneck, bottleneck_of
 from pvvae.autoencoder.outputs import Decoded, Encoded, LatentDistribution
 from pvvae.autoencoder.tiled import decode_tiles, encode_tiles
 from pvvae.autoencoder.tiling import Tiling
@@ -213,10 +214,46 @@ class Autoencoder(nn.Module):
         Raises:
             ValueError: for a shape that has no such latents.
         """
+        self._check_latents(z)
+        return Decoded(self._slice_by_slice(z, self._decode_tiles))
+
+    @property
+    def codebook_size(self) -> int:
+        """The number of token ids of a discrete bottleneck; 0 for continuous latents."""
+        bottleneck = bottleneck_of(self.backbone)
+        return bottleneck.codebook_size if bottleneck else 0
+
+    def tokens(self, z: Tensor) -> Tensor:
+        """The int64 ids (B, n, t, h, w) of the n codes nearest to each cell of (B, c, t, h, w).
+
+        Raises:
+            ValueError: if the latents are continuous, or have another shape.
+        """
+        self._check_latents(z)
+        return self._quantizer().tokens(z.to(self.dtype))
+
+    def from_tokens(self, ids: Tensor) -> Tensor:
+        """The latents (B, c, t, h, w) of ids as :meth:`tokens` gives them, for :meth:`decode`.
+
+        Raises:
+            ValueError: if the latents are continuous, or these are no such ids.
+        """
+        quantizer = self._quantizer()
+        is_whole = ids.ndim == 5 and not ids.is_floating_point()
+        if not is_whole or ids.long().min() < 0 or ids.long().max() >= self.codebook_size:
+            raise ValueError(f"ids must be integers (B, n, t, h, w), 0 to {self.codebook_size - 1}")
+        return quantizer.from_tokens(ids.long())
+
+    def _quantizer(self) -> Bottleneck:
+        bottleneck = bottleneck_of(self.backbone)
+        if bottleneck is None or not bottleneck.codebook_size:
+            raise ValueError("this VAE has no tokens; train one with backbone.bottleneck.name=fsq")
+        return bottleneck
+
+    def _check_latents(self, z: Tensor) -> None:
         if z.ndim != 5 or z.shape[1] != self._config.z_dim:
             expected = f"(B, {self._config.z_dim}, t, h, w)"
             raise ValueError(f"latents must be {expected}, got {tuple(z.shape)}")
-        return Decoded(self._slice_by_slice(z, self._decode_tiles))
 
     def predict(
         self, frames: Tensor, num_frames: int, *, seed: int = 0, return_dict: bool = True

@@ -12,7 +12,8 @@ from numpy.typing import NDArray
 from torch import Tensor
 from torch.nn import functional as F
 
-from arch.interface import Past, Posterior, Stream
+from arch.interface import Backbone, Past, Posterior, Stream
+from arch.registry import SHIPPED
 from pvvae import distributed
 from pvvae.autoencoder.tile_pasts import TilePasts
 from pvvae.autoencoder.tiling import Tiles, Tiling, in_batches, tile_count
@@ -53,6 +54,8 @@ class Rebuilder:
         """
         self._vae, self._frames, self._tiling, self._batch = vae, frames, tiling, batch
         self._gpu_pasts = gpu_pasts
+        if is_streamed(vae, frames):
+            check_streams(vae.backbone)
 
     def rebuild(self, video: Iterable[Frames]) -> Iterator[tuple[Frames, Frames]]:
         """Chunks (T, H, W, 3) of a video's frames (H, W, 3), each with what became of it."""
@@ -145,6 +148,35 @@ class Rebuilder:
 def is_streamed(vae: PredictiveVAE, frames: int) -> bool:
     """Whether chunks of ``frames`` continue one another. Single frames cannot form later groups."""
     return vae.backbone.streams and frames > 1
+
+
+@torch.no_grad()
+def check_streams(backbone: Backbone) -> None:
+    """Refuse a plugin whose halves stream something other than its ``encode`` and ``decode`` give.
+
+    Raises:
+        ConfigError: naming the method that streaming would bypass.
+    """
+    encoder, decoder = backbone.encoder, backbone.decoder
+    assert isinstance(encoder, Stream)
+    assert isinstance(decoder, Stream)
+    if all(type(part).__module__.startswith(SHIPPED) for part in (backbone, encoder, decoder)):
+        return
+    time, space = backbone.stride
+    x = torch.rand(1, 3, 1 + time, 2 * space, 2 * space, generator=torch.Generator().manual_seed(0))
+    x = (2 * x - 1).to(next(backbone.parameters(), x))
+    z = backbone.encode(x).mean
+    pairs = {
+        "encode": (z, Posterior.from_moments(encoder.stream(x, None)[0]).mean),
+        "decode": (backbone.decode(z), decoder.stream(z, None)[0]),
+    }
+    for name, (whole, streamed) in pairs.items():
+        # The tolerance leaves room for rounding in TF32 and bf16.
+        if whole.shape != streamed.shape or (whole - streamed).norm() > 0.03 * whole.norm():
+            raise ConfigError(
+                f"{type(backbone).__name__}.{name} does something that its {name}r's stream does "
+                "not; do it there too, or set streams = False in that class"
+            )
 
 
 def round_trip(

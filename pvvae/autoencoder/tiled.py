@@ -6,7 +6,7 @@ from typing import Literal
 import torch
 from torch import Tensor, nn
 
-from arch.interface import Backbone, PeerConfig, Posterior
+from arch.interface import Backbone, PeerConfig, Posterior, bottleneck_of
 from arch.ranges import Pixels
 from pvvae.autoencoder.tiling import Tiles, Tiling, in_batches
 from pvvae.autoencoder.trained_tiles import size_warning, trained_tiling, unknown_size
@@ -41,6 +41,9 @@ def encode_tiles(
     pixels, cells = _layouts(tiling, x.shape[3] // stride, x.shape[4] // stride, stride=stride)
     parts = in_batches(moments, pixels.split(x), batch=_batch(backbone, tiling))
     mean, logvar = cells.blend(parts).chunk(2, dim=1)
+    if bottleneck := bottleneck_of(backbone):
+        # A blend of codes is no code. The difference is zero, and keeps the gradient.
+        mean = bottleneck.nearest(mean).detach() + (mean - mean.detach())
     return Posterior(mean, logvar)
 
 

@@ -15,7 +15,7 @@ from pvvae.config import check_ranges
 from pvvae.data.latent_captions import latent_captions
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.denoiser.latent_source import CachedLatents, Demand, LatentSource
-from pvvae.denoiser.loss import PLAIN, LossConfig
+from pvvae.denoiser.loss import PLAIN, LossConfig, with_terms
 from pvvae.denoiser.online_latents import OnlineConfig, OnlineLatents
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.validation_fvd import SampleFVDConfig
@@ -115,6 +115,12 @@ class DenoiserTrainingConfig(RunConfig):
             raise ConfigError("text: takes the place of classes; set denoiser.num_classes=0")
         if self.subset is not None and not isinstance(self.latents, str):
             raise ConfigError("subset: is for cached latents; set latents.train to it instead")
+        if self.loss.pixel_terms and isinstance(self.latents, str):
+            raise ConfigError(
+                f"loss.terms.{self.loss.pixel_terms[0]}: needs the clips' pixels, which stored "
+                "latents lack; encode during training, with latents={vae: RUN, train: SHARDS, "
+                "height: H, width: W} (see docs/tokenizers.md)"
+            )
 
     @property
     def longest_step(self) -> float | None:
@@ -159,7 +165,9 @@ class DenoiserTrainingConfig(RunConfig):
         """
         self.check_processes(processes)
         with torch.device("meta"):
-            check_sharing(self.denoiser.build(), team=self.sequence_parallel)
+            denoiser = self.denoiser.build()
+            with_terms(denoiser, self.loss, seed=self.seed)
+        check_sharing(denoiser, team=self.sequence_parallel)
         if self.init is not None:
             with _at_init():
                 check_denoiser_start(self.denoiser, Path(self.init))

@@ -1,23 +1,27 @@
 """The denoiser's loss. Training, validation, planning and the benchmarks all call it."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
+from typing import Any
 
 import torch
-from torch import Tensor
+from torch import Tensor, nn
 
-from arch.interface import Text
+from arch.interface import Denoiser, Network, Text, tapped, widths_of
 from arch.ranges import Share, Weight
+from pvvae import seeding
 from pvvae.config import check_ranges
-from pvvae.denoiser.plugins import LossTermConfig, Prediction
+from pvvae.denoiser.plugins import FeatureTermConfig, LossTermConfig, Prediction
 from pvvae.denoiser.rectified_flow import (
     flow_loss,
     interpolate,
     known_times,
     velocity,
 )
-from pvvae.errors import ConfigError, quoted
+from pvvae.errors import ConfigError, quoted, said_of
 from pvvae.vae import TERM_PREFIX
+from pvvae.vae.plugins.interface import mean_over_clips
 
 FLOW = "flow"
 """The name under which the flow loss is logged."""
@@ -39,6 +43,9 @@ class Noised:
     """(B,) leading groups that are given without noise; None if the run gives none."""
     text: Text | None = None
     """Encoded captions, empty where one was dropped; None without text."""
+    pixels: Tensor | None = None
+    """The clips (B, 3, T, H, W), if a term needs them."""
+    step: int = 0
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -78,6 +85,16 @@ class LossConfig:
         """The terms that are not null, sorted so that the order of keys does not matter."""
         return {label: term for label, term in sorted((self.terms or {}).items()) if term}
 
+    @property
+    def feature_terms(self) -> dict[str, FeatureTermConfig]:
+        """The terms that run inside :class:`DenoiserWithTerms`."""
+        return {k: v for k, v in self.active_terms.items() if isinstance(v, FeatureTermConfig)}
+
+    @property
+    def pixel_terms(self) -> list[str]:
+        """The labels of the terms that need the clips."""
+        return [label for label, term in self.active_terms.items() if term.needs_pixels]
+
     def total(self, losses: Mapping[str, Tensor]) -> Tensor:
         """The weighted sum () of what :func:`denoising_losses` returns."""
         total = losses[FLOW] if self.weight_flow == 1 else self.weight_flow * losses[FLOW]
@@ -87,6 +104,47 @@ class LossConfig:
 
 
 PLAIN = LossConfig()
+
+
+def with_terms(denoiser: Denoiser, config: LossConfig, *, seed: int) -> Network:
+    """The network to train; raises ConfigError if a term does not fit the denoiser."""
+    terms = config.feature_terms
+    return DenoiserWithTerms(denoiser, terms, seed=seed) if terms else denoiser
+
+
+class DenoiserWithTerms(Network):
+    """A denoiser and the losses on its hidden features, so that one engine trains them all."""
+
+    def __init__(
+        self, denoiser: Denoiser, terms: Mapping[str, FeatureTermConfig], *, seed: int
+    ) -> None:
+        super().__init__()
+        # `read_network` finds the denoiser's weights in a checkpoint by this name.
+        self.bare_denoiser, self.terms = denoiser, nn.ModuleList()
+        self._taps = denoiser.hidden_taps()
+        self._blocks: dict[str, Sequence[int]] = {}
+        for label, term in terms.items():
+            with torch.random.fork_rng(devices=[]), said_of(f"loss.terms.{label}"):
+                torch.default_generator.manual_seed(seeding.key(seed, "loss term", label))
+                self._blocks[label] = blocks = term.blocks(len(self._taps))
+                self.terms.append(term.build_loss(widths_of(self._taps, blocks)))
+
+    @property
+    def segments(self) -> tuple[nn.Module, ...]:
+        """Those of the denoiser."""
+        return self.bare_denoiser.segments
+
+    def forward(self, x: Tensor, *inputs: Any) -> Any:
+        """The velocity; if a :class:`Noised` follows the inputs, also the losses (B,) by label."""
+        if not isinstance(batch := inputs[-1], Noised):
+            return self.bare_denoiser(x, *inputs)
+        with tapped(self._taps, chain(*self._blocks.values()), x.shape[2:]) as features:
+            predicted = self.bare_denoiser(x, *inputs[:-1])
+        prediction = _prediction(predicted.float(), batch)
+        return predicted, {
+            label: term(tuple(features[i].to(x.dtype) for i in blocks), prediction)
+            for (label, blocks), term in zip(self._blocks.items(), self.terms, strict=True)
+        }
 
 
 def denoising_loss(
@@ -101,7 +159,7 @@ def denoising_loss(
 
 
 def denoising_losses(
-    denoiser: Callable[..., Tensor], batch: Noised, config: LossConfig, *, dtype: torch.dtype
+    denoiser: Callable[..., Any], batch: Noised, config: LossConfig, *, dtype: torch.dtype
 ) -> dict[str, Tensor]:
     """The mean flow loss () over the groups that are not given, and each term's unweighted mean.
 
@@ -112,7 +170,9 @@ def denoising_losses(
     if known is not None:
         time = known_times(time, known, groups=x.shape[2])
     given = (batch.label,) if batch.text is None else (batch.label, batch.text)
-    predicted = denoiser(interpolate(x, noise, time).to(dtype), time, *given).float()
+    inputs = (interpolate(x, noise, time).to(dtype), time, *given)
+    output, inner = denoiser(*inputs, batch) if config.feature_terms else (denoiser(*inputs), {})
+    predicted = output.float()
     losses = flow_loss(predicted, x, noise, known=known)
     if config.weight_motion:
         # The error's variance over groups is its mean square less the square of its mean.
@@ -120,33 +180,27 @@ def denoising_losses(
         losses = losses + config.weight_motion * (losses - steady)
     if config.min_time:
         losses = losses * (batch.time / config.min_time).clamp(max=1.0).square()
-    return {FLOW: losses.mean(), **_terms(predicted, batch, config)}
+    means = {FLOW: losses.mean()}
+    for label, term in config.active_terms.items():
+        loss = inner[label] if label in inner else term.loss(_prediction(predicted, batch))
+        means[TERM_PREFIX + label] = mean_over_clips(loss, len(x), where=f"loss.terms.{label}")
+    return means
 
 
-def _terms(predicted: Tensor, batch: Noised, config: LossConfig) -> dict[str, Tensor]:
-    if not config.active_terms:
-        return {}
+def _prediction(predicted: Tensor, batch: Noised) -> Prediction:
     clips, _, groups = predicted.shape[:3]
     generated = predicted.new_ones(clips, groups)
     if batch.known is not None:
         generated = known_times(generated[:, 0], batch.known, groups=groups)
-    prediction = Prediction(
+    return Prediction(
         velocity=predicted,
         x=batch.x.float(),
         noise=batch.noise.float(),
         time=batch.time.float()[:, None, None, None, None],
         generated=generated[:, None, :, None, None],
+        pixels=batch.pixels,
+        step=batch.step,
     )
-    means = {}
-    for label, term in config.active_terms.items():
-        loss = term.loss(prediction)
-        shape = tuple(loss.shape) if isinstance(loss, Tensor) else None
-        if shape != (clips,):
-            raise ConfigError(
-                f"loss.terms.{label}: the loss has shape {shape}; return one per clip, ({clips},)"
-            )
-        means[TERM_PREFIX + label] = loss.float().mean()
-    return means
 
 
 def _mean_over_groups(error: Tensor, known: Tensor | None) -> Tensor:

@@ -10,7 +10,7 @@ from typing import cast
 import torch
 from torch import Tensor
 
-from arch.interface import Denoiser, Text
+from arch.interface import Text
 from arch.layers.transfer import to_device
 from pvvae import distributed, seeding
 from pvvae.data.data_facts import record_data
@@ -20,7 +20,7 @@ from pvvae.denoiser.config import DenoiserTrainingConfig, build_denoiser, open_l
 from pvvae.denoiser.data_fit import DenoiserFit
 from pvvae.denoiser.given_latents import leaking_backbone, with_encoded_prefixes
 from pvvae.denoiser.latent_source import LatentBatch
-from pvvae.denoiser.loss import FLOW, Noised, denoising_losses
+from pvvae.denoiser.loss import FLOW, Noised, denoising_losses, with_terms
 from pvvae.denoiser.rectified_flow import drop_labels
 from pvvae.denoiser.steps_to_fvd import steps_to_fvd
 from pvvae.denoiser.text_training import check_captions, say_captions, shuffled, text_gain
@@ -130,8 +130,12 @@ class DenoiserTrainer:
         network = build_denoiser(config, classes=self.latents.scale.classes)
         fit.initialise(network, trained=config.init is not None)
         share_clips(network, team=config.sequence_parallel)
+        self.denoiser = network
         self.engine = Engine(
-            network, config=config.engine, optimizer=config.optimizer, accumulation=len(self.slots)
+            with_terms(network, self._loss, seed=config.seed),
+            config=config.engine,
+            optimizer=config.optimizer,
+            accumulation=len(self.slots),
         )
         say_attention(network, dtype=self.engine.dtype, key="denoiser")
         self.early: SampleFVD | None = None
@@ -170,7 +174,7 @@ class DenoiserTrainer:
         for _ in self.slots:
             with self.wait.measured():
                 batch = next(self._batches)
-                drawn = self.noised(batch)
+                drawn = replace(self.noised(batch), step=step)
             with self.work.forward.measured():
                 # DeepSpeed averages over micro-batches, so weight each by its size.
                 counted = len(drawn.x) * batch.counted
@@ -221,7 +225,11 @@ class DenoiserTrainer:
         text = self._text(
             [one if keep else "" for one, keep in zip(batch.captions, kept, strict=False)]
         )
-        return replace(self._noised(x, noise, time, label, to_device(parts[4], device)), text=text)
+        pixels = None
+        if batch.pixels is not None and self._loss.pixel_terms:
+            pixels = to_device(batch.pixels, device).to(self.engine.dtype)
+        noised = self._noised(x, noise, time, label, to_device(parts[4], device))
+        return replace(noised, text=text, pixels=pixels)
 
     def _text(self, captions: Sequence[str]) -> Text | None:
         encoder = self._text_encoder
@@ -254,9 +262,10 @@ class DenoiserTrainer:
         config, groups = self.config, self.latents.scale.shape[1]
         return draw_known(generator, config.history, groups=groups, among=config.history_groups)
 
-    def _losses(self, drawn: Noised) -> dict[str, Tensor]:
+    def _losses(self, drawn: Noised, *, terms: bool = True) -> dict[str, Tensor]:
         """The mean flow loss and the unweighted terms of one slot."""
-        return denoising_losses(self.engine, drawn, self._loss, dtype=self.engine.dtype)
+        loss = self._loss if terms else replace(self._loss, terms=None, weight_flow=1.0)
+        return denoising_losses(self.engine, drawn, loss, dtype=self.engine.dtype)
 
     def _velocity(self, x_t: Tensor, time: Tensor, label: Tensor | None, *text: Text) -> Tensor:
         given = label if self.config.denoiser.num_classes else None
@@ -298,8 +307,7 @@ class DenoiserTrainer:
 
         It is that of the trained weights, because their average would show a growth too late.
         """
-        network, team = self.engine.network, self.config.sequence_parallel
-        assert isinstance(network, Denoiser)
+        network, team = self.denoiser, self.config.sequence_parallel
         # ZeRO 3 needs a pass from every process, and each holds only its own clips.
         count = min(self.config.validation_clips, self.latents.held_out)
         own = numbers_of_team(count, team=team)[0]
@@ -348,7 +356,7 @@ class DenoiserTrainer:
         )
         text = self._text([caption] * len(time))
         drawn = replace(self._noised(x, noise, time, label, known), text=text)
-        return float(self._losses(drawn)[FLOW])
+        return float(self._losses(drawn, terms=False)[FLOW])
 
     def snapshot(self) -> checkpoints.Write:
         """Copy this process's shard of the network and its optimizer state."""

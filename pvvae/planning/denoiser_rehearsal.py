@@ -8,11 +8,11 @@ from pathlib import Path
 import torch
 from torch import nn
 
-from arch.interface import Backbone, Denoiser, Text
+from arch.interface import Backbone, Network, Text, frozen_in
 from pvvae.data.latent_shards import STATISTICS, LatentDataset
 from pvvae.data.schedule import Bucket
 from pvvae.denoiser.config import DenoiserTrainingConfig
-from pvvae.denoiser.loss import Noised, denoising_loss
+from pvvae.denoiser.loss import Noised, denoising_loss, with_terms
 from pvvae.denoiser.online_latents import OnlineConfig
 from pvvae.distributed.slots import check_sharing
 from pvvae.engine import share_clips
@@ -34,7 +34,7 @@ class DenoiserRehearsal:
     """The denoiser without its weights."""
 
     config: DenoiserTrainingConfig
-    denoiser: Denoiser
+    denoiser: Network
     encoder: Backbone | None = None
     """Frozen, where clips are encoded on the way and it is known."""
 
@@ -48,16 +48,23 @@ class DenoiserRehearsal:
             ConfigError: for a network without segments that shall be recomputed.
         """
         with META:
-            denoiser = cast_parameters(config.denoiser.build(), dtype_of(config.engine))
+            denoiser = config.denoiser.build()
+            trained = with_terms(denoiser, config.loss, seed=config.seed)
         check_sharing(denoiser, team=config.sequence_parallel)
         share_clips(denoiser, team=config.sequence_parallel, absent=True)
         rehearse_recomputing(denoiser, config.engine)
-        return cls(config, denoiser, encoder)
+        return cls(config, cast_parameters(trained, dtype_of(config.engine)), encoder)
+
+    @property
+    def frozen(self) -> nn.ModuleList:
+        """The VAE that encodes the clips, and the pretrained models in it and in the loss."""
+        vaes = [] if self.encoder is None else [self.encoder]
+        return nn.ModuleList([*vaes, *frozen_in(self.denoiser, *vaes)])
 
     @property
     def networks(self) -> list[nn.Module]:
         """All whose parameters are no activations."""
-        return [self.denoiser, *([] if self.encoder is None else [self.encoder])]
+        return [self.denoiser, *self.frozen]
 
     def drops(self, bucket: Bucket) -> range:
         """Only 0: training a denoiser withholds no groups."""
@@ -83,7 +90,10 @@ class DenoiserRehearsal:
             tokens = (batch, self.config.text.tokens, self.config.denoiser.text_channels)
             lengths = torch.empty(batch, device=META, dtype=torch.int64)
             text = Text(torch.empty(tokens, device=META), lengths)
-        drawn = Noised(x, noise, time, label, known, text)
+        pixels = None
+        if self.config.loss.pixel_terms:
+            pixels = self._clips(batch).to(dtype_of(self.config.engine))
+        drawn = Noised(x, noise, time, label, known, text, pixels)
         loss = denoising_loss(
             self.denoiser, drawn, self.config.loss, dtype=dtype_of(self.config.engine)
         )
@@ -107,9 +117,12 @@ class DenoiserRehearsal:
 
     @torch.no_grad()
     def _encode(self, encoder: Backbone, batch: int) -> None:
+        encoder.encode(self._clips(batch))
+
+    def _clips(self, batch: int) -> torch.Tensor:
         clip = self.config.latents
         assert isinstance(clip, OnlineConfig)
-        encoder.encode(torch.empty(batch, 3, clip.frames, clip.height, clip.width, device=META))
+        return torch.empty(batch, 3, clip.frames, clip.height, clip.width, device=META)
 
 
 def latent_bucket(

@@ -8,7 +8,7 @@ from typing import Any, Literal
 import torch
 from torch import Tensor, nn
 
-from arch.interface import Backbone, DenoiserConfig, Text
+from arch.interface import Backbone, DenoiserConfig, Text, frozen_in
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.planning.beside import PIXELS_A_SECOND
 from pvvae.planning.measure import memory_of
@@ -141,6 +141,7 @@ def _part(network: nn.Module, work: Callable[[], object], given: Tensor) -> Part
         yield "forward"
         del made
 
+    network = torch.nn.ModuleList([network, *frozen_in(network)])
     found = memory_of(phases, [network])
     held = [given, *network.parameters(), *network.buffers()]
     return Part(

@@ -13,6 +13,7 @@ from torch import Tensor
 from torch.utils._python_dispatch import TorchDispatchMode
 from torch.utils._pytree import tree_leaves
 
+from arch.interface import frozen_in
 from pvvae import distributed
 from pvvae.autoencoder.long_video import is_streamed, round_trip
 from pvvae.autoencoder.tile_pasts import past_bytes
@@ -41,8 +42,9 @@ def measure_round_trip(vae: PredictiveVAE, frames: int, *, context: int) -> Roun
     side = stride * max(-(-32 // stride), 2)
     x = torch.zeros(1, 3, frames, side, side, device=distributed.device())
     growth = 0.0
+    whole = torch.nn.ModuleList([vae, *(one.to(x.device) for one in frozen_in(vae))])
     # In inference mode, composite operators such as attention would hide their temporary tensors.
-    with torch.no_grad(), _ByOrigin(x, [*vae.parameters(), *vae.buffers()]) as live:
+    with torch.no_grad(), _ByOrigin(x, [*whole.parameters(), *whole.buffers()]) as live:
         past = round_trip(vae, x, None, streams=streams)[1]
         if streams:
             later = round_trip(vae, x[:, :, 1:], past, streams=True)[1]

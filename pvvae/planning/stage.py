@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from torch import nn
 
-from arch.interface import Backbone, Network
+from arch.interface import Backbone, Network, frozen_in
 from pvvae.data.data_facts import crops_planes
 from pvvae.data.schedule import Bucket, BucketPer, SlotDraw
 from pvvae.engine import LEVELS, EngineConfig, Recomputed
@@ -177,7 +177,7 @@ def _vae_stage(config: VAETrainingConfig, stored: StoredClips, *, freeze_encoder
         engines["discriminator"] = (sizes, config.discriminator_engine)
         gan_steps = max(config.steps - max(config.objective.gan_start, 0), 0)
     plugins = config.objective.active_regularizers or config.objective.active_pixel_losses
-    lpips = rehearsal.perceptual
+    lpips, of_losses = rehearsal.perceptual, "losses" if plugins else "lpips"
     return Stage(
         rehearsal=rehearsal,
         rehearsals=_levels(config, rehearsal.vae, freeze_encoder=freeze_encoder),
@@ -194,7 +194,7 @@ def _vae_stage(config: VAETrainingConfig, stored: StoredClips, *, freeze_encoder
         adaptive=config.objective.gan_weighting == "adaptive",
         loop=config.loop,
         skipped=rehearsal.skipped,
-        helper_name="losses" if plugins else "lpips",
+        helper_name="frozen" if frozen_in(rehearsal.vae.backbone) else of_losses,
         bucket_per=config.data.bucket_per or "slot",
         mixed=not config.objective.by_slot,
         readers=max(config.data.workers, 1),
@@ -229,12 +229,12 @@ def _denoiser_stage(
             )
         },
         optimizers={"denoiser": (config.optimizer, rehearsal.denoiser)},
-        helper=None if encoder is None else Sizes.of(encoder, config.engine),
+        helper=Sizes.of(rehearsal.frozen, config.engine) if rehearsal.frozen else None,
         gan_steps=0,
         adaptive=False,
         loop=config.loop,
         readers=0 if clips is None else max(clips.workers, 1),
-        helper_name="vae",
+        helper_name="frozen" if frozen_in(rehearsal.denoiser) else "vae",
         text_bytes=0 if config.text is None else 2 * encoder_size(config.text.model)[1],
         clip_pixels=None if clips is None else clips.frames * clips.height * clips.width,
     )

@@ -17,6 +17,8 @@ PARTS: Mapping[str, str] = {
     "denoiser": "denoiser",
 }
 """By network, the folder of a checkpoint that has its parts."""
+BARE_DENOISER = "bare_denoiser."
+"""The prefix of a denoiser's weights in a checkpoint that also holds those of loss terms."""
 NEVER_AVERAGED = "discriminator"
 """A network that is for training alone, which goes on from its weights and not from their mean."""
 
@@ -48,6 +50,8 @@ def read_network(checkpoint: Path, network: str, *, average: bool = True) -> dic
         weights = FragmentReader(parts).network(averaged=average and network != NEVER_AVERAGED)
     if network == "vae":  # only a resumed run needs the regularizers' parameters
         weights = {k: v for k, v in weights.items() if not k.startswith("regularizers.")}
+    if bare := [name for name in weights if name.startswith(BARE_DENOISER)]:
+        weights = {name.removeprefix(BARE_DENOISER): weights[name] for name in bare}
     check_finite(weights, where=str(parts))
     return weights
 

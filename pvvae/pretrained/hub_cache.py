@@ -28,7 +28,9 @@ def cache_folder() -> Path:
     return Path(constants.HF_HUB_CACHE)
 
 
-def cached_copy(name: str, files: Sequence[str] = FILES, *, decoder: bool = True) -> Path | None:
+def cached_copy(
+    name: str, files: Sequence[str] = FILES, *, decoder: bool = True, revision: str | None = None
+) -> Path | None:
     """The folder ``name``, or the cache's copy if it has all weights. No request is sent."""
     from huggingface_hub import snapshot_download, try_to_load_from_cache
 
@@ -39,7 +41,11 @@ def cached_copy(name: str, files: Sequence[str] = FILES, *, decoder: bool = True
         unused = _decoder_shards(Path(known)) if isinstance(known, str) else []
         copy = Path(
             snapshot_download(
-                name, allow_patterns=list(files), ignore_patterns=unused, local_files_only=True
+                name,
+                allow_patterns=list(files),
+                ignore_patterns=unused,
+                revision=revision,
+                local_files_only=True,
             )
         )
         indexes = map(read_object, copy.glob("*.safetensors.index.json"))
@@ -50,7 +56,9 @@ def cached_copy(name: str, files: Sequence[str] = FILES, *, decoder: bool = True
     return None
 
 
-def fetch(name: str, files: Sequence[str] = FILES, *, decoder: bool = True) -> Path:
+def fetch(
+    name: str, files: Sequence[str] = FILES, *, decoder: bool = True, revision: str | None = None
+) -> Path:
     """The cached copy; a missing one is downloaded, after a line on its size and place.
 
     Without ``decoder``, shards that hold only the decoder of a model like T5 are left out.
@@ -61,14 +69,14 @@ def fetch(name: str, files: Sequence[str] = FILES, *, decoder: bool = True) -> P
     """
     from huggingface_hub import HfApi, hf_hub_download, snapshot_download, try_to_load_from_cache
 
-    if (copy := cached_copy(name, files, decoder=decoder)) is not None:
+    if (copy := cached_copy(name, files, decoder=decoder, revision=revision)) is not None:
         return copy
     if is_offline():
         raise OSError("it is not in the cache")
     try:
         sizes = {
             entry.path: getattr(entry, "size", 0)
-            for entry in HfApi().list_repo_tree(name, recursive=True)
+            for entry in HfApi().list_repo_tree(name, recursive=True, revision=revision)
             if any(fnmatch(entry.path, pattern) for pattern in files)
         }
         if not any(path.endswith(".safetensors") for path in sizes):
@@ -76,10 +84,16 @@ def fetch(name: str, files: Sequence[str] = FILES, *, decoder: bool = True) -> P
         is_partial = not decoder and INDEX in sizes
         unused = _decoder_shards(Path(hf_hub_download(name, INDEX))) if is_partial else []
         missing = (
-            path for path in sizes if not isinstance(try_to_load_from_cache(name, path), str)
+            path
+            for path in sizes
+            if not isinstance(try_to_load_from_cache(name, path, revision=revision), str)
         )
         _announce(name, sum(sizes[path] for path in missing if path not in unused))
-        return Path(snapshot_download(name, allow_patterns=list(files), ignore_patterns=unused))
+        return Path(
+            snapshot_download(
+                name, allow_patterns=list(files), ignore_patterns=unused, revision=revision
+            )
+        )
     except ConfigError:
         raise
     except Exception as error:  # a lost connection is of no standard type

@@ -12,7 +12,7 @@ from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.latent_format import STATISTICS
 from pvvae.data.latent_scale import encoder_digest
-from pvvae.errors import ConfigError, shown
+from pvvae.errors import ConfigError, said_of, shown
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.pretrained.averages import say_if_young
 from pvvae.pretrained.box import located
@@ -73,7 +73,8 @@ def load_vae(run: Path, *, step: int | None = None) -> PredictiveVAE:
     if is_published(run):
         return read_folder(run)[0].float().requires_grad_(False)
     backbone, pad = vae_config(run)
-    vae = PredictiveVAE(backbone.build(), pad=pad)
+    with said_of(str(run)):
+        vae = PredictiveVAE(backbone.build(), pad=pad)
     load_vae_weights(vae, backbone, run=run, step=step)
     return vae.eval().requires_grad_(False)
 

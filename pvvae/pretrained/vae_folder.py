@@ -14,7 +14,7 @@ from typing import Annotated, Any
 import torch
 from safetensors.torch import save_file
 
-from arch.interface import BackboneConfig, wan_file
+from arch.interface import BackboneConfig, bottleneck_of, wan_file
 from arch.offline import hub_follows_offline, is_offline
 from arch.ranges import Channels, Count, Length, Positive, Range
 from pvvae import config as codec
@@ -56,7 +56,7 @@ class AutoencoderConfig:
     pad: Pad
     """What stands in for dropped groups; generation and reconstruction drop none."""
     plugin: str | None
-    """File that registers the backbone, where it is none of ours. Named, not shipped."""
+    """Name of the user's file that registers the backbone or its bottleneck, if there is one."""
     latents_mean: tuple[Annotated[float, Range(-1e6, 1e6)], ...]
     """Mean of each latent channel; a pipeline denoises (z - mean) / std."""
     latents_std: tuple[Positive, ...]
@@ -138,11 +138,12 @@ def describe(
 ) -> AutoencoderConfig:
     """The config of ``vae``, built from ``backbone``; without statistics it says so."""
     channels, stride = vae.backbone.latent_channels, vae.backbone.stride
-    file = Path(inspect.getfile(type(backbone)))
+    parts = [type(backbone), *(type(one) for one in [bottleneck_of(vae)] if one)]
+    own = (one for one in parts if not one.__module__.startswith("arch."))
     return AutoencoderConfig(
         backbone=backbone,
         pad=vae.kind_of_pad,
-        plugin=None if type(backbone).__module__.startswith("arch.") else file.name,
+        plugin=next((Path(inspect.getfile(one)).name for one in own), None),
         latents_mean=tuple(mean or [0.0] * channels),
         latents_std=tuple(std or [1.0] * channels),
         latents_measured_on=measured_on,
@@ -233,7 +234,8 @@ def read_folder(
         ConfigError: if anything is missing, damaged, a pickle, or does not fit.
     """
     config = read_published_config(folder, plugins=plugins)
-    vae = PredictiveVAE(config.backbone.build(), pad=config.pad)
+    with said_of(str(folder)):
+        vae = PredictiveVAE(config.backbone.build(), pad=config.pad)
     check_strides(config, vae, where=f"{folder / CONFIG}: ")
     if _is_other_format(folder):
         fill(vae, vae_tensors(folder, config.backbone), where=str(folder))

@@ -12,7 +12,7 @@ from typing import Any, Literal
 import torch
 from torch import Tensor, nn
 
-from arch.interface import Backbone, Posterior, Stride
+from arch.interface import Backbone, Posterior, Stride, frozen_in
 from arch.layers.transfer import to_device
 from arch.ranges import Decay, Length, Positive, Share, Step, Weight
 from pvvae import seeding
@@ -32,7 +32,6 @@ from pvvae.vae.losses.reconstruction import (
 )
 from pvvae.vae.plugins import (
     Draws,
-    FrozenFeatures,
     Grid,
     LatentLossConfig,
     MaskingConfig,
@@ -43,6 +42,7 @@ from pvvae.vae.plugins import (
 from pvvae.vae.plugins.interface import mean_over_clips
 from pvvae.vae.plugins.masking import FutureConfig
 from pvvae.vae.plugins.masking import most_dropped as most_dropped
+from pvvae.vae.regularized import RegularizedVAE
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -262,6 +262,10 @@ class SlotOutput:
     latent_losses: dict[str, Tensor] = field(default_factory=dict)
     """The regularizers' scalar losses, by label."""
     draws: Draws | None = None
+    has_kl: bool = True
+    """Whether the bottleneck is Gaussian."""
+    codes: Tensor | None = None
+    """How often each code of a discrete bottleneck occurs in the observed latents."""
 
     @property
     def target(self) -> Tensor:
@@ -306,9 +310,10 @@ def reconstruct(
     """Run a slot through the VAE or its engine. ``transform=False`` skips latent transforms."""
     x, dropped = inputs.x, inputs.dropped
     mask = LatentMask(dropped, inputs.visible, inputs.kept)
-    losses, decoded, kept, known = {}, None, None, None
-    if config.active_regularizers:
-        recon, mean, logvar, losses, decoded = network(
+    losses, decoded, kept, known, codes = {}, None, None, None, None
+    vae = getattr(network, "network", network)
+    if config.active_regularizers or isinstance(vae, RegularizedVAE):
+        recon, mean, logvar, losses, decoded, codes = network(
             x.to(dtype), mask, inputs.noise, inputs.draws, x if transform else None
         )
     else:
@@ -328,6 +333,8 @@ def reconstruct(
         transformed=None if decoded is None else decoded.target,
         latent_losses=losses,
         draws=inputs.draws,
+        has_kl=not isinstance(vae, RegularizedVAE) or vae.has_kl,
+        codes=codes,
     )
 
 
@@ -397,9 +404,9 @@ class Objective:
     def frozen_networks(self, vae: nn.Module) -> nn.ModuleList:
         """The networks that the losses and the regularizers of ``vae`` use outside any engine."""
         own = nn.ModuleList(m for m in (self.perceptual, *self._plugins.values()) if m is not None)
-        held = [value for m in (*own.modules(), *vae.modules()) for value in vars(m).values()]
+        held = frozen_in(own, vae)
         own.extend(n for m in vae.modules() if isinstance(m, Regularizer) for n in m.outside)
-        return own.extend(value.network for value in held if isinstance(value, FrozenFeatures))
+        return own.extend(held)
 
     def slot_gradients(
         self, slot: SlotOutput, discriminator: nn.Module | None = None
@@ -428,7 +435,7 @@ class Objective:
         latent, weights = self._latent_terms(slot), self.config.weights
         loss = (slot.recon * gradients.total.to(slot.recon.dtype)).sum()
         for name, term in latent.items():
-            loss = loss + weights[name] * term
+            loss = loss + weights.get(name, 1.0) * term  # a bottleneck weights its own loss
         return loss, gradients.losses | {name: term.detach() for name, term in latent.items()}
 
     def terms(self, slot: SlotOutput) -> dict[str, Tensor]:
@@ -441,11 +448,13 @@ class Objective:
     def total(self, terms: Mapping[str, Tensor]) -> Tensor:
         """The weighted sum of :meth:`terms`, a scalar."""
         weights = self.config.weights
-        return torch.stack([weights[name] * term for name, term in terms.items()]).sum()
+        return torch.stack([weights.get(name, 1.0) * term for name, term in terms.items()]).sum()
 
     def _latent_terms(self, slot: SlotOutput) -> dict[str, Tensor]:
-        kl = kl_divergence(slot.posterior, slot.observed, kept=slot.kept).mean()
-        return {"kl": kl} | {TERM_PREFIX + k: loss for k, loss in slot.latent_losses.items()}
+        terms = {}
+        if slot.has_kl:
+            terms["kl"] = kl_divergence(slot.posterior, slot.observed, kept=slot.kept).mean()
+        return terms | {TERM_PREFIX + k: loss for k, loss in slot.latent_losses.items()}
 
     def pixel_gradients(
         self,

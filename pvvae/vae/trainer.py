@@ -9,7 +9,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from arch.interface import Backbone
+from arch.interface import Backbone, bottleneck_of
 from pvvae import distributed
 from pvvae.data.clips import ClipBatch
 from pvvae.data.data_facts import record_data
@@ -145,7 +145,7 @@ class StepSums:
         self.squares: dict[str, Tensor] = {}
         """Squared norm of each weighted loss's gradient at the reconstructions."""
         self.moments: list[Tensor] = []
-        """Moments of the latents, slot by slot."""
+        """Moments of the latents, and then the counts of any codes, slot by slot."""
 
     def add(
         self,
@@ -165,7 +165,10 @@ class StepSums:
             self.losses[name] = self.losses.get(name, 0.0) + part
         for name, square in gradients.squares().items():
             self.squares[name] = self.squares.get(name, 0.0) + share**2 * square
-        self.moments.append(counted * latent_moments(slot.posterior, slot.observed, kept=slot.kept))
+        moments = latent_moments(slot.posterior, slot.observed, kept=slot.kept)
+        if slot.codes is not None:
+            moments = torch.cat([moments, slot.codes.double()])
+        self.moments.append(counted * moments)
 
 
 class VAETrainer:
@@ -188,6 +191,7 @@ class VAETrainer:
         grids = (Grid.of(vae.backbone, (b.frames, b.height, b.width)) for b in config.data.buckets)
         self.tokens = [grid.groups * grid.height * grid.width for grid in grids]
         """Latent cells of a clip, by bucket."""
+        self._channels = vae.backbone.latent_channels
         fit = DataFit(vae.backbone, self.data)
         if config.init is None:
             fit.initialise(run.checkpoints)
@@ -359,7 +363,12 @@ class VAETrainer:
         values = {"lr": self.config.optimizer.rate(step, self.config.steps), **self.norms(step)}
         values |= {f"grad_{name}": norm for name, norm in zip(self._squares, squares, strict=True)}
         assert self._moments is not None, "no step has been taken"
-        health = latent_health(distributed.sum_(self._moments))
+        bottleneck = bottleneck_of(self.generator.network)
+        health = latent_health(
+            distributed.sum_(self._moments),
+            channels=self._channels,
+            has_kl=bottleneck is None or bottleneck.has_kl,
+        )
         self._moments = None
         return values | health
 

@@ -11,10 +11,10 @@ from tests.arch.contract import CONTRACT
 from tests.tiny import CONFIGS, fragments
 
 TINY = {path.parent.name: path for path in fragments("backbone")}
-ELSEWHERE = {"wan", "pca", "paired"}
+ELSEWHERE = {"wan", "pca", "paired", "rae"}
 """Held to the contract in tests/arch/test_wan.py, with diffusers, but for one promise: an image
 teaches nothing to its layers that halve or double time, though they are in the graph. The
-baseline is held to it in tests/arch/test_pca.py."""
+baseline is held to it in tests/arch/test_pca.py, and rae in test_rae.py."""
 
 
 @pytest.fixture(params=TINY)

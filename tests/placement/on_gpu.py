@@ -29,11 +29,12 @@ from pvvae.training.monitoring.monitor import Monitor
 from pvvae.vae.objective import Objective
 from stages import program
 from tests.arch.published_wan import WAN22
-from tests.objective_plugins import all_terms, write_small_dino
+from tests.objective_plugins import all_terms, small_rae, write_small_dino, write_small_jepa
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.simulated_gpu import GPU, WAITS, PlacementError
 from tests.stages.curves import in_words
 from tests.stages.short import STAGES, THIN, overrides, run_stage
+from tests.stages.toy_runs import online
 from tests.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
@@ -173,6 +174,20 @@ def test_plugins_of_the_objective_add_no_wait(shards, tmp_path, monkeypatch):
     run_stage("predictive", shards, tmp_path, *GAN, *FAST, *words, "init=null", "steps=3")
     waits = WAITS[marks[1] : marks[2]]
     assert len(waits) == 3, "\n".join(waits)
+
+
+@pytest.mark.filterwarnings("ignore:.*Disabling autocast")  # the simulation has none
+@pytest.mark.parametrize("write", [write_small_dino, write_small_jepa])
+def test_rae_fsq_and_losses_on_hidden_features_train_in_bf16(write, shards, tmp_path):
+    model = write(tmp_path / "model")
+    aligned = {"name": "alignment", "model": model, "block": 0, "weight": 0.2}
+    keys = {"backbone": small_rae(model, bottleneck={"name": "fsq"}), "init": None, "steps": 2}
+    keys["objective"] = {"regularizers": {"aligned": aligned}, "drop": "sample"}
+    run_stage("predictive", shards, tmp_path, *GAN, *in_words(keys))
+    repa = {"loss.terms.repa": {"name": "repa", "model": model}, "denoiser.latent_channels": 8}
+    latents = online(shards, tmp_path / "predictive")
+    run_stage("latte", shards, tmp_path, *BF16, *SELDOM, *in_words(repa), latents, "steps=2")
+    assert is_finished(tmp_path / "predictive") and is_finished(tmp_path / "latte")
 
 
 def flags() -> tuple[bool, ...]:

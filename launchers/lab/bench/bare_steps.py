@@ -12,7 +12,7 @@ from torch import Tensor
 
 from pvvae import distributed
 from pvvae.denoiser.config import build_denoiser
-from pvvae.denoiser.loss import denoising_loss
+from pvvae.denoiser.loss import denoising_loss, with_terms
 from pvvae.denoiser.trainer import DenoiserTrainer
 from pvvae.engine.processes import bare_engine
 from pvvae.vae.config import build_discriminator, build_vae
@@ -72,10 +72,12 @@ class BareDenoiser:
         """A network of its own, equal to the trainer's before its first step."""
         config = trainer.config
         assert len(trainer.slots) == 1
-        self._noised, self._weights = trainer.noised, config.loss
+        self._noised, self._weights = trainer.noised, config.active_loss
         self._batches = trainer.latents.iterate(0, trainer.slots)
         self._engine = bare_engine(
-            build_denoiser(config), config=config.engine, optimizer=config.optimizer
+            with_terms(build_denoiser(config), config.loss, seed=config.seed),
+            config=config.engine,
+            optimizer=config.optimizer,
         )
 
     def step(self, step: int) -> Tensor:

@@ -8,6 +8,7 @@ import torch
 from torch import Tensor, nn
 
 from arch.interface import Backbone, BackboneConfig, Past, Posterior, Stream, check_chunk
+from pvvae.autoencoder.long_video import check_streams
 from pvvae.data.clip_shape import latent_grid
 from pvvae.errors import ConfigError, said_of
 
@@ -93,8 +94,11 @@ def stream(
         shapes.look_back(look_back)
     encoder, decoder = backbone.encoder, backbone.decoder
     if not isinstance(encoder, Stream) or not isinstance(decoder, Stream) or not backbone.streams:
-        raise ConfigError(f"--stream: {config.name} as configured cannot stream; leave it out")
+        own = " and ".join(backbone.overridden_coding())
+        why = f"with its own {own}" if own else "as configured"
+        raise ConfigError(f"--stream: {config.name} {why} cannot stream; leave it out")
     with said_of("--stream"):
+        check_streams(backbone)
         check_chunk(later, stride=backbone.stride.time, first=False)
     space = backbone.stride.space
     cells = (first.height // space, first.width // space)

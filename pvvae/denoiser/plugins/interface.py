@@ -17,6 +17,7 @@ from torch import Tensor
 from arch import ranges
 from arch.registry import family_in
 from pvvae import seeding
+from pvvae.vae.plugins.interface import OnFeatures
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -32,6 +33,10 @@ class Prediction:
     """(B, 1, 1, 1, 1)."""
     generated: Tensor
     """(B, 1, t, 1, 1): 1 for the groups that the denoiser generates, 0 for the given ones."""
+    pixels: Tensor | None = None
+    """The clean clips (B, 3, T, H, W) in the network's precision, if a term ``needs_pixels``."""
+    step: int = 0
+    """The training step, for a loss that follows a schedule."""
 
     @property
     def target(self) -> Tensor:
@@ -90,12 +95,23 @@ class DenoiserPluginConfig:
 class LossTermConfig(DenoiserPluginConfig, ABC):
     """The family of ``loss.terms``."""
 
+    needs_pixels: ClassVar[bool] = False
+    """Whether it reads ``Prediction.pixels``, which stored latents cannot give."""
+
     weight: ranges.Weight
     """Factor on this loss."""
 
     @abstractmethod
     def loss(self, prediction: Prediction) -> Tensor:
         """The unweighted loss (B,) of each clip, which must not depend on the other clips."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class FeatureTermConfig(OnFeatures, LossTermConfig):
+    """Base of the terms that read the denoiser's hidden features, or have parameters."""
+
+    def loss(self, prediction: Prediction) -> Tensor:
+        raise TypeError(f"{self.name} is computed by the module that its build_loss returns")
 
 
 @family_in("pvvae.denoiser.plugins")

@@ -58,6 +58,10 @@ class DeclaredStudy:
     with_balls: dict[str, Any] = field(default_factory=dict)
     """Overrides of this study file for ``videos=toy:balls``, which take the place of those in
     ``with_size``."""
+    optional: dict[str, dict[str, Any]] = field(default_factory=dict)
+    """Named overrides of this study file, such as a further row, that ``include`` turns on."""
+    include: str | tuple[str, ...] = ()
+    """The name, or a list of the names, of the parts of ``optional`` to apply."""
     added: dict[str, Any] = field(default_factory=dict)
     """Overrides of this study file that apply last, unless the study has begun without them. A
     file can so gain a measurement without making finished runs stale."""

@@ -61,6 +61,13 @@ def read_study(
         data = _merged(data, data["with_balls"])
     elif isinstance(by_size := data.get("with_size"), Mapping):
         data = _merged(data, by_size.get(size))
+    wanted = codec.apply_overrides(data, overrides).get("include") or []
+    for name in map(str, wanted if isinstance(wanted, list) else [wanted]):
+        parts = codec.decode(dict[str, Any], data.get("optional") or {}, f"{path}: optional")
+        if name not in parts:
+            remedy = f"choose from {', '.join(parts)}" if parts else "leave it out"
+            raise ConfigError(f"{path}: include: there is no optional part {name!r}; {remedy}")
+        data = _merged(data, parts[name])
     if data.get("added"):
         data = _merged(data, codec.apply_overrides(data, overrides).get("added"))
     data = codec.apply_overrides(data, overrides)

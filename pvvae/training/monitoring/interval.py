@@ -88,6 +88,7 @@ LABELS = {
     "lpips": "LPIPS",
     "loss_log": "log error",  # the recipes' label for the plugin log_error
     "kl": "KL",
+    "code_usage": "share of codes used",
     "gan": "GAN loss",
     "discriminator": "discriminator loss",
 }

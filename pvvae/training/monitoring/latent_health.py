@@ -49,20 +49,29 @@ def latent_moments(
     return torch.cat([channels[0], channels[1, :1], groups_of[:, 0], groups_of[:, 1:].sum(1)])
 
 
-def latent_health(moments: Tensor) -> dict[str, float | list[float]]:
+def latent_health(
+    moments: Tensor, *, channels: int | None = None, has_kl: bool = True
+) -> dict[str, float | list[float]]:
     """What :func:`latent_moments` of a whole step or more say.
 
     ``kl_channel`` is the mean KL of an element of each channel, ``channels_active`` how many are
     above 0.01; ``latent_mean_…`` and ``latent_std_…`` are of sampled latents, before any
     normalisation: a diffusion model meets first groups and later ones with one scale.
+
+    If counts of codes follow the moments of the ``channels``, ``code_usage`` is the share of codes
+    that occurred, and ``code_perplexity`` the exponential of their entropy.
     """
-    channels = len(moments) - 7
+    channels = channels or len(moments) - 7
+    moments, codes = moments[: channels + 7], moments[channels + 7 :]
     kl, count, rest = moments[:channels], moments[channels], moments[channels + 1 :]
     per_channel = (kl / count).tolist()
-    found: dict[str, float | list[float]] = {
-        "kl_channel": per_channel,
-        "channels_active": sum(value > ACTIVE for value in per_channel),
-    }
+    found: dict[str, float | list[float]] = {}
+    if has_kl:
+        found["kl_channel"] = per_channel
+        found["channels_active"] = sum(value > ACTIVE for value in per_channel)
+    if len(codes):
+        found["code_usage"] = int(codes.count_nonzero()) / len(codes)
+        found["code_perplexity"] = float(torch.special.entr(codes / codes.sum()).sum().exp())
     for name, (elements, first, second) in zip(
         ("first", "later"), rest.view(2, 3).tolist(), strict=True
     ):

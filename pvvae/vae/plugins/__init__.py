@@ -1,11 +1,13 @@
 """Masks, regularizers and pixel losses. Each file here is found without being listed."""
 
+from arch.interface import FrozenFeatures
 from pvvae.model import LatentMask
-from pvvae.vae.plugins.features import FrozenFeatures
 from pvvae.vae.plugins.interface import (
+    Decoded,
     DecoderInput,
     Draws,
     Encoded,
+    FeatureLossConfig,
     Grid,
     LatentLossConfig,
     PixelLossConfig,
@@ -15,9 +17,11 @@ from pvvae.vae.plugins.interface import (
 from pvvae.vae.plugins.masking import MaskingConfig
 
 __all__ = [
+    "Decoded",
     "DecoderInput",
     "Draws",
     "Encoded",
+    "FeatureLossConfig",
     "FrozenFeatures",
     "Grid",
     "LatentLossConfig",

@@ -6,9 +6,9 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
+from arch.interface import DEFAULT_MODEL, FrozenFeatures
 from arch.ranges import Length, Weight
 from arch.registry import register
-from pvvae.vae.plugins.features import DEFAULT_MODEL, FrozenFeatures
 from pvvae.vae.plugins.interface import Draws, PixelLossConfig
 
 

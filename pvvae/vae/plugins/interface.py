@@ -5,8 +5,8 @@ Arguments are named tuples because ZeRO 3 finds tensors in tuples, but not in da
 
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import ClassVar, NamedTuple
+from dataclasses import dataclass, field
+from typing import Annotated, ClassVar, NamedTuple
 
 import torch
 from torch import Tensor, nn
@@ -106,6 +106,20 @@ class DecoderInput(NamedTuple):
     """Like ``kept``, but also 0 where pixels were hidden. ``weight_predicted`` applies at 0."""
 
 
+class Decoded(NamedTuple):
+    """What a loss on the decoder's hidden features gets beside them."""
+
+    pixels: Tensor
+    """The clean clips (B, 3, T, H, W) that the decoder should give, with their withheld frames."""
+    recon: Tensor
+    """The reconstruction, in the same shape."""
+    z: Tensor
+    """The padded latents (B, c, t, h, w) that were decoded."""
+    kept: Tensor
+    """(B, 1, t, h, w) in float32: 0 at the pad, otherwise 1."""
+    draws: Draws
+
+
 class Regularizer(nn.Module):
     """Override :meth:`transform`, :meth:`loss` or both. Parameters are trained with the VAE."""
 
@@ -165,6 +179,42 @@ class LatentLossConfig(RegularizerConfig):
     """Factor on this loss."""
 
 
+@dataclass(frozen=True, kw_only=True)
+class OnFeatures(ABC):
+    """What the losses on hidden features of the decoder and of the denoiser share."""
+
+    block: Annotated[int, ranges.Range(0, 1_000)] | None = field(
+        default=None, metadata={"omit_default": True}
+    )
+    """The block whose output the loss reads, counted from 0; null is two sevenths into the network,
+    as in REPA."""
+
+    def blocks(self, depth: int) -> Sequence[int]:
+        """The blocks that the loss reads, of the ``depth`` that there are."""
+        return (max(round(2 * depth / 7) - 1, 0) if self.block is None else self.block,)
+
+    @abstractmethod
+    def build_loss(self, widths: Sequence[int]) -> nn.Module:
+        """A module that is trained with the network; ``widths`` are the channels of its blocks.
+
+        It takes their features, (B, width, t, h, w) each, and a :class:`Decoded` or the denoiser's
+        ``Prediction``. It returns the unweighted loss (B,).
+        """
+
+
+@dataclass(frozen=True, kw_only=True)
+class FeatureLossConfig(OnFeatures, LatentLossConfig):
+    """Base of the losses on the decoder's hidden features. They work with a frozen encoder too."""
+
+    @property
+    def reads_decoder(self) -> bool:
+        """Whether :meth:`build_loss` applies, and not :meth:`build`."""
+        return True
+
+    def build(self, latents: LatentFacts) -> Regularizer:
+        return Regularizer()
+
+
 @family_in("pvvae.vae.plugins")
 @dataclass(frozen=True, kw_only=True)
 class PixelLossConfig(PluginConfig, ABC):
@@ -184,7 +234,7 @@ def mean_over_clips(loss: Tensor | None, clips: int, *, where: str) -> Tensor:
     Raises:
         ConfigError: unless it has one value for each clip.
     """
-    if loss is None or loss.shape != (clips,):
-        got = None if loss is None else tuple(loss.shape)
+    if not isinstance(loss, Tensor) or loss.shape != (clips,):
+        got = tuple(loss.shape) if isinstance(loss, Tensor) else None
         raise ConfigError(f"{where}: the loss has shape {got}; return one per clip, ({clips},)")
     return loss.float().mean()

@@ -4,7 +4,6 @@ import numpy as np
 import pytest
 import torch
 
-from arch.interface import import_torchvision
 from arch.pca import PCAConfig
 from pvvae.errors import ConfigError
 from pvvae.evaluation.judges import Judges
@@ -12,6 +11,7 @@ from pvvae.evaluation.temporal_fvd import check_inner_frames, inner_frames, inte
 from pvvae.lab.demo.clips import real_clip
 from pvvae.metrics.motion_features import motion_features
 from pvvae.vae.plugins import FrozenFeatures
+from tests.objective_plugins import write_small_jepa
 from tools.rank_judges import ranking
 
 CPU = torch.device("cpu")
@@ -43,14 +43,7 @@ def test_the_motion_distance_minds_frozen_and_shuffled_clips_more_than_blurred_o
 
 
 def test_a_video_model_sees_the_order_of_frames_and_is_no_image_model(image, tmp_path):
-    import_torchvision()
-    from transformers import VJEPA2Config, VJEPA2Model
-
-    torch.manual_seed(0)
-    trunk = {"hidden_size": 24, "num_hidden_layers": 1, "num_attention_heads": 2}
-    config = VJEPA2Config(crop_size=32, **trunk, **{f"pred_{k}": v for k, v in trunk.items()})
-    VJEPA2Model(config).save_pretrained(tmp_path / "jepa")
-    (tmp_path / "jepa/video_preprocessor_config.json").write_text('{"do_normalize": true}')
+    write_small_jepa(tmp_path / "jepa")
     judges, clip = Judges([str(tmp_path / "jepa")], device=CPU), torch.from_numpy(pan(image, 3))
     (forward,) = judges.row(clip[None], real=True).values()
     (swapped,) = judges.row(clip[None, [1, 0, 3, 2, 4]], real=True).values()

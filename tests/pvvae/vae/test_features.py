@@ -5,7 +5,7 @@ import pytest
 import torch
 from PIL import Image
 
-from pvvae.vae.plugins.features import resized
+from arch.interop.features import resized
 
 
 @pytest.mark.parametrize("size", [(28, 42), (14, 140), (126, 126)])

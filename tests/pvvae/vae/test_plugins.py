@@ -9,7 +9,7 @@ import torch
 import torch.nn.functional as F
 from torch.testing import assert_close
 
-from arch.interface import LatentFacts, Stride
+from arch.interface import DEFAULT_MODEL, LatentFacts, Stride
 from pvvae.config import decode, encode
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
@@ -24,7 +24,6 @@ from pvvae.vae.plugins import (
     PixelLossConfig,
     RegularizerConfig,
 )
-from pvvae.vae.plugins.features import DEFAULT_MODEL
 from pvvae.vae.regularized import regularized
 from tests.objective_plugins import NAMES, all_terms, member, write_small_dino
 from tests.pvvae.planning.stages import config_of
