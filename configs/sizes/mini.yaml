@@ -18,6 +18,11 @@ networks:
     predictive: {steps: 1500}
   vit:
     backbone: {patch: [4, 8, 8], width: 96, heads: 3, encoder_blocks: 2, decoder_blocks: 3, mlp_ratio: 2}
+  rae:                         # far fewer clips, since the frozen encoder has 40 times the Transformer's parameters
+    backbone: {model: facebook/dinov2-small, patch: [4, 8, 8], width: 96, heads: 3, encoder_blocks: 1, decoder_blocks: 3, mlp_ratio: 2}
+    predictive: {steps: 1000, data: &few {buckets: [{frames: 17, height: 32, width: 32, batch: 4}]}}
+    decoder_finetune: {data: *few}
+    extract_latents: {num: 512}
 set:                           # keys as on the command line: for every stage that has them, or for the one named
   backbone: {latent_channels: 16}
   height: 32
@@ -64,16 +69,18 @@ balls:                         # what changes with videos=toy:balls; see docs/ba
       predictive: {data: {buckets: [{frames: 17, height: 32, width: 32, batch: 24}]}, optimizer: {lr: 4e-3}}
   set:
     backbone: {latent_channels: 8}
-    objective: {weight_kl: 3.0e-3}
+    objective: {weight_kl: 1.0e-4}
     predictive:                # one frame does not show the velocity, so at least five are observed
       steps: 2000
       objective: {max_drop_ratio: 0.75, drop: sample}
     decoder_finetune: {steps: 200, objective: {weight_lpips: 0.0, weight_gan: 0.0}, discriminator: null}
     extract_latents: {num: 32768, crops: null, flips: false, batch: 64}
     latte:
-      steps: 3000
+      steps: 2000
       batch: 48
       denoiser: {depth: 6, heads: 3, positions: sinusoids, target: clean}
       optimizer: {lr: 6e-3}
       time_shift: 40
-      early: {batch: 32, sampler: {steps: 20}}
+      sampler: &sampler {method: midpoint, steps: 10}
+      early: {batch: 32, sampler: *sampler}
+    generate: {sampler: *sampler}
