@@ -1,6 +1,6 @@
 """How well a denoiser continues held-out videos: motion, FVD and error of the generated frames."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import numpy as np
@@ -30,6 +30,8 @@ from pvvae.files import write_array
 from pvvae.metrics import motion_explained
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.i3d import SIDE, Side
+from pvvae.metrics.plugin_scorer import PluginScorer
+from pvvae.metrics.plugins.interface import Metrics, check_metrics
 from pvvae.metrics.results import Results
 from pvvae.pretrained.trained_clips import say_if_trained_on
 from pvvae.pretrained.vae_source import check_trained, open_vae
@@ -85,12 +87,15 @@ class Config(MovingCameraConfig):
     real_features: str | None = None
     """Folder that caches the features of the real clips and of the frozen-frame baseline, and can
     be shared between runs."""
+    metrics: Metrics | None = field(default=None, metadata={"omit_default": True})
+    """Metric plugins that score the generated frames, as in ``{KEY: {name: ...}}``."""
 
     def __post_init__(self) -> None:
         if self.vae is not None:
             check_trained(self.vae)
         codec.check_ranges(self)
         self.check_camera()
+        check_metrics(self.metrics, where="metrics")
         if self.sampler.guidance != 1:
             raise ConfigError("sampler.guidance: no class is given, so none can guide; set it to 1")
 
@@ -115,7 +120,11 @@ def run(config: Config) -> None:
         videos = FVD(device=str(device), side=config.fvd_side)
         judges = Judges(config.judges, device=device)
         cache = None if config.real_features is None else Path(config.real_features)
-        scorer = Scorer(videos, judges, seen=continuer.seen, cache=cache)
+        future = size[0] - continuer.seen
+        plugins = PluginScorer(
+            config.metrics, frames=future, seed=config.seed, source="continuation_scores"
+        )
+        scorer = Scorer(videos, judges, plugins, seen=continuer.seen, cache=cache)
         kept, numbers = ItemResults(record.folder / "measured"), range(config.num)
         blocks = [numbers[first : first + config.batch] for first in numbers[:: config.batch]]
 
@@ -132,8 +141,9 @@ def run(config: Config) -> None:
                 _show(made, record.folder)
             for number, row in zip(block, scorer.rows(made), strict=True):
                 kept.keep(number, row)
+        rows = kept.rows(numbers)
         results = Results(
-            metrics=scorer.summary(kept.rows(numbers), seed=config.seed),
+            metrics=scorer.summary(rows, seed=config.seed),
             protocol={
                 "size": "x".join(map(str, clips.shape[:3])),
                 "observed": continuer.seen,
@@ -148,6 +158,7 @@ def run(config: Config) -> None:
             seeds={"samples": config.seed, "intervals": config.seed},
             weights={"i3d": videos.weights_digest()},
         )
+        results = plugins.added_to(results, rows=rows)
         finish_with_results(record, results, kind="continuation", done={"clips": config.num})
         kept.discard()
 

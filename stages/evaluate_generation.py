@@ -14,6 +14,7 @@ from pvvae import distributed
 from pvvae.config.reading import read_object
 from pvvae.data.evaluation.clip_set import EvaluationClips
 from pvvae.data.loading.ahead import read_all
+from pvvae.data.video.pixels import to_pixels
 from pvvae.denoiser.samples import find_samples, read_labels, read_sample
 from pvvae.errors import ConfigError
 from pvvae.evaluation import nearest_clips
@@ -26,6 +27,8 @@ from pvvae.metrics.c3d import C3D
 from pvvae.metrics.cached_features import KnownFeatures
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.inception_score import I3D_K400, Classifier, InceptionScore
+from pvvae.metrics.plugin_scorer import PluginScorer
+from pvvae.metrics.plugins.interface import check_metrics
 from pvvae.metrics.released_weights import weights_digest
 from pvvae.metrics.results import FILE, Results, Value
 from pvvae.metrics.weight_catalog import I3D_KINETICS
@@ -43,7 +46,7 @@ PREFIXES = {
     "untrained": "untrained_",
     "reconstruction": "reconstruction_",
 }
-"""The kinds of clips, and how the names of their scores of motion begin."""
+"""The kinds of clips, and how the names of their scores begin."""
 EXACT = "exact_"
 """How the keys of the balls' exact scores begin in a clip's row."""
 
@@ -87,6 +90,10 @@ class Config(EvaluationConfig):
     steadiness: bool | None = None
     """Whether to measure the steadiness and speed of the samples' motion; null is false."""
 
+    def __post_init__(self) -> None:
+        why = "stored samples have none; in a pipeline, set evaluate_reconstruction.metrics instead"
+        check_metrics(self.metrics, where="metrics", lacks={"target": why, "latents": why})
+
 
 def run(config: Config) -> None:
     """Measure, and write RUN/results.json."""
@@ -115,20 +122,29 @@ def run(config: Config) -> None:
                 f"got {frames}; set steadiness=false"
             )
         c3d, judges = _c3d(config), Judges(config.judges or (), device=distributed.device())
+        plugins = PluginScorer(
+            config.metrics,
+            frames=frames,
+            seed=config.seed,
+            source="generation_scores",
+            paired=False,
+        )
         size = frames, height, width
         controls = Controls(Path(config.samples), size=size) if config.controls else None
         learned = learned_clips(Path(config.samples))
         real = _draw(config, config.real, learned, frames=frames)
         held_out = _held_out(config, learned, frames=frames) if config.controls else None
         kept = ItemResults(record.folder / "measured")
-        _measure(paths, real, held_out, c3d, judges, controls, config, record, kept)
+        _measure(paths, real, held_out, c3d, judges, plugins, controls, config, record, kept)
         if config.controls:
             _find_nearest(record.folder, paths, learned, size)
         rows = kept.rows(range(config.num))
         classifiers = [I3D_K400] if c3d is None else [I3D_K400, c3d.classifier]
         classes = _classes(Path(config.samples))  # empty for unconditional samples
         counted = classifiers if classes else []
-        _conclude(record, config, rows, real, held_out, judges, classifiers=counted, frames=frames)
+        results = _results(config, rows, real, held_out, judges, classifiers=counted, frames=frames)
+        results = plugins.added_to(results, rows=rows)
+        finish_with_results(record, results, kind="generation", done={"clips": len(rows)})
         kept.discard()
 
 
@@ -177,6 +193,7 @@ def _measure(
     held_out: EvaluationClips | None,
     c3d: C3D | None,
     judges: Judges,
+    plugins: PluginScorer,
     controls: Controls | None,
     config: Config,
     record: Run,
@@ -211,6 +228,8 @@ def _measure(
                     row[kind] = videos.features_of(one)
                 if config.steadiness:
                     row[f"{kind}_velocities"] = steadiness.velocities(one)
+                if config.metrics:
+                    row |= plugins.row(to_pixels(one), prefix=PREFIXES[kind])
             if real.shows_balls:
                 row |= _exact_row(clips)
             if held_out is not None and index < len(held_out):
@@ -249,8 +268,7 @@ def _c3d(config: Config) -> C3D | None:
     return C3D(file=Path(config.c3d), mean=mean).to(distributed.device())
 
 
-def _conclude(
-    record: Run,
+def _results(
     config: Config,
     rows: Sequence[ItemRow],
     real: EvaluationClips,
@@ -259,7 +277,7 @@ def _conclude(
     *,
     classifiers: Sequence[Classifier],
     frames: int,
-) -> None:
+) -> Results:
     videos = FVD(frames=config.fvd_frames, side=config.i3d_side)
     for row in rows:
         for kind in ("sample", "real"):
@@ -291,7 +309,7 @@ def _conclude(
         metrics |= scores.compute(seed=config.seed)
         protocol[classifier.metric] = scores.protocol()
         digests = {**classifier.weights, **digests}
-    results = Results(
+    return Results(
         metrics=metrics,
         protocol=protocol,
         counts={
@@ -306,7 +324,6 @@ def _conclude(
             **({"held_out_clips": held_out.protocol()} if held_out else {}),
         },
     )
-    finish_with_results(record, results, kind="generation", done={"clips": found.num_generated})
 
 
 def _steadiness(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:

@@ -30,6 +30,8 @@ from pvvae.metrics.artefacts.summary import KEY as ARTEFACTS
 from pvvae.metrics.artefacts.summary import summarise_rows
 from pvvae.metrics.lpips import check_side
 from pvvae.metrics.per_frame import to_unit
+from pvvae.metrics.plugin_scorer import PluginScorer
+from pvvae.metrics.plugins.interface import check_metrics
 from pvvae.metrics.psnr import frame_psnr
 from pvvae.metrics.released_weights import weights_digest
 from pvvae.metrics.results import FILE, Results, Value
@@ -97,6 +99,10 @@ class Config(ClipRate, EncodedClips, EvaluationConfig):
     """Reconstruct in tiles of this many pixels, which changes the protocol. ``trained`` takes the
     size of a Transformer's training crops; null takes whole frames."""
 
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        check_metrics(self.metrics, where="metrics", frames=self.frames)
+
     def check(self, processes: int) -> None:
         self.check_length(self.frames, where="frames")
         check_side(JUDGE, height=self.height, width=self.width, where="height, width")
@@ -128,12 +134,15 @@ def run(config: Config) -> None:
         if config.tfvd:
             check_inner_frames(config.frames, vae.backbone)
         judges = Judges(config.judges or (), device=distributed.device())
+        plugins = PluginScorer(
+            config.metrics, frames=config.frames, seed=config.seed, source="reconstruction_scores"
+        )
         clips = config.draw(
             config.clips, frames=config.frames, frame_stride=config.frame_stride, fps=config.fps
         )
         say_if_trained_on(config.clips, key="clips", models=[config.vae, config.predictor])
         kept = ItemResults(record.folder / "measured")
-        _measure(vae, predictor, judges, clips, config, record, kept)
+        _measure(vae, predictor, judges, plugins, clips, config, record, kept)
         rows = kept.rows(range(len(clips)))
         if len(rows) == 1:
             say(f"{config.clips}: rFVD is left out, since it needs at least two clips")
@@ -150,7 +159,9 @@ def run(config: Config) -> None:
         if isinstance(vae.backbone, TiledBackbone):
             found.protocol["tile"] = str(vae.backbone.tiling)
         _add_artefacts(found, rows[: config.searched(len(rows))], vae, seed=config.seed)
-        _conclude(record, config, vae, clips, found)
+        results = plugins.added_to(_results(config, vae, clips, found), rows=rows)
+        done = {"clips": len(clips)}
+        finish_with_results(record, results, kind="reconstruction", done=done, beside=done)
         kept.discard()
 
 
@@ -237,6 +248,7 @@ def _measure(
     vae: PredictiveVAE,
     predictor: PredictiveVAE | None,
     judges: Judges,
+    plugins: PluginScorer,
     clips: EvaluationClips,
     config: Config,
     record: Run,
@@ -258,6 +270,7 @@ def _measure(
         judges=judges,
         tfvd=bool(config.tfvd),
         controls=controls,
+        plugins=plugins,
     )
 
     prober, searched = ArtefactProber(vae), config.searched(len(clips))
@@ -284,16 +297,14 @@ def _measure(
             kept.keep(index, row)
 
 
-def _conclude(
-    record: Run, config: Config, vae: PredictiveVAE, clips: EvaluationClips, found: Summary
-) -> None:
-    """Add the mean-frame baseline, size and seconds per clip, and write the results."""
+def _results(config: Config, vae: PredictiveVAE, clips: EvaluationClips, found: Summary) -> Results:
+    """The summary with the mean-frame baseline, the VAE's size and its seconds per clip."""
     metrics = dict(found.metrics)
     if config.train is not None:
         metrics["mean_frame_psnr"] = Value(value=_mean_frame_psnr(clips, config))
     metrics["parameters"] = Value(value=sum(p.numel() for p in vae.parameters()))
     times = _speed(vae, clips)
-    results = Results(
+    return Results(
         metrics=metrics,
         protocol={
             "size": config.size,
@@ -306,8 +317,6 @@ def _conclude(
         facts={"latent": vae.backbone.latent_config, **found.facts},
         times=times,
     )
-    done = {"clips": len(clips)}
-    finish_with_results(record, results, kind="reconstruction", done=done, beside=done)
 
 
 def _mean_frame_psnr(clips: EvaluationClips, config: Config) -> float:

@@ -1,5 +1,6 @@
 """A study's file, read and expanded: every config decoded by its stage, nothing run yet."""
 
+import itertools
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -17,6 +18,8 @@ from pvvae import formats
 from pvvae.data.first_windows import comparable_sets
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
+from pvvae.metrics.score_catalog import PLUGIN_PREFIX
+from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import interface_of
 from pvvae.study.outcomes import read_outcomes
 from pvvae.study.runs.journal import Journal
@@ -227,6 +230,7 @@ def _read(
             find_run=PipelineRuns(study.pipelines).find,
         )
         _check_readings(study, whole)
+        _check_plugin_measures(study, whole)
     except ConfigError as error:
         raise ConfigError(f"{path}: {error}") from None
     caveats = _uncounted_optimizer(study, whole, counted=sets_of.count_optimizer)
@@ -303,6 +307,21 @@ def _check_readings(study: Study, whole: Expansion) -> None:
             raise ConfigError(
                 f"{name}: stage {reading.stage!r} ({kind or 'a command'}) writes no results.json; "
                 "with `of: held_out` its metrics.jsonl is read"
+            )
+
+
+def _check_plugin_measures(study: Study, whole: Expansion) -> None:
+    """Refuse to read the score of a metric plugin in a stage that will not measure it."""
+    for (name, measure), cell in itertools.product(study.measures.items(), whole.cells):
+        key, plain = measure.value.removeprefix(PLUGIN_PREFIX), cell.runs[measure.stage].plain
+        section = "early." if "early" in plain else "held_out."
+        path = f"{section if measure.of == 'held_out' else ''}metrics"
+        # With a label and no plugins, this may be a value that a user's own stage writes.
+        is_plugin = key != measure.value and (measure.label is None or value_at(plain, path))
+        if is_plugin and not measure.optional and not value_at(plain, f"{path}.{key}"):
+            raise ConfigError(
+                f"measures.{name}: stage {measure.stage!r} does not measure {measure.value}; set "
+                f"{path}.{key} in that stage"
             )
 
 

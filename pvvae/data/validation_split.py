@@ -2,11 +2,13 @@
 
 from collections.abc import Sequence
 from statistics import fmean
+from typing import TypeVar
 
 from pvvae.data.latent_format import clip_id
 from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError
 
+T = TypeVar("T")
 TEST = "test_"
 """Prefix of the metrics of the held-out clips that are no validation clips."""
 
@@ -33,5 +35,9 @@ class ValidationSplit:
 
     def mean(self, values: Sequence[float], *, test: bool) -> float:
         """The mean over one side of a value for each measured clip."""
+        return fmean(self.side(values, test=test))
+
+    def side(self, values: Sequence[T], *, test: bool) -> list[T]:
+        """The values of one side's clips, given one for each measured clip."""
         pairs = zip(values, self._validates, strict=True)
-        return fmean(value for value, validates in pairs if validates != test)
+        return [value for value, validates in pairs if validates != test]

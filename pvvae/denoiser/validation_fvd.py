@@ -36,6 +36,8 @@ from pvvae.metrics.i3d import SIDE, Side
 from pvvae.metrics.intervals import jackknife_interval
 from pvvae.metrics.motion_explained import flow_errors, future_flow
 from pvvae.metrics.motion_features import motion_features
+from pvvae.metrics.plugin_scorer import REAL, PluginScorer
+from pvvae.metrics.plugins.interface import Metrics, check_metrics
 from pvvae.pretrained.text_encoder import TextEncoder
 from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.progress_bar import say
@@ -79,6 +81,8 @@ class SampleFVDConfig:
     """Whether to measure FVD. The clips of ``toy:balls`` get their exact scores in any case."""
     motion: bool = field(default=False, metadata={"omit_default": True})
     """Whether to measure ``motion_distance``, a Fréchet distance of optical flow."""
+    metrics: Metrics | None = field(default=None, metadata={"omit_default": True})
+    """Metric plugins that score these samples, as in ``{KEY: {name: ...}}``."""
 
     def __post_init__(self) -> None:
         """Refuse what has no distance.
@@ -93,6 +97,10 @@ class SampleFVDConfig:
             raise ConfigError("early.target: needs early.num: 2 or more, the number of samples")
         if self.target is not None and not self.fvd:
             raise ConfigError("early.target: is a target for FVD; set early.fvd=true")
+        if any((self.metrics or {}).values()) and not self.num:
+            raise ConfigError("early.metrics: has no samples to score; set early.num to 2 or more")
+        lacks = {} if self.known else {"target": "samples from noise have none; set early.known"}
+        check_metrics(self.metrics, where="early.metrics", lacks=lacks)
         if self.num and self.real is None:
             raise ConfigError(
                 "early.real: missing; name the shards whose clips the latents were made of"
@@ -109,6 +117,8 @@ class _Measured:
     """Histograms of optical flow (1, 64)."""
     balls: list[dict[str, float]] = field(default_factory=list)
     """Exact scores."""
+    plugins: list[dict[str, Tensor]] = field(default_factory=list)
+    """The rows of metric plugins."""
 
     @classmethod
     def joined(cls, parts: Sequence["_Measured"]) -> "_Measured":
@@ -117,6 +127,7 @@ class _Measured:
             [one for part in parts for one in part.i3d],
             [one for part in parts for one in part.motion],
             [one for part in parts for one in part.balls],
+            [one for part in parts for one in part.plugins],
         )
 
     def exact(self, prefix: str = "") -> dict[str, float]:
@@ -184,6 +195,15 @@ class SampleFVD:
         frames, height, width, _ = clips.shape
         is_lawful = frames > 1 and height == width and self._stride == 1
         self._shows_balls = clips.index.holds_balls and is_lawful
+        self._plugins = PluginScorer(
+            config.metrics,
+            frames=frames - self._seen,
+            seed=seed,
+            where="early.metrics",
+            paired=bool(self._seen),
+        )
+        self._targets: dict[int, Frames] = {}
+        """The real clips of this process's blocks, if plugins score their continuations."""
         blocks = map_over_teams(self._blocks, lambda block: self._known(clips, block), team=team)
         say_left_out([why for block in blocks for why in block.problems], of=config.num)
         self._given = [block.given for block in blocks]
@@ -192,6 +212,7 @@ class SampleFVD:
         self._classes = [block.classes for block in blocks]
         self._real = _Measured.joined([block.real for block in blocks])
         recon = _Measured.joined([block.recon for block in blocks])
+        self._control_rows = self._real.plugins + recon.plugins
         floors = {f"{name}_floor": value for name, value in recon.distances(self._real).items()}
         self._baselines = floors | self._real.exact("real_") | recon.exact("reconstruction_")
         self.floor = floors.get("fvd_floor")
@@ -230,6 +251,7 @@ class SampleFVD:
             write_video(folder / "samples" / f"step_{step:08d}.mp4", sheet, fps=SAMPLE_FPS)
         generated = _Measured.joined([measured for _, measured, _ in made])
         values = generated.exact() | generated.distances(self._real) | self._baselines
+        values |= self._plugins.logged(generated.plugins + self._control_rows, run=folder)
         if self._config.target is not None:
             values |= self._interval(values["fvd"], torch.cat(generated.i3d))
         if self._shows_balls:
@@ -280,8 +302,10 @@ class SampleFVD:
         if not read:
             return _RealBlock(problems)
         x = torch.cat(read).to(distributed.device())
-        recon = self._backbone.decode(self._backbone.encode(x).mean)
-        real = to_uint8(x)
+        z = self._backbone.encode(x).mean
+        real, recon = to_uint8(x), to_uint8(self._backbone.decode(z))
+        if self._seen and self._config.metrics:
+            self._targets[block] = real
         given, flow = None, None
         if self._seen:
             flow = future_flow(torch.from_numpy(real[:, self._seen :]))
@@ -291,8 +315,8 @@ class SampleFVD:
         captions = tuple(clip.caption for clip in whole)
         return _RealBlock(
             problems,
-            self._measured(real, cached=True),
-            self._measured(to_uint8(recon)),
+            self._measured(real, z, block, prefix=REAL),
+            self._measured(recon, z, block, prefix="reconstruction_"),
             given,
             flow,
             classes,
@@ -335,12 +359,13 @@ class SampleFVD:
         z = sample(lambda x, time: denoiser(x, time, label), noise, self._config.sampler)
         if given is not None:
             z[:, :, : given.shape[2]] = given
-        clips = to_uint8(self._backbone.decode(self._latents.denormalize(z)))
+        z = self._latents.denormalize(z)
+        clips = to_uint8(self._backbone.decode(z))
         left = max(0, self._config.shown - block * self._config.batch)
         shown = torch.from_numpy(clips[:left].copy())  # a view would be sent with all that it is of
         if (truth := self._flows[block]) is not None:
             errors = flow_errors(future_flow(torch.from_numpy(clips[:, self._seen :])), truth)
-        return shown, self._measured(clips), errors
+        return shown, self._measured(clips, z, block), errors
 
     def _labels(self, indices: range, block: int) -> list[int]:
         """A continued clip's own class, or none; otherwise classes in the shares of the data."""
@@ -353,16 +378,23 @@ class SampleFVD:
         )
         return [drawn.of(i) for i in indices]
 
-    def _measured(self, clips: Frames, *, cached: bool = False) -> _Measured:
-        """Measure clips (B, T, H, W, 3). With ``cached``, their I3D features are kept on disk."""
+    def _measured(self, clips: Frames, z: Tensor, block: int, *, prefix: str = "") -> _Measured:
+        """Measure a block's clips (B, T, H, W, 3) with latents ``z``; ``prefix`` is their kind."""
         judged = torch.as_tensor(clips)[:, self._seen :]
         each, i3d = torch.split(judged.contiguous(), 1), []
         if self._config.fvd:
+            cached = prefix == REAL
             i3d = list(map(self._kept.of, each)) if cached else [self._videos.features_of(judged)]
+        rows, targets = [], self._targets.get(block)
+        for i, clip in enumerate(each if self._config.metrics else ()):
+            x = None if targets is None else to_pixels(targets[i, self._seen :])
+            future = z[i : i + 1, :, self._config.known :]
+            rows.append(self._plugins.row(to_pixels(clip), prefix=prefix, target=x, latents=future))
         return _Measured(
             i3d,
             list(map(motion_features, each)) if self._config.motion else [],
             list(map(ball_scores, clips)) if self._shows_balls else [],
+            rows,
         )
 
     def _indices(self, block: int) -> range:

@@ -25,6 +25,7 @@ from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.motion_explained import flow_errors, future_flow, motion_explained
 from pvvae.metrics.moving_error import moving_errors
 from pvvae.metrics.per_frame import to_unit
+from pvvae.metrics.plugin_scorer import REAL, PluginScorer
 from pvvae.metrics.pooled_ratio import pooled_ratio
 from pvvae.metrics.prediction_error import prediction_error
 from pvvae.metrics.psnr import frame_psnr
@@ -59,17 +60,23 @@ class Continuer:
 
     @torch.inference_mode()
     def clips(self, x: Tensor, block: range) -> dict[str, Tensor]:
-        """Whole clips like ``x`` (B, 3, T, H, W), by kind; ``block`` seeds their noise."""
+        """Whole clips like ``x`` (B, 3, T, H, W), by kind; ``block`` seeds their noise.
+
+        ``KIND/latents`` has a kind's latent frames after the given ones.
+        """
         backbone, scale = self._trained.backbone, self._trained.scale
         # Encoded alone, since an encoder that is not causal would leak the future into them.
         given = scale.normalize(backbone.encode(x[:, :, : self.seen]).mean)
-        made = {"real": x, "reconstruction": backbone.decode(backbone.encode(x).mean)}
+        latents = {"reconstruction": backbone.encode(x).mean}
         for kind, generation in (("generated", self._trained), ("untrained", self._untrained)):
             z = generation.latents(block, given, 0, done=lambda _: None)
-            made[kind] = backbone.decode(scale.denormalize(z))
-        made["frozen"] = x[:, :, torch.arange(x.shape[2]).clamp(max=self.seen - 1)]
-        made["decoded_frozen"] = backbone.decode(backbone.encode(made["frozen"]).mean)
-        return {kind: in_8_bits(clip) for kind, clip in made.items()}
+            latents[kind] = scale.denormalize(z)
+        frozen = x[:, :, torch.arange(x.shape[2]).clamp(max=self.seen - 1)]
+        latents["decoded_frozen"] = backbone.encode(frozen).mean
+        made = {"real": x, "frozen": frozen} | {k: backbone.decode(z) for k, z in latents.items()}
+        latents["real"] = latents["reconstruction"]
+        future = {f"{kind}/latents": z[:, :, self._known :] for kind, z in latents.items()}
+        return {kind: in_8_bits(clip) for kind, clip in made.items()} | future
 
     @torch.inference_mode()
     def predicted(self, vae: PredictiveVAE, x: Tensor, block: range, *, seed: int) -> Tensor:
@@ -82,9 +89,12 @@ class Continuer:
 class Scorer:
     """Measures clips, and summarises their rows."""
 
-    def __init__(self, videos: FVD, judges: Judges, *, seen: int, cache: Path | None) -> None:
+    def __init__(
+        self, videos: FVD, judges: Judges, plugins: PluginScorer, *, seen: int, cache: Path | None
+    ) -> None:
         """``cache`` is the folder for the features of ``SHARED``."""
         self._videos, self._judges, self._seen, self._cache = videos, judges, seen, cache
+        self._plugins = plugins
         self._cached = KnownFeatures(videos, folder=cache, device=distributed.device())
 
     def rows(self, clips: Mapping[str, Tensor]) -> list[ItemRow]:
@@ -107,8 +117,17 @@ class Scorer:
             columns |= predicted_flow_errors(clips["prediction"], clips["real"], seen=self._seen)
         return [
             {name: values[i : i + 1].clone() for name, values in columns.items()}
+            | self._plugin_row({kind: batch[i : i + 1] for kind, batch in clips.items()})
             for i in range(len(real))
         ]
+
+    def _plugin_row(self, clip: Mapping[str, Tensor]) -> dict[str, Tensor]:
+        row: dict[str, Tensor] = {}
+        for kind, prefix in (PREFIXES | {"real": REAL}).items():
+            video, target = (clip[one][:, :, self._seen :] for one in (kind, "real"))
+            z = clip.get(f"{kind}/latents")
+            row |= self._plugins.row(video, prefix=prefix, target=target, latents=z)
+        return row
 
     def _features(self, clips: Tensor, kind: str) -> dict[str, Tensor]:
         found, singles = {}, torch.split(clips, 1)

@@ -23,6 +23,7 @@ from pvvae.metrics.latent_distance import LatentDistance
 from pvvae.metrics.lpips import LPIPS
 from pvvae.metrics.moving_error import moving_errors
 from pvvae.metrics.per_frame import PerFrame, to_unit
+from pvvae.metrics.plugin_scorer import REAL, PluginScorer
 from pvvae.metrics.pooled_ratio import pooled_ratio
 from pvvae.metrics.prediction_error import prediction_error
 from pvvae.metrics.psnr import frame_psnr
@@ -63,6 +64,7 @@ class Examiner:
         tfvd: bool = False,
         controls: Mapping[str, PredictiveVAE] | None = None,
         fvd_side: int = SIDE,
+        plugins: PluginScorer | None = None,
     ) -> None:
         """Load what judges.
 
@@ -78,6 +80,7 @@ class Examiner:
             tfvd: whether to decode interpolated latents too.
             controls: VAEs under the names UNTRAINED and PCA, to be given all scores of ``vae``.
             fvd_side: pixels a side at which I3D sees frames.
+            plugins: further metrics, which also score the baseline and the controls.
 
         Raises:
             ConfigError: if weights are missing or not the released ones.
@@ -87,7 +90,7 @@ class Examiner:
         self._controls = {name: one.to(device) for name, one in (controls or {}).items()}
         self._perceptual = LPIPS(JUDGE).to(device)
         self._videos = FVD(device=str(device), frames=fvd_frames, side=fvd_side)
-        self._judges = judges
+        self._judges, self._plugins = judges, plugins
         self._inner = FVD(device=str(device), side=fvd_side) if tfvd else None
         if self._inner is not None:
             self._known_inner = KnownFeatures(self._inner, folder=real_features, device=device)
@@ -108,10 +111,14 @@ class Examiner:
         recon, mean, _ = self.vae(x)
         recon = in_8_bits(recon)
         pictures = {"original": x, "reconstruction": recon}
-        row = self._frames(recon, x)
+        row = self._frames(recon, x) | self._plugin_row("", recon, x, mean)
+        row |= self._plugin_row(REAL, x, x, mean)
         row["column_steps"] = column_steps(recon, stride=self.vae.backbone.stride.space)
         if self._baseline is not None:
-            linear = in_8_bits(self._baseline(x)[0])
+            linear, components, _ = self._baseline(x)
+            linear = in_8_bits(linear)
+            if PCA not in self._controls:
+                row |= self._plugin_row(f"{PCA}_", linear, x, components)
             row["pca_psnr"] = frame_psnr(to_unit(linear), to_unit(x))
         if latent:
             row["latent"] = mean
@@ -149,9 +156,11 @@ class Examiner:
 
     def _control(self, name: str, x: Tensor, *, number: int, predicts: bool) -> dict[str, Tensor]:
         vae = self._controls[name]
-        recon = in_8_bits(vae(x)[0])
+        recon, mean, _ = vae(x)
+        recon = in_8_bits(recon)
         row = {f"{name}_{key}": value for key, value in self._frames(recon, x).items()}
         row[f"{FEATURES}{name}"] = self._videos.features_of(_bytes(recon))
+        row |= self._plugin_row(f"{name}_", recon, x, mean)
         if predicts and name == UNTRAINED:
             dropped, seen = vae.latter_half(x.shape[2])
             noise = vae.draw_pad(x, seed=self._seed, clips=[number])
@@ -159,6 +168,9 @@ class Examiner:
             row[f"{ERROR}{name}"] = prediction_error(to_unit(predicted), to_unit(x), seen)
             row |= predicted_flow_errors(predicted, x, seen=seen, prefix=f"{name}_")
         return row
+
+    def _plugin_row(self, prefix: str, made: Tensor, x: Tensor, z: Tensor) -> dict[str, Tensor]:
+        return self._plugins.row(made, prefix=prefix, target=x, latents=z) if self._plugins else {}
 
     def _frames(self, made: Tensor, x: Tensor) -> dict[str, Tensor]:
         return {

@@ -1,7 +1,7 @@
 """The shared base of evaluation stages: drawing clips, resuming, writing results."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
 
@@ -16,6 +16,7 @@ from pvvae.errors import ConfigError
 from pvvae.evaluation.moving_camera import with_room
 from pvvae.metrics.fvd import FRAMES
 from pvvae.metrics.i3d import MIN_FRAMES, SIDE, Side
+from pvvae.metrics.plugins.interface import Metrics
 from pvvae.metrics.results import FILE, Results
 from pvvae.run.progress_bar import say
 from pvvae.run.run import Run, RunConfig
@@ -93,6 +94,8 @@ class EvaluationConfig(DrawingConfig):
     judges: tuple[str, ...] | None = None
     """Feature extractors for additional Fréchet distances: ``motion`` for optical flow, or the hub
     name or folder of a vision Transformer."""
+    metrics: Metrics | None = field(default=None, metadata={"omit_default": True})
+    """Metric plugins that score the clips and their controls, as in ``{KEY: {name: ...}}``."""
 
     @property
     def features_folder(self) -> Path | None:

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from pvvae.metrics.results import FILE
-from pvvae.metrics.score_catalog import SCORES, ScoreEntry
+from pvvae.metrics.score_catalog import PLUGIN_PREFIX, SCORES, ScoreEntry
 from pvvae.metrics.verdict import verdict
 from pvvae.run.folder import read_metrics
 from pvvae.run.overfitting import is_in_overfitting_test
@@ -80,6 +80,8 @@ def _evaluation(line: Line) -> str:
         if (value := values.get(name)) is not None:
             score = _SCORES[name]
             parts.append(f"{score.label} {value * score.scale:{score.form}} {score.unit}".rstrip())
+    own = (name for name in line if name.startswith(PLUGIN_PREFIX))
+    parts += [f"{name} {line[name]:.4g}" for name in own if isinstance(line[name], float)]
     return ", ".join(parts)
 
 

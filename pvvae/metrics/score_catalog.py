@@ -11,6 +11,8 @@ from typing import Literal
 Better = Literal["higher", "lower"]
 GIB = 2.0**-30
 """From bytes to GiB."""
+PLUGIN_PREFIX = "metric_"
+"""How the names of plugins' scores begin. No built-in name may contain it."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -17,18 +17,19 @@ NETWORK_INPUTS = ("weights", "encoder", "generator")
 def unused_plugins(config: Any, plain: Mapping[str, Any]) -> set[str]:
     """The plugins that only define networks, losses or stages which ``config`` does not choose.
 
-    A stage that evaluates a trained network may need any plugin to rebuild that network.
+    A stage that evaluates a trained network may need any plugin but a metric to rebuild it.
     """
     reads_network = any(one.holds in NETWORK_INPUTS for one in declared_inputs(plain).values())
-    if reads_network and not interface_of(plain).trains:
-        return set()
+    rebuilds = reads_network and not interface_of(plain).trains
     if interface_of(plain).output == "denoiser" and plain.get("sampler"):
         config = dataclasses.replace(config, sampler=None)  # training only recommends that one
     used, unused = set(_modules_of(config)), set()
     for name in config.plugins:
         with suppress(FileNotFoundError):
             module = registry.load_plugin(Path(name))
-            if module.__name__ not in used and _defines_choices(module):
+            choices = _choices(module)
+            may_need = rebuilds and not all(hasattr(one, "only_measures") for one in choices)
+            if module.__name__ not in used and choices and not may_need:
                 unused.add(name)
     return unused
 
@@ -43,8 +44,8 @@ def _modules_of(value: Any) -> Iterator[str]:
             yield from _modules_of(part)
 
 
-def _defines_choices(module: ModuleType) -> bool:
-    """Whether it defines a stage or a registered config. Any other file may affect every run."""
+def _choices(module: ModuleType) -> list[type]:
+    """The stages and registered configs that it defines. A file with none may affect every run."""
     classes = (one for one in vars(module).values() if isinstance(one, type))
     own = (one for one in classes if one.__module__ == module.__name__)
-    return any(one.__name__ == "Config" or "name" in vars(one) for one in own)
+    return [one for one in own if one.__name__ == "Config" or "name" in vars(one)]

@@ -123,6 +123,8 @@ class Outcome:
     """By stage, the sweep that chose its learning rate."""
     addresses: Mapping[str, str] = field(default_factory=dict)
     """By stage, the address of a run whose folder is not named after it: that of a pipeline."""
+    labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    """By measure of a metric plugin: the ``label``, ``unit`` and ``better`` that its run stored."""
     machine: str = ""
     """Where it ran, as "2 CPU cores, x86_64" or "8 x NVIDIA H800"."""
     failed: str = ""
@@ -162,7 +164,7 @@ def write_outcome(folder: Path, outcome: Outcome) -> Path:
 
 def plain_outcome(outcome: Outcome) -> dict[str, Any]:
     """An outcome as JSON has it. Keys that later releases added are left out where empty."""
-    later = ("times", "hours", "flops", "sweeps", "addresses")
+    later = ("times", "hours", "flops", "sweeps", "addresses", "labels")
     return {key: value for key, value in asdict(outcome).items() if value or key not in later}
 
 
@@ -198,7 +200,11 @@ def read_outcome(path: Path) -> Outcome:
         }
         read = {"arm": arm, "curves": curves, "hours": hours, "shared": shared, "times": times}
         sweeps = {stage: RateChoice.of(one) for stage, one in plain.get("sweeps", {}).items()}
-        return Outcome(**plain | read | {"sweeps": sweeps})
+        labels = {
+            name: {key: str(words[key]) for key in ("label", "unit", "better")}
+            for name, words in plain.get("labels", {}).items()
+        }
+        return Outcome(**plain | read | {"sweeps": sweeps, "labels": labels})
     except formats.NewerFormatError:
         raise
     except (ValueError, KeyError, TypeError, AttributeError) as error:

@@ -1,6 +1,6 @@
 """Validation on a small fixed held-out set during training."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import torch
@@ -22,6 +22,7 @@ from pvvae.engine import Engine
 from pvvae.files import write_array, write_json
 from pvvae.metrics.artefacts.cheap import as_logged, cheap_measures
 from pvvae.metrics.per_frame import to_unit
+from pvvae.metrics.plugins.interface import Metrics, check_metrics
 from pvvae.metrics.prediction_error import prediction_error
 from pvvae.metrics.psnr import frame_psnr
 from pvvae.metrics.results import LOOKED_AT
@@ -50,9 +51,12 @@ class HeldOutConfig(ClipShape):
 
     clips: Count = 32
     """Number of validation clips. Our default takes seconds on a GPU, and gives a stable curve."""
+    metrics: Metrics | None = field(default=None, metadata={"omit_default": True})
+    """Metric plugins that score each validation, as in ``{KEY: {name: ...}}``."""
 
     def __post_init__(self) -> None:
         check_ranges(self)
+        check_metrics(self.metrics, where="held_out.metrics", frames=self.frames)
 
     def open(self, data: DataConfig) -> HeldOutClips | None:
         """Open the clips at the training frame rate; None if ``data.held_out`` is null.
@@ -97,6 +101,15 @@ class HeldOut:
         self._split: ValidationSplit | None = None
         is_square = config.height == config.width
         self._shows_balls = clips is not None and clips.index.holds_balls and is_square
+        self._plugins = None
+        if config.metrics and clips is None:
+            say("held_out.metrics: are not measured without validation clips; set data.held_out")
+        elif config.metrics:
+            from pvvae.metrics.plugin_scorer import PluginScorer  # few training runs need it
+
+            self._plugins = PluginScorer(
+                config.metrics, frames=config.frames, seed=seed, where="held_out.metrics"
+            )
         if clips is not None:
             read = frames_of(clips, workers=workers)
             self.clips = ValidationClips(read, count=len(clips), team=team)
@@ -137,6 +150,7 @@ class HeldOut:
         assert self.clips is not None
         clips, count, latents = self.clips, len(self.clips), HeldOutLatents()
         video = folder / "samples" / f"step_{step:08d}.mp4"
+        scored: dict[int, dict[str, Tensor]] = {}
 
         def look(index: int) -> dict[str, float]:
             x = to_pixels(clips[index]).to(distributed.device())
@@ -144,8 +158,11 @@ class HeldOut:
             latents.keep(index, posterior.mean, posterior.logvar)
             if index == 0 and distributed.is_main():
                 write_video(video, _side_by_side(list(pictures.values())), fps=SAMPLE_FPS)
+            scored[index] = self._plugin_row("", pictures["reconstruction"], x, posterior.mean)
+            scored[index] |= self._plugin_row("real_", x, x, posterior.mean)
             if self.baseline is not None:
-                pictures["baseline"] = self.baseline(x)[0]
+                pictures["baseline"], components, _ = self.baseline(x)
+                scored[index] |= self._plugin_row("pca_", pictures["baseline"], x, components)
                 row["pca_psnr"] = float(frame_psnr(_unit(pictures["baseline"]), _unit(x)).mean())
                 if self._split is not None:
                     row["pca_mse"] = float((pictures["baseline"] - x).square().mean())
@@ -168,6 +185,12 @@ class HeldOut:
             means["prediction_ratio"] = means["prediction_mse"] / means["repeated_mse"]
         means = with_motion_explained(as_logged(means))
         means |= latents.numbers(count, team=self.team)
+        if self._plugins is not None:
+            own = map_over_teams(count, scored.__getitem__, team=self.team)
+            means |= self._plugins.logged(split.side(own, test=False) if split else own, run=folder)
+            if split is not None:
+                tested = self._plugins.logged(split.side(own, test=True), run=folder)
+                means |= {TEST + name: value for name, value in tested.items()}
         if distributed.is_main():
             frames = self.config.frames
             seen = vae.latter_half(frames)[1] if self._predicts and frames > 1 else None
@@ -175,6 +198,11 @@ class HeldOut:
             if seen and (line := motion_line(means, run=folder, step=step, withheld=frames - seen)):
                 say(line)
         return means | {"score": means["psnr"]}, video if distributed.is_main() else None
+
+    def _plugin_row(self, prefix: str, made: Tensor, x: Tensor, z: Tensor) -> dict[str, Tensor]:
+        if self._plugins is None:
+            return {}
+        return self._plugins.row(in_8_bits(made), prefix=prefix, target=x, latents=z)
 
     @property
     def _predicts(self) -> bool:

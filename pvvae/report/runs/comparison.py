@@ -4,7 +4,9 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, one_line
+from pvvae.metrics.plugin_labels import ENDS, LABELS, VALIDATION_FILE
 from pvvae.metrics.results import FILE
 from pvvae.report.formats.grid import Grid, sideways
 from pvvae.report.formats.html import html_table
@@ -16,7 +18,15 @@ from pvvae.report.runs.run_records import RunRecord, find_records, short_names
 from pvvae.report.tables.protocols import all_differences, by_score, described
 from pvvae.report.tables.result_files import read_results
 from pvvae.report.tables.run_scores import HELD_OUT, SCORES
-from pvvae.report.tables.scores import GENERATION, LAST, REBUILDING, RECONSTRUCTION, TRAINING
+from pvvae.report.tables.scores import (
+    CONTINUATION,
+    GENERATION,
+    LAST,
+    REBUILDING,
+    RECONSTRUCTION,
+    TRAINING,
+    plugin_scores,
+)
 from pvvae.report.tables.table import ScoredSubject, make_table
 
 SOURCES = (RECONSTRUCTION, GENERATION, REBUILDING, TRAINING)
@@ -66,7 +76,7 @@ def comparison(paths: Sequence[Path], *, format: str = "text", anyway: bool = Fa
             f"these were measured by different protocols: {'; '.join(differing)}. "
             "--anyway puts them side by side, with marks"
         )
-    scores = (*SCORES, *HELD_OUT)
+    scores = (*SCORES, *HELD_OUT, *plugin_scores(columns))
     table = make_table(
         scores,
         [ScoredSubject(name=name, found=found) for name, found in named],
@@ -86,8 +96,8 @@ def _column(path: Path) -> tuple[dict[str, dict[str, Any]], str]:
 
 def _results_of(path: Path) -> dict[str, dict[str, Any]]:
     if path.is_file():
-        found = read_results(path)
-        return {RECONSTRUCTION: found, GENERATION: found}  # it may have metrics of both
+        # A file does not say which stage wrote it.
+        return dict.fromkeys((RECONSTRUCTION, GENERATION, CONTINUATION), read_results(path))
     return _results_below(path)
 
 
@@ -98,7 +108,8 @@ def _results_below(folder: Path) -> dict[str, dict[str, Any]]:
         if record.damage:
             raise DamagedRunError(one_line(record.damage))
         path = record.folder / FILE
-        if record.output not in SOURCES or not path.exists():
+        has_plugins = record.output == CONTINUATION and record.config.get("metrics")
+        if not (record.output in SOURCES or has_plugins) or not path.exists():
             continue
         if record.output in found:
             raise ConfigError(f"{folder}: holds several runs of {record.stage}; name one of them")
@@ -118,4 +129,11 @@ def _results_below(folder: Path) -> dict[str, dict[str, Any]]:
 
 def _last_held_out(record: RunRecord) -> dict[str, dict[str, Any]]:
     lines = [line for line in record.metrics if line["kind"] == "held_out"]
-    return {LAST: lines[-1]} if lines else {}
+    if not lines:
+        return {}
+    last, path, metrics = lines[-1], record.folder / VALIDATION_FILE, {}
+    stored = read_object(path) if path.is_file() else {}
+    for name in stored.get(LABELS, ()):
+        ends = [last.get(end + name) for end in ENDS]
+        metrics[name] = {"value": last.get(name), "interval": None if None in ends else ends}
+    return {LAST: last | stored | {"metrics": metrics}}

@@ -1,12 +1,22 @@
 """An evaluation's scores beside those of its controls, such as step 0 and the PCA."""
 
 from collections.abc import Mapping
+from dataclasses import replace
 
+from pvvae.metrics.plugin_labels import LABELS
 from pvvae.metrics.score_catalog import BALL_SCORES
-from pvvae.report.tables.scores import GENERATION, RECONSTRUCTION, Found, Score, at, measured
+from pvvae.report.tables.scores import (
+    CONTINUATION,
+    GENERATION,
+    RECONSTRUCTION,
+    Found,
+    Score,
+    at,
+    measured,
+    plugin_scores,
+)
 from pvvae.report.tables.table import ScoredSubject, Table, make_table
 
-CONTINUATION = "continuation_scores"
 STEP_ZERO, PCA = "untrained_", "pca_"
 CONTROLS = {
     STEP_ZERO: "At step 0",
@@ -44,7 +54,8 @@ def control_table(subject: ScoredSubject) -> Table | None:
         for prefix, name in CONTROLS.items()
         if (found := _of_control(subject.found, stage, prefix))
     ]
-    return make_table(_scores(stage), [subject, *rows], differences={}) if rows else None
+    scores = _scores(stage) + [replace(one, group="") for one in plugin_scores([subject.found])]
+    return make_table(scores, [subject, *rows], differences={}) if rows else None
 
 
 def control_verdicts(found: Found, *, only_losses: bool = False) -> list[str]:
@@ -87,6 +98,7 @@ def _scores(stage: str) -> list[Score]:
 def _of_control(found: Found, stage: str, prefix: str) -> Found:
     """A control's metrics, under the names of the network's own; empty if it has none."""
     metrics: Mapping[str, object] = at(stage, "metrics")(found) or {}
-    keys = {name: ALIASES.get(prefix + name, prefix + name) for name in CONTROLLED[stage]}
+    names = (*CONTROLLED[stage], *(at(stage, LABELS)(found) or ()))
+    keys = {name: ALIASES.get(prefix + name, prefix + name) for name in names}
     own = {name: metrics[key] for name, key in keys.items() if key in metrics}
     return {stage: {**found[stage], "metrics": own}} if own else {}

@@ -13,6 +13,7 @@ from matplotlib import ticker
 from matplotlib.figure import Figure
 
 from pvvae.files import write_text
+from pvvae.metrics.plugin_labels import ENDS, plugin_labels
 from pvvae.metrics.score_catalog import BALL_SCORES, HELD_OUT, SCORES
 from pvvae.report.runs.hover import with_values
 from pvvae.report.runs.run_records import RunGroup, find_groups
@@ -38,6 +39,8 @@ class Series:
     """Training is a line, held-out values are points; both where there is one of them. A floor is
     what no value of the same colour can be told to beat."""
     name: str = ""
+    intervals: Sequence[tuple[float, float, float]] = ()
+    """The x, the lower end and the upper end of each interval that is drawn."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -112,6 +115,8 @@ PANELS = (
         for name in ("cell_pattern", "flicker", "psnr_flicker", "first_frame_shift")
     ),
     Panel(title=HELD_OUT["kl"].label, name="kl", log=True),
+    Panel(title="Share of the code book in use", name="code_usage"),
+    Panel(title="Perplexity of the codes", name="code_perplexity", log=True),
     Panel(title="GAN loss of the decoder", name="gan"),
     Panel(title="Discriminator loss", name="discriminator"),
     Panel(title=HELD_OUT["flow"].label, name="flow", log=True),
@@ -143,6 +148,26 @@ def stage_plots(groups: Sequence[RunGroup], stage: str) -> list[tuple[str, str]]
             svg = draw(series, name=f"{stage}-{panel.name}", xlabel="step", log=panel.log)
             dashed = any(one.drawn == "floor" for one in series)
             plots.append((panel.title if dashed else panel.title.partition("; dashed")[0], svg))
+    return plots + _metric_plots(groups, stage)
+
+
+def _metric_plots(groups: Sequence[RunGroup], stage: str) -> list[tuple[str, str]]:
+    """(title, SVG) of each metric plugin of the validation, beside its controls."""
+    records = [one for group in groups if (one := group.of(stage)) and not one.damage]
+    labels = {
+        k: v for one in records for k, v in plugin_labels(one.folder, validation=True).items()
+    }
+    is_denoiser = any(record.output == "denoiser" for record in records)
+    prefix, control = ("reconstruction_", "reconstructions") if is_denoiser else ("pca_", "PCA")
+    legend = {"floor": f"; dashed: {control}", "real": "; dotted: real clips"}
+    plots = []
+    for name, words in labels.items():
+        unit = words["unit"] and f" ({words['unit']})"
+        title = f"{words['label']}{unit}, {words['better']} is better"
+        panel = Panel(title=title, name=name, floor=prefix + name, real=f"real_{name}")
+        if series := [one for group in groups for one in _logged(group, stage, panel)]:
+            title += "".join(dict.fromkeys(legend.get(one.drawn, "") for one in series))
+            plots.append((title, draw(series, name=f"{stage}-{name}", xlabel="step")))
     return plots
 
 
@@ -198,8 +223,17 @@ def _logged(group: RunGroup, stage: str, panel: Panel) -> list[Series]:
         series.insert(0, ("floor", _points(lines, "held_out", panel.floor)))
     if panel.real and series:
         series.insert(0, ("real", _points(lines, "held_out", panel.real)))
+    low, high = (dict(_points(lines, "held_out", end + panel.name)) for end in ENDS)
+    ends = [(step, low[step], high[step]) for step in low if step in high]
     return [
-        Series(colour=group.colour, x=[*steps], y=[*values], drawn=kind, name=group.name)
+        Series(
+            colour=group.colour,
+            x=[*steps],
+            y=[*values],
+            drawn=kind,
+            name=group.name,
+            intervals=ends if kind == "both" else (),
+        )
         for kind, points in series
         if points
         for steps, values in [zip(*points, strict=True)]
@@ -289,6 +323,8 @@ def draw(
             if one.drawn == "points":
                 look["linestyle"] = "none"
             axes.plot(one.x, one.y, **look)
+            if one.intervals:
+                axes.vlines(*zip(*one.intervals, strict=True), color=look["color"], alpha=0.4)
         axes.set_xlabel(xlabel, color=INK, labelpad=2)
         if ground is None:
             axes.xaxis.set_major_locator(ticker.MaxNLocator(5, integer=whole))

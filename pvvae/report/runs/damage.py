@@ -9,6 +9,7 @@ import numpy as np
 
 from pvvae.config.reading import expected_form, read_json, read_object
 from pvvae.errors import ConfigError, shown
+from pvvae.metrics.plugin_labels import plugin_labels
 from pvvae.run.folder import read_config, read_metrics
 
 PROVENANCE: Mapping[str, type] = {
@@ -29,6 +30,7 @@ def damage_of(folder: Path) -> str:
     try:
         read_config(folder)
         read_metrics(folder)
+        plugin_labels(folder, validation=True)
         _check_provenance(folder / "provenance.json")
         _check_labels(folder / "labels.json")
         _check_labels(folder / "prompts.json")

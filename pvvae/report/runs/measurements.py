@@ -15,7 +15,14 @@ from pvvae.report.tables.paper import Kind
 from pvvae.report.tables.paper_rows import Context, tables
 from pvvae.report.tables.protocols import by_score, described
 from pvvae.report.tables.run_scores import SCORES
-from pvvae.report.tables.scores import GENERATION, REBUILDING, RECONSTRUCTION, TRAINING, at
+from pvvae.report.tables.scores import (
+    GENERATION,
+    REBUILDING,
+    RECONSTRUCTION,
+    TRAINING,
+    at,
+    plugin_scores,
+)
 from pvvae.report.tables.table import ScoredSubject, make_table
 
 TIMED: dict[Kind, str] = {"reconstruction": REBUILDING, "generation": TRAINING}
@@ -26,13 +33,14 @@ def comparison_table(groups: Sequence[RunGroup]) -> str:
     """Every score of every group, the best and the second marked."""
     found = [results_of(group) for group in groups]
     named = [(group.name, results) for group, results in zip(groups, found, strict=True)]
+    scores = (*SCORES, *plugin_scores(found))
     table = make_table(
-        SCORES,
+        scores,
         [
             ScoredSubject(name=group.name, colour=group.colour, found=results)
             for group, results in zip(groups, found, strict=True)
         ],
-        differences=by_score(SCORES, named),
+        differences=by_score(scores, named),
     )
     if not table.scores:
         return ""

@@ -7,6 +7,7 @@ from typing import Any
 from pvvae import formats
 from pvvae.config.reading import read_json
 from pvvae.errors import ConfigError, shown
+from pvvae.metrics.plugin_labels import LABELS, are_labels
 
 OTHER_FORM = (
     "not of this version's form (pvvae/metrics/results.py); measure again, in another run folder"
@@ -109,6 +110,7 @@ FORMS: Mapping[str, Callable[[Any], bool]] = {
     "flicker": lambda data: isinstance(data, Mapping),
     "prediction": _is_prediction,
     "artefacts": _is_artefacts,
+    LABELS: are_labels,
 }
 """Parts of results that tables and pages take apart, where they are there."""
 

@@ -1,11 +1,12 @@
 """Columns of comparison tables: where a score is read, its direction and protocol."""
 
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
 from pvvae.metrics.machine_load import in_words, is_crowded
+from pvvae.metrics.plugin_labels import LABELS
 from pvvae.metrics.results import Value
 from pvvae.metrics.score_catalog import ARTEFACTS, BYTES, HELD_OUT, SCORES, Better, ScoreEntry
 
@@ -14,10 +15,18 @@ Found = Mapping[str, Mapping[str, Any]]
 ReadValue = Callable[[Found], Value | None]
 
 RECONSTRUCTION, GENERATION = "reconstruction_scores", "generation_scores"
+CONTINUATION = "continuation_scores"
 LAST = "held_out"
 """Source of a training run's last held-out values."""
 REBUILDING, TRAINING = "reconstruction_speed", "training_speed"
 """Like the two for quality, these outputs of stages are sources where runs are compared."""
+SCORED = {
+    RECONSTRUCTION: "Reconstructions:",
+    GENERATION: "Samples:",
+    CONTINUATION: "Continuations:",
+    LAST: "Validation:",
+}
+"""What stands before a plugin's label, since one plugin may score several sources."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -122,6 +131,30 @@ def measured(source: str, name: str) -> Score:
 
         return replace(score, beside=of_source)
     return replace(score, beside=beside_fvd(source)) if name in ("fvd", "rfvd") else score
+
+
+def plugin_scores(subjects: Iterable[Found]) -> list[Score]:
+    """A column for each metric plugin of any subject, in the words that its run stored."""
+    stored = {
+        (source, name): words
+        for found in subjects
+        for source in SCORED
+        for name, words in (at(source, LABELS)(found) or {}).items()
+        if words["source"] == source
+    }
+    return [
+        Score(
+            title=words["label"],
+            unit=words["unit"],
+            better=words["better"],
+            group=SCORED[source],
+            source=source,
+            read=metric(source, name),
+            form=",.4g",
+            parts=(name,),
+        )
+        for (source, name), words in stored.items()
+    ]
 
 
 def timed(source: str, name: str) -> Score:

@@ -201,6 +201,7 @@ class Analysis:
 def analyse(study: Study, outcomes: Sequence[Outcome], *, command: str = "") -> Analysis:
     """Answer a study by what there is of its outcomes, in whatever order."""
     cells = cells_of(study, outcomes)
+    study = _with_stored_labels(study, cells)
     kind = study.answer.kind
     full = [cell for cell in cells if not study.answer.is_smaller(cell.arm)]
     claims = answer_claims(study, cells)
@@ -221,6 +222,21 @@ def analyse(study: Study, outcomes: Sequence[Outcome], *, command: str = "") -> 
         doubts=study_doubts(study, withheld, claims),
         withheld=withheld,
     )
+
+
+def _with_stored_labels(study: Study, cells: Sequence[Condition]) -> Study:
+    """The study with the words that its file leaves out and its metric plugins' runs stored."""
+    stored = {k: v for cell in cells for outcome in cell.sound for k, v in outcome.labels.items()}
+    measures = dict(study.measures)
+    for name in stored.keys() & measures.keys():
+        given, words = measures[name], stored[name]
+        measures[name] = replace(
+            given,
+            label=given.label or ("held-out " if given.of == "held_out" else "") + words["label"],
+            unit=words["unit"] if given.unit is None else given.unit,
+            better=given.better or ("higher" if words["better"] == "higher" else "lower"),
+        )
+    return replace(study, measures=measures) if stored else study
 
 
 def _laws(study: Study, cells: Sequence[Condition]) -> ScalingAnswer:

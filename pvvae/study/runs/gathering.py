@@ -8,6 +8,8 @@ from typing import Any
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
+from pvvae.metrics.plugin_labels import plugin_labels
+from pvvae.metrics.score_catalog import PLUGIN_PREFIX
 from pvvae.run.device_hours import device_hours
 from pvvae.run.folder import read_metrics
 from pvvae.study.outcomes import (
@@ -158,6 +160,7 @@ def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> 
             if cell.runs[m.stage].seed is None
         },
         times=_times(study, cell),
+        labels={name: words for name, m in measures.items() if (words := _labels(m, cell))},
         flops={
             name: own
             for name, m in measures.items()
@@ -177,6 +180,14 @@ def _found(study: Study, cell: Trial, journal: Journal, flops: Flops | None) -> 
         runs=_runs(cell),
         machine=journal.machine([task.address for task in cell.runs.values()]),
     )
+
+
+def _labels(measure: MeasureEntry, cell: Trial) -> dict[str, str]:
+    """What the run stored of the metric plugin whose score, or control, a measure reads."""
+    _, prefix, key = measure.value.partition(PLUGIN_PREFIX)
+    run = cell.runs[measure.stage].folder
+    stored = plugin_labels(run, validation=measure.of == "held_out") if prefix else {}
+    return {name: text for name, text in stored.get(prefix + key, {}).items() if name != "source"}
 
 
 def _controls(study: Study, cell: Trial) -> dict[str, float]:

@@ -6,7 +6,7 @@ from typing import Annotated, Any, Literal
 
 from arch.ranges import Positive, Range
 from pvvae.errors import ConfigError, quoted
-from pvvae.metrics.score_catalog import BYTES, Better, ScoreEntry, score_entry
+from pvvae.metrics.score_catalog import BYTES, PLUGIN_PREFIX, Better, ScoreEntry, score_entry
 from pvvae.study.outcomes import Arm, arm_name
 
 Sets = dict[str, Any]
@@ -127,7 +127,7 @@ class MeasureEntry(ValueReference):
     """
 
     label: str | None = None
-    """Column heading; required unless ``value`` is a known metric."""
+    """Column heading; required unless ``value`` is a known metric or that of a plugin."""
     unit: str | None = None
     """Unit printed after the value."""
     optional: bool = False
@@ -140,9 +140,10 @@ class MeasureEntry(ValueReference):
     ``untrained_VALUE``, or with ``of`` the start of the curve."""
 
     def __post_init__(self) -> None:
-        if self.label is None and self._entry is None:
+        if self.label is None and self._entry is None and not self.value.startswith(PLUGIN_PREFIX):
             raise ConfigError(
-                f"label: missing, and no table has a score {self.value!r} to take it from"
+                f"label: missing, and no table has a score {self.value!r} to take it from; "
+                f"the score of a metric plugin is called {PLUGIN_PREFIX}KEY"
             )
 
     @property

@@ -98,6 +98,7 @@ def shortened(entry: SweepEntry, plain: Mapping[str, Any]) -> Sets:
     sets |= {key: None for key in ("validation", "branch") if plain.get(key)}
     sets |= {"loop.keep_steps": []} if plain["loop"].get("keep_steps") else {}
     if "denoiser" in plain:
+        sets |= {"early.metrics": None} if plain.get("early", {}).get("metrics") else {}
         return sets | {"early.num": 0, "early.real": None, "early.vae": None}
     return sets | {"held_out.clips": max(FEWEST_CLIPS, plain["held_out"]["clips"])}
 

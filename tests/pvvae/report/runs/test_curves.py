@@ -42,6 +42,13 @@ def test_every_logged_loss_of_a_stage_has_a_plot(runs: Path) -> None:
     assert titles == ["Squared error", "LPIPS", "PSNR, held out (dB)", "KL"]
 
 
+def test_a_run_with_a_code_book_has_its_plots_and_none_of_kl(tmp_path: Path) -> None:
+    with Run(RunConfig(run=str(tmp_path / "fsq")), stage="predictive") as run:
+        run.log(1, "train", {"code_usage": 0.5, "code_perplexity": 40.0}, times={})
+    titles = [title for title, _ in stage_plots(find_groups(tmp_path), "predictive")]
+    assert titles == ["Share of the code book in use", "Perplexity of the codes"]
+
+
 def test_a_stage_that_nobody_ran_has_no_plots(runs: Path) -> None:
     assert stage_plots(find_groups(runs), "other") == []
 

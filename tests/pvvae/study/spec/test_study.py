@@ -43,5 +43,6 @@ def test_a_value_that_no_table_knows_needs_a_label() -> None:
     with pytest.raises(ConfigError) as caught:
         shown(value="sharpness")
     assert str(caught.value) == (
-        "label: missing, and no table has a score 'sharpness' to take it from"
+        "label: missing, and no table has a score 'sharpness' to take it from; "
+        "the score of a metric plugin is called metric_KEY"
     )
