@@ -41,6 +41,7 @@ Every pipeline takes these:
 The paper's pipelines, in configs/cnn and configs/vit, also take these variables:
   videos=DIR       anything that `pvvae data prepare` reads, or a prepared folder; default: the
                    paper's data. The pipelines in configs/lapped/cpu and gpu require it
+  videos=toy:balls synthetic bouncing balls, which have exact scores
   images=DIR       images for the first stage; default: frames of the videos
   size=NAME        one of the sizes below, or a YAML file like those in configs/sizes
   latent=t4s8c16   compress time by 4 and space by 8, into 16 channels; the paper has t4s16c64

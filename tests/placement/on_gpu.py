@@ -178,13 +178,16 @@ def test_plugins_of_the_objective_add_no_wait(shards, tmp_path, monkeypatch):
 
 @pytest.mark.filterwarnings("ignore:.*Disabling autocast")  # the simulation has none
 @pytest.mark.parametrize("write", [write_small_dino, write_small_jepa])
-def test_rae_fsq_and_losses_on_hidden_features_train_in_bf16(write, shards, tmp_path):
+def test_rae_fsq_metrics_and_losses_on_hidden_features_run_in_bf16(write, shards, tmp_path):
     model = write(tmp_path / "model")
     aligned = {"name": "alignment", "model": model, "block": 0, "weight": 0.2}
     keys = {"backbone": small_rae(model, bottleneck={"name": "fsq"}), "init": None, "steps": 2}
     keys["objective"] = {"regularizers": {"aligned": aligned}, "drop": "sample"}
+    keys["held_out.metrics"] = metrics = {"bends": {"name": "latent_curvature"}}
     run_stage("predictive", shards, tmp_path, *GAN, *in_words(keys))
     repa = {"loss.terms.repa": {"name": "repa", "model": model}, "denoiser.latent_channels": 8}
+    repa["early"] = {"num": 2, "real": f"{shards}/held_out", "fvd": False, "metrics": metrics}
+    repa["early"] |= {"sampler": {"steps": 1}}
     latents = online(shards, tmp_path / "predictive")
     run_stage("latte", shards, tmp_path, *BF16, *SELDOM, *in_words(repa), latents, "steps=2")
     assert is_finished(tmp_path / "predictive") and is_finished(tmp_path / "latte")

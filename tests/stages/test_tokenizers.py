@@ -28,6 +28,7 @@ from tests.tiny import CONFIGS
 pytestmark = pytest.mark.usefixtures("group")
 
 COLOURS = {"name": "colours", "weight": 0.1}
+CURVATURE = {"bends": {"name": "latent_curvature"}}
 TERMS = {
     "rae": ("mse", "loss_aligned", "code_usage", "code_perplexity", "gradient_norm"),
     "vq": ("mse", "loss_bottleneck", "loss_colours", "gan", "code_usage", "gradient_norm"),
@@ -48,7 +49,7 @@ def jobs(shards, tmp_path_factory):
     common = in_words({"plugins": write_tokenizer_examples(folder), "steps": 3})
     bucket = {"frames": 9, "height": 32, "width": 48, "batch": 2}
     of_vae = {"data.buckets": [bucket], "held_out.frames": 9, "objective.weight_lpips": 0}
-    of_vae |= {"discriminator": {"name": "changes"}}
+    of_vae |= {"held_out.metrics": CURVATURE, "discriminator": {"name": "changes"}}
     vae = ["predictive", *common, *EPSILON, *vit().split(), *in_words(of_vae)]
     aligned = {"name": "alignment", "model": jepa, "block": 1, "weight": 0.2}
     rae = {"backbone": small_rae(jepa, bottleneck={"name": "fsq"})}
@@ -172,6 +173,8 @@ def test_two_processes_give_the_losses_of_one(alone, together, name, way):
     for term in TERMS[name]:
         expected = pytest.approx(curve(alone / name, term), rel=1e-4, abs=1e-6)
         assert curve(together / f"{name}_{way}", term) == expected, term
+    metric = pytest.approx(curve(alone / name, "metric_bends", "held_out"), rel=1e-4)
+    assert curve(together / f"{name}_{way}", "metric_bends", "held_out") == metric
 
 
 @pytest.mark.matrix
@@ -180,3 +183,5 @@ def test_a_run_resumes_exactly(together, name):
     whole, resumed = together / f"{name}_zero3", together / f"{name}_resumed"
     torch.testing.assert_close(checkpointed(resumed), checkpointed(whole), rtol=0, atol=0)
     assert all(curve(resumed, term) == curve(whole, term) for term in TERMS[name])
+    metric = curve(whole, "metric_bends", "held_out")
+    assert curve(resumed, "metric_bends", "held_out") == metric and (metric or name == "latte")
