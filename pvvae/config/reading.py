@@ -5,6 +5,7 @@ Sizes are bounded before anything is built.
 
 import hashlib
 import json
+import re
 import tokenize
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -21,6 +22,12 @@ from pvvae.errors import ConfigError, quoted, shown
 
 MOST_YAML = 2**18
 """Bytes of a YAML file. Ours: a hundred times the largest that is shipped, read in a second."""
+PASTED = {
+    r" *\t": "it is indented with a tab; use spaces",
+    r"[^#'\"]*\xa0": "it has a no-break space; type an ordinary space there",
+    r" *(```|~~~)": "it has a Markdown fence; remove that line, and the one that matches it",
+}
+"""Patterns of lines that commonly make YAML invalid, each with what to say."""
 MISTAKES = (
     ArithmeticError,
     AttributeError,
@@ -167,12 +174,21 @@ def parse_yaml(text: str, where: str) -> Any:
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark
         last = text.count("\n")  # libyaml marks the end of a file a line too late
+        _refuse_pasted(text, where, until=mark.line if mark else last)
         line = f":{min(mark.line, last) + 1}" if mark else ""
         raise ConfigError(
             f"{where}{line}: not valid YAML: {shown(error.problem or error.context or '', 200)}"
         ) from None
     except (yaml.YAMLError, RecursionError, ValueError) as error:
         raise ConfigError(f"{where}: not valid YAML: {shown(str(error), 200)}") from None
+
+
+def _refuse_pasted(text: str, where: str, *, until: int) -> None:
+    """Name what pasting or an editor left in invalid YAML, up to the line at which it failed."""
+    for number, line in enumerate(text.removeprefix("\ufeff").split("\n")[: until + 1], 1):
+        for pattern, problem in PASTED.items():
+            if re.match(pattern, line):
+                raise ConfigError(f"{where}:{number}: not valid YAML: {problem}") from None
 
 
 @lru_cache(maxsize=256)

@@ -69,9 +69,11 @@ class PlainLoader(_Bounded, Events):  # type: ignore[misc]
 
 
 def _check_once(mapping: yaml.MappingNode) -> None:
-    """Refuse a key that stands twice: PyYAML would take the last, and say nothing."""
+    """Refuse a key that stands twice or is wrongly indented, of which PyYAML says nothing."""
     seen: set[str] = set()
     for key in (key for key, _ in mapping.value if isinstance(key, yaml.ScalarNode)):
+        if not key.style and key.value.startswith("\xa0"):  # it would be a key of the level above
+            raise _fault("it has a no-break space; type an ordinary space there", key.start_mark)
         if key.value in seen:
             raise _fault(f"{shown(key.value)} stands twice; remove one of them", key.start_mark)
         seen.add(key.value)

@@ -93,3 +93,18 @@ def test_json_holds_every_64_bit_integer(inside, step):
 def test_changing_what_was_read_does_not_change_the_next_reading():
     parse_yaml("a: {b: [1]}", "first")["a"]["b"].append(2)
     assert parse_yaml("a: {b: [1]}", "second") == {"a": {"b": [1]}}
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [
+        ("data:\n\tslots: 1\n", ":2: .* a tab"),
+        ("data:\n\xa0\xa0slots: 1\n", ":2: .* no-break space"),
+        ("steps: 1\nrun:\xa0a\nseed: 2\n", ":2: .* no-break space"),
+        ("```yaml\nsteps: 1\n```\n", ":1: .* Markdown fence"),
+        ("steps: 1\r\n```\r\n", ":2: .* Markdown fence"),
+    ],
+)
+def test_what_pasting_leaves_behind_is_named_as_the_cause(text, cause):
+    with pytest.raises(ConfigError, match=cause):
+        parse_yaml(text, "own.yaml")
