@@ -17,6 +17,7 @@ from pvvae.data.latent_scale import encoder_digest
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.errors import ConfigError, quoted
 from pvvae.model import PredictiveVAE
+from pvvae.pretrained.scored_runs import holds_runs, latents_in, scored_vae
 from pvvae.pretrained.vae_source import open_vae, vae_of_latents
 from pvvae.run.places import path_in_run
 from pvvae.run.progress_bar import say
@@ -54,16 +55,24 @@ class StoredLatents(Dataset[LatentItem]):
         """Open the latents. Their files are read only when an item is requested.
 
         Args:
-            run: the run folder.
+            run: the run folder, or a pipeline's folder.
             split: which of its two splits to read.
             sample: whether to sample from the posterior, or else take its mean. By default
                 training clips are sampled and held-out clips are not, as in the stage ``latte``.
             normalized: whether items are normalised with the statistics of the training split.
-            vae: the VAE for :meth:`decode`; by default, the one that made the latents.
+            vae: the VAE for :meth:`decode`; by default, the one that made the latents. A
+                pipeline's folder stands for its final VAE.
 
         Raises:
             ConfigError: if the run is missing, unfinished or damaged, or lacks the split.
         """
+        if holds_runs(pipeline := Path(run)):
+            if (found := latents_in(pipeline)) is None:
+                raise ConfigError(
+                    f"{run}: has no single run of extract_latents that is finished and current; "
+                    "name one that `pvvae status` shows"
+                )
+            run = found
         self._run, self._vae_source = Path(run).absolute(), vae
         if split not in ("train", "held_out"):
             raise ConfigError(f"split: must be train or held_out, got {quoted(split)}")
@@ -132,11 +141,11 @@ class StoredLatents(Dataset[LatentItem]):
         """The inverse of :meth:`normalize`, which gives what the VAE's decoder takes."""
         return self._train.denormalize(self._checked(z))
 
-    @torch.no_grad()
     def decode(self, z: Tensor) -> Tensor:
         """Decode latents (B, c, t, h, w) in the scale of the items, on their device.
 
-        The result is pixels (B, 3, T, H, W) in [-1, 1]. The first call loads the VAE.
+        The result is pixels (B, 3, T, H, W) in [-1, 1]. The first call loads the VAE. Gradients
+        reach ``z``, except through pixels that are clamped.
 
         Raises:
             ConfigError: if the VAE is gone, or its encoder is not the one that made the latents.
@@ -162,6 +171,8 @@ class StoredLatents(Dataset[LatentItem]):
 
     def _open_vae(self) -> PredictiveVAE:
         source = self._own_vae() if self._vae_source is None else str(self._vae_source)
+        if isinstance(source, str) and holds_runs(Path(source)):
+            source = str(scored_vae(Path(source)))
         remedy = "name the VAE that made them, or a decoder_finetune of it, as vae="
         try:
             vae = open_vae(source)
@@ -171,7 +182,7 @@ class StoredLatents(Dataset[LatentItem]):
         if not is_same or vae.backbone.latent_channels != self.shape[0]:
             name = source if isinstance(source, str) else source.weights
             raise ConfigError(f"{self._run}: {name} did not encode these latents; {remedy}")
-        return vae
+        return vae.requires_grad_(False)
 
     def _own_vae(self) -> str | PeerConfig:
         """The VAE that the run's config names, with a path that is valid in any working folder."""

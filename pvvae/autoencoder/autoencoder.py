@@ -30,7 +30,6 @@ from pvvae.pretrained.vae_folder import (
     read_folder,
     write_folder,
 )
-from pvvae.pretrained.weight_files import find, stored_dtype
 from pvvae.run.progress_bar import say
 from pvvae.vae.predictor import boxed_facts, prediction_facts
 
@@ -96,7 +95,7 @@ class Autoencoder(nn.Module):
         Args:
             folder: a local folder, an id of the Hugging Face hub, or ``box:NAME``.
             subfolder: of it, that holds the VAE.
-            torch_dtype: of the weights; None leaves them as stored.
+            torch_dtype: of the weights; None is float32, however they are stored.
             revision: of the hub's repository.
             variant: of the weights, such as "fp16", where the folder has several.
             plugins: Python files that register a backbone which is none of ours.
@@ -108,8 +107,7 @@ class Autoencoder(nn.Module):
         found = find_folder(folder, subfolder=subfolder, revision=revision, variant=variant)
         vae, config = read_folder(found, plugins=plugins, variant=variant)
         config = config.with_prediction(boxed_facts(found) or config.prediction)
-        dtype = torch_dtype or stored_dtype(find(found, variant))
-        return cls(vae if dtype is None else vae.to(dtype), config)
+        return cls(vae.to(torch_dtype or torch.float32), config)
 
     @classmethod
     def from_run(

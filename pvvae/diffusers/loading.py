@@ -93,8 +93,8 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
             output_loading_info: whether to return, beside the VAE, what diffusers says of the
                 loading.
             plugins: Python files that register a backbone which is none of ours.
-            arguments: as models of diffusers have them: ``torch_dtype`` or ``dtype`` (None leaves
-                weights as stored), ``device_map``, ``cache_dir``, ``local_files_only``, ``token``
+            arguments: as models of diffusers have them: ``torch_dtype`` or ``dtype`` (None is
+                float32), ``device_map``, ``cache_dir``, ``local_files_only``, ``token``
                 and others; and entries of ``config.json`` that are to be other than there.
 
         Raises:
@@ -120,7 +120,9 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
                 arguments = {"trained_sizes": codec.encode(stored.trained_sizes)} | arguments
             if boxed := boxed_facts(folder):
                 arguments = vars(boxed.portable()) | arguments
-            settle_dtype(arguments, files_of(folder, variant))
+            files_of(folder, variant)  # its message is clearer than that of diffusers
+            if arguments.get("dtype") is None and arguments.get("torch_dtype") is None:
+                arguments["torch_dtype"] = torch.float32
             vae, info = super(Autoencoder, cls).from_pretrained(
                 str(folder),
                 variant=variant,
@@ -256,12 +258,6 @@ def files_of(folder: Path, variant: str | None) -> list[Path]:
     except ConfigError as error:
         line = str(error)
     raise ConfigError(f"{line} (Error no file named {pickle} found in directory {folder}, either)")
-
-
-def settle_dtype(arguments: dict[str, Any], files: Sequence[Path]) -> None:
-    """Let weights be loaded in the type in which they are stored, if none was asked for."""
-    if arguments.get("dtype") is None and arguments.get("torch_dtype") is None:
-        arguments["torch_dtype"] = weight_files.stored_dtype(files)
 
 
 def place(loading: dict[str, Any]) -> torch.device | None:

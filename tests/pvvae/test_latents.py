@@ -110,3 +110,20 @@ def test_the_manuals_example_runs_as_written_without_deepspeed(run):
     assert done.returncode == 0, done.stderr
     assert re.search(r"held-out loss: \d\.\d+\n\(1, 3, 17, 32, 32\)", done.stdout)
     assert (project / "sample.mp4").stat().st_size
+
+
+def test_decoding_passes_gradients_to_latents_that_want_them(run):
+    data = StoredLatents(run)
+    z = data[0]["latent"][None]
+    assert not data.decode(z).requires_grad
+    data.decode(z.requires_grad_()).sum().backward()
+    assert z.grad.any()
+
+
+def test_a_pipelines_folder_stands_for_its_latents(run, tmp_path):
+    (tmp_path / "latents").symlink_to(run)
+    own, found = (StoredLatents(one, sample=False) for one in (run, tmp_path))
+    assert torch.equal(found[0]["latent"], own[0]["latent"])
+    (tmp_path / "more").symlink_to(run)
+    with pytest.raises(ConfigError, match="has no single run of extract_latents"):
+        StoredLatents(tmp_path)

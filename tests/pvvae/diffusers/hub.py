@@ -29,9 +29,9 @@ for arguments in ({}, {"local_files_only": True}, {"force_download": True, "toke
     again = AutoencoderPV.from_pretrained("someone/saved", cache_dir=cache, **arguments)
     torch.testing.assert_close(again.state_dict(), vae.state_dict(), rtol=0, atol=0)
     assert again.config._name_or_path == "someone/saved"
-half = AutoencoderPV.from_pretrained("someone/pushed", variant="bf16")
+half = AutoencoderPV.from_pretrained("someone/pushed", variant="bf16", torch_dtype=torch.bfloat16)
 assert half.dtype == torch.bfloat16
-assert Autoencoder.from_pretrained("someone/pushed", variant="bf16").dtype == torch.bfloat16
+assert Autoencoder.from_pretrained("someone/pushed", variant="bf16").dtype == torch.float32
 given = parts("WanPipeline")
 WanPipeline(vae=vae, **given).push_to_hub("someone/pipeline")
 del given["scheduler"]

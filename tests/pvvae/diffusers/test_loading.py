@@ -128,10 +128,11 @@ class Opened:
 
 @pytest.mark.parametrize("dtype", [torch.float32, torch.float16, torch.bfloat16])
 @torch.no_grad()
-def test_weights_come_as_stored_or_as_asked_for(dtype, small, tmp_path):
+def test_weights_come_in_float32_or_as_asked_for(dtype, small, tmp_path):
     small.to(dtype).save_pretrained(tmp_path)
     stored = AutoencoderPV.from_pretrained(tmp_path)
-    assert stored.dtype == stored(clip().to(dtype)).sample.dtype == dtype
+    assert stored.dtype == Autoencoder.from_pretrained(tmp_path).dtype == torch.float32
+    assert stored(clip().to(dtype)).sample.dtype == dtype
     for asked in ({"torch_dtype": torch.bfloat16}, {"dtype": torch.bfloat16}):
         half = AutoencoderPV.from_pretrained(tmp_path, low_cpu_mem_usage=False, **asked)
         assert {weight.dtype for weight in half.parameters()} == {torch.bfloat16}
@@ -141,11 +142,11 @@ def test_weights_come_as_stored_or_as_asked_for(dtype, small, tmp_path):
     assert torch.get_default_dtype() == torch.float32
 
 
-def test_weights_of_several_types_come_in_the_widest(small, tmp_path):
+def test_weights_of_several_types_come_in_float32(small, tmp_path):
     small.to(torch.bfloat16).enable_layerwise_casting(torch.float8_e4m3fn, torch.bfloat16)
     assert len({weight.dtype for weight in small.parameters()}) == 2
     small.save_pretrained(tmp_path)
-    assert AutoencoderPV.from_pretrained(tmp_path).dtype == torch.bfloat16
+    assert AutoencoderPV.from_pretrained(tmp_path).dtype == torch.float32
 
 
 @pytest.mark.parametrize(

@@ -65,7 +65,9 @@ def test_bad_arguments_are_refused():
 
 
 def test_a_bundled_backbone_learns_once_it_has_the_type_of_the_clips():
-    backbone = Autoencoder.from_pretrained("box:lapped_cnn").backbone.train().requires_grad_()
+    backbone = (
+        Autoencoder.from_pretrained("box:lapped_cnn").half().backbone.train().requires_grad_()
+    )
     clips = torch.rand(1, 3, 9, 32, 32)
     with pytest.raises(ConfigError, match=r"weights are torch.float16; .* vae.float"):
         PredictiveLoss(backbone, weight_lpips=0)(clips)
