@@ -39,7 +39,8 @@ ZERO = {
     *("persistent_elements", "ema_decay", "max_rollbacks", "profile_start", "max_drop_ratio"),
     *("weight_rec", "weight_diff", "weight_lpips", "weight_gan", "weight_lecam", "lecam_decay"),
     *("gan_start", "discriminator_warmup", "weight_kl", "retries", "samples", "clips"),
-    *("weight_predicted", "weight_teacher", "weight_flow"),
+    *("weight_predicted", "weight_teacher", "weight_flow", "weight_pooled"),
+    *("block", "feature_blocks"),
     *("encoder_blocks", "decoder_blocks", "encoder_attentions", "decoder_attentions", "min_side"),
     *("speed", "predictability", "sprites", "max_unusable", "quality", "camera_motion"),
     *("max_ratio", "cosine_margin", "structure_margin", "probability"),
@@ -49,10 +50,11 @@ ZERO = {
 NEEDED = {"ViTConfig.encoder_blocks", "ViTConfig.decoder_blocks", "HeldOutConfig.clips"}
 NEEDED |= {"SceneSet.clips", "SampleFVDConfig.known", "stages.evaluate_continuation.Config.known"}
 NEEDED |= {"stages.evaluate_effect.Config.known", "stages.extract_latents.Config.known"}
+NEEDED |= {"RAEConfig.encoder_blocks", "RAEConfig.decoder_blocks"}
 FIRST = {"SampleFVDConfig.num", "SpeedConfig.warmup", "SampleFigure.frames"}
 FIRST |= {"MixtureConfig.weights", "LocalCorrelationConfig.threshold"}
 FIRST |= {f"{loss}Config.weight" for loss in ("Alignment", "Dino", "LocalCorrelation", "LogError")}
-FIRST |= {"HuberConfig.weight"}
+FIRST |= {"HuberConfig.weight", "RepaConfig.weight"}
 """The other way round: keys that must be above 0 in other classes, and may be 0 in these."""
 
 
