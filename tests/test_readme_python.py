@@ -2,7 +2,7 @@
 
 import re
 
-from pvvae.data.video.pixels import to_pixels
+from pvvae.toy.tracking import ball_scores
 from tests.processes import ROOT
 
 
@@ -14,7 +14,9 @@ def test_the_example_encodes_predicts_and_generates():
     assert [name for name, _ in stated] == ["x", "z", "video"]
     for name, shape in stated:
         assert tuple(names[name].shape) == tuple(map(int, shape.split(",")))
-    x, video = names["x"], to_pixels((names["video"] * 255).round().astype("uint8"))
-    for result in (names["reconstruction"], names["prediction"], video):
+    assert "pvvae.lab" not in block
+    assert ball_scores((names["video"] * 255).round().astype("uint8"))["path_error"] < 2
+    x = names["x"]
+    for result in (names["reconstruction"], names["prediction"]):
         assert result.shape == x.shape
-        assert (result - x)[:, :, :5].square().mean() < x.var() / 4
+        assert (result - x).square().mean() < x.var() / 4

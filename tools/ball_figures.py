@@ -29,8 +29,7 @@ from pvvae.files import write_json
 from pvvae.lab.demo.pictures import write_rows
 from pvvae.metrics.results import Value
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.runs import load_vae
-from pvvae.pretrained.vae_source import fresh_vae
+from pvvae.pretrained.runs import load_vae, vae_config
 from pvvae.report.runs.film import clip_psnr
 from pvvae.toy.shapes import FRAMES, ball_clips
 from pvvae.toy.tracking import OBSERVED, ball_scores, summarise_scores
@@ -67,6 +66,13 @@ def generated(generator: Generator, num: int, *, trained: bool) -> Frames:
     noise = torch.randn(num, *scale.shape, generator=torch.Generator().manual_seed(SEED))
     latents = (sample(denoiser, part, sampler) for part in torch.split(noise, BATCH))
     return np.concatenate([to_uint8(backbone.decode(scale.denormalize(z))) for z in latents])
+
+
+def untrained(source: str) -> PredictiveVAE:
+    """The VAE of a run or of the box, with random weights."""
+    backbone, pad = vae_config(Path(source))
+    torch.manual_seed(0)
+    return PredictiveVAE(backbone.build(), pad=pad).eval()
 
 
 def vae_scores(vae: PredictiveVAE, clips: Frames) -> dict[str, Value]:
@@ -141,9 +147,8 @@ def main() -> None:
         **planted_faults(clips),
     }
     found = {name: clip_scores(some) for name, some in kinds.items()}
-    torch.manual_seed(0)
     found["VAE"] = vae_scores(vae, clips)
-    found["VAE at step 0"] = vae_scores(fresh_vae(predictor), clips)
+    found["VAE at step 0"] = vae_scores(untrained(predictor), clips)
     train = ShardIndex.open(words.train)
     copies = [through(decoder, read_clip(train, i, frames=FRAMES)) for i in range(words.num)]
     tested = np.concatenate([samples, kinds["Reconstructions"], copies])

@@ -1,4 +1,4 @@
-"""Draw the README's picture of a VAE's predictions.
+"""Draw the manual's picture of a VAE's predictions.
 
 Run: python -m tools.prediction_picture runs/vit_mini/predictive docs/pictures/predictions.webp
 

@@ -9,6 +9,7 @@ import torch
 from pvvae.autoencoder import Autoencoder
 from pvvae.autoencoder.long_video import through
 from pvvae.data.video.pixels import to_pixels
+from pvvae.denoiser.generator import open_as_scored
 from pvvae.errors import ConfigError
 from pvvae.evaluation.futures import predicted
 from pvvae.lab.demo.cast import cast_of
@@ -18,8 +19,10 @@ from pvvae.lab.demo.samples import continued
 from pvvae.metrics.motion_explained import flow_errors, future_flow, motion_explained
 from pvvae.metrics.moving_error import moving_errors
 from pvvae.metrics.per_frame import to_unit
-from pvvae.pretrained.box import LAPPED, SHIPPED, located, open_box
+from pvvae.pretrained.box import LAPPED, SHIPPED, TOY, located, open_box
 from pvvae.report.runs.film import clip_psnr
+from pvvae.toy.shapes import ball_clips
+from tools import ball_figures
 
 MOST_BYTES = 24 * 2**20
 """What a clone may carry of weights, for each of the two boxes."""
@@ -95,7 +98,8 @@ def test_the_projects_box_is_whole_and_has_both_backbones_a_twin_and_their_latte
 
 
 def test_it_fits_and_its_card_has_a_row_of_each_network_with_figures():
-    files = [path for path in SHIPPED.rglob("*.*") if SHIPPED / LAPPED not in path.parents]
+    others = {SHIPPED / LAPPED, SHIPPED / TOY}
+    files = [path for path in SHIPPED.rglob("*.*") if others.isdisjoint(path.parents)]
     assert sum(path.stat().st_size for path in files) <= MOST_BYTES
     card = (SHIPPED / "README.md").read_text()
     box = open_box()
@@ -104,3 +108,13 @@ def test_it_fits_and_its_card_has_a_row_of_each_network_with_figures():
     for latte in box.lattes.values():
         assert f"\n| Latte on {box.vaes[latte.vae].label} |" in card
     assert "Not measured yet" not in card
+
+
+@torch.no_grad()
+def test_the_models_of_the_balls_are_small_and_predict_and_generate():
+    assert sum(path.stat().st_size for path in (SHIPPED / TOY).rglob("*.*")) < 6_000_000
+    generator = open_as_scored("box:balls")
+    predicted = ball_figures.vae_scores(generator.vae().float(), ball_clips(16, seed=1))
+    samples = ball_figures.clip_scores(ball_figures.generated(generator, 16, trained=True))
+    assert predicted["position_error"].value <= 0.7
+    assert samples["path_error"].value <= 1.0 and samples["roundness"].value >= 0.9
