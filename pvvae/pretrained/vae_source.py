@@ -97,7 +97,9 @@ def vae_of_latents(run: Path) -> str | PeerConfig:
 
 
 def fresh_vae(vae: str | PeerConfig) -> PredictiveVAE:
-    """The VAE's network with fresh weights, for what does not depend on them: speed, memory, size.
+    """The VAE's network for what does not depend on its weights: speed, memory, size.
+
+    An export or a bundled model keeps its trained weights, so this is no control for step 0.
 
     Raises:
         ConfigError: if there is none, or a peer's code does not load.
