@@ -148,7 +148,9 @@ def replace_by_longer(trunk: Path, run: Path, *, step: int, steps: int) -> None:
     start, and had been interrupted at ``step``."""
     stored = read_config(trunk) | {"steps": steps}
     write_text(run / "config.yaml", yaml.safe_dump(stored, sort_keys=False))
-    _take_over(trunk, run, step=step, files=(PROVENANCE, INPUTS, DATA_SEEN, INHERITED, *FITTED))
+    # data.json says how the run crops its videos, which must not change halfway.
+    files = (PROVENANCE, INPUTS, DATA_SEEN, INHERITED, "data.json", *FITTED)
+    _take_over(trunk, run, step=step, files=files)
     for path in checkpoint_folders(trunk / "checkpoints"):
         if step_of_folder(path) < step:
             _link(path, run / "checkpoints")
