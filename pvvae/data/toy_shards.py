@@ -13,7 +13,7 @@ from pathlib import Path
 
 import numpy as np
 
-from pvvae import formats, seeding
+from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.data.shards import tars
 from pvvae.data.shards.digests import stored_digest
@@ -100,6 +100,8 @@ class BallSet:
         return False
 
     def _write_split(self, folder: Path, split: str) -> None:
+        from pvvae import seeding  # it imports torch, which the command line starts without
+
         generator = seeding.numpy_generator(self.seed, "balls", split)
         numbers = generator.random((self.counts[split], 6)).astype("<f8")
         path = folder / BALLS_TAR
