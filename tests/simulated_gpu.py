@@ -136,6 +136,14 @@ def _arrive() -> bool:
     return True
 
 
+def _as_the_gpu_reads(tensor: Tensor) -> Tensor:
+    """A host tensor's values for a copy to the GPU, which is queued behind any copy into it."""
+    for target, values in reversed(_IN_FLIGHT):
+        if (target.data_ptr(), target.shape) == (tensor.data_ptr(), tensor.shape):
+            return _label(values, HOST)
+    return tensor
+
+
 def _wait(what: str) -> None:
     _arrive()
     frame = sys._getframe()
@@ -236,6 +244,7 @@ def _to(tensor: Tensor, *args: Any, copy: bool = False, **kwargs: Any) -> Tensor
     device, dtype, non_blocking, layout = torch._C._nn._parse_to(*args, **kwargs)
     place = None if device is None else _named(device)
     real = HOST if place else device
+    tensor = _as_the_gpu_reads(tensor) if place is GPU else tensor
     result = _BASE.to(tensor, device=real, dtype=dtype, copy=copy, memory_format=layout)
     if place is None or place is _place(result):
         return result
