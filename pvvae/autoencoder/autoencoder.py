@@ -6,7 +6,6 @@ diffusers itself is not needed; its pipelines take :class:`pvvae.diffusers.Autoe
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from numbers import Integral
 from pathlib import Path
 from typing import Any, Self
 
@@ -14,6 +13,7 @@ import torch
 from torch import Tensor, nn
 
 from arch.interface import Bottleneck, bottleneck_of
+from arch.ranges import Length
 from pvvae.autoencoder.outputs import Decoded, Encoded, LatentDistribution
 from pvvae.autoencoder.tiled import decode_tiles, encode_tiles
 from pvvae.autoencoder.tiling import Tiling
@@ -31,6 +31,7 @@ from pvvae.pretrained.vae_folder import (
     write_folder,
 )
 from pvvae.run.progress_bar import say
+from pvvae.user_values import check_pixel_range, whole_number
 from pvvae.vae.predictor import boxed_facts, prediction_facts
 
 TILE_CELLS = 32
@@ -198,6 +199,7 @@ class Autoencoder(nn.Module):
             raise ValueError(f"pixels must be (B, 3, T, H, W), got {tuple(x.shape)}")
         self.backbone.latent_frames(x.shape[2])
         self.backbone.check_size(*x.shape[3:])
+        check_pixel_range(x, where="encode")
         moments = self._slice_by_slice(x, self._encode_tiles)
         mean, logvar = moments.chunk(2, dim=1)
         return Encoded(LatentDistribution(mean, logvar))
@@ -270,8 +272,7 @@ class Autoencoder(nn.Module):
         Raises:
             ValueError: for a shape or length that the network cannot take, or nothing to predict.
         """
-        if isinstance(num_frames, bool) or not isinstance(num_frames, Integral):
-            raise ValueError(f"num_frames: must be a whole number, got {num_frames!r}")
+        num_frames = whole_number("num_frames", num_frames, Length)
         with said_of("num_frames"):
             groups = self.backbone.latent_frames(num_frames)
         z = self.encode(frames).latent_dist.mode()

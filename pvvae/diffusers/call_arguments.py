@@ -32,9 +32,6 @@ class Batch:
         Raises:
             ConfigError: if they do not fit together.
         """
-        for key, value in (("num_videos", num), ("num_videos_per_prompt", repeats)):
-            if value is not None and value < 1:
-                raise ConfigError(f"{key}: must be at least 1, got {value}")
         if min(lists["prompt"], lists["first"]) > 1 and lists["prompt"] != lists["first"]:
             raise ConfigError(
                 f"prompt: has {lists['prompt']} items for {lists['first']} images or videos; give "

@@ -16,6 +16,7 @@ from torch import Tensor
 
 from arch.interface import Backbone, Posterior, Text
 from arch.offline import hub_follows_offline
+from arch.ranges import Count, Length, Number, Pixels
 from pvvae import config as codec
 from pvvae import seeding
 from pvvae.data.video.pixels import to_pixels, to_uint8
@@ -42,6 +43,7 @@ from pvvae.files import apply_umask
 from pvvae.pretrained.box import located
 from pvvae.pretrained.pipeline_folder import check_complete, is_pipeline
 from pvvae.pretrained.text_encoder import TextEncoder
+from pvvae.user_values import whole_number
 
 BATCH = 16
 """Videos that are made at once, as by ``pvvae sample``: other batches round differently."""
@@ -197,6 +199,17 @@ class PVPipeline(DiffusionPipeline):  # type: ignore[misc]
         """
         if output_type not in OUTPUTS:
             raise ConfigError(f"output_type: must be {', '.join(OUTPUTS)}, got {output_type!r}")
+        for key, value, allowed in (
+            ("num_videos", num_videos, Count),
+            ("num_videos_per_prompt", num_videos_per_prompt, Count),
+            ("num_inference_steps", num_inference_steps, Count),
+            ("num_frames", num_frames, Length),
+            ("height", height, Pixels),
+            ("width", width, Pixels),
+            ("known", known, Number),
+        ):
+            if value is not None:
+                whole_number(key, value, allowed)
         model = Sampleable(name="this generator", facts=self.denoiser.facts)
         backbone = cast(Backbone, self.vae.backbone)
         if model.facts.text is not None and prompt is None:

@@ -10,6 +10,7 @@ from arch.interface import Backbone, Posterior, Stride
 from pvvae.config import decode
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import Pad, PredictiveVAE
+from pvvae.user_values import check_pixel_range
 from pvvae.vae.objective import Objective, ObjectiveConfig, draw_slot, reconstruct
 from pvvae.vae.plugins import Draws
 from pvvae.vae.regularized import regularized
@@ -60,6 +61,7 @@ class PredictiveLoss(nn.Module):
                 )
             backbone.check_size(*x.shape[3:])
             backbone.latent_frames(x.shape[2])
+        check_pixel_range(x, where="clips")
         if x.device != self._device:
             self._device = x.device
             objective.frozen_networks(self.model).to(x.device)

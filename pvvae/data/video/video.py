@@ -7,24 +7,19 @@ is abandoned and torchvision has dropped video.
 """
 
 import re
-from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import partial
 from itertools import chain, cycle, islice, pairwise
-from math import lcm
 from pathlib import Path
 from typing import Any
 
-import av
 import numpy as np
-from av.video.reformatter import VideoReformatter
 from numpy.typing import NDArray
 
-from pvvae.data.video.colours import EXACT
-from pvvae.data.video.conversion import Conversion, Looked, everything, sample_aspect, tag_colours
+from pvvae.data.video.conversion import Conversion, Looked, everything, sample_aspect
 from pvvae.data.video.decoding import (
     ANY,
     UNDECODED,
@@ -48,7 +43,6 @@ from pvvae.data.video.seeking import (
     whole_frame,
 )
 from pvvae.errors import ConfigError
-from pvvae.files import write_atomic
 
 Frames = NDArray[np.uint8]
 """(T, H, W, 3) for a clip, (H, W, 3) for one frame."""
@@ -71,7 +65,6 @@ PREPARED = re.compile(
 )
 """How a prepared video begins: x264 notes those settings in its first packet. Its header tells all
 that decoding needs, so FFmpeg need not decode a frame in order to open it."""
-FINEST_TICK = 10**6  # ours: seconds divide by so much at most; players show no microseconds
 SLOWEST = Fraction(1, 1001)  # frames a second; ours: rates are rounded to such fractions
 
 
@@ -278,84 +271,22 @@ def write_video(
     times: Sequence[Fraction] | None = None,
     aspect: Fraction = Fraction(1),
 ) -> None:
-    """Write ``frames`` as H.264 in MP4; all of it or nothing.
+    """Write ``frames`` in the format that the file's ending names; all of it or nothing.
 
     Every browser plays sizes that are even. Odd ones have no 4:2:0 in H.264 and keep all colours
     (4:4:4), which FFmpeg's players and Chrome play.
 
     Args:
-        path: replaced if it is there.
-        frames: uint8 (H, W, 3), arrays or CPU tensors.
+        path: replaced if it is there. The endings .mp4, .m4v, .mov, .mkv and .avi get H.264, .webm
+            gets VP9, and .gif a GIF. An ending that names no video or image format gets an MP4.
+        frames: PIL images, or arrays or tensors (H, W, 3) of uint8 or of floats in [0, 1].
         fps: frames a second.
         times: seconds at which each is shown, then the end of the last; None is a constant rate.
         aspect: width of a pixel by its height.
 
     Raises:
-        ConfigError: if there is no frame, or the file cannot be written.
+        ConfigError: for other frames or endings, no frame, or a file that cannot be written.
     """
-    path = Path(path)
-    rows = iter(frames)
-    first = next(rows, None)
-    if first is None:
-        raise ConfigError(f"{path}: a video needs at least one frame, got none")
-    whole = chain([first], rows)
-    try:
-        write_atomic(
-            path, lambda partial: _encode(partial, whole, fps=fps, times=times, aspect=aspect)
-        )
-    except (OSError, av.FFmpegError) as error:
-        raise ConfigError(f"{path}: cannot be written: {error.strerror or error}") from None
+    from pvvae.data.video.writers import write_by_ending  # training writes no videos
 
-
-def _encode(
-    path: Path,
-    frames: Iterable[Any],
-    *,
-    fps: float,
-    times: Sequence[Fraction] | None,
-    aspect: Fraction,
-) -> None:
-    stamps = None if times is None else _stamps(times)
-    reformatter = VideoReformatter()
-    options = {"movflags": "faststart"}
-    with av.open(f"file:{path}", "w", format="mp4", options=options) as container:
-        stream: Any = None
-        for i, pixels in enumerate(map(np.asarray, frames)):
-            if stream is None:
-                stream = _stream(container, pixels.shape, fps=fps, aspect=aspect)
-                if stamps is not None:
-                    stream.codec_context.time_base = stamps[0]
-            rgb = av.VideoFrame.from_ndarray(np.ascontiguousarray(pixels), format="rgb24")
-            coded = reformatter.reformat(rgb, format=stream.pix_fmt, interpolation=EXACT, threads=1)
-            if stamps is not None:
-                coded.time_base, coded.pts = stamps[0], stamps[1][i]
-            container.mux(_lasting(stream.encode(coded), stamps))
-        container.mux(_lasting(stream.encode(None), stamps))
-
-
-def _lasting(packets: list[Any], stamps: tuple[Fraction, list[int]] | None) -> list[Any]:
-    """``packets`` with how long their frames are shown; the encoder says 1 / fps of all."""
-    if stamps is not None:
-        for packet in packets:
-            packet.duration = stamps[1][bisect_right(stamps[1], packet.pts)] - packet.pts
-    return packets
-
-
-def _stream(container: Any, shape: tuple[int, ...], *, fps: float, aspect: Fraction) -> Any:
-    """An H.264 stream for frames of ``shape`` (H, W, 3)."""
-    rate = max(Fraction(fps).limit_denominator(1001), SLOWEST)  # 30000/1001 and its kin exactly
-    options = {"crf": str(CRF), "x264-params": REPEATABLE}
-    stream = container.add_stream("libx264", rate=rate, options=options)
-    stream.codec_context.thread_count = 1
-    stream.height, stream.width = shape[:2]
-    stream.pix_fmt = "yuv444p" if shape[0] % 2 or shape[1] % 2 else "yuv420p"
-    tag_colours(stream)
-    if aspect != 1:
-        stream.codec_context.sample_aspect_ratio = aspect
-    return stream
-
-
-def _stamps(times: Sequence[Fraction]) -> tuple[Fraction, list[int]]:
-    """A unit of time in seconds, and ``times`` counted in it: exactly, where it is not too fine."""
-    unit = min(lcm(*(time.denominator for time in times)), FINEST_TICK)
-    return Fraction(1, unit), [round(time * unit) for time in times]
+    write_by_ending(Path(path), frames, fps=fps, times=times, aspect=aspect)
