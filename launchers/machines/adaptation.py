@@ -64,7 +64,7 @@ def adapt(
     if chosen:
         target = folder.with_name(recipe_name(stages, chosen))
     if chosen and not size.overfit:  # that test measures step 0 itself
-        stages = [s.with_sets({"controls": True}) if s.output in CONTROLLED else s for s in stages]
+        stages = [_with_controls(stage, size) for stage in stages]
     if FOLDER in variables:
         if not variables[FOLDER]:
             raise ConfigError(f"{FOLDER}: needs a value; leave it out for {target}")
@@ -97,6 +97,18 @@ def moved(text: str, old: Path, new: Path) -> str:
         return text
     path = str(new / Path(text).relative_to(old))
     return f"./{path}" if path.startswith("-") else path
+
+
+def _with_controls(stage: Stage, size: Size) -> Stage:
+    """Turn an evaluation's controls on, unless its line, its file or the size has chosen."""
+    is_chosen = "controls" in stage.plain or size.keys(None).keys() & {
+        "controls", f"{stage.kind}.controls",
+    }  # fmt: skip
+    return (
+        stage.with_sets({"controls": True})
+        if stage.output in CONTROLLED and not is_chosen
+        else stage
+    )
 
 
 def _moved_stage(stage: Stage, old: Path, new: Path) -> Stage:

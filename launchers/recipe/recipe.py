@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
+import torch
 from numpy.typing import NDArray
 
 from launchers.recipe import balls, clip_keys
@@ -16,11 +17,17 @@ from launchers.recipe.latent import LATENT, check_latents, latent_label, read_la
 from launchers.recipe.optimizer import chosen_optimizer, rates_of_another, with_optimizer
 from launchers.recipe.own_data import OwnData
 from launchers.recipe.resolutions import (
+    RESOLUTION,
+    as_variable,
     clip_resolutions,
     fills,
     in_words,
+    largest_filled,
+    read_resolution,
     resolutions,
     typical,
+    untrained_size,
+    with_resolution,
     without_unfilled,
 )
 from launchers.recipe.sizes import LADDER, MOST_GPUS, Size, read_size, size_label
@@ -31,7 +38,9 @@ from pvvae.errors import ConfigError, quoted
 from pvvae.toy.shapes import BALLS
 from stages import program
 
-VARIABLES = ("videos", "images", "size", "backbone", LATENT, "text", "recipe", "optimizer")
+VARIABLES = (
+    "videos", "images", "size", "backbone", LATENT, RESOLUTION, "text", "recipe", "optimizer",
+)  # fmt: skip
 PREPARE = "prepare."
 """Prefix of the options of ``pvvae data prepare``, as in ``prepare.fps=10``."""
 NETWORKS = ("cnn", "vit", "rae")
@@ -45,8 +54,8 @@ class Recipe:
     """Stages after the variables and keys have been applied, and what else those imply."""
 
     name: str
-    """``NETWORK_SIZE``, followed by ``_t4s8c16``, ``_fast``, ``_muon`` and ``_balls`` if they
-    apply."""
+    """``NETWORK_SIZE``, followed by ``_t4s8c16``, ``_fast``, ``_muon``, ``_144x256`` and
+    ``_balls`` if they apply."""
     stages: list[Stage]
     slurm: dict[str, Any]
     gpu: str
@@ -84,6 +93,8 @@ def recipe_name(stages: Sequence[Stage], variables: Mapping[str, str]) -> str:
     name = f"{holder['backbone'].get('name')}_{size_label(variables.get('size', 'full'))}"
     latent = latent_label(variables[LATENT]) if LATENT in variables else None
     endings = [latent, "fast" if _is_fast(variables) else None, chosen_optimizer(variables)]
+    if RESOLUTION in variables:
+        endings.append("x".join(map(str, read_resolution(variables[RESOLUTION]))))
     endings += [balls.LABEL] if balls.names_balls(variables.get("videos")) else []
     return "_".join(filter(None, [name, *endings]))
 
@@ -104,7 +115,7 @@ def apply_recipe(
     Args:
         stages: at least one must train a VAE.
         variables: ``videos``, ``images``, ``size``, ``backbone``, ``latent``, ``text``,
-            ``recipe``, ``optimizer`` and ``prepare.OPTION``.
+            ``resolution``, ``recipe``, ``optimizer`` and ``prepare.OPTION``.
         keys: values by ``key.path``, as :func:`with_keys` takes them.
         picked: the folder of an overfitting test's clips, in place of ``videos``.
 
@@ -123,6 +134,8 @@ def apply_recipe(
         stages = [replace(stage, latent=latent_label(variables[LATENT])) for stage in stages]
     file = None if size_name in (*LADDER, "mini") else size_name
     sized = _sized(stages, size, variables.get("backbone"), file=file)
+    if RESOLUTION in variables:
+        sized = [with_resolution(stage, read_resolution(variables[RESOLUTION])) for stage in sized]
     if on_balls:
         sized = [balls.with_whole_frames(stage) for stage in sized]
     if size.camera_motion is not None:
@@ -185,7 +198,10 @@ def apply_recipe(
     for name, source in sources.items():
         times = ENLARGEMENT if name == "videos" and size.camera_motion is not None else 1
         readers = [draft[i] for i in users[name]]
-        folders[name], sizes[name] = _prepare(recipe, source, readers, times=times)
+        by_size = RESOLUTION not in variables and not any("buckets" in key for key in keys or {})
+        folders[name], sizes[name] = _prepare(
+            recipe, source, readers, times=times, size=size_name if by_size else None
+        )
     recipe.stages = completed(folders)
     for name, found in sizes.items():
         if found is not None:
@@ -195,6 +211,7 @@ def apply_recipe(
     recipe.stages = [_with_channels(s, backbone.latent_channels, recipe) for s in recipe.stages]
     recipe.stages = [clip_keys.with_size_of_samples(s, recipe.stages) for s in recipe.stages]
     recipe.notes += clip_keys.disagreement(recipe.stages)
+    recipe.notes += untrained_size(recipe.stages, keys or {})
     recipe.notes += rates_of_another(variables, size, keys or {})
     if _is_fast(variables) and size.fast_gpus:
         # Last, so that the clips of a step stay what the user's keys have made them.
@@ -351,11 +368,12 @@ def _data_sets(stage: Stage, folders: Mapping[str, str], size: Size) -> dict[str
 
 
 def _prepare(
-    recipe: Recipe, source: OwnData, stages: Sequence[Stage], *, times: int
+    recipe: Recipe, source: OwnData, stages: Sequence[Stage], *, times: int, size: str | None
 ) -> tuple[str, NDArray[np.int64] | None]:
     """Plan a source's preparation; return its folder and its frame sizes, if they are usable.
 
-    Its frames are stored at most ``times`` as large as the largest crop.
+    Its frames are stored at most ``times`` as large as the largest crop. ``size`` is the name of
+    the size, unless the user has replaced its resolutions.
     """
     if (source.variable, source.source) == ("videos", BALLS):
         folder, drawing = balls.drawing_command(source, stages)
@@ -365,7 +383,7 @@ def _prepare(
     sizes: NDArray[np.int64] | None = None
     try:
         found = source.frame_sizes()
-        _require_a_resolution(stages, found, source)
+        _require_a_resolution(stages, found, source, size=size)
         sizes, wanted = found, {one for one in wanted if fills(found, one)}
     except ConfigError as error:
         recipe.problems.append(str(error))
@@ -385,15 +403,22 @@ def _as_stored_before(source: OwnData, side: int) -> OwnData:
 
 
 def _require_a_resolution(
-    stages: Sequence[Stage], sizes: NDArray[np.int64], source: OwnData
+    stages: Sequence[Stage], sizes: NDArray[np.int64], source: OwnData, *, size: str | None
 ) -> None:
     """Refuse data that is too small for all of a stage's buckets, and suggest a size that fits."""
     for stage in stages:
         own = resolutions([stage])
         if own and not any(fills(sizes, one) for one in own):
-            smaller = (name for name in LADDER[-2::-1] if _can_fill(sizes, name, stage))
-            fitting = next(smaller, None)
-            remedy = f"size={fitting}" if fitting else f"larger {source.variable}"
+            trained = [one for one in stages if resolutions([one])]
+            others = [name for name in LADDER[-2::-1] if size not in (name, None)]
+            remedies = [f"size={n}" for n in others if all(_can_fill(sizes, n, s) for s in trained)]
+            with torch.device("meta"):
+                cell = stage.load().backbone.build().stride.space
+            if fitting := largest_filled(sizes, min(own), cell=cell):
+                remedies.append(
+                    f"{as_variable(fitting)} (height x width) in place of these buckets"
+                )
+            remedy = next(iter(remedies), f"larger {source.variable}")
             raise ConfigError(
                 f"{source.variable}: those in {source.source} have about "
                 f"{in_words([typical(sizes)])} pixels, but {stage.kind} needs at least "

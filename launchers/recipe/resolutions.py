@@ -1,18 +1,82 @@
-"""Dropping the resolutions that exceed the data's, so that no frame is enlarged."""
+"""Setting the resolution of all stages, and dropping those that would enlarge the data."""
 
-from collections.abc import Mapping, Sequence
+import re
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
-from launchers.recipe.keys import Stage
+from launchers.recipe.keys import Stage, keys_for
+from pvvae.errors import ConfigError, quoted
 
+RESOLUTION = "resolution"
 Resolution = tuple[int, int]
 """Height and width."""
+SMALLEST = 32
+"""The shortest side that is advised, since LPIPS cannot score much smaller frames."""
 ENOUGH = 0.5
 """The share of the videos that must be as large as a resolution. Ours: each resolution gets an
 equal share of the steps, so a few large videos would otherwise be overused."""
+
+
+def read_resolution(text: str) -> Resolution:
+    """The height and width in ``144x256``, or those of a square in ``256``.
+
+    Raises:
+        ConfigError: for any other text.
+    """
+    found = re.fullmatch(r"([1-9]\d{0,4})(?: *[xX\u00d7] *([1-9]\d{0,4}))?", text.strip())
+    if found is None:
+        raise ConfigError(f"{RESOLUTION}: must be HEIGHTxWIDTH, as in 144x256; got {quoted(text)}")
+    return int(found[1]), int(found[2] or found[1])
+
+
+def with_resolution(stage: Stage, resolution: Resolution) -> Stage:
+    """The stage with all its clips at one resolution. A micro-batch keeps about its pixels."""
+    height, width = resolution
+    by_length: dict[int, dict[str, Any]] = {}
+    for one in sorted(buckets(stage), key=lambda b: abs(b["height"] * b["width"] - height * width)):
+        batch = max(1, round(one["batch"] * one["height"] * one["width"] / (height * width)))
+        by_length.setdefault(
+            one["frames"], {**one, "height": height, "width": width, "batch": batch}
+        )
+    sets: dict[str, Any] = {"data.buckets": list(by_length.values())} if by_length else {}
+    names = ("", "held_out.", *["latents."] * (stage.clip_section == "latents"))
+    sides = {
+        f"{name}{side}": size
+        for name in names
+        for side, size in (("height", height), ("width", width))
+    }
+    return stage.with_sets(sets | keys_for(stage, sides, names=set()))
+
+
+def untrained_size(stages: Sequence[Stage], keys: Mapping[str, Any]) -> Iterator[str]:
+    """A line if ``height=`` or ``width=`` has asked for clips that the VAE is not trained on."""
+    if "height" not in keys and "width" not in keys:
+        return
+    used = {size for stage in stages if (size := clip_resolutions(stage).get(""))}
+    if others := used - (trained := resolutions(stages)):
+        yield (
+            "height and width reach only latents, samples and evaluations, and the VAE still "
+            f"trains at {in_words(trained)}; {as_variable(min(others))} sets all stages"
+        )
+
+
+def as_variable(resolution: Resolution) -> str:
+    """As a user types it, as in ``resolution=144x256``."""
+    return f"{RESOLUTION}={resolution[0]}x{resolution[1]}"
+
+
+def largest_filled(sizes: NDArray[np.int64], wanted: Resolution, *, cell: int) -> Resolution | None:
+    """A resolution in whole cells that the videos fill: ``wanted`` turned, or else scaled down."""
+    if fills(sizes, turned := (wanted[1], wanted[0])):
+        return turned
+    for longer in range(max(wanted), 0, -1):
+        height, width = (side * longer // max(wanted) // cell * cell for side in wanted)
+        if min(height, width) >= SMALLEST and fills(sizes, (height, width)):
+            return height, width
+    return None
 
 
 def resolutions(stages: Sequence[Stage]) -> set[Resolution]:
