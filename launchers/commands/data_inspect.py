@@ -160,9 +160,12 @@ def _mixed(data: "DataConfig", shown: "ShardIndex") -> "list[tuple[MoreData, Sha
     from pvvae.data.mixture import MoreData
     from pvvae.data.shards.index import ShardIndex
 
-    own, here = [MoreData(train=data.train), *(data.more or ())], _place(shown.where)
+    own, here = (
+        [MoreData(train=data.train, weight=data.weight), *(data.more or ())],
+        _place(shown.where),
+    )
     if all(_place(folder.train) != here for folder in own):
-        own[0] = MoreData(train=shown.where)
+        own[0] = MoreData(train=shown.where, weight=data.weight)
     return [
         (folder, shown if _place(folder.train) == here else ShardIndex.open(folder.train))
         for folder in own

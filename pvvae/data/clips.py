@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from contextlib import closing
 from copy import copy
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import islice
 from typing import Annotated
 
@@ -50,6 +50,8 @@ class DataConfig:
     """Folder of shards."""
     more: tuple[MoreData, ...] | None = None
     """Additional data sets to mix in by weight: other videos, or images for the image buckets."""
+    weight: Positive = field(default=1.0, metadata={"omit_default": True})
+    """Sampling weight of ``train`` beside the data sets of ``more``."""
     held_out: str | None = None
     """Folder of shards that training never sees."""
     slots: Count
@@ -176,7 +178,7 @@ class TrainingClips:
                 short, too slow or too small for a bucket.
         """
         self.config = config
-        folders = (MoreData(train=config.train), *(config.more or ()))
+        folders = (MoreData(train=config.train, weight=config.weight), *(config.more or ()))
         self.samples = Samples([ShardIndex.open(folder.train, cut=True) for folder in folders])
         self.index = self.samples.indexes[0]
         """Samples of ``config.train``."""

@@ -25,7 +25,8 @@ class MoreData:
     train: str
     """Folder of shards."""
     weight: Positive = 1.0
-    """Sampling weight of this data set, regardless of its size; ``data.train`` has weight 1."""
+    """Sampling weight of this data set, regardless of its size; ``data.weight`` is that of
+    ``data.train``."""
     buckets: Literal["all", "image", "video"] = "all"
     """Which buckets draw from this data set: all, only image buckets, or only video buckets. Where
     a folder is for one kind alone, that kind takes from such folders alone: images and videos each
