@@ -30,6 +30,7 @@ from arch.interop.features import frozen_in as frozen_in
 from arch.interop.torchvision import import_torchvision as import_torchvision
 from arch.interop.weights import check_finite as check_finite
 from arch.interop.weights import check_fits as check_fits
+from arch.interop.weights import map_tensors as map_tensors
 from arch.interop.weights import read_tensors as read_tensors
 from arch.interop.weights import read_weights as read_weights
 from arch.latents import LatentFacts as LatentFacts
@@ -205,8 +206,12 @@ class Backbone(Shareable, ABC):
     starts_from_data: bool = False
     """Whether a run without ``init`` is initialised with :meth:`fitted_weights`."""
     attends_globally: bool = False
-    """Whether its tokens attend by position to the whole frame, as a Transformer's do. Such a
-    network fails on frames larger than its training crops, and is run in tiles of their size."""
+    """Whether its tokens attend by position to the whole frame, as a Transformer's do."""
+
+    @property
+    def needs_tiles(self) -> bool:
+        """Whether it can fail on frames larger than its training crops, unless they are tiled."""
+        return self.attends_globally
 
     def fitted_weights(self, clips: list[Tensor]) -> dict[str, Tensor]:
         """Initial values of some parameters, fitted to batches (B, 3, T, H, W) on the CPU."""

@@ -69,6 +69,10 @@ class Paired(Backbone):
         self._segments = tuple(segment for segment in segments if segment in kept)
 
     @property
+    def needs_tiles(self) -> bool:
+        return self.encoding.needs_tiles or self.decoding.needs_tiles
+
+    @property
     def encoder(self) -> nn.Module:  # type: ignore[override]
         return self.encoding.encoder
 

@@ -25,7 +25,7 @@ from pvvae.planning.encoding_and_sampling import (
 )
 from pvvae.planning.plan import Machines
 from pvvae.planning.vae_rehearsal import META
-from pvvae.pretrained.box import located
+from pvvae.pretrained.box import located, run_of
 from pvvae.pretrained.denoisers import denoiser_config, generator_facts, holds_denoiser
 from pvvae.pretrained.vae_folder import is_published
 from pvvae.pretrained.vae_source import fresh_vae
@@ -216,7 +216,7 @@ def _vae_of(training: DenoiserTrainingConfig, earlier: Earlier) -> str | PeerCon
 
 def _backbone(vae: str | PeerConfig, path: Path, earlier: Earlier) -> Backbone:
     """The VAE's network on the meta device."""
-    if isinstance(vae, PeerConfig) or is_run(located(vae)) or is_published(located(vae)):
+    if isinstance(vae, PeerConfig) or is_run(run_of(located(vae))) or is_published(located(vae)):
         with META:
             return fresh_vae(vae).backbone
     config = earlier.get(Path(vae).absolute())

@@ -8,8 +8,8 @@ from launchers.arguments import number
 from pvvae.errors import ConfigError
 
 if TYPE_CHECKING:
-    from arch.interface import Backbone
     from pvvae.autoencoder.tiling import Tiling
+    from pvvae.model import PredictiveVAE
     from pvvae.pretrained.stored_facts import Sizes
 
 
@@ -38,23 +38,32 @@ def height_and_width(word: str) -> tuple[int, int]:
 
 
 def chosen_tiling(
-    arguments: argparse.Namespace, backbone: "Backbone", sizes: "Sizes", frame: tuple[int, int]
+    arguments: argparse.Namespace,
+    vae: "PredictiveVAE",
+    sizes: "Sizes",
+    frame: tuple[int, int],
+    *,
+    trial: range,
 ) -> "Tiling | None":
     """The tiles that the options ask for, or else those that a Transformer needs, with a message.
 
     Args:
-        arguments: the command's options, among them ``run``.
-        backbone: the network.
+        arguments: the command's options, among them ``run`` and ``video``.
+        vae: the network.
         sizes: heights and widths of its training crops.
         frame: height and width of the video.
+        trial: the frames on which tiles are compared with whole frames.
 
     Raises:
         ConfigError: naming the option that does not fit.
     """
+    from pvvae.autoencoder.long_video import helpful_tiling, windows
     from pvvae.autoencoder.tiling import Tiling, size_in_words
     from pvvae.autoencoder.trained_tiles import size_warning, trained_tiling, unknown_size
+    from pvvae.data.video.video import iterate_video
     from pvvae.run.progress_bar import say
 
+    backbone = vae.backbone
     stride, size, overlap = backbone.stride.space, arguments.tile, arguments.overlap
     for option, value in (*(("--tile", side) for side in size or ()), ("--overlap", overlap or 0)):
         if value % stride:
@@ -68,6 +77,11 @@ def chosen_tiling(
             tiling = Tiling.of(shape, overlap, stride=stride)
         except ValueError as error:
             raise ConfigError(f"--overlap: {error}") from None
+    elif trained and not backbone.needs_tiles:
+        tiling = None
+    elif trained and _can_try(arguments, vae, frame, frames=len(trial)):
+        frames = iterate_video(arguments.video, start=trial.start, squared=False)
+        tiling = helpful_tiling(vae, sizes, next(windows(frames, len(trial), len(trial))))
     if size is not None or arguments.no_tiles:
         seen = frame if size is None else (min(size[0], frame[0]), min(size[1], frame[1]))
         remedy = f"leave out {'--tile' if size else '--no-tiles'} to get tiles of that size"
@@ -78,6 +92,22 @@ def chosen_tiling(
             f"{arguments.run}: frames of {size_in_words(frame)} exceed this Transformer's training "
             f"crops, so they are cut into {tiling}; --tile and --no-tiles change this"
         )
-    elif backbone.attends_globally and not sizes:
+    elif backbone.needs_tiles and not sizes:
         say(f"{arguments.run}: {unknown_size(remedy='give that size as --tile')}")
     return tiling
+
+
+def _can_try(
+    arguments: argparse.Namespace, vae: "PredictiveVAE", frame: tuple[int, int], *, frames: int
+) -> bool:
+    """Whether a clip of whole frames fits into the time of a trial, and into memory."""
+    from launchers import memory_budget
+    from pvvae.autoencoder.long_video import is_worth_a_trial
+    from pvvae.planning.reconstruction import Cuts, ReconstructionMemory
+
+    if not is_worth_a_trial(vae.backbone, (frames, *frame)):
+        return False
+    room = memory_budget.room(getattr(arguments, "memory", None))
+    return ReconstructionMemory(vae, frame, context=frames).fits(
+        Cuts(frames=frames, tiling=None), room
+    )

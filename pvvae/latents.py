@@ -17,7 +17,7 @@ from pvvae.data.latent_scale import encoder_digest
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.errors import ConfigError, quoted
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.scored_runs import holds_runs, latents_in, scored_vae
+from pvvae.pretrained.scored_runs import latents_run
 from pvvae.pretrained.vae_source import open_vae, vae_of_latents
 from pvvae.run.places import path_in_run
 from pvvae.run.progress_bar import say
@@ -66,13 +66,7 @@ class StoredLatents(Dataset[LatentItem]):
         Raises:
             ConfigError: if the run is missing, unfinished or damaged, or lacks the split.
         """
-        if holds_runs(pipeline := Path(run)):
-            if (found := latents_in(pipeline)) is None:
-                raise ConfigError(
-                    f"{run}: has no single run of extract_latents that is finished and current; "
-                    "name one that `pvvae status` shows"
-                )
-            run = found
+        run = latents_run(run)
         self._run, self._vae_source = Path(run).absolute(), vae
         if split not in ("train", "held_out"):
             raise ConfigError(f"split: must be train or held_out, got {quoted(split)}")
@@ -171,8 +165,6 @@ class StoredLatents(Dataset[LatentItem]):
 
     def _open_vae(self) -> PredictiveVAE:
         source = self._own_vae() if self._vae_source is None else str(self._vae_source)
-        if isinstance(source, str) and holds_runs(Path(source)):
-            source = str(scored_vae(Path(source)))
         remedy = "name the VAE that made them, or a decoder_finetune of it, as vae="
         try:
             vae = open_vae(source)

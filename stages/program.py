@@ -1,6 +1,7 @@
 """Finding a stage by name, and reading its config."""
 
 import importlib
+import os
 import pkgutil
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -14,8 +15,9 @@ from pvvae import config as codec
 from pvvae.config.defaults import with_defaults
 from pvvae.errors import ConfigError, one_line
 from pvvae.run.completeness import FINISHED, lost_weights
+from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import interface_of
-from pvvae.run.folder import is_begun, read_config
+from pvvae.run.folder import is_begun, is_run, read_config
 from pvvae.run.inputs import notes_on_inputs
 from pvvae.run.interface import Interface
 from pvvae.run.migrations import former_folders, migrate
@@ -24,6 +26,7 @@ from pvvae.run.resume import check_same_config, is_done
 from pvvae.run.stored_settings import stored_settings
 
 _NOT_STAGES = ("program", "__main__")
+_RUN_KEYS = ("vae", "predictor", "control", "teacher", "init", "latents", "latte", "samples")
 LIKE = "like"
 """The key that copies a network's config from a run or a saved model."""
 
@@ -120,11 +123,26 @@ def decode(plain: Mapping[str, Any], path: Path) -> tuple[Callable[[Any], None],
         ConfigError: for anything wrong with it.
     """
     module = stage_module(plain, path)
-    data = {key: value for key, value in plain.items() if key != "stage"}
     try:
+        data = {key: value for key, value in _with_runs(plain).items() if key != "stage"}
         return module.run, _config(module.Config, spelled_out(data))
     except ConfigError as error:
         raise ConfigError(f"{path}: {error}") from None
+
+
+def _with_runs(plain: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Replace a pipeline's folder by the run that it stands for, under every key that names one."""
+    found = {}
+    for key in interface_of(plain).inputs if plain.get("stage") in names() else ():
+        name, value = key.rpartition(".")[2], value_at(plain, key)
+        if name in _RUN_KEYS and isinstance(value, str) and value and os.path.isdir(value):
+            if is_run(Path(value)) or Path(str(plain.get("run"))) == Path(value):
+                continue
+            from pvvae.pretrained.scored_runs import run_for_key  # imports torch
+
+            run = run_for_key(name, Path(value), of_denoiser=name == "init" and "denoiser" in plain)
+            found |= {} if run == Path(value) else {key: str(run)}
+    return codec.apply_values(plain, found) if found else plain
 
 
 def _config(cls: type[Any], data: dict[str, Any]) -> Any:
@@ -182,8 +200,9 @@ def _network(key: str, source: Path) -> dict[str, Any]:
 
         return dict(codec.encode(vae_config(source)[0]))
     from pvvae.pretrained.denoisers import denoiser_config
+    from pvvae.pretrained.scored_runs import run_for_key
 
-    return dict(codec.encode(denoiser_config(source)))
+    return dict(codec.encode(denoiser_config(run_for_key(LIKE, source, of_denoiser=True))))
 
 
 def resolved(config: Any) -> dict[str, Any]:

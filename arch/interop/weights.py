@@ -25,7 +25,7 @@ def read_tensors(path: Path) -> dict[str, Tensor]:
         ValueError: in one line, if the file is missing, a pickle (which is never opened), cut
             short, or holds a number that is not finite; the line names the first such tensor.
     """
-    tensors = _load(path)
+    tensors = map_tensors(path)
     check_finite(tensors, where=path)
     return tensors
 
@@ -40,7 +40,7 @@ def read_weights(path: Path, *, trusted_pickle: bool = False) -> dict[str, Any]:
         ValueError: in one line, for a file that is missing, damaged or not to be opened.
     """
     if path.suffix == SAFE or not path.is_file():
-        return dict(_load(path))
+        return dict(map_tensors(path))
     if not trusted_pickle:
         raise ValueError(
             f"{path}: not a {SAFE} file, and a pickle may run code when it is opened; convert "
@@ -100,7 +100,8 @@ def _another(where: Path | str, why: str) -> ValueError:
     return ValueError(f"{where}: weights of another architecture: {why}")
 
 
-def _load(path: Path) -> dict[str, Tensor]:
+def map_tensors(path: Path) -> dict[str, Tensor]:
+    """The tensors of a safetensors file, whose values are not read until they are used."""
     _refuse_pickles(path)
     try:
         tensors: dict[str, Tensor] = load_file(path)

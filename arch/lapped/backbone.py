@@ -124,6 +124,7 @@ class Lapped(Backbone):
 
     stride = STRIDE
     starts_from_data = True
+    needs_tiles = False  # its linear path, which is local, carries most of the picture
 
     def __init__(self, config: LappedCNNConfig, *, trunk: TrunkConfig | None) -> None:
         super().__init__()

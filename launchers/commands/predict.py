@@ -73,7 +73,7 @@ def add(commands: "Commands") -> None:
         metavar="N",
         help="seed of a Gaussian pad's noise; default: 0",
     )
-    add_tiles(predict, default="a Transformer's training size, and no tiles for other networks")
+    add_tiles(predict, default="a Transformer's training size where that helps, and else none")
     add_overwrite(predict)
 
 
@@ -101,7 +101,8 @@ def _predict(arguments: argparse.Namespace) -> int:
     model.to(distributed.device())
     check_lengths(model.vae, frames=arguments.frames, observed=arguments.observed)
     frame = clip.shape[1], clip.shape[2]
-    tiling = chosen_tiling(arguments, model.backbone, model.config.trained_sizes, frame)
+    sizes, seen = model.config.trained_sizes, range(arguments.observed)
+    tiling = chosen_tiling(arguments, model.vae, sizes, frame, trial=seen)
     if tiling is None:
         model.disable_tiling()
     else:

@@ -69,9 +69,13 @@ def _push(arguments: argparse.Namespace) -> int:
     from tempfile import TemporaryDirectory
 
     from pvvae.files import write_text
+    from pvvae.pretrained.box import run_of
     from pvvae.pretrained.denoisers import holds_denoiser
+    from pvvae.pretrained.runs import checkpoint_of
     from pvvae.pretrained.scored_runs import holds_runs
 
+    if (run := run_of(arguments.run)) != arguments.run:
+        arguments.run, arguments.step = run, checkpoint_of(arguments.run, arguments.step).step
     repo = arguments.repo
     _check_hub_id(repo)
     generates = holds_runs(arguments.run) or holds_denoiser(arguments.run)

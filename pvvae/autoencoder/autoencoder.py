@@ -1,38 +1,43 @@
 """``Autoencoder``: a trained VAE for inference, with the methods that diffusers' VAEs have.
 
 diffusers itself is not needed; its pipelines take :class:`pvvae.diffusers.AutoencoderPV`.
+
+A standalone export carries everything that this module imports at its top. Code that finds models
+or reads videos is therefore imported only by the methods that need it.
 """
 
+import sys
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any, Self
 
+import numpy as np
 import torch
+from numpy.typing import NDArray
 from torch import Tensor, nn
 
 from arch.interface import Bottleneck, bottleneck_of
 from arch.ranges import Length
-from pvvae.autoencoder.outputs import Decoded, Encoded, LatentDistribution
-from pvvae.autoencoder.tiled import decode_tiles, encode_tiles
+from pvvae.autoencoder.outputs import Decoded, Encoded, EncodedVideo, LatentDistribution
+from pvvae.autoencoder.tiled import (
+    CLEAR_GAIN,
+    decode_tiles,
+    encode_tiles,
+    gain_of_tiles,
+    trial_pattern,
+)
 from pvvae.autoencoder.tiling import Tiling
 from pvvae.autoencoder.trained_tiles import size_warning, trained_tiling, unknown_size
 from pvvae.errors import said_of
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.box import pretrained_name
-from pvvae.pretrained.inherited import lost_statistics, weight_facts
-from pvvae.pretrained.runs import channel_facts, load_vae, vae_config
+from pvvae.pretrained.stored_facts import PredictionFacts
 from pvvae.pretrained.vae_folder import (
     AutoencoderConfig,
-    describe,
-    find_folder,
-    read_folder,
     write_folder,
 )
-from pvvae.run.progress_bar import say
 from pvvae.user_values import check_pixel_range, whole_number
-from pvvae.vae.predictor import boxed_facts, prediction_facts
 
 TILE_CELLS = 32
 """Latent cells along an edge of a tile. Ours: 512 pixels at stride 16, the paper's largest."""
@@ -68,6 +73,8 @@ class Autoencoder(nn.Module):
         self._tiles_as_trained = False
         self._overlap: int | None = None
         self._warns_of_size = True
+        self._keeps_whole = False
+        self._tiles_help: dict[tuple[int, int], bool] = {}
         self._slicing = False
         self.train(vae.training)
 
@@ -91,10 +98,10 @@ class Autoencoder(nn.Module):
         variant: str | None = None,
         plugins: Sequence[str | Path] = (),
     ) -> Self:
-        """What :meth:`save_pretrained` wrote, in evaluation mode, on the CPU.
+        """A trained VAE, in evaluation mode, on the CPU.
 
         Args:
-            folder: a local folder, an id of the Hugging Face hub, or ``box:NAME``.
+            folder: an export, a pipeline's folder, a run, a checkpoint, a hub id, or ``box:NAME``.
             subfolder: of it, that holds the VAE.
             torch_dtype: of the weights; None is float32, however they are stored.
             revision: of the hub's repository.
@@ -104,11 +111,12 @@ class Autoencoder(nn.Module):
         Raises:
             ConfigError: one line about what is missing or does not fit.
         """
-        folder, revision = pretrained_name(folder, revision)
-        found = find_folder(folder, subfolder=subfolder, revision=revision, variant=variant)
-        vae, config = read_folder(found, plugins=plugins, variant=variant)
-        config = config.with_prediction(boxed_facts(found) or config.prediction)
-        return cls(vae.to(torch_dtype or torch.float32), config)
+        from pvvae.autoencoder.opening import open_model
+        from pvvae.pretrained.box import pretrained_path
+
+        found = pretrained_path(folder, subfolder=subfolder, revision=revision, variant=variant)
+        model = cls._of(*open_model(found, plugins=plugins, variant=variant))
+        return model.to(torch_dtype or torch.float32)
 
     @classmethod
     def from_run(
@@ -117,7 +125,7 @@ class Autoencoder(nn.Module):
         """The trained VAE of a run.
 
         Args:
-            run: folder of a VAE stage.
+            run: the folder of a VAE stage, or anything else that a command's ``--run`` takes.
             latents: folder of a run of extract_latents, whose statistics become
                 ``latents_mean`` and ``latents_std``; None keeps those that came with the encoder
                 if it has not been trained since, and otherwise leaves zeros and ones.
@@ -126,19 +134,14 @@ class Autoencoder(nn.Module):
         Raises:
             ConfigError: if there is no VAE, or the latents are another encoder's.
         """
-        vae = load_vae(Path(run), step=step).requires_grad_(True)
-        backbone, _ = vae_config(Path(run))
-        known = weight_facts(Path(run))
-        frames, facts = known.trained_frames, known.latents
-        if latents is not None:
-            facts = channel_facts(Path(latents), vae=vae, run=Path(run))
-        elif known.lost_source:
-            warnings.warn(lost_statistics(Path(run), known), stacklevel=2)
-        statistics = vars(facts) if facts else {}
-        config = describe(
-            vae, backbone, trained_frames=frames, trained_sizes=known.trained_sizes, **statistics
-        )
-        prediction = prediction_facts(Path(run))
+        from pvvae.autoencoder.opening import open_model
+
+        return cls._of(*open_model(Path(run), latents=latents, step=step))
+
+    @classmethod
+    def _of(
+        cls, vae: PredictiveVAE, config: AutoencoderConfig, prediction: PredictionFacts
+    ) -> Self:
         model = cls(vae, config.with_prediction(prediction))
         model._prediction = prediction  # with the predictor's full path, which no export gets
         return model
@@ -216,6 +219,35 @@ class Autoencoder(nn.Module):
         """
         self._check_latents(z)
         return Decoded(self._slice_by_slice(z, self._decode_tiles))
+
+    def encode_video(
+        self, video: Any, *, frames: int | None = None, normalized: bool = True
+    ) -> EncodedVideo:
+        """The mean latents of a video of any length and size, clip by clip and without gradients.
+
+        Args:
+            video: a file, or frames (T, H, W, 3) of uint8 or in [0, 1].
+            frames: the length of a clip; None is that of the training clips.
+            normalized: whether to scale each channel by ``latents_mean`` and ``latents_std``.
+
+        Raises:
+            ConfigError: if the video cannot be read, or the statistics are unknown.
+        """
+        from pvvae.autoencoder.video_latents import VideoCoder
+
+        return VideoCoder(self.vae, self._config, self._video_tiling).encode(
+            video, frames, normalized
+        )
+
+    def decode_video(self, encoded: EncodedVideo) -> NDArray[np.uint8]:
+        """The frames (T, H, W, 3) of :meth:`encode_video`'s result, at the video's own size."""
+        from pvvae.autoencoder.video_latents import VideoCoder
+
+        return VideoCoder(self.vae, self._config, self._video_tiling).decode(encoded)
+
+    def _video_tiling(self, frame: tuple[int, int]) -> Tiling | None:
+        is_chosen = self._tiling is not None or self._keeps_whole
+        return self._tiling_for(*frame) if is_chosen else self._default_tiling(frame)
 
     @property
     def codebook_size(self) -> int:
@@ -326,35 +358,38 @@ class Autoencoder(nn.Module):
 
         Args:
             tile_size: a tile's edge in pixels, or its height and width. None means the size of a
-                Transformer's training crops, and 32 latent cells for other networks.
+                Transformer's training crops where such tiles help, and else 32 latent cells.
             overlap: pixels that neighbours share. None means a quarter of a training crop, and
                 otherwise 8 latent cells.
 
         Raises:
             ValueError: if these are no multiples of a latent cell, or more than half is shared.
         """
-        stride, sizes = self._config.scale_factor_spatial, self._config.trained_sizes
-        tiling = None
-        if tile_size is None:
-            tiling = trained_tiling(self.backbone, sizes, None, overlap=overlap)
-        as_trained = tiling is not None
-        if tiling is not None:
-            say(
-                f"enable_tiling: large frames are cut into {tiling}, the size of the training crops"
+        self._tiling, self._overlap = self._plain_tiling(tile_size, overlap), overlap
+        self._tiles_as_trained = tile_size is None and self.backbone.needs_tiles
+        if not self._tiles_as_trained:
+            return
+        sizes = self._config.trained_sizes
+        if tiling := trained_tiling(self.backbone, sizes, None, overlap=overlap):
+            print(
+                f"enable_tiling: where it helps, large frames are cut into {tiling}, the size of "
+                "the training crops",
+                file=sys.stderr,
             )
         else:
-            tiling = Tiling.of(
-                TILE_CELLS * stride if tile_size is None else tile_size, 0, stride=stride
-            )
-            usual = min(OVERLAP_CELLS, min(tiling.shape) // stride // 2) * stride
-            tiling = Tiling.of(tiling.shape, usual if overlap is None else overlap, stride=stride)
-            if tile_size is None and self.backbone.attends_globally:
-                warnings.warn(unknown_size(remedy="pass that size as tile_size"), stacklevel=2)
-        self._tiling, self._tiles_as_trained, self._overlap = tiling, as_trained, overlap
+            warnings.warn(unknown_size(remedy="pass that size as tile_size"), stacklevel=2)
 
     def disable_tiling(self) -> None:
         """Take frames whole, without a warning about their size."""
-        self._tiling, self._warns_of_size = None, False
+        self._tiling, self._keeps_whole = None, True
+
+    def _plain_tiling(self, size: int | tuple[int, int] | None, overlap: int | None) -> Tiling:
+        stride = self._config.scale_factor_spatial
+        shape = Tiling.of(TILE_CELLS * stride if size is None else size, 0, stride=stride).shape
+        half = min(shape) // stride // 2 * stride
+        if overlap is None or (size is None and self.backbone.attends_globally):
+            overlap = min(OVERLAP_CELLS * stride if overlap is None else overlap, half)
+        return Tiling.of(shape, overlap, stride=stride)
 
     def _slice_by_slice(self, x: Tensor, compute: Callable[[Tensor], Tensor]) -> Tensor:
         if not x.is_floating_point():
@@ -379,10 +414,28 @@ class Autoencoder(nn.Module):
         """The tiles for frames of this size. Warns once if a Transformer needs some."""
         sizes = self._config.trained_sizes
         if self._tiling is not None and self._tiles_as_trained:
-            return trained_tiling(self.backbone, sizes, (height, width), overlap=self._overlap)
-        if self._tiling is None and self._warns_of_size and not torch.compiler.is_compiling():
+            return self._default_tiling((height, width))
+        is_unchosen = self._tiling is None and not self._keeps_whole
+        if is_unchosen and self._warns_of_size and not torch.compiler.is_compiling():
             remedy = "call enable_tiling(), or disable_tiling() to keep whole frames"
             if warning := size_warning(self.backbone, sizes, (height, width), remedy=remedy):
                 self._warns_of_size = False
                 warnings.warn(warning, stacklevel=5)
         return self._tiling
+
+    def _default_tiling(self, frame: tuple[int, int]) -> Tiling | None:
+        """The tiles of ``enable_tiling()``. They depend on the frames' size, not on their content.
+
+        The decoder does not see the pixels, and must still choose as the encoder did.
+        """
+        sizes, plain = self._config.trained_sizes, self._plain_tiling(None, self._overlap)
+        if not (self.backbone.needs_tiles and sizes):
+            return plain
+        tiling = trained_tiling(self.backbone, sizes, frame, overlap=self._overlap)
+        if tiling is None or max(frame) > plain.size:
+            return tiling
+        if frame not in self._tiles_help and not torch.compiler.is_compiling():
+            frames = min(self._config.trained_frames, 1 + self.backbone.stride.time)
+            x = trial_pattern(frames, frame).to(self.device, self.dtype)
+            self._tiles_help[frame] = gain_of_tiles(self.backbone, x, tiling) > CLEAR_GAIN
+        return tiling if self._tiles_help.get(frame, True) else None

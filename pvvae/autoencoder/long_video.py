@@ -16,14 +16,19 @@ from arch.interface import Backbone, Past, Posterior, Stream
 from arch.registry import SHIPPED
 from pvvae import distributed
 from pvvae.autoencoder.tile_pasts import TilePasts
+from pvvae.autoencoder.tiled import gain_of_tiles
 from pvvae.autoencoder.tiling import Tiles, Tiling, in_batches, tile_count
+from pvvae.autoencoder.trained_tiles import trained_tiling
 from pvvae.data.clips import to_pixels, to_uint8
 from pvvae.errors import ConfigError
 from pvvae.metrics.artefacts.watcher import ArtefactWatcher
 from pvvae.model import PredictiveVAE
+from pvvae.pretrained.stored_facts import Sizes
 
 Frames = NDArray[np.uint8]
 """(T, H, W, 3)."""
+MOST_TRIED_TOKENS = 10_000
+"""Ours: twice those of the paper's largest clips. Attention over more is slower than tiles are."""
 
 
 class Rebuilder:
@@ -143,6 +148,23 @@ class Rebuilder:
         if after is not None:
             after.put(past)
         return recon[..., : parts.shape[3], : parts.shape[4]]
+
+
+def helpful_tiling(vae: PredictiveVAE, sizes: Sizes, clip: Frames) -> Tiling | None:
+    """Tiles of a Transformer's training ``sizes``, unless it reconstructs ``clip`` better whole."""
+    backbone = vae.backbone
+    tiling = trained_tiling(backbone, sizes, (clip.shape[1], clip.shape[2]))
+    if tiling is None or not backbone.needs_tiles:
+        return None
+    if not is_worth_a_trial(backbone, clip.shape[:3]):
+        return tiling
+    x = fill(vae, to_pixels(clip).to(distributed.device()))
+    return tiling if gain_of_tiles(backbone, x, tiling) > 0 else None
+
+
+def is_worth_a_trial(backbone: Backbone, shape: Sequence[int]) -> bool:
+    """Whether whole clips of these frames, height and width have few enough tokens to try them."""
+    return math.prod(shape) <= MOST_TRIED_TOKENS * backbone.stride.time * backbone.stride.space**2
 
 
 def is_streamed(vae: PredictiveVAE, frames: int) -> bool:

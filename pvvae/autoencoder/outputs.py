@@ -56,3 +56,16 @@ class Decoded(NamedTuple):
 
     sample: Tensor
     """Pixels (B, 3, T, H, W), about in [-1, 1]."""
+
+
+@dataclass
+class EncodedVideo:
+    """The latents of a whole video, and what is needed to give it back at its own size."""
+
+    latents: Tensor
+    """(N, c, t, h, w) for its N consecutive clips, in float32 on the CPU."""
+    shape: tuple[int, int, int]
+    """Its frames, height and width, before they were padded to whole clips and cells."""
+    fps: float | None = None
+    """The frame rate of its file, if it came from one."""
+    normalized: bool = True

@@ -12,13 +12,15 @@ from pvvae.autoencoder.tiling import Tiles, Tiling, in_batches
 from pvvae.autoencoder.trained_tiles import size_warning, trained_tiling, unknown_size
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.runs import trained_sizes
 from pvvae.pretrained.stored_facts import Sizes
-from pvvae.run.progress_bar import say
 
 BATCHED_PIXELS = 256 * 256
 """A Transformer's small tiles are batched up to this area, that of the paper's training crops.
 Other networks are tiled only to save memory, so they take one tile at a time."""
+CLEAR_GAIN = 2.0
+"""The dB that tiles must gain on the trial pattern. Ours: real clips gain up to this much less."""
+TELLING_ERROR = 0.25
+"""A trial counts only if the error of whole frames is below this share of the clip's variance."""
 
 TileKey = Pixels | Literal["trained"] | None
 """The type of a stage's key ``tile``."""
@@ -68,6 +70,38 @@ def decode_tiles(
 
     pixels, cells = _layouts(tiling, z.shape[3], z.shape[4], stride=backbone.stride.space)
     return pixels.blend(in_batches(decode, cells.split(z), batch=batch or _batch(backbone, tiling)))
+
+
+@torch.no_grad()
+def gain_of_tiles(backbone: Backbone, x: Tensor, tiling: Tiling) -> float:
+    """By how many dB tiles reconstruct the clips ``x`` better than whole frames do.
+
+    It is infinite for clips that are flat, or that the network cannot reconstruct. Those say
+    nothing, and whole frames can lose far more than tiles can.
+    """
+
+    def error(tiles: Tiling | None) -> Tensor:
+        recon = decode_tiles(backbone, encode_tiles(backbone, x, tiles).mean, tiles)
+        return (recon.clamp(-1, 1) - x).float().square().mean(dim=(1, 3, 4)).clamp(min=1e-10)
+
+    whole = error(None)
+    if whole.mean() >= TELLING_ERROR * x.float().var(dim=(3, 4)).mean():
+        return float("inf")
+    return float(10 * (whole / error(tiling)).log10().mean())
+
+
+def trial_pattern(frames: int, frame: tuple[int, int]) -> Tensor:
+    """A fixed clip (1, 3, T, H, W) of panning clouds, which have the spectrum of real pictures."""
+    generator, (height, width) = torch.Generator().manual_seed(0), frame
+    picture = torch.zeros(1, 4, height, width + frames, device="cpu")
+    for cell in (4, 8, 16, 32, 64):
+        size = 1, 4, height // cell + 2, width // cell + 2
+        noise = torch.randn(size, generator=generator, device="cpu")
+        picture += (
+            cell**0.5 / 20 * nn.functional.interpolate(noise, picture.shape[2:], mode="bilinear")
+        )
+    picture = (picture[:, :1] + 0.2 * picture[:, 1:]).tanh()  # mostly brightness, and some colour
+    return torch.stack([picture[..., i : i + width] for i in range(frames)], dim=2)
 
 
 def _layouts(tiling: Tiling, height: int, width: int, *, stride: int) -> tuple[Tiles, Tiles]:
@@ -129,11 +163,15 @@ def say_if_too_large(
     remedy: str = "use clips of that size",
 ) -> None:
     """Print a warning if whole frames of this size exceed a Transformer's training crops."""
+    from pvvae.run.progress_bar import say  # a standalone export has this module, but no runs
+
     if warning := size_warning(backbone, _sizes(backbone, source), frame, remedy=remedy):
         say(f"{source}: {warning}")
 
 
 def _sizes(backbone: Backbone, source: str | PeerConfig) -> Sizes:
+    from pvvae.pretrained.runs import trained_sizes
+
     is_needed = isinstance(source, str) and backbone.attends_globally
     return trained_sizes(Path(str(source))) if is_needed else ()
 

@@ -45,7 +45,7 @@ def size_warning(
     backbone: Backbone, sizes: Sizes, frame: tuple[int, int], *, remedy: str
 ) -> str | None:
     """The warning for a Transformer that is given whole frames larger than its training crops."""
-    if (tiling := trained_tiling(backbone, sizes, frame)) is None:
+    if not backbone.needs_tiles or (tiling := trained_tiling(backbone, sizes, frame)) is None:
         return None
     return (
         f"frames of {size_in_words(frame)} exceed this Transformer's training crops of "

@@ -9,7 +9,7 @@ from arch.interface import PeerConfig
 from pvvae.data.latent_scale import LatentScale, encoder_digest
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.box import MANIFEST, is_boxed_latte, listed_latte, located
+from pvvae.pretrained.box import MANIFEST, is_boxed_latte, listed_latte, located, run_of
 from pvvae.pretrained.denoiser_file import file_record, is_denoiser_file
 from pvvae.pretrained.denoisers import denoiser_config, generator_facts
 from pvvae.pretrained.generator_facts import GeneratorFacts
@@ -32,7 +32,7 @@ def latte_vaes(latte: Path) -> list[str | PeerConfig]:
     Raises:
         ConfigError: if ``latte`` holds no denoiser, or was taken out of its box.
     """
-    folder = located(latte)
+    folder = run_of(located(latte))
     if is_pipeline(folder):
         return [str(folder / VAE)]
     if is_denoiser_file(folder):

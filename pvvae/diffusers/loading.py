@@ -18,11 +18,9 @@ from pvvae.autoencoder import Autoencoder
 from pvvae.diffusers.config import KEYS
 from pvvae.errors import ConfigError, one_line, shown
 from pvvae.pretrained import weight_files
-from pvvae.pretrained.box import pretrained_name
-from pvvae.pretrained.tensor_files import check_finite
-from pvvae.pretrained.vae_folder import STAMP, find_folder, hub_errors, read_published_config
+from pvvae.pretrained.tensor_files import check_finite, fill
+from pvvae.pretrained.vae_folder import STAMP, hub_errors, is_other_format, read_published_config
 from pvvae.pretrained.weight_files import placing
-from pvvae.vae.predictor import boxed_facts
 
 HUB = frozenset({"cache_dir", "force_download", "local_files_only", "token"})
 """How the hub is asked."""
@@ -84,7 +82,7 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
         """Load what :meth:`save_pretrained` wrote, in evaluation mode.
 
         Args:
-            pretrained_model_name_or_path: a local folder, a Hugging Face hub id, or ``box:NAME``.
+            pretrained_model_name_or_path: anything that ``Autoencoder.from_pretrained`` takes.
             folder: deprecated name of the first argument.
             subfolder: of it, that holds the VAE.
             revision: of the hub's repository.
@@ -107,34 +105,63 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
         device = place(arguments)
         given = _first_argument(pretrained_model_name_or_path, folder)
         with file_errors(given):
-            name, revision = pretrained_name(given, revision)
-            folder = find_folder(
-                name,
-                subfolder=subfolder,
-                revision=revision,
-                variant=variant,
-                **hub_arguments(arguments),
-            )
-            stored = read_published_config(folder, plugins=plugins, others=True)
-            if stored.trained_sizes:  # a bundled model has them outside its config.json
-                arguments = {"trained_sizes": codec.encode(stored.trained_sizes)} | arguments
-            if boxed := boxed_facts(folder):
-                arguments = vars(boxed.portable()) | arguments
-            files_of(folder, variant)  # its message is clearer than that of diffusers
-            if arguments.get("dtype") is None and arguments.get("torch_dtype") is None:
-                arguments["torch_dtype"] = torch.float32
-            vae, info = super(Autoencoder, cls).from_pretrained(
-                str(folder),
-                variant=variant,
-                use_safetensors=True,
-                output_loading_info=True,
-                **arguments,
-            )
-            check_complete(info, folder)
-            check_finite(present(vae), where=str(folder))
+            options = {"subfolder": subfolder, "revision": revision, "variant": variant}
+            codec.load_plugins({"plugins": [str(plugin) for plugin in plugins]})
+            found, known = cls._locate(given, **options, **hub_arguments(arguments))
+            vae, info = cls._read(found, variant, known | arguments)
         vae.register_to_config(_name_or_path=str(given), **STAMP)
         vae = vae if device is None else vae.to(device)
         return (vae, info) if output_loading_info else vae
+
+    @classmethod
+    def _locate(cls, name: str | Path, **options: Any) -> tuple[Any, dict[str, Any]]:
+        """The folder behind a name and facts that its config lacks, or else the opened model."""
+        # A standalone export replaces this method, and so need not carry these modules.
+        from pvvae.pretrained.box import pretrained_path, run_of, vae_path
+        from pvvae.run.folder import is_run
+        from pvvae.vae.predictor import boxed_facts
+
+        folder = vae_path(source := pretrained_path(name, **options))
+        if is_run(run_of(folder)) or is_other_format(folder):
+            return cls.from_run(source), {}
+        return folder, vars(boxed.portable()) if (boxed := boxed_facts(folder)) else {}
+
+    @classmethod
+    def _read(cls, found: Any, variant: str | None, arguments: dict[str, Any]) -> tuple[Any, Any]:
+        """The model of what :meth:`_locate` found, and what diffusers says of the loading."""
+        dtype = arguments.pop("dtype", None) or arguments.get("torch_dtype") or torch.float32
+        is_plain = isinstance(dtype, torch.dtype) and not arguments.get("device_map")
+        info: Any = {f"{kind}_keys": [] for kind in ("missing", "unexpected", "mismatched")}
+        info["error_msgs"] = []
+        if not isinstance(found, Path):
+            if is_plain and not arguments.keys() & KEYS:
+                return nn.Module.to(found, dtype), info
+            with TemporaryDirectory() as folder:
+                found.save_pretrained(folder)
+                return cls._read(Path(folder), None, arguments | {"dtype": dtype})
+        stored = read_published_config(found, others=True)
+        if stored.trained_sizes:  # a bundled model has them outside its config.json
+            arguments = {"trained_sizes": codec.encode(stored.trained_sizes)} | arguments
+        files_of(found, variant)  # its message is clearer than that of diffusers
+        if is_plain and arguments.get("low_cpu_mem_usage") is False:
+            # Without accelerate, diffusers would hold the file's weights beside the network's.
+            config = {k: v for k, v in cls.load_config(found).items() if k != "auto_map"}
+            vae = cls.from_config(config, **{k: v for k, v in arguments.items() if k in KEYS})
+            for weight in vae.parameters():
+                weight.data = weight.data.to(dtype)
+            fill(vae.vae, weight_files.read(found, variant), where=str(found))
+            nn.Module.to(vae.eval(), dtype)
+        else:
+            vae, info = super(Autoencoder, cls).from_pretrained(
+                str(found),
+                variant=variant,
+                use_safetensors=True,
+                output_loading_info=True,
+                **arguments | {"torch_dtype": dtype},
+            )
+            check_complete(info, found)
+        check_finite(present(vae), where=str(found))
+        return vae, info
 
     def save_pretrained(  # type: ignore[override]
         self,

@@ -11,6 +11,7 @@ from arch.interface import Backbone, BackboneConfig
 from pvvae import seeding
 from pvvae.distributed.life import alive
 from pvvae.model import PredictiveVAE
+from pvvae.pretrained.box import run_of
 from pvvae.pretrained.vae_folder import describe, is_published, read_folder, write_folder
 
 FOLDER = "baseline"
@@ -47,6 +48,7 @@ def write_baseline(run: Path, *, like: Backbone, clips: Sequence[Tensor]) -> Non
 
 def read_baseline(run: Path) -> PredictiveVAE | None:
     """The baseline stored in ``run``, on the CPU; None if it has none."""
+    run = run_of(run)
     if not is_published(run / FOLDER):
         return None
     with torch.random.fork_rng(devices=[]):

@@ -12,11 +12,12 @@ Where a run's folder is asked for, ``box:NAME`` is network NAME of either, and
 """
 
 import os
+import re
 from dataclasses import dataclass, field
 from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 import torch
 
@@ -32,7 +33,10 @@ from pvvae.model import PredictiveVAE
 from pvvae.pretrained.stored_facts import MANIFEST as MANIFEST
 from pvvae.pretrained.stored_facts import Sizes
 from pvvae.pretrained.tensor_files import fill, read_tensors
+from pvvae.pretrained.vae_folder import WEIGHTS as FOLDER_WEIGHTS
 from pvvae.pretrained.vae_folder import find_folder, is_published, read_folder
+from pvvae.pretrained.weight_files import CONFIG
+from pvvae.run.folder import is_run
 
 if TYPE_CHECKING:  # a VAE's training locates its weights here, and needs no generator's code
     from pvvae.pretrained.generator_facts import GeneratorFacts
@@ -203,12 +207,43 @@ def located(source: str | Path) -> Path:
     raise ConfigError(f"{source}: the box has no {shown(name)}; it has {', '.join(known)}")
 
 
-def pretrained_name(name: str | Path, revision: str | None) -> tuple[str | Path, str | None]:
-    """The folder or hub id, and the revision, of a name that may begin with box: or hub:."""
+def model_folder(source: str | Path) -> Path:
+    """``source``, or the folder of the model whose weights or config it names."""
+    path = Path(source) if os.path.exists(source) else Path(os.path.expanduser(source))
+    is_part = path.name in (CONFIG, FOLDER_WEIGHTS) and path.with_name(CONFIG).is_file()
+    return path.parent if is_part or path.name == "model_index.json" else path
+
+
+def run_of(path: Path) -> Path:
+    """The run whose checkpoint ``path`` is; any other path as it is."""
+    is_checkpoint = path.parent.name == "checkpoints" and re.fullmatch(r"step_\d+", path.name)
+    return path.parent.parent if is_checkpoint and is_run(path.parent.parent) else path
+
+
+def vae_path(source: str | Path) -> Path:
+    """The run, checkpoint or export behind any name of one of our VAEs."""
+    path = located(model_folder(source))
+    if not path.is_dir() or is_run(path) or is_published(path):
+        return path
+    from pvvae.pretrained.scored_runs import scored_vae  # a training rarely starts from a pipeline
+
+    return scored_vae(path, quiet=True)
+
+
+def pretrained_path(
+    name: str | Path, *, subfolder: str | None, revision: str | None, **options: Any
+) -> Path:
+    """The local path behind the arguments of ``from_pretrained``, where hub: may be left out."""
     if str(name).startswith(HUB):
-        repository, _, pinned = str(name).removeprefix(HUB).partition("@")
-        return repository, revision or pinned or None
-    return (located(name) if str(name).startswith(PREFIX) else name), revision
+        name, _, pinned = str(name).removeprefix(HUB).partition("@")
+        revision = revision or pinned or None
+    else:
+        name = located(model_folder(name))
+    found = find_folder(name, subfolder=subfolder, revision=revision, **options)
+    if subfolder is None and not Path(name).exists() and not is_published(found):
+        inner = find_folder(name, subfolder="vae", revision=revision, **options)  # of a generator
+        return inner if is_published(inner) else found
+    return found
 
 
 def is_boxed_latte(folder: Path) -> bool:

@@ -1,6 +1,7 @@
 """Whole weights of the networks in a checkpoint, put together from what every process wrote."""
 
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 
 from safetensors import SafetensorError
@@ -8,7 +9,7 @@ from torch import Tensor
 
 from pvvae.config.reading import expected_form
 from pvvae.errors import ConfigError
-from pvvae.pretrained.tensor_files import check_finite, read_tensors
+from pvvae.pretrained.tensor_files import LazyTensors, check_finite, open_tensors
 from pvvae.run.fragments import FragmentReader
 
 PARTS: Mapping[str, str] = {
@@ -30,6 +31,11 @@ def networks_in(checkpoint: Path) -> list[str]:
 
 
 def read_network(checkpoint: Path, network: str, *, average: bool = True) -> dict[str, Tensor]:
+    """All tensors of :func:`open_network` at once."""
+    return dict(open_network(checkpoint, network, average=average))
+
+
+def open_network(checkpoint: Path, network: str, *, average: bool = True) -> LazyTensors:
     """All weights of one network, on the CPU; averaged if the run kept an average.
 
     Args:
@@ -45,13 +51,18 @@ def read_network(checkpoint: Path, network: str, *, average: bool = True) -> dic
         raise ConfigError(f"{checkpoint}: holds no {network}; it has {', '.join(names)}")
     whole, parts = _file(checkpoint, network), checkpoint / PARTS[network]
     if whole.exists():
-        return read_tensors(whole)
-    with expected_form(parts, SafetensorError):
-        weights = FragmentReader(parts).network(averaged=average and network != NEVER_AVERAGED)
+        return open_tensors(whole)
+
+    def read(name: str) -> Tensor:
+        with expected_form(parts, SafetensorError):
+            return reader.whole(name, averaged=average and network != NEVER_AVERAGED)
+
+    reader = FragmentReader(parts)
+    kept = reader.names
     if network == "vae":  # only a resumed run needs the regularizers' parameters
-        weights = {k: v for k, v in weights.items() if not k.startswith("regularizers.")}
-    if bare := [name for name in weights if name.startswith(BARE_DENOISER)]:
-        weights = {name.removeprefix(BARE_DENOISER): weights[name] for name in bare}
+        kept = [name for name in kept if not name.startswith("regularizers.")]
+    kept = [name for name in kept if name.startswith(BARE_DENOISER)] or kept
+    weights = LazyTensors({name.removeprefix(BARE_DENOISER): partial(read, name) for name in kept})
     check_finite(weights, where=str(parts))
     return weights
 

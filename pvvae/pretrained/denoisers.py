@@ -1,6 +1,6 @@
 """Loading trained denoisers from runs, exports and the box."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -12,8 +12,8 @@ from arch.interface import Denoiser, DenoiserConfig
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.pretrained.averages import say_if_young
-from pvvae.pretrained.box import WEIGHTS, is_boxed_latte, latte_facts, located
-from pvvae.pretrained.checkpoint_weights import read_network
+from pvvae.pretrained.box import WEIGHTS, is_boxed_latte, latte_facts, located, run_of
+from pvvae.pretrained.checkpoint_weights import open_network
 from pvvae.pretrained.denoiser_file import file_record, is_denoiser_file
 from pvvae.pretrained.generator_facts import GeneratorFacts
 from pvvae.pretrained.learned_latents import latent_record
@@ -24,7 +24,7 @@ from pvvae.pretrained.pipeline_folder import (
     pipeline_weights,
 )
 from pvvae.pretrained.runs import checkpoint_of, load_run_plugins, require_same
-from pvvae.pretrained.tensor_files import fill, read_tensors
+from pvvae.pretrained.tensor_files import fill, open_tensors
 from pvvae.pretrained.text_encoder import TextConfig
 from pvvae.pretrained.vae_folder import is_published
 from pvvae.run.folder import is_run, read_config
@@ -36,7 +36,7 @@ WITHOUT_AVERAGE = "to do without the average, give --no-average, or average=fals
 
 def holds_denoiser(source: Path) -> bool:
     """Whether ``source`` is a run of stage latte, an exported generator or a boxed denoiser."""
-    folder = located(source)
+    folder = run_of(located(source))
     return _is_packed(folder) or (is_run(folder) and "denoiser" in read_config(folder))
 
 
@@ -83,7 +83,7 @@ def generator_facts(source: Path) -> GeneratorFacts:
     Raises:
         ConfigError: if it holds no denoiser, or does not know its latents.
     """
-    folder = located(source)
+    folder = run_of(located(source))
     check_complete(folder)
     if is_boxed_latte(folder):
         return latte_facts(folder)
@@ -122,26 +122,26 @@ def _run_config(source: Path) -> dict[str, Any]:
             f"{source}: holds no generator; name a run of stage latte, a new export "
             "of one, or a diffusion model of the box such as box:vit_latte"
         )
-    return read_config(source)
+    return read_config(run_of(source))
 
 
 def _weights(
     source: Path, *, remedy: str, step: int | None = None, average: bool = True
-) -> dict[str, Tensor]:
+) -> Mapping[str, Tensor]:
     folder = located(source)
     if not _is_packed(folder):
         found = checkpoint_of(folder, step)
         if average:
-            say_if_young(folder, found.step, remedy=remedy)
-        return read_network(found.folder, "denoiser", average=average)
+            say_if_young(run_of(folder), found.step, remedy=remedy)
+        return open_network(found.folder, "denoiser", average=average)
     if step is not None or not average:
         raise ConfigError(
             f"{source}: has only one set of weights; name its run to choose a step or to do "
             "without the average"
         )
     if is_boxed_latte(folder):
-        return read_tensors(folder / WEIGHTS)
-    return pipeline_weights(folder) if is_pipeline(folder) else read_tensors(folder)
+        return open_tensors(folder / WEIGHTS)
+    return pipeline_weights(folder) if is_pipeline(folder) else open_tensors(folder)
 
 
 def check_denoiser_start(config: DenoiserConfig, run: Path) -> None:
@@ -180,7 +180,7 @@ def start_denoiser(
     """
     check_denoiser_start(config, run)
     remedy = "to start without the average, name an export made with --no-average"
-    weights = _weights(run, remedy=remedy)
+    weights = dict(_weights(run, remedy=remedy))
     if config.num_classes:
         before, known = denoiser_config(run).num_classes, _class_rows(run) if classes else {}
         rows = [known.get(name, before) for name in classes] or [before] * config.num_classes

@@ -14,7 +14,7 @@ from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
-from pvvae.pretrained.box import HUB, located
+from pvvae.pretrained.box import HUB, located, run_of, vae_path
 from pvvae.pretrained.stored_facts import METADATA, Sizes, file_facts, folder_facts
 from pvvae.pretrained.stored_facts import ChannelFacts as ChannelFacts
 from pvvae.pretrained.stored_facts import WeightFacts as WeightFacts
@@ -37,7 +37,7 @@ def inherited_from(init: str | None, *, frozen_encoder: bool) -> dict[str, Any] 
 
 def weight_facts(source: Path, *, seen: tuple[Path, ...] = ()) -> WeightFacts:
     """The facts of a run, an exported file or folder, a folder of diffusers, or ``box:NAME``."""
-    source = located(source)
+    source = run_of(vae_path(source))
     if source.resolve() in seen:
         return WeightFacts()
     if is_run(source):

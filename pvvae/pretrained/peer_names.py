@@ -10,7 +10,7 @@ from arch.ranges import hints_of
 from pvvae import config as codec
 from pvvae.config.shipped import ROOT, find_config
 from pvvae.errors import ConfigError, said_of
-from pvvae.pretrained.box import HUB
+from pvvae.pretrained.box import HUB, model_folder
 from pvvae.pretrained.vae_folder import CLASS, WEIGHTS
 from pvvae.run.folder import is_run
 
@@ -31,7 +31,8 @@ def peer_of(source: str | Path) -> PeerConfig | None:
     Raises:
         ConfigError: if ``source`` is a YAML file that describes no peer.
     """
-    name, path = str(source), Path(source)
+    path = model_folder(source)
+    name = str(source if path == Path(source) else path)
     if name.startswith(HUB) or path.is_dir():
         return None if is_run(path) else _of_diffusers(name)
     if path.suffix.lower() in YAML:

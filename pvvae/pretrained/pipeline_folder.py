@@ -121,10 +121,9 @@ def pipeline_facts(folder: Path) -> GeneratorFacts:
         raise ConfigError(f"{path}: {error}") from None
 
 
-def pipeline_weights(folder: Path) -> dict[str, Tensor]:
+def pipeline_weights(folder: Path) -> Mapping[str, Tensor]:
     """The weights of an exported denoiser, under the network's own names."""
-    found = weight_files.read(folder / DENOISER, None)
-    return {name.removeprefix(PREFIX): tensor for name, tensor in found.items()}
+    return weight_files.read(folder / DENOISER, None).without_prefix(PREFIX)
 
 
 def fetch_pipeline(name: str, *, revision: str | None) -> Path:

@@ -1,5 +1,7 @@
 """Loading trained networks from run folders, without DeepSpeed."""
 
+from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -15,11 +17,11 @@ from pvvae.data.latent_scale import encoder_digest
 from pvvae.errors import ConfigError, said_of, shown
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.pretrained.averages import say_if_young
-from pvvae.pretrained.box import located
-from pvvae.pretrained.checkpoint_weights import read_network
+from pvvae.pretrained.box import run_of, vae_path
+from pvvae.pretrained.checkpoint_weights import open_network, read_network
 from pvvae.pretrained.inherited import ChannelFacts, weight_facts
 from pvvae.pretrained.stored_facts import Sizes
-from pvvae.pretrained.tensor_files import fill, inflate, read_tensors
+from pvvae.pretrained.tensor_files import LazyTensors, fill, inflate, open_tensors, read_tensors
 from pvvae.pretrained.vae_folder import (
     WEIGHTS,
     is_published,
@@ -30,7 +32,7 @@ from pvvae.run import checkpoints
 from pvvae.run.checkpoints import Checkpoint
 from pvvae.run.completeness import FINISHED, lost_file, lost_weights
 from pvvae.run.declarations import interface_of
-from pvvae.run.folder import read_config
+from pvvae.run.folder import read_config, step_of_folder
 from pvvae.run.inputs import in_words
 from pvvae.run.outdated import changes_under
 from pvvae.run.places import path_in_run
@@ -43,6 +45,10 @@ def checkpoint_of(run: Path, step: int | None = None) -> Checkpoint:
     Raises:
         ConfigError: if ``run`` is no run folder or has none.
     """
+    if run_of(run) != run:
+        if step not in (None, step_of_folder(run)):
+            raise ConfigError(f"{run}: is not of step {step}; name its run, or leave the step out")
+        run, step = run_of(run), step_of_folder(run)
     read_config(run)
     if step is not None:
         return checkpoints.at_step(run / "checkpoints", step)
@@ -63,14 +69,16 @@ def load_vae(run: Path, *, step: int | None = None) -> PredictiveVAE:
     """The trained VAE of a run, in fp32, in evaluation mode, on the CPU.
 
     Args:
-        run: its folder; or one that ``Autoencoder.save_pretrained`` wrote; or ``box:NAME``.
+        run: anything that ``vae_path`` resolves.
         step: of the checkpoint; None means the newest.
 
     Raises:
         ConfigError: if the run holds no VAE.
     """
-    run = located(run)
+    run = vae_path(run)
     if is_published(run):
+        if step is not None:
+            raise ConfigError(f"{run}: has only one set of weights; name its run to choose a step")
         return read_folder(run)[0].float().requires_grad_(False)
     backbone, pad = vae_config(run)
     with said_of(str(run)):
@@ -85,7 +93,7 @@ def vae_config(run: Path) -> tuple[BackboneConfig, Pad]:
     Raises:
         ConfigError: if it holds no VAE.
     """
-    run = located(run)
+    run = run_of(vae_path(run))
     if is_published(run):
         facts = read_published_config(run)
         return facts.backbone.portable(), facts.pad
@@ -107,7 +115,7 @@ def trained_frames(run: Path) -> int:
     Raises:
         ConfigError: if ``run`` is neither, or its config is damaged.
     """
-    run = located(run)
+    run = run_of(vae_path(run))
     if is_published(run):
         return read_published_config(run).trained_frames
     read_config(run)
@@ -154,6 +162,9 @@ def channel_facts(latents: Path, *, vae: PredictiveVAE, run: Path) -> ChannelFac
     Raises:
         ConfigError: if ``latents`` is no such run, unfinished, or of another encoder.
     """
+    from pvvae.pretrained.scored_runs import latents_run  # training needs no pipeline's folder
+
+    latents = latents_run(latents)
     plain, path = read_config(latents), latents / "train" / STATISTICS
     if interface_of(plain, latents).output != "latents":
         raise ConfigError(
@@ -210,11 +221,11 @@ def load_vae_weights(
     """
     check_vae_run(backbone, run)
     checkpoint = checkpoint_of(run, step)
-    say_if_young(run, checkpoint.step, remedy="`pvvae export --no-average` writes the last ones")
+    say_if_young(
+        run_of(run), checkpoint.step, remedy="`pvvae export --no-average` writes the last ones"
+    )
     found = checkpoint.folder
-    weights = read_network(found, "vae")
-    _fit_pad(vae, weights)
-    fill(vae, weights, where=f"{found}/vae")
+    fill(vae, _with_pad(vae, open_network(found, "vae")), where=f"{found}/vae")
 
 
 def check_vae_run(backbone: BackboneConfig, run: Path) -> None:
@@ -234,9 +245,7 @@ def load_published(vae: PredictiveVAE, backbone: BackboneConfig, folder: Path) -
         ConfigError: if they are another backbone's.
     """
     check_published(backbone, folder)
-    weights = read_tensors(folder / WEIGHTS)
-    _fit_pad(vae, weights)
-    fill(vae, weights, where=str(folder / WEIGHTS))
+    fill(vae, _with_pad(vae, open_tensors(folder / WEIGHTS)), where=str(folder / WEIGHTS))
 
 
 def check_published(backbone: BackboneConfig, folder: Path) -> None:
@@ -251,12 +260,14 @@ def check_published(backbone: BackboneConfig, folder: Path) -> None:
     require_same(folder, "backbone", found, wanted)
 
 
-def _fit_pad(vae: PredictiveVAE, weights: dict[str, Tensor]) -> None:
+def _with_pad(vae: PredictiveVAE, weights: Mapping[str, Tensor]) -> LazyTensors:
     """Leave out a pad that ``vae`` has not, and give a fresh one where it has."""
+    fitted = LazyTensors({name: partial(weights.__getitem__, name) for name in weights})
     if vae.pad is None:
-        weights.pop("pad", None)  # a stage may change the pad: Table 6 from one image pretraining
+        fitted.readers.pop("pad", None)  # a stage may change the pad, as in Table 6
     elif "pad" not in weights:
-        weights["pad"] = vae.pad.detach().clone()
+        fitted.readers["pad"] = vae.pad.detach().clone
+    return fitted
 
 
 def load_vae_file(vae: PredictiveVAE, path: Path) -> None:
@@ -267,8 +278,7 @@ def load_vae_file(vae: PredictiveVAE, path: Path) -> None:
     """
     wanted = vae.state_dict()
     weights = inflate(_of_backbone(read_tensors(path)), wanted)
-    _fit_pad(vae, weights)
-    fill(vae, weights, where=str(path))
+    fill(vae, _with_pad(vae, weights), where=str(path))
 
 
 def _of_backbone(weights: dict[str, Tensor]) -> dict[str, Tensor]:
@@ -286,7 +296,7 @@ def load_discriminator_weights(
     Raises:
         ConfigError: if that run trained another discriminator.
     """
-    found = read_config(run).get("discriminator")
+    found = read_config(run_of(run)).get("discriminator")
     if found is None:
         return
     require_same(run, "discriminator", found, codec.encode(config))

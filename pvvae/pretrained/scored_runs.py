@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from pvvae.errors import ConfigError
+from pvvae.pretrained.box import model_folder, run_of
 from pvvae.run.declarations import interface_of
 from pvvae.run.folder import checkpoint_folders, is_finished, is_run, read_config
 from pvvae.run.inputs import in_words
@@ -36,23 +37,32 @@ def holds_runs(folder: Path) -> bool:
     return not is_run(folder) and any(folder.glob("[!.]*/config.yaml"))
 
 
-def scored_vae(source: Path, *, key: str = "vae") -> Path:
+def scored_vae(source: Path, *, key: str = "vae", quiet: bool = False) -> Path:
     """The VAE that a pipeline has evaluated, or else trained last; any other source as it is.
 
-    With the ``key`` predictor, it is the one whose predictions were scored.
+    With the ``key`` predictor, it is the one whose predictions were scored. An exported generator
+    stands for its VAE.
 
     Raises:
         ConfigError: if the pipeline has no trained VAE, or several.
     """
+    source = model_folder(source)
     if not holds_runs(source):
-        return source
+        has_vae = (source / "model_index.json").is_file() and (source / "vae").is_dir()
+        return source / "vae" if has_vae else source
     runs = _runs_in(source)
     evaluations = _holding(runs, "reconstruction_scores")
     scored = _inputs(evaluations, key) or _inputs(evaluations, "vae")
     found = scored or next(filter(None, (_trained(runs, output) for output in VAES[::-1])), [])
     vae = _only(found, source, "VAE")
-    _say_choice(source, f"the VAE of {vae}", evaluations)
+    if not quiet:
+        _say_choice(source, f"the VAE of {vae}", evaluations)
     return vae
+
+
+def stored_evaluation(folder: Path) -> dict[str, Any]:
+    """The config with which a pipeline has scored its VAE; empty if it has not."""
+    return next(iter(_holding(_runs_in(folder), "reconstruction_scores").values()), {})
 
 
 def latents_in(folder: Path) -> Path | None:
@@ -62,15 +72,47 @@ def latents_in(folder: Path) -> Path | None:
     return usable[0] if len(usable) == 1 else None
 
 
+def latents_run(source: str | Path) -> Path:
+    """The run of extract_latents in a pipeline's folder; any other source as it is.
+
+    Raises:
+        ConfigError: if the pipeline has no such run, or several.
+    """
+    if not holds_runs(path := model_folder(source)):
+        return path
+    if (found := latents_in(path)) is None:
+        raise ConfigError(
+            f"{source}: has no single run of extract_latents that is finished and current; "
+            "name one that `pvvae status` shows"
+        )
+    return found
+
+
+def run_for_key(key: str, source: Path, *, of_denoiser: bool) -> Path:
+    """The run that a pipeline's folder stands for as the value of a stage's ``key``."""
+    if key == "latents":
+        return latents_run(source)
+    if key not in ("latte", "samples") and not of_denoiser:
+        return scored_vae(source, key="predictor" if key == "predictor" else "vae", quiet=True)
+    if not holds_runs(source):
+        return source
+    runs = _runs_in(source)
+    samples = _holding(runs, "samples")
+    if key == "samples":
+        return _only(list(samples), source, "sample")
+    return _only(_inputs(samples, "latte") or _trained(runs, "denoiser"), source, "denoiser")
+
+
 def scored_generator(source: Path) -> ScoredGenerator:
     """The generator of a pipeline's folder, or a denoiser's run with its fine-tuned decoder.
 
     Raises:
         ConfigError: if the pipeline has no trained denoiser, or several.
     """
+    source = model_folder(source)
     if not holds_runs(source):
-        is_latte = is_run(source) and _holds(source, "denoiser")
-        return ScoredGenerator(latte=source, vae=_decoder_of(source) if is_latte else None)
+        is_latte = is_run(run := run_of(source)) and _holds(run, "denoiser")
+        return ScoredGenerator(latte=source, vae=_decoder_of(run) if is_latte else None)
     runs = _runs_in(source)
     samples = _holding(runs, "samples")
     scored = _inputs(_holding(runs, "generation_scores"), "samples")
@@ -152,7 +194,8 @@ def folder_named(run: Path, stored: dict[str, Any], key: str) -> Path:
 
 def _only(found: list[Path], folder: Path, what: str) -> Path:
     if not found:
-        raise ConfigError(f"{folder}: has no trained {what} yet; `pvvae status` shows its runs")
+        what = "samples" if what == "sample" else f"trained {what}"
+        raise ConfigError(f"{folder}: has no {what} yet; `pvvae status` shows its runs")
     if len(found) > 1:
         raise ConfigError(f"{folder}: has {len(found)} {what}s; name one, such as {found[0]}")
     return found[0]

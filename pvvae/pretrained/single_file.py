@@ -2,6 +2,7 @@
 
 import json
 import os
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +14,7 @@ from pvvae import config as codec
 from pvvae.config.reading import expected_form
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import Pad
-from pvvae.pretrained.tensor_files import check_finite, read_tensors
+from pvvae.pretrained.tensor_files import check_finite, open_tensors
 
 ENDINGS = (".safetensors", ".pth")
 NETWORK = "pvvae_network"
@@ -26,10 +27,10 @@ def is_single_file(path: Path) -> bool:
     return path.suffix in ENDINGS and path.is_file()
 
 
-def file_tensors(path: Path) -> dict[str, Tensor]:
+def file_tensors(path: Path) -> Mapping[str, Tensor]:
     """All tensors; those of a .pth only if the user trusts it, with torch's reader for tensors."""
     if path.suffix != ".pth":
-        return read_tensors(path)
+        return open_tensors(path)
     if os.environ.get(TRUST) != "1":
         raise ConfigError(
             f"{path}: a pickle is not opened, because it may run code; name a .safetensors file, "
@@ -71,8 +72,9 @@ def network_metadata(backbone: BackboneConfig, pad: Pad) -> dict[str, str]:
     return {NETWORK: json.dumps({"backbone": codec.encode(backbone), "pad": pad})}
 
 
-def vae_tensors(path: Path, backbone: BackboneConfig) -> dict[str, Tensor]:
+def vae_tensors(path: Path, backbone: BackboneConfig) -> Mapping[str, Tensor]:
     """The weights of a file, or of a folder of diffusers, under the names of a PredictiveVAE."""
+    tensors: Mapping[str, Tensor]
     if path.is_dir():
         with said_of("weights"):
             tensors = backbone.pretrained(path)

@@ -1,13 +1,57 @@
 """Reading a weight file that the user names, with one-line errors."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
+from safetensors import safe_open
 from torch import Tensor, nn
 
 from arch import interface
 from pvvae.errors import ConfigError
+
+
+class LazyTensors(Mapping[str, Tensor]):
+    """Tensors that are read whenever they are asked for, so that they are never all in memory."""
+
+    def __init__(self, readers: Mapping[str, Callable[[], Tensor]]) -> None:
+        self.readers = dict(readers)
+
+    def __getitem__(self, name: str) -> Tensor:
+        return self.readers[name]()
+
+    def __contains__(self, name: object) -> bool:
+        return name in self.readers
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self.readers)
+
+    def __len__(self) -> int:
+        return len(self.readers)
+
+    def without_prefix(self, prefix: str) -> "LazyTensors":
+        """The same tensors, with ``prefix`` removed from the names that have it."""
+        return LazyTensors({k.removeprefix(prefix): read for k, read in self.readers.items()})
+
+
+def open_tensors(path: Path) -> LazyTensors:
+    """Like :func:`read_tensors`, for filling a network without a second copy of its weights."""
+
+    def read(name: str) -> Tensor:
+        # A file stays mapped while a tensor of it lives, with every page that was ever touched.
+        with safe_open(path, framework="pt") as file:
+            tensor: Tensor = file.get_tensor(name)
+        if path.stat().st_mtime_ns != written:
+            raise ConfigError(f"{path}: was rewritten while it was being read; load it again")
+        return tensor
+
+    with _mistakes():
+        names = list(interface.map_tensors(path))
+    written = path.stat().st_mtime_ns
+    tensors = LazyTensors({name: partial(read, name) for name in names})
+    check_finite(tensors, where=str(path))
+    return tensors
 
 
 def inflate(weights: Mapping[str, Tensor], video: Mapping[str, Tensor]) -> dict[str, Tensor]:
@@ -68,8 +112,23 @@ def fill(network: nn.Module, tensors: Mapping[str, Tensor], *, where: str) -> No
     """
     with _mistakes():
         interface.check_fits(tensors, network, where=where)
-    if not all(tensor.is_meta for tensor in network.state_dict().values()):
+    targets = network.state_dict(keep_vars=True)
+    if all(tensor.is_meta for tensor in targets.values()):
+        return
+    if any(map(_loads_itself, network.modules())):
         network.load_state_dict(tensors)
+        return
+    for name, target in targets.items():  # load_state_dict would read all tensors at once
+        target.detach().copy_(tensors[name])
+
+
+def _loads_itself(module: nn.Module) -> bool:
+    """Whether a plugin's layer does more than copy its weights when they are loaded."""
+    methods = ("load_state_dict", "_load_from_state_dict", "set_extra_state")
+    hooks = module._load_state_dict_pre_hooks or module._load_state_dict_post_hooks
+    return bool(hooks) or any(
+        getattr(type(module), m) is not getattr(nn.Module, m) for m in methods
+    )
 
 
 @contextmanager

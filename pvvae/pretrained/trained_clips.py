@@ -15,6 +15,7 @@ from pvvae.addresses import is_remote
 from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.shards.samples import load_contents
 from pvvae.errors import ConfigError
+from pvvae.pretrained.box import run_of
 from pvvae.run.data_seen import LATENTS, data_named, index_digest
 from pvvae.run.folder import is_run, read_config
 from pvvae.run.places import path_in_run
@@ -37,7 +38,7 @@ def say_if_trained_on(clips: str, *, key: str, models: Sequence[object]) -> None
     """Say so if one of ``models``, or a run that it began from, was trained on ``clips``."""
     for model in dict.fromkeys(one for one in models if isinstance(one, str)):
         with suppress(ConfigError):  # whoever opens the model says what is wrong with it
-            shards = list(_trained_on(Path(model), seen=()))
+            shards = list(_trained_on(run_of(Path(model)), seen=()))
             if _say_overlap(key, clips, shards, by=f"which {model} was trained on"):
                 return
 

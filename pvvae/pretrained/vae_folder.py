@@ -193,7 +193,8 @@ def _class_of(folder: Path) -> object:
     return read_object(folder / CONFIG).get("_class_name") if published else None
 
 
-def _is_other_format(path: Path) -> bool:
+def is_other_format(path: Path) -> bool:
+    """Whether ``path`` is a single file, or Wan's folder of diffusers."""
     if _class_of(path) == wan_file.CLASS:
         return "backbone" not in read_object(path / CONFIG)
     return is_single_file(path)
@@ -208,7 +209,9 @@ def _describe_other(path: Path) -> AutoencoderConfig:
     elif (found := file_network(path)) is not None:
         backbone, pad = found
     else:
-        raise ConfigError(f"{path}: does not say which VAE it holds; export it again from its run")
+        in_folder = path.with_name(CONFIG).is_file()
+        remedy = f"name its folder, {path.parent}" if in_folder else "export it again from its run"
+        raise ConfigError(f"{path}: does not say which VAE it holds; {remedy}")
     with torch.device("meta"):
         vae = PredictiveVAE(backbone.build(), pad=pad)
     facts = folder_facts(path) if path.is_dir() else file_facts(path)
@@ -237,7 +240,7 @@ def read_folder(
     with said_of(str(folder)):
         vae = PredictiveVAE(config.backbone.build(), pad=config.pad)
     check_strides(config, vae, where=f"{folder / CONFIG}: ")
-    if _is_other_format(folder):
+    if is_other_format(folder):
         fill(vae, vae_tensors(folder, config.backbone), where=str(folder))
     else:
         fill(vae, weight_files.read(folder, variant), where=str(folder / WEIGHTS))
@@ -258,7 +261,7 @@ def read_published_config(
         ConfigError: if it is missing, damaged, another model's or does not fit.
     """
     codec.load_plugins({"plugins": [str(plugin) for plugin in plugins]})
-    if _is_other_format(folder):
+    if is_other_format(folder):
         return _describe_other(folder)
     path = folder / CONFIG
     data = _parse(path)
@@ -356,7 +359,11 @@ def _parse(path: Path) -> dict[str, Any]:
     formats.check({key.removeprefix("_"): value for key, value in data.items()}, path)
     found = data.pop("_class_name", None)
     if found != CLASS:
-        raise ConfigError(f"{path}: _class_name must be {CLASS!r}, got {quoted(found)}")
+        raise ConfigError(
+            f"{path}: _class_name must be {CLASS!r}, got {quoted(found)}; in Python, open another "
+            "project's VAE with its own class"
+        )
+    data.pop("auto_map", None)  # it names the code of a standalone export, which is never run here
     for key in [key for key in data if key.startswith("_")]:
         del data[key]  # the version of diffusers, and where it was loaded from
     return dict(data)

@@ -10,7 +10,7 @@ from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, said_of
 from pvvae.files import apply_umask, write_json
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.box import located
+from pvvae.pretrained.box import run_of, vae_path
 from pvvae.pretrained.checkpoint_weights import read_network
 from pvvae.pretrained.inherited import lost_statistics, weight_facts
 from pvvae.pretrained.peer_names import peer_of as peer_of
@@ -109,7 +109,7 @@ def fresh_vae(vae: str | PeerConfig) -> PredictiveVAE:
         with said_of("vae"):
             backbone = vae.untrained().build()
         made = PredictiveVAE(backbone, pad="gaussian")
-    elif is_published(located(vae)):
+    elif is_published(vae_path(vae)):
         made = load_vae(Path(vae))
     else:
         config, pad = vae_config(Path(vae))
@@ -119,7 +119,7 @@ def fresh_vae(vae: str | PeerConfig) -> PredictiveVAE:
 
 def is_foreign(path: Path) -> bool:
     """Whether ``path`` is a folder that no stage of ours made."""
-    return path.is_dir() and not is_run(path)
+    return path.is_dir() and not is_run(run_of(path))
 
 
 def check_foreign(backbone: BackboneConfig, path: Path) -> None:
@@ -152,7 +152,7 @@ def load_foreign(vae: PredictiveVAE, backbone: BackboneConfig, path: Path) -> No
         ConfigError: if they do not fit.
     """
     if path.is_file() and wan_file.is_layout(header(path)[0]):
-        fill(vae, vae.state_dict() | vae_tensors(path, backbone), where=str(path))
+        fill(vae, {**vae.state_dict(), **vae_tensors(path, backbone)}, where=str(path))
         return
     if not path.is_dir():
         load_vae_file(vae, path)

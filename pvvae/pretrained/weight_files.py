@@ -12,12 +12,10 @@ from pathlib import Path
 from shutil import rmtree
 from uuid import uuid4
 
-from torch import Tensor
-
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError, quoted
 from pvvae.files import apply_umask, raise_if_unwritable
-from pvvae.pretrained.tensor_files import read_tensors
+from pvvae.pretrained.tensor_files import LazyTensors, open_tensors
 
 CONFIG = "config.json"
 STEM = "diffusion_pytorch_model"
@@ -59,15 +57,15 @@ def find(folder: Path, variant: str | None) -> list[Path]:
     return [alone] if alone.is_file() else []
 
 
-def read(folder: Path, variant: str | None) -> dict[str, Tensor]:
+def read(folder: Path, variant: str | None) -> LazyTensors:
     """All weights.
 
     Raises:
         ConfigError: if a file is missing, a pickle, damaged or holds what is not finite.
     """
-    weights: dict[str, Tensor] = {}
+    weights = LazyTensors({})
     for path in find(folder, variant) or [missing(folder, variant)]:
-        weights |= read_tensors(path)
+        weights.readers |= open_tensors(path).readers
     return weights
 
 

@@ -78,7 +78,12 @@ def read_config(folder: Path) -> dict[str, Any]:
         what = (
             "not a run folder (it has no config.yaml)" if folder.exists() else "no such run folder"
         )
-        raise ConfigError(f"{folder}: {what}; `pvvae train` makes one, `pvvae status` lists them")
+        remedy = "`pvvae train` makes one, `pvvae status` lists them"
+        if len(folder.parts) == 2 and not folder.parent.exists() and folder.parts[0] != "runs":
+            remedy += f"; a model on the Hugging Face hub is written hub:{folder}"
+        elif folder.exists() and (run := next(filter(is_run, folder.parents), None)):
+            remedy = f"name its run, {run}"
+        raise ConfigError(f"{folder}: {what}; {remedy}")
     read_provenance(folder)  # refuses a run from a newer release
     data = read_yaml_text(path)
     if not isinstance(data, dict) or not all(isinstance(key, str) for key in data):

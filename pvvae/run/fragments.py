@@ -67,8 +67,8 @@ class FragmentReader:
 
     def __init__(self, folder: Path) -> None:
         """Open the parts of ``folder``; nothing is read but their headers."""
-        self._parts: dict[tuple[str, str], list[tuple[int, int, Any, str]]] = {}
-        self._untrained: dict[str, tuple[Any, str]] = {}
+        self._parts: dict[tuple[str, str], list[tuple[int, int, Path, str]]] = {}
+        self._untrained: dict[str, tuple[Path, str]] = {}
         about: dict[str, Any] = {}
         for path in sorted(folder.glob("[!.]*.safetensors")):
             with expected_form(path, SafetensorError):
@@ -89,12 +89,12 @@ class FragmentReader:
         for key in part.keys():  # noqa: SIM118 - not a dict
             kind, _, name = key.partition("/")
             if kind == UNTRAINED:
-                self._untrained[name] = (part, key)
+                self._untrained[name] = (path, key)
                 continue
             name, start = name.split("/")
             (length,) = part.get_slice(key).get_shape()
             pieces = self._parts.setdefault((kind, name), [])
-            pieces.append((int(start), length, part, key))
+            pieces.append((int(start), length, path, key))
         about: dict[str, Any] = json.loads(part.metadata()["about"])
         return about
 
@@ -111,10 +111,12 @@ class FragmentReader:
         """
         out = torch.empty(length)
         filled = 0
-        for begin, size, part, key in self._parts[kind, name]:
+        for begin, size, path, key in self._parts[kind, name]:
             low, high = max(begin, start), min(begin + size, start + length)
             if low < high:
-                out[low - start : high - start] = part.get_slice(key)[low - begin : high - begin]
+                out[low - start : high - start] = mapped_tensor(path, key)[
+                    low - begin : high - begin
+                ]
                 filled += high - low
         if filled != length:
             raise KeyError(f"{name}: {length - filled} of {length} values of {kind} are missing")
@@ -129,14 +131,27 @@ class FragmentReader:
         Raises:
             KeyError: if a part of them is in no file.
         """
-        kind = AVERAGE if averaged and AVERAGE in self.kinds else WEIGHT
-        trained = {
-            name: self.read(kind, name, 0, shape.numel()).view(shape)
-            for name, shape in self.shapes.items()
-        }
-        return trained | self.untrained(self._untrained)
+        return {name: self.whole(name, averaged=averaged) for name in self.names}
+
+    @property
+    def names(self) -> list[str]:
+        """The names of all tensors of the network."""
+        return list(self.shapes | self._untrained)
+
+    def whole(self, name: str, *, averaged: bool) -> Tensor:
+        """One tensor of :meth:`network`."""
+        if name in self._untrained:
+            return mapped_tensor(*self._untrained[name]).clone()
+        kind, shape = AVERAGE if averaged and AVERAGE in self.kinds else WEIGHT, self.shapes[name]
+        return self.read(kind, name, 0, shape.numel()).view(shape)
 
     def untrained(self, names: Iterable[str]) -> dict[str, Tensor]:
         """Those of these frozen parameters and buffers that were stored."""
-        stored = {name: self._untrained[name] for name in names if name in self._untrained}
-        return {name: part.get_tensor(key) for name, (part, key) in stored.items()}
+        return {name: self.whole(name, averaged=False) for name in names if name in self._untrained}
+
+
+def mapped_tensor(path: Path, key: str) -> Tensor:
+    """A file is opened for each tensor, since an open one keeps all pages that were read."""
+    with safe_open(path, framework="pt") as file:
+        tensor: Tensor = file.get_tensor(key)
+    return tensor

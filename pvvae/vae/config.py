@@ -18,7 +18,7 @@ from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import Pad, PredictiveVAE
-from pvvae.pretrained.box import located
+from pvvae.pretrained.box import located, run_of
 from pvvae.pretrained.runs import (
     check_vae_run,
     load_discriminator_weights,
@@ -264,7 +264,7 @@ def _check_before(run: Path, backbone: BackboneConfig) -> None:
     Raises:
         ConfigError: if ``run`` is not a run folder, or trained another backbone or none.
     """
-    if not is_run(run):
+    if not is_run(run_of(run)):
         raise ConfigError(
             f"init: {run}: no such run folder; train the stage before first, name another "
             "(init=RUN, or a .safetensors file), or start from scratch with init=null"

@@ -6,7 +6,15 @@ from typing import Any
 
 from pvvae import config as codec
 from pvvae.errors import ConfigError
-from pvvae.pretrained.box import HUB, MANIFEST, PREFIX, located, read_manifest, shipped_folders
+from pvvae.pretrained.box import (
+    HUB,
+    MANIFEST,
+    PREFIX,
+    read_manifest,
+    run_of,
+    shipped_folders,
+    vae_path,
+)
 from pvvae.pretrained.runs import load_run_plugins
 from pvvae.pretrained.scored_runs import folder_named
 from pvvae.pretrained.stored_facts import PredictionFacts
@@ -22,7 +30,7 @@ def prediction_facts(source: Path, *, seen: tuple[Path, ...] = ()) -> Prediction
     Raises:
         ConfigError: if the config of ``source`` itself cannot be read.
     """
-    source = located(source)
+    source = run_of(vae_path(source))
     if is_run(source) and source.resolve() not in seen:
         plain = read_config(source)
         if _trains_prediction(source, plain):

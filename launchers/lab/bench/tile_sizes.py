@@ -21,9 +21,8 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     import torch
 
     from pvvae import distributed
-    from pvvae.autoencoder.long_video import Rebuilder, valid_length
+    from pvvae.autoencoder.long_video import Rebuilder, helpful_tiling, valid_length
     from pvvae.autoencoder.tiling import Tiling
-    from pvvae.autoencoder.trained_tiles import trained_tiling
     from pvvae.data.video.video import iterate_video
     from pvvae.model import PredictiveVAE
     from pvvae.pretrained.runs import load_vae, trained_sizes, vae_config
@@ -32,12 +31,12 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     valid_length(vae, arguments.frames, "--frames")
     videos = sorted(arguments.video.glob("*.mp4")) or [arguments.video]
     clips = [np.stack(list(islice(iterate_video(one), arguments.frames))) for one in videos]
+    defaults = [helpful_tiling(vae.to(distributed.device()), sizes, clip) for clip in clips]
 
     def psnrs(network: "PredictiveVAE", tiling: "Tiling | None", *, default: bool) -> list[float]:
         found = []
-        for clip in clips:
-            frame = clip.shape[1], clip.shape[2]
-            tiles = trained_tiling(vae.backbone, sizes, frame) if default else tiling
+        for clip, chosen in zip(clips, defaults, strict=True):
+            tiles = chosen if default else tiling
             network = network.to(distributed.device()).eval()
             rebuilder = Rebuilder(network, frames=arguments.frames, tiling=tiles, batch=BATCH)
             found.append(statistics.mean(psnr for _, psnr in rebuilder.scored(clip)))
