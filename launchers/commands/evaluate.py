@@ -38,8 +38,13 @@ def show_plan(plan: "TablePlan", *, commands: bool) -> None:
 
 RECONSTRUCTION = """\
 examples:
+  pvvae evaluate reconstruction runs/vit_base clips=TEST
+  pvvae evaluate reconstruction runs/vit_base clips=TEST step=all beside=wan2.1,box:lapped_cnn
   pvvae evaluate reconstruction configs/tables/table2.yaml --processes 8
   pvvae evaluate reconstruction configs/tables/table2.yaml --dry-run
+
+Given a pipeline's folder or another VAE, it scores that VAE on the videos in clips=. step= takes
+kept steps, or all, and beside= adds other VAEs. frames=, height=, width= and num= choose the clips.
 
 Table 2: rFVD, PSNR, SSIM and LPIPS at every size, speed and memory of every VAE under `subjects:`,
 clips side by side with enlarged squares. Peers whose weights are not here are timed alone.
@@ -68,7 +73,7 @@ def add(commands: "Commands") -> None:
     evaluate = add_command(
         commands,
         "evaluate",
-        help="measure several VAEs and write the paper's tables",
+        help="score a VAE on test videos, or write the paper's tables",
         more=EXAMPLE,
         run=lambda _: 0,
         interrupted=GOES_ON,
@@ -90,7 +95,8 @@ def add(commands: "Commands") -> None:
             "config",
             type=config_named,
             metavar="CONFIG",
-            help="the table to make, one of configs/tables",
+            help="the table to make, one of configs/tables"
+            + ", or a pipeline's folder or another VAE to score" * (kind == "reconstruction"),
         )
         add_overrides(table)
         table.add_argument(

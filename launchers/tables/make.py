@@ -47,7 +47,7 @@ def read_table(
 
     Args:
         kind: which table.
-        path: its file.
+        path: its file, or a VAE to score.
         overrides: ``key.path=value``.
         processes: of every run but those of speed.
         whole: whether to plan as if all VAEs were here, and what Latte learns from.
@@ -55,7 +55,12 @@ def read_table(
     Raises:
         ConfigError: for anything wrong with the file or with what it names.
     """
-    data = codec.apply_overrides(codec.read_yaml(path), overrides)
+    if kind == "reconstruction" and _names_model(path):
+        from launchers.tables.own_vae import own_table  # imports torch
+
+        data = own_table(path, overrides)
+    else:
+        data = codec.apply_overrides(codec.read_yaml(path), overrides)
     if "subjects" not in data:
         raise ConfigError(f"{path}: not a table: it has no subjects; see configs/tables")
     codec.load_plugins(data)
@@ -71,6 +76,12 @@ def read_table(
         raise ConfigError(f"{path}: {error}") from None
 
 
+def _names_model(path: Path) -> bool:
+    if path.is_file():
+        return path.suffix in (".safetensors", ".pth") or path.name == "config.json"
+    return path.suffix.lower() not in (".yaml", ".yml")
+
+
 def make_table(
     asked: TableRequest, pipeline: Pipeline | None = None, *, give: Give = give_status
 ) -> int:
@@ -81,7 +92,10 @@ def make_table(
         print(f"{done} of {len(pipeline.jobs)} runs are finished already", flush=True)
     status = InOrder(pipeline, give).run()
     if status == 0:
-        print(write_table(asked))
+        page = write_table(asked)
+        if _names_model(asked.path):  # its first table has the scores
+            print("\n\n".join(page.with_name("table.md").read_text("utf-8").split("\n\n")[:2]))
+        print(page)
     return status
 
 
@@ -120,6 +134,7 @@ def write_table(asked: TableRequest) -> Path:
         kind=plan.kind,
         subjects=subjects,
         stand_ins=plan.stand_ins,
+        paper_rows=asked.config.paper_rows,
         remarks=[f"{row.name}: {row.missing}." for row in plan.rows if row.missing],
         sections=_figure(asked),
     )

@@ -30,6 +30,8 @@ class TableConfig:
     """Other keys of the evaluation stage, the same for all subjects."""
     speed: dict[str, Any] | None = None
     """Keys of the speed stage that differ from configs/shared; null times nothing."""
+    paper_rows: bool = True
+    """Whether the paper's own numbers are shown too, in grey."""
     slurm: dict[str, Any] = field(default_factory=dict)
     """Options of sbatch for every job of --slurm."""
     plugins: tuple[str, ...] = ()

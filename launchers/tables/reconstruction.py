@@ -32,6 +32,8 @@ class ReconstructionTable(TableConfig):
     """Length of the clips."""
     sizes: tuple[Pixels, ...] = (256, 512)
     """Side lengths, in pixels, of the square frames at which to evaluate."""
+    width: Pixels | None = None
+    """Width of oblong frames, whose heights are then ``sizes``; null takes square ones."""
     figure: FigureConfig | None = None
     """Figure that shows reconstructions side by side, at the first of ``sizes``."""
 
@@ -40,7 +42,15 @@ class ReconstructionTable(TableConfig):
             raise ConfigError("a table needs one of subjects and of sizes at least")
         check_folders([(subject.name, subject.folder) for subject in self.subjects])
         if self.figure is not None:
-            check_inside(self.figure.crops, frames=self.frames, size=self.sizes[0])
+            check_inside(
+                self.figure.crops,
+                frames=self.frames,
+                size=min(self.sizes[0], self.width or self.sizes[0]),
+            )
+
+    def shape(self, size: int) -> str:
+        """The clips' shape at one of the sizes, as in 17x256x256."""
+        return f"{self.frames}x{size}x{self.width or size}"
 
 
 def plan(config: ReconstructionTable, *, processes: int | None, whole: bool = False) -> TablePlan:
@@ -64,7 +74,7 @@ def plan(config: ReconstructionTable, *, processes: int | None, whole: bool = Fa
         runs = {}
         if opened.quality:
             for size in config.sizes:
-                name = f"{config.frames}x{size}x{size}"
+                name = config.shape(size)
                 runs[name] = own / name
                 sets = _sets(config, subject, opened, clips.find(config.clips, side=size), size)
                 commands.append(
@@ -101,7 +111,7 @@ def _sets(
         "seed": config.seed,
         "frames": config.frames,
         "height": size,
-        "width": size,
+        "width": config.width or size,
         "manifest": _manifest(config, size),
     }
     return {**opened.sets, **(predictor | facts | config.evaluation)}
@@ -117,7 +127,7 @@ def _shown(
         "seed": config.seed,
         "frames": config.frames,
         "height": size,
-        "width": size,
+        "width": config.width or size,
         "manifest": _manifest(config, size),
         "chosen": list(figure.numbers),
         "pages": figure.pages,
@@ -127,4 +137,4 @@ def _shown(
 
 def _manifest(config: ReconstructionTable, size: int) -> str:
     """One for all subjects: they are measured on the same clips, which are drawn once."""
-    return str(Path(config.folder) / "clips" / f"{config.frames}x{size}x{size}" / MANIFEST)
+    return str(Path(config.folder) / "clips" / config.shape(size) / MANIFEST)

@@ -87,14 +87,16 @@ def open_subject(subject: SubjectEntry, *, made: bool = False, whole: bool = Fal
     Raises:
         ConfigError: if it is ours and not there, or not said, or said twice.
     """
-    from pvvae.pretrained.peer_names import peer_of, plugins_of  # imports torch
+    from pvvae.pretrained.box import run_of, vae_path  # these import torch
+    from pvvae.pretrained.peer_names import peer_of, plugins_of
+    from pvvae.pretrained.vae_folder import is_published
 
     vae, plugins = _vae(subject)
     if isinstance(vae, str) and not made and (peer := peer_of(vae)) is not None:
         vae, plugins = codec.encode(peer), (*plugins, *plugins_of(vae))
     if isinstance(vae, str):
-        is_folder = is_run(Path(vae)) or (Path(vae) / "config.json").is_file()
-        here = made or is_folder or vae.startswith(NAMED)
+        here = made or vae.startswith(NAMED)
+        here = here or is_run(run_of(path := vae_path(vae))) or is_published(path)
         if not here and not whole:
             raise ConfigError(
                 f"{subject.name}: {vae}: no such run folder; train it first (pvvae train), or "

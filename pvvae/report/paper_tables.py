@@ -43,6 +43,7 @@ def write_tables(
     stand_ins: Sequence[str] = (),
     remarks: Sequence[str] = (),
     sections: Sequence[Section] = (),
+    paper_rows: bool = True,
 ) -> Path:
     """Write ``table.md``, ``table.tex``, ``table.json`` and ``index.html``; the page's path.
 
@@ -62,6 +63,7 @@ def write_tables(
             then a table of their own.
         remarks: sentences below the table, such as which weights are missing.
         sections: further parts of the page, below the table.
+        paper_rows: whether the paper's figures are shown.
 
     Raises:
         ConfigError: for a file that is not there or not of this version's form.
@@ -75,7 +77,7 @@ def write_tables(
         )
         for subject in subjects
     ]
-    made = [*tables(context, rows), *artefact_tables(rows)]
+    made = [*tables(context, rows, paper_rows=paper_rows), *artefact_tables(rows)]
     grids = [upright(table) for table in made]
     write_text(folder / "table.md", "\n".join(map(markdown_table, grids)))
     write_text(folder / "table.tex", "\n".join(map(latex_table, grids)))

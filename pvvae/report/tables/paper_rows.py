@@ -33,7 +33,9 @@ class Context:
     """What else keeps the paper's figures from being held against these."""
 
 
-def tables(context: Context, subjects: Sequence[ScoredSubject]) -> list[Table]:
+def tables(
+    context: Context, subjects: Sequence[ScoredSubject], *, paper_rows: bool = True
+) -> list[Table]:
     """Ours with the paper's rows below; or the paper's in a table of their own.
 
     They share columns only where sizes or data sets are the paper's. Reference rows take no part in
@@ -49,13 +51,13 @@ def tables(context: Context, subjects: Sequence[ScoredSubject]) -> list[Table]:
     )
     own = make_table(
         scores,
-        [*subjects, *(references(context.kind) if beside else ())],
+        [*subjects, *(references(context.kind) if beside and paper_rows else ())],
         title=context.title,
         differences=by_score(scores, named),
         remarks=(*context.remarks, *_inferred(context.kind), *described(named)),
         references=heading,
     )
-    if beside:
+    if beside or not paper_rows:
         return [own]
     printed = columns(context.kind, _groups(context.kind))
     return [own, make_table(printed, references(context.kind), references=heading)]
