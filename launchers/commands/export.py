@@ -36,6 +36,8 @@ A pipeline's folder gives the weights that its report scored: its generator with
 safetensors   one file of weights, with the names of the network's state_dict
 pretrained    a folder for pvvae.autoencoder.Autoencoder.from_pretrained, for diffusers' pipelines
               (pvvae.diffusers.AutoencoderPV), and for all commands that take a trained VAE
+standalone    the same folder with the network's code, for those who have diffusers but not pvvae:
+              AutoModel.from_pretrained(OUT, trust_remote_code=True)
 diffusers     a folder for diffusers' own class, for Wan's VAEs. If only the decoder was trained,
               it replaces the VAE in a pipeline. Otherwise the latents have changed: latents_mean
               and latents_std are then 0 and 1, unless --latents gives measured ones.
@@ -44,13 +46,13 @@ wan           one .safetensors (ComfyUI) or .pth (Wan's repository) file, for Wa
 torch-export  a folder with encoder and decoder as graphs of fixed shapes, which run without this
 and onnx      project; its README.md says how. With --stream they process long videos in chunks
 """
-FORMATS = ("safetensors", "pretrained", "diffusers", "wan", "torch-export", "onnx")
+FORMATS = ("safetensors", "pretrained", "standalone", "diffusers", "wan", "torch-export", "onnx")
 GRAPHS = ("torch-export", "onnx")
 PIPELINES = ("diffusers", "pretrained")
 """Formats that write a generator as a pipeline."""
 OPTIONS = {
     "--network": ("safetensors",),
-    "--latents": ("pretrained", "diffusers", *GRAPHS),
+    "--latents": ("pretrained", "standalone", "diffusers", *GRAPHS),
     "--clip": GRAPHS,
     "--stream": GRAPHS,
     "--vae": PIPELINES,
@@ -84,6 +86,7 @@ def add(commands: "Commands") -> None:
         choices=FORMATS,
         default=FORMATS[0],
         help="safetensors (one weights file), pretrained (a folder for from_pretrained), "
+        "standalone (that folder with its code, which needs no pvvae), "
         "diffusers (a Wan VAE, or a generator's pipeline), wan (one file for ComfyUI or "
         "Wan's code), torch-export or onnx (fixed-shape graphs); default: safetensors, but "
         "diffusers if RUN holds a generator and OUT has no file extension",
@@ -103,7 +106,7 @@ def add(commands: "Commands") -> None:
         "--latents",
         type=Path,
         metavar="RUN",
-        help="a run of extract_latents, whose latent statistics are exported",
+        help="a pipeline's folder or a run of extract_latents, whose statistics are exported",
     )
     export.add_argument(
         "--clip",
@@ -122,16 +125,21 @@ def add(commands: "Commands") -> None:
 
 
 def _export(arguments: argparse.Namespace) -> int:
+    from pvvae.pretrained.box import model_folder, run_of
     from pvvae.pretrained.denoisers import holds_denoiser
+    from pvvae.pretrained.runs import checkpoint_of
     from pvvae.pretrained.scored_runs import holds_runs, latents_in, scored_vae
     from pvvae.run.folder import is_run
 
-    source = arguments.run
+    source = arguments.run = model_folder(arguments.run)
+    if run_of(source) != source:
+        arguments.run, arguments.step = run_of(source), checkpoint_of(source, arguments.step).step
     if holds_runs(source) and not _asks_for_generator(arguments):
         arguments.run = scored_vae(source)
         if arguments.format in OPTIONS["--latents"] and is_run(arguments.run):
             arguments.latents = arguments.latents or latents_in(source)
     generates = holds_runs(arguments.run) or holds_denoiser(arguments.run)
+    generates = generates and arguments.format != "standalone"  # which takes a generator's VAE
     if generates and arguments.format == "safetensors" and not arguments.out.suffix:
         arguments.format = "diffusers"  # OUT names a folder
     given = {
@@ -160,7 +168,7 @@ def _export(arguments: argparse.Namespace) -> int:
     with _unfinished(arguments.out):
         if generates:
             return _pipeline(arguments)
-        return _pretrained(arguments) if arguments.format == "pretrained" else _backbone(arguments)
+        return _backbone(arguments) if arguments.format == "diffusers" else _pretrained(arguments)
 
 
 def _asks_for_generator(a: argparse.Namespace) -> bool:
@@ -297,9 +305,15 @@ def _wan(arguments: argparse.Namespace) -> int:
 
 
 def _pretrained(arguments: argparse.Namespace) -> int:
-    """``config.json`` and the weights."""
+    """``config.json`` and the weights, and in a standalone folder the code too."""
+    from pvvae.autoencoder.export.standalone import write_standalone
+
     vae = _autoencoder(arguments)
-    vae.save_pretrained(arguments.out)
+    if arguments.format == "standalone":
+        write_standalone(vae, arguments.out)
+        arguments.made = "{out}, with a README.md that says how to load it without pvvae"
+    else:
+        vae.save_pretrained(arguments.out)
     measured = vae.config.latents_measured_on
     statistics = f"latents of {measured}" if measured else "no statistics of latents (--latents)"
     print(f"{arguments.out}: VAE of {arguments.run}, {statistics}")

@@ -1,0 +1,203 @@
+"""A lab's everyday tasks, with the manual's own commands, on one finished pipeline."""
+
+import re
+import shlex
+import shutil
+from contextlib import chdir
+from pathlib import Path
+
+import numpy as np
+import pytest
+import torch
+
+from launchers import cli
+from launchers.machines.command import StageCommand
+from launchers.machines.pipeline import read_pipeline
+from pvvae.autoencoder import Autoencoder
+from pvvae.config.reading import read_object
+from pvvae.data.clips import TrainingClips
+from pvvae.data.video.pixels import to_pixels, to_uint8
+from pvvae.data.video.video import read_video, write_video
+from pvvae.diffusers import AutoencoderPV, PVPipeline
+from pvvae.errors import ConfigError
+from pvvae.latents import StoredLatents
+from pvvae.run.folder import read_config
+from stages import program
+from tests.arch.peers.tiny_diffusers import save_tiny
+from tests.launchers.squares import moving_squares
+from tests.processes import ROOT
+from tests.pvvae.metrics.small_i3d import small_i3d
+from tests.stages.test_balls import run_here
+from tests.standalone import outputs_without_pvvae
+
+RUNS = Path("runs/vit_base")
+FEW = (
+    *(f"folder={RUNS}", "steps=2", "loop.checkpoint_every=1", "num=4", "held_out.clips=1"),
+    *("artefact_clips=0", "sampler.steps=1", "latte.batch=2", "optimizer.warmup=0"),
+    *("camera_motion=0", "controls=false", "objective.weight_lpips=0", "loop.log_every=1"),
+)
+
+
+def documented(page, word):
+    """The words, without ``pvvae``, of the first command on a page that has ``word``."""
+    lines = (ROOT / "docs" / page).read_text().splitlines()
+    line = next(line for line in lines if line.startswith("pvvae ") and word in line)
+    small = line.replace("size=base", "size=mini").replace("144x256", "32x48")
+    return shlex.split(small, comments=True)[1:]
+
+
+PIPELINE = [
+    *dict.fromkeys(
+        documented("pipelines.md", "resolution=") + documented("data.md", "data.weight")
+    ),
+    *FEW,
+]
+
+
+@pytest.fixture(scope="module", autouse=True)
+def project(tmp_path_factory, shards, group):
+    with (
+        chdir(tmp_path_factory.mktemp("tasks")),
+        small_i3d(),
+        pytest.MonkeyPatch.context() as patch,
+    ):
+        patch.setattr(StageCommand, "run", lambda command, **_: run_here(command))
+        shutil.copytree(shards, "data/other")
+        for number in range(22):
+            blocks = np.random.default_rng(number).integers(0, 256, (5, 8, 3), np.uint8)
+            picture = blocks.repeat(8, axis=0).repeat(8, axis=1)
+            frames = [np.roll(picture, i, axis=1) for i in range(17)]
+            write_video(f"{'DIR' if number > 1 else 'TEST'}/{number}.mp4", frames, fps=25)
+        assert cli.main(PIPELINE) == 0
+        yield
+
+
+def test_every_stage_has_the_oblong_frames():
+    for run in RUNS.glob("*/config.yaml"):
+        plain = read_config(run.parent)
+        shapes = [*plain["data"]["buckets"], plain["held_out"]] if "backbone" in plain else [plain]
+        if run.parent.name != "latte":
+            assert {(one["height"], one["width"]) for one in shapes} == {(32, 48)}, run
+    assert StoredLatents(RUNS).shape == (16, 5, 4, 6)
+    assert np.load(min(RUNS.glob("samples/clips/*.npy"))).shape == (17, 32, 48, 3)
+
+
+@pytest.mark.parametrize(
+    ("words", "advice"),
+    [
+        ("size=tiny resolution=64x32", "resolution=32x64"),
+        ("size=tiny resolution=64x128", "resolution=32x64"),
+        ("size=base", "resolution=32x32|size=tiny"),
+    ],
+)
+def test_the_advice_for_small_videos_works(words, advice):
+    def problems(*more):
+        return read_pipeline(ROOT / PIPELINE[1], ["videos=DIR", *words.split(), *more]).problems
+
+    (problem,) = problems()
+    assert not problems(re.search(advice, problem)[0])
+
+
+def test_a_width_alone_names_the_variable_and_a_line_keeps_its_controls():
+    text = (ROOT / PIPELINE[1]).read_text()
+    Path("own.yaml").write_text(text.replace("generation.yaml", "generation.yaml controls=false"))
+    own = read_pipeline(Path("own.yaml"), ["videos=DIR", "size=mini", "width=48"])
+    assert any("resolution=32x48 sets all stages" in note for note in own.notes)
+    assert [command.load().controls for command in own.commands[-3:-1]] == [True, False]
+
+
+def test_three_quarters_of_the_clips_come_from_the_first_data_set():
+    config = program.load(RUNS / "predictive/config.yaml", [])[1]
+    clips = TrainingClips(config.data, steps=1, seed=0)
+    (mixture,) = clips._mixtures.values()
+    assert (mixture.sample_ids(np.arange(1024)) < len(clips.index)).mean() == 0.75
+
+
+def test_every_kept_step_is_scored_beside_other_vaes(capsys):
+    def psnrs():
+        table = read_object(Path("runs/scores/vit_base-TEST/table.json"))["tables"][0]
+        column = [one["title"] for one in table["columns"]].index("PSNR")
+        return {row["name"]: row["cells"][column]["value"] for row in table["rows"]}
+
+    quick = "evaluation.artefact_clips=0"
+    assert cli.main([*documented("evaluation.md", "clips=TEST"), quick]) == 0
+    (final,) = psnrs().values()
+    assert f"{final:.2f}" in capsys.readouterr().out
+    save_tiny("kl", Path("other"))
+    *words, beside = documented("evaluation.md", "step=all")
+    assert cli.main([*words, f"{beside},other/diffusion_pytorch_model.safetensors", quick]) == 0
+    found = psnrs()
+    assert found["decoder_finetune, step 2"] == final
+    assert len(set(found.values())) == 6
+    for wrong, line in (("step=7", "it has kept 1 of predictive"), ("clips=no", "does not exist")):
+        assert cli.main([*words, wrong]) == 2
+        assert line in capsys.readouterr().err
+
+
+def test_an_export_gives_the_same_pixels_without_pvvae(tmp_path):
+    assert cli.main(documented("using.md", "standalone")) == 0
+    assert cli.main(["export", "box:cnn", "cnn", "--format", "standalone"]) == 0
+    x = to_pixels(moving_squares(5, 32, 48))
+    outputs = outputs_without_pvvae(["vae", "cnn"], x, tmp_path)
+    for source, found in zip((RUNS, "box:cnn"), outputs, strict=True):
+        with torch.no_grad():
+            assert torch.equal(found, Autoencoder.from_pretrained(source)(x).sample)
+    for file in Path("vae").rglob("*.py"):
+        file.write_text("raise SystemExit('pvvae ran code that came with weights')")
+    for model in (Autoencoder, AutoencoderPV):
+        assert model.from_pretrained("vae").config.latents_measured_on
+
+
+def test_a_video_of_any_size_has_normalised_latents():
+    write_video("in.mp4", moving_squares(20, 27, 45), fps=25)
+    names = {}
+    exec(re.findall(r"(?s)```python\n(.*?)```", (ROOT / "docs/latents.md").read_text())[-1], names)
+    vae, encoded, stored = names["vae"], names["encoded"], StoredLatents(RUNS, vae=RUNS)
+    assert read_video("out.mp4").shape == (20, 27, 45, 3)
+    padded = np.pad(read_video("in.mp4"), ((0, 14), (0, 5), (0, 3), (0, 0)), mode="edge")
+    z = vae.encode(to_pixels(padded.reshape(2, 17, 32, 48, 3))).latent_dist.mean
+    torch.testing.assert_close(encoded.latents, stored.normalize(z), atol=1e-4, rtol=1e-4)
+    expected = np.concatenate(to_uint8(stored.decode(encoded.latents)))[:20, :27, :45]
+    np.testing.assert_allclose(vae.decode_video(encoded), expected, atol=1)
+    with pytest.raises(ConfigError, match="has no latent statistics"):
+        Autoencoder.from_pretrained("box:vit").encode_video("in.mp4")
+
+
+def test_every_name_of_a_vae_works_everywhere(capsys):
+    final = RUNS / "decoder_finetune"
+    for out in ("generator", "one.safetensors"):
+        assert cli.main(["export", str(RUNS), out]) == 0
+    expected = Autoencoder.from_run(final).state_dict()
+    inner = ("generator/vae/diffusion_pytorch_model.safetensors", "generator/vae/config.json")
+    for name in (RUNS, final, final / "checkpoints/step_00000002", "generator", out, *inner):
+        for model in (Autoencoder, AutoencoderPV):
+            for load in (model.from_pretrained, model.from_run):
+                torch.testing.assert_close(load(name).state_dict(), expected, rtol=0, atol=0)
+        assert cli.main(["predict", "TEST/0.mp4", "p.mp4", "--run", str(name), "--overwrite"]) == 0
+        for run, key in (("latents", "vae"), ("predictive", "init")):
+            if (key, name) != ("init", inner[1]):
+                program.load(RUNS / run / "config.yaml", [f"{key}={name}", "run=new"])[1].check(1)
+    assert cli.main(["predict", "TEST/0.mp4", "q.mp4", "--run", "someone/their-vae"]) == 2
+    assert "hub:someone/their-vae" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("run", "key"),
+    [
+        *(("latte", "latents"), ("samples", "latte"), ("samples", "vae")),
+        *(("evaluate_reconstruction", "predictor"), ("evaluate_generation", "samples")),
+    ],
+)
+def test_a_pipeline_stands_for_the_run_that_a_key_needs(run, key):
+    config = program.load(RUNS / run / "config.yaml", [f"{key}={RUNS}"])[1]
+    assert getattr(config, key) == read_config(RUNS / run)[key]
+
+
+def test_a_kept_step_of_latte_samples():
+    first, last = sorted(RUNS.glob("latte/checkpoints/step_*"))
+    early, late, final = (
+        PVPipeline.from_pretrained(name)(seed=0, num_inference_steps=1, output_type="latent").frames
+        for name in (first, last, RUNS)
+    )
+    assert torch.equal(late, final) and not torch.equal(early, final)
+    assert cli.main(["sample", "--run", str(first), "--num", "1", "--steps", "1"]) == 0
