@@ -17,7 +17,6 @@ from torch import Tensor, nn
 
 from arch.interface import import_torchvision
 from pvvae.errors import ConfigError
-from pvvae.metrics import released_weights
 from pvvae.metrics.weight_catalog import LPIPS_ALEX, LPIPS_VGG, WeightFile
 
 
@@ -96,6 +95,8 @@ def lpips_network(
     Raises:
         ConfigError: for an unknown net, a missing package, or other weights than the released ones.
     """
+    from pvvae.metrics import released_weights  # a run without LPIPS never needs it
+
     if net not in TRUNKS:
         raise ConfigError(f"LPIPS has no net {net!r}; known nets: {', '.join(sorted(TRUNKS))}")
     tree = {} if empty else released_weights.load(TRUNKS[net].source, file=file)

@@ -5,10 +5,9 @@ from collections.abc import Mapping
 
 import numpy as np
 
+from pvvae.metrics.artefacts import Frames
 from pvvae.metrics.artefacts.cycles import cycle_at
-from pvvae.metrics.artefacts.findings import Frames
-from pvvae.metrics.artefacts.periods import folded
-from pvvae.metrics.artefacts.residual import column_means, row_means
+from pvvae.metrics.artefacts.periods import column_means, folded, row_means
 
 ROUNDING = 1 / 12
 """Mean squared error of rounding to whole levels; smaller errors count as this."""

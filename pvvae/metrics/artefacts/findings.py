@@ -10,9 +10,8 @@ import cv2
 import numpy as np
 from numpy.typing import NDArray
 
-Floats = NDArray[np.floating[Any]]
-Frames = NDArray[np.uint8]
-"""(T, H, W, 3)."""
+from pvvae.metrics.artefacts import Floats as Floats
+from pvvae.metrics.artefacts import Frames as Frames
 
 KINDS = {
     "grid": "grids and stripes",

@@ -6,7 +6,7 @@ from functools import lru_cache
 import numpy as np
 from scipy import fft
 
-from pvvae.metrics.artefacts.findings import Floats
+from pvvae.metrics.artefacts import Floats
 
 LONGEST = 128
 """Longest whole period in pixels that is tried. A period must also fit twice into the frame."""
@@ -175,3 +175,17 @@ def _refined(image: Floats, frequencies: tuple[float, float]) -> tuple[float, fl
     y, x = (float(1 / f) if f else 0.0 for f in (ys[i], xs[j]))
     whole = explained(np.array([1 / max(round(y), 1)]), np.array([1 / round(x)]))
     return (round(y), round(x)) if whole[0, 0] > 0.95 * power[i, j] else (y, x)
+
+
+def column_means(array: Floats) -> Floats:
+    """(..., H, W, N) to (..., 1, W, N). A product is several times faster than ``mean`` here."""
+    *before, height, width, count = array.shape
+    if not array.flags.c_contiguous and array.swapaxes(-3, -2).flags.c_contiguous:
+        return row_means(array.swapaxes(-3, -2)).swapaxes(-3, -2)
+    means = np.full(height, 1 / height, array.dtype) @ array.reshape(*before, height, -1)
+    return np.asarray(means.reshape(*before, 1, width, count))
+
+
+def row_means(array: Floats) -> Floats:
+    """(..., H, W, N) to (..., H, 1, N)."""
+    return np.asarray(np.full((1, array.shape[-2]), 1 / array.shape[-2], array.dtype) @ array)

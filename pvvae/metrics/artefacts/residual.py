@@ -14,6 +14,8 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
 from pvvae.metrics.artefacts.findings import CROP, Floats, Frames, crop, window
+from pvvae.metrics.artefacts.periods import column_means as column_means
+from pvvae.metrics.artefacts.periods import row_means as row_means
 
 OPPONENT = np.array([[1, 1, 1], [1, 0, -1], [1, -2, 1]]) / np.sqrt([[9], [6], [18]])
 """RGB to grey and two colour differences, with equal noise in all three."""
@@ -63,20 +65,6 @@ def unexplained(source: Floats, recon: Floats, *, others: Sequence[Floats] = ())
         error -= weight * one
     error -= row_means(column_means(error))
     return error
-
-
-def column_means(array: Floats) -> Floats:
-    """(..., H, W, N) to (..., 1, W, N). A product is several times faster than ``mean`` here."""
-    *before, height, width, count = array.shape
-    if not array.flags.c_contiguous and array.swapaxes(-3, -2).flags.c_contiguous:
-        return row_means(array.swapaxes(-3, -2)).swapaxes(-3, -2)
-    means = np.full(height, 1 / height, array.dtype) @ array.reshape(*before, height, -1)
-    return np.asarray(means.reshape(*before, 1, width, count))
-
-
-def row_means(array: Floats) -> Floats:
-    """(..., H, W, N) to (..., H, 1, N)."""
-    return np.asarray(np.full((1, array.shape[-2]), 1 / array.shape[-2], array.dtype) @ array)
 
 
 def _gaussian(sigma: float) -> Floats:
