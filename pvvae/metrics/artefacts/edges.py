@@ -6,7 +6,7 @@ from itertools import pairwise
 
 import numpy as np
 
-from pvvae.metrics.artefacts.findings import Floats
+from pvvae.metrics.artefacts.findings import Floats, Frames
 from pvvae.metrics.artefacts.periods import LONGEST
 from pvvae.metrics.artefacts.residual import Residual, means_of_parts
 
@@ -23,6 +23,8 @@ LARGEST_STEP = 8.0
 """A video's own steps are limited to this, since larger ones are edges of the content."""
 MARGIN = 4
 """Pixels at the frame's sides in which no seam is sought, since padding causes errors there."""
+BLACK, BAR_NOISE = 40, 6
+"""The highest level of a black bar, and the levels by which compression may vary it."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -43,8 +45,12 @@ class Borders:
 class EdgeSearch:
     """The search across columns, or across rows as the columns of the transposed frames."""
 
-    def __init__(self, residual: Residual, *, rows: bool) -> None:
-        """Measure the steps. Index j of a profile is the step from column j to column j + 1."""
+    def __init__(self, residual: Residual, *, rows: bool, first: int = 0) -> None:
+        """Measure the steps. Index j of a profile is the step from column j to column j + 1.
+
+        ``first`` is the column of the whole frame at which the residual begins.
+        """
+        self.first = first
         error, source, recon, smooth = (
             array.swapaxes(1, 2) if rows else array
             for array in (
@@ -102,6 +108,8 @@ class EdgeSearch:
         level = float(min(steps[chosen].mean(), np.median(steps[chosen])))
         if len(positions) < 4 and like is None:
             level = float(steps[chosen].min())
+            if steps[chosen].max() > 8 * np.sort(steps[chosen])[-2]:
+                return None  # one seam, and a far weaker edge of the content
         kind = "blocks" if like is None else "expected blocks"
         if not _stands_out(level, steps[~chosen], len(positions), kind):
             return None
@@ -153,7 +161,7 @@ class EdgeSearch:
         results = []
         for profile, reach, places in tests:
             free = [j for j in range(2, len(profile)) if not near[j - 1 : j + reach + 2].any()]
-            aligned = [j for j in free if j % cell == 0]
+            aligned = [j for j in free if (self.first + j) % cell == 0]
             others = profile[np.array(aligned if len(aligned) > 1 else free, int) - 1]
             if len(others) and places:
                 level = float(profile[np.array(places) - 1].mean())
@@ -215,6 +223,34 @@ def overlaps_of(tiles: Sequence[Span], *, length: int) -> list[Span]:
     """The stretches that neighbouring tiles share; they are empty where tiles only touch."""
     shared = [(after[0], before[1]) for before, after in pairwise(tiles)]
     return [(start, min(stop, length - 1)) for start, stop in shared if 0 < start < length]
+
+
+def between_bars(source: Frames) -> tuple[Span, Span]:
+    """The rows and the columns of frames (T, H, W, 3) that lie between black bars, if any."""
+    levels = np.maximum(np.maximum(source[..., 0], source[..., 1]), source[..., 2])
+    columns = _between(levels[:, slice(*_between(levels))].swapaxes(1, 2))
+    return _between(levels[:, :, slice(*columns)]), columns
+
+
+def _between(levels: Frames) -> Span:
+    start, stop = _bar(levels), levels.shape[1] - _bar(levels[:, ::-1])
+    return (start, stop) if start < stop else (0, levels.shape[1])
+
+
+def _bar(levels: Frames) -> int:
+    """The height of a bar that a quarter of the frames (T, H, W) have at the top, or else 0."""
+    heights = []
+    for frame in levels:
+        black = np.median(frame[0])
+        if black > BLACK:
+            heights.append(0)
+            continue
+        lit = (frame > black + BAR_NOISE).mean(axis=1)
+        if lit.max() > 0.5:  # a subtitle fills less of a row, and a black frame tells nothing
+            edge = int(np.argmax(lit > 0.5))
+            # Unlike a dark part of the scene, a bar ends in a straight line.
+            heights.append(edge if edge and lit[max(edge - 4, 0) : edge].min() < 0.1 else 0)
+    return sorted(heights)[3 * len(heights) // 4] if heights else 0
 
 
 def _across(array: Floats, at: np.ndarray, reach: int) -> Floats:

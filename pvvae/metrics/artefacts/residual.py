@@ -104,11 +104,19 @@ class Residual:
     The arrays are (3, H, W, T), in the channels of ``OPPONENT``.
     """
 
-    def __init__(self, source: Frames, recon: Frames) -> None:
-        """Take some frames (T, H, W, 3) of a clip; neighbours must alternate in parity."""
-        self._frames = source, recon
-        self.source, self.recon = _opponent(source), _opponent(recon)
-        error = np.stack([unexplained(*pair) for pair in zip(self.source, self.recon, strict=True)])
+    def __init__(
+        self, source: Frames, recon: Frames, *, part: tuple[slice, slice] = np.s_[:, :]
+    ) -> None:
+        """Take some frames (T, H, W, 3) of a clip; neighbours must alternate in parity.
+
+        Only the rows and columns of ``part`` are kept, but blur may come from beyond them.
+        """
+        self._frames = source[:, *part], recon[:, *part]
+        x, y = _opponent(source), _opponent(recon)
+        error = np.stack([unexplained(*pair) for pair in zip(x, y, strict=True)])
+        self.source, self.recon, error = (np.ascontiguousarray(a[:, *part]) for a in (x, y, error))
+        if error.shape != x.shape:
+            error -= row_means(column_means(error))
         for lines_first in (error.swapaxes(0, 1), error.swapaxes(0, 2)):
             _calm_sides(lines_first)
         # Large errors lie at the content's edges. Limiting them lets faint patterns stand out.

@@ -5,7 +5,14 @@ from dataclasses import replace
 
 import numpy as np
 
-from pvvae.metrics.artefacts.edges import Borders, EdgeSearch, Span, overlaps_of
+from pvvae.metrics.artefacts.edges import (
+    MARGIN,
+    Borders,
+    EdgeSearch,
+    Span,
+    between_bars,
+    overlaps_of,
+)
 from pvvae.metrics.artefacts.findings import ClipArtefacts, Finding, Frames, in_colour, listed
 from pvvae.metrics.artefacts.patchy import patchy_pattern
 from pvvae.metrics.artefacts.patterns import Direction, Pattern, PatternSearch
@@ -13,6 +20,8 @@ from pvvae.metrics.artefacts.residual import Residual
 
 SMALLEST = 16
 """Least height and width of frames that are searched."""
+BLURRED = 2
+"""Lines beside a black bar that are not searched, since blur mixes them with the bar."""
 MEASURES: dict[Direction, str] = {
     "columns": "vertical_stripes",
     "rows": "horizontal_stripes",
@@ -33,17 +42,24 @@ def spatial_artefacts(
 ) -> ClipArtefacts:
     """Grids, checkerboards, blocks and seams in some frames (T, H, W, 3) of a clip.
 
+    Black bars are left out, since the errors at their edges look like seams and blocks.
+
     Args:
         cell: pixels of a latent cell. Measures are taken at this period unless another is found.
         tile_columns, tile_rows: the stretches that tiles cover, if the clip was made in tiles.
         constant: whether to seek only patterns that are the same in all frames.
     """
-    if min(source.shape[1:3]) < SMALLEST:
+    height, width = source.shape[1:3]
+    rows, columns = map(_searched, between_bars(source), (height, width))
+    if min(source[0, rows, columns].shape[:2]) < SMALLEST:
         return ClipArtefacts()
     result = ClipArtefacts(checked=["grid", "checkerboard", "blocks", "tile_seam"])
-    residual = Residual(source, recon)
+    residual = Residual(source, recon, part=(rows, columns))
     searches = {direction: PatternSearch(residual, direction) for direction in MEASURES}
-    edges = {axis: EdgeSearch(residual, rows=axis == "rows") for axis in AXES}
+    edges = {
+        axis: EdgeSearch(residual, rows=axis == "rows", first=part.start)
+        for axis, part in zip(AXES, (columns, rows), strict=True)
+    }
     patterns = {
         d: found for d, search in searches.items() if (found := search.strongest(constant=constant))
     }
@@ -63,7 +79,8 @@ def spatial_artefacts(
             result.measure(name, power, source=pattern.in_source**2 * max(pattern.power, 0))
 
     tiles = dict(zip(AXES, (tile_columns, tile_rows), strict=True))
-    seams = _known_seams(result, edges, tiles, cell=cell)
+    overlaps = _overlaps(tile_columns, columns, width), _overlaps(tile_rows, rows, height)
+    seams = _known_seams(result, edges, dict(zip(AXES, overlaps, strict=True)), cell=cell)
     if seams:  # regular tiles are themselves large blocks, or a coarse pattern
         step = min(spans[1][0] - spans[0][0] for spans in tiles.values() if len(spans) > 1)
         patterns = {d: one for d, one in patterns.items() if max(one.fit.periods) < 0.9 * step}
@@ -84,10 +101,23 @@ def spatial_artefacts(
     return result
 
 
+def _searched(picture: Span, length: int) -> slice:
+    start, stop = picture
+    spare = int(np.clip((stop - start - SMALLEST) // 2, 0, BLURRED))
+    return slice(start + spare * (start > 0), stop - spare * (stop < length))
+
+
+def _overlaps(tiles: Sequence[Span], part: slice, length: int) -> list[Span]:
+    """The overlaps of tiles that are clear of the bars, counted from the start of ``part``."""
+    low, high = part.start + MARGIN * (part.start > 0), part.stop - MARGIN * (part.stop < length)
+    shared = overlaps_of(tiles, length=length)
+    return [(a - part.start, b - part.start) for a, b in shared if low <= a and b <= high]
+
+
 def _known_seams(
     result: ClipArtefacts,
     edges: dict[Direction, EdgeSearch],
-    tiles: dict[Direction, Sequence[Span]],
+    overlaps: dict[Direction, list[Span]],
     *,
     cell: int,
 ) -> dict[Direction, Borders]:
@@ -95,8 +125,8 @@ def _known_seams(
     found: dict[Direction, Borders] = {}
     sizes = []
     for axis, edge in edges.items():
-        if overlaps := overlaps_of(tiles[axis], length=edge.width):
-            borders, clear = edge.known_seams(overlaps, cell=cell)
+        if overlaps[axis]:
+            borders, clear = edge.known_seams(overlaps[axis], cell=cell)
             sizes.append((borders.levels, edge.own_excess(borders.positions, of="source")))
             found |= {axis: borders} if clear else {}
     if sizes:
@@ -195,7 +225,8 @@ def _blocks(
 ) -> None:
     """Add the measure of blocking, and a finding if there are blocks."""
     borders = {axis: one.positions for axis, one in blocks.items()} or {
-        axis: tuple(range(cell, edge.width, cell)) for axis, edge in edges.items()
+        axis: tuple(range(cell - edge.first % cell, edge.width, cell))
+        for axis, edge in edges.items()
     }
     recon, source = (
         np.mean([edges[axis].own_excess(at, of=video) for axis, at in borders.items()])
@@ -222,7 +253,8 @@ def _seam_finding(
     seams: dict[Direction, Borders], edges: dict[Direction, EdgeSearch], residual: Residual
 ) -> Finding:
     places = [
-        f"{axis if len(one.positions) > 1 else axis[:-1]} {listed(one.positions, most=4)}"
+        f"{axis if len(one.positions) > 1 else axis[:-1]} "
+        + listed([edges[axis].first + at for at in one.positions], most=4)
         for axis, one in seams.items()
     ]
     axis, strongest = max(seams.items(), key=lambda item: item[1].power)

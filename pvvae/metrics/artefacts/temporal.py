@@ -267,6 +267,8 @@ def _first_frame(
     beyond_blur = np.abs(shift - shares[:, None] * towards).max(axis=1).min()
     if apart < max(LEAST_LEVELS, LEAST_Z / 2 * spread) or beyond_blur < 0.4 * size:
         return None
+    if _follows_source(shift, in_source):
+        return None
     return Finding(
         kind="first_frame",
         what=f"The first frame is {colour_change(shift)} than the frames after it",
@@ -274,6 +276,15 @@ def _first_frame(
         source=of_source,
         picture=_colour_plot(course),
     )
+
+
+def _follows_source(shift: Floats, change: Floats) -> bool:
+    """Whether another contrast in all frames explains a shift (3,), given the source's change."""
+    size = np.abs(change).max()
+    most = 0.5 if size > 10 else 0.2  # a larger change is a cut or a fade
+    share = np.clip(shift @ change / (change @ change + 1e-9), -most, most)
+    # The bound allows for clipping, and for channels that lose unequal shares.
+    return bool(np.abs(shift - share * change).max() < LEAST_LEVELS / 2 + 0.02 * size)
 
 
 def _most_blur(course: Course, steady: Floats) -> float:

@@ -2,6 +2,7 @@
 
 import tracemalloc
 
+import cv2
 import numpy as np
 import pytest
 
@@ -141,3 +142,28 @@ def test_the_cheap_measures_read_planted_sizes(clip):
     assert values["flicker"] == pytest.approx(3, abs=0.01)
     assert values["first_frame_shift"] == pytest.approx(4, abs=0.01)
     assert list(cheap_measures(source[:1], recon[:1], group=4, cell=8)) == ["cell_pattern"]
+
+
+@pytest.mark.parametrize(("rows", "columns", "level"), [(7, 0, 0), (0, 13, 16), (5, 9, 3)])
+def test_the_edge_of_a_bar_is_no_seam_but_one_between_the_bars_is(rows, columns, level, clip):
+    bars = ((0, 0), (rows, rows), (columns, columns), (0, 0))
+    is_bar = np.pad(np.zeros(clip.shape), bars, constant_values=1)
+    noise = np.random.default_rng(0).normal(level, 1, is_bar.shape)
+    source = to_bytes(np.pad(clip, bars) + is_bar * noise)
+    recon = np.stack([cv2.GaussianBlur(frame, (0, 0), 1.0) for frame in source]) + 4 * is_bar
+    assert not watched(source, to_bytes(recon)).result().findings
+    recon[:, :, 48:] += 4
+    for tiles in ((), ((0, 48), (48, source.shape[2]))):
+        watcher = ArtefactWatcher(tile_columns=tiles)
+        watcher.add(source, to_bytes(recon))
+        (found,) = watcher.result().findings
+        assert found.what.endswith("levels runs along column 48")
+
+
+@pytest.mark.parametrize("light", [T > 0, T > 2, T == 0, np.minimum(0.5 + T, 1), T / 16])
+def test_less_contrast_at_a_cut_or_fade_is_no_shift_of_the_first_frame(light, clip):
+    source = to_bytes(1.0 * clip * light)
+    for recon in (0.96 * source + 3, 0.8 * source + 25):
+        assert not watched(source, to_bytes(recon)).over_time().findings
+    tinted = to_bytes(0.96 * source + 3 + 12 * (T == 0) * (C == 0))
+    assert names(watched(source, tinted).over_time()) == [("first_frame", 0, 0, 0)]
