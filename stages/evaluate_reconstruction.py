@@ -27,7 +27,7 @@ from pvvae.evaluation.timing.load import Load, spread
 from pvvae.evaluation.timing.speed import Rounds, time_in_turn
 from pvvae.files import write_array
 from pvvae.metrics.artefacts.summary import KEY as ARTEFACTS
-from pvvae.metrics.artefacts.summary import summarise_rows
+from pvvae.metrics.artefacts.summary import sentences, summarise_rows
 from pvvae.metrics.lpips import check_side
 from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.plugin_scorer import PluginScorer
@@ -44,6 +44,7 @@ from pvvae.pretrained.trained_clips import say_if_trained_on
 from pvvae.run.folder import is_run
 from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, Input, Interface
 from pvvae.run.item_results import ItemResults, ItemRow
+from pvvae.run.overfitting import is_in_overfitting_test
 from pvvae.run.progress_bar import progress, say
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run
@@ -159,6 +160,8 @@ def run(config: Config) -> None:
         if isinstance(vae.backbone, TiledBackbone):
             found.protocol["tile"] = str(vae.backbone.tiling)
         _add_artefacts(found, rows[: config.searched(len(rows))], vae, seed=config.seed)
+        if not is_in_overfitting_test(record.folder):  # its VAE is not meant for other clips
+            _say_findings(found)
         results = plugins.added_to(_results(config, vae, clips, found), rows=rows)
         done = {"clips": len(clips)}
         finish_with_results(record, results, kind="reconstruction", done=done, beside=done)
@@ -175,8 +178,13 @@ def _add_artefacts(
     artefacts = summarise_rows(rows, group=stride.time, cell=stride.space, seed=seed)
     found.metrics.update(artefacts.metrics)
     found.facts[ARTEFACTS] = artefacts.facts
-    for sentence in artefacts.sentences:
+
+
+def _say_findings(found: Summary) -> None:
+    for sentence in sentences(found.facts[ARTEFACTS]) if ARTEFACTS in found.facts else ():
         say(sentence)
+    if note := found.metrics["psnr"].note:
+        say(f"note: {note}")
 
 
 def _tiled_like(vae: PredictiveVAE, other: PredictiveVAE) -> PredictiveVAE:

@@ -119,10 +119,12 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
         tiling=chosen_tiling(arguments, vae.backbone, facts.trained_sizes, frame),
     )
     memory = ReconstructionMemory(vae, frame, context=context)
-    psnrs, watcher = _within_memory(arguments, memory, wanted, timeline)
+    psnrs, note, watcher = _within_memory(arguments, memory, wanted, timeline)
     if not timeline.timed:
         print(timeline.untimed(arguments.video))
     print(f"{arguments.out}: {len(psnrs)} frames, PSNR {sum(psnrs) / len(psnrs):.2f} dB")
+    if note:
+        print(f"note: {note}")
     del vae, memory
     _report_artefacts(arguments, watcher)
     if arguments.memory is not None and (peak := memory_budget.held(peak=True)):
@@ -165,7 +167,7 @@ def _within_memory(
     memory: "ReconstructionMemory",
     wanted: "Cuts",
     timeline: "Timeline",
-) -> "tuple[list[float], ArtefactWatcher]":
+) -> "tuple[list[float], str | None, ArtefactWatcher]":
     """Write the result with cuts that fit, and start again with smaller ones if they do not."""
     from pvvae.run.progress_bar import say
 
@@ -227,19 +229,24 @@ def _as_options(cuts: "Cuts") -> str:
 
 def _write(
     arguments: argparse.Namespace, rebuilder: "Rebuilder", timeline: "Timeline"
-) -> "tuple[list[float], ArtefactWatcher]":
-    """Write the reconstruction. Return each frame's PSNR, and the watcher of its artefacts."""
+) -> "tuple[list[float], str | None, ArtefactWatcher]":
+    """Write the reconstruction. Return each frame's PSNR, a note on them, and the watcher."""
+    import torch
+
     from pvvae.autoencoder.long_video import psnr_of_levels
     from pvvae.data.video.video import iterate_video, write_video
+    from pvvae.metrics.psnr import flat_frames, inflation
     from pvvae.run.progress_bar import progress
 
     psnrs: list[float] = []
+    flat: list[bool] = []
     watcher = rebuilder.artefact_watcher(_frame_size(arguments.video))
     with progress("reconstruct", timeline.frames) as bar:
 
         def frames() -> "Iterator[Frames]":
             for clip, recon in rebuilder.rebuild(iterate_video(arguments.video, squared=False)):
                 watcher.add(clip, recon, new_chunk=True)
+                flat.extend(flat_frames(clip).tolist())
                 for i in range(len(clip)):
                     psnrs.append(psnr_of_levels(recon[i], clip[i]))
                     yield recon[i].copy()  # a view would keep the chunk alive during the next
@@ -254,7 +261,8 @@ def _write(
             times=timeline.times,
             aspect=timeline.aspect,
         )
-    return psnrs, watcher
+    inflated = inflation([torch.tensor(psnrs)], [torch.tensor(flat)])
+    return psnrs, inflated.note if inflated else None, watcher
 
 
 def _frame_size(video: Path) -> tuple[int, int]:

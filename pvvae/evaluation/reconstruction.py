@@ -26,7 +26,7 @@ from pvvae.metrics.per_frame import PerFrame, to_unit
 from pvvae.metrics.plugin_scorer import REAL, PluginScorer
 from pvvae.metrics.pooled_ratio import pooled_ratio
 from pvvae.metrics.prediction_error import prediction_error
-from pvvae.metrics.psnr import frame_psnr
+from pvvae.metrics.psnr import flat_frames, frame_psnr, with_inflation
 from pvvae.metrics.results import Value
 from pvvae.metrics.score_catalog import SCORES
 from pvvae.metrics.seams import column_steps
@@ -113,6 +113,7 @@ class Examiner:
         pictures = {"original": x, "reconstruction": recon}
         row = self._frames(recon, x) | self._plugin_row("", recon, x, mean)
         row |= self._plugin_row(REAL, x, x, mean)
+        row["flat"] = flat_frames(to_uint8(x)[0])
         row["column_steps"] = column_steps(recon, stride=self.vae.backbone.stride.space)
         if self._baseline is not None:
             linear, components, _ = self._baseline(x)
@@ -241,6 +242,8 @@ def summarise(
     for control in (UNTRAINED, PCA):
         if all(f"{FEATURES}{control}" in row for row in rows):
             metrics |= _of_control(control, rows, rfvd(control), seed=seed)
+    for name in ("psnr", f"{PCA}_psnr", f"{UNTRAINED}_psnr"):
+        metrics |= with_inflation(metrics, name, rows, seed=seed, key=name)
     facts: dict[str, Any] = {
         "curves": {name: curve.frames for name, curve in curves.items()},
         "flicker": {name: _flicker(curve) for name, curve in curves.items()},
@@ -312,6 +315,9 @@ def _predictions(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
     for name in FRAMES:
         values = _predicted(rows, name).values(name, seed=seed)
         found |= {key: value for key, value in values.items() if key != name}
+    seen = int(rows[0]["observed"])
+    for name, part in (("psnr_observed", slice(seen)), ("psnr_predicted", slice(seen, None))):
+        found |= with_inflation(found, name, rows, seed=seed, key=f"{PREDICTION}psnr", frames=part)
     for name in ("predicted", "repeated"):
         errors = [row[f"{ERROR}{name}"].reshape(1, 1) for row in rows]
         found |= _measured(errors).values(f"{name}_mse", seed=seed)

@@ -13,7 +13,15 @@ from pvvae.run.overfitting import is_in_overfitting_test
 Line = Mapping[str, Any]
 
 HEADLINES = {
-    "reconstruction": ("psnr", "pca_psnr", "ssim", "lpips", "rfvd", "position_error"),
+    "reconstruction": (
+        "psnr",
+        "psnr_nontrivial",
+        "pca_psnr",
+        "ssim",
+        "lpips",
+        "rfvd",
+        "position_error",
+    ),
     "generation": ("path_error", "roundness", "good_clips", "fvd", "kvd", "is_c3d_ucf101"),
     "continuation": ("motion_explained", "fvd", "frozen_fvd"),
     "effect": ("psnr_lost", "moving_error_ratio", "linear_share"),

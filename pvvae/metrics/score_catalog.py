@@ -134,6 +134,13 @@ SCORES: Mapping[str, ScoreEntry] = {
     "position_error": _exact("Error of the predicted position", "px", "lower"),
     **ARTEFACTS,
     "psnr": ScoreEntry(label="PSNR", unit="dB", better="higher", form=".2f", parts=("psnr",)),
+    "psnr_nontrivial": ScoreEntry(
+        label="PSNR without flat or exact frames",
+        unit="dB",
+        better="higher",
+        form=".2f",
+        parts=("psnr",),
+    ),
     "pca_psnr": ScoreEntry(label="PSNR of the PCA", unit="dB", form=".2f", parts=("psnr",)),
     "psnr_over_pca": ScoreEntry(
         label="PSNR over the PCA", unit="dB", better="higher", form="+.2f", parts=("psnr",)
@@ -212,6 +219,7 @@ SCORES: Mapping[str, ScoreEntry] = {
 HELD_OUT: Mapping[str, ScoreEntry] = {
     "step": ScoreEntry(label="Step", form=",.0f"),
     "psnr": SCORES["psnr"],
+    "psnr_nontrivial": SCORES["psnr_nontrivial"],
     "pca_psnr": SCORES["pca_psnr"],
     "lpips": SCORES["lpips"],
     "mse": ScoreEntry(label="Squared error", in_study="MSE", better="lower", form=".5f"),

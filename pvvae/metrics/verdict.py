@@ -23,7 +23,11 @@ def verdict(lines: Sequence[Mapping[str, Any]]) -> str:
         for name, psnr in references.items()
         if isinstance(psnr, float)
     ]
-    return f"held-out PSNR is {last['psnr']:.2f} dB, {' and '.join(gains)}" if gains else ""
+    rest = last.get("psnr_nontrivial")
+    without = f"; it is {rest:.2f} dB without flat or exact frames" if rest else ""
+    return (
+        f"held-out PSNR is {last['psnr']:.2f} dB, {' and '.join(gains)}{without}" if gains else ""
+    )
 
 
 def _relation(gain: float) -> str:

@@ -1,5 +1,6 @@
 """Validation on a small fixed held-out set during training."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -24,9 +25,10 @@ from pvvae.metrics.artefacts.cheap import as_logged, cheap_measures
 from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.plugins.interface import Metrics, check_metrics
 from pvvae.metrics.prediction_error import prediction_error
-from pvvae.metrics.psnr import frame_psnr
+from pvvae.metrics.psnr import flat_frames, frame_psnr, inflation
 from pvvae.metrics.results import LOOKED_AT
 from pvvae.model import PredictiveVAE
+from pvvae.run.overfitting import is_in_overfitting_test
 from pvvae.run.progress_bar import say
 from pvvae.vae.held_out_latents import HeldOutLatents
 from pvvae.vae.held_out_motion import (
@@ -151,6 +153,7 @@ class HeldOut:
         clips, count, latents = self.clips, len(self.clips), HeldOutLatents()
         video = folder / "samples" / f"step_{step:08d}.mp4"
         scored: dict[int, dict[str, Tensor]] = {}
+        by_frame: dict[int, dict[str, Tensor]] = {}
 
         def look(index: int) -> dict[str, float]:
             x = to_pixels(clips[index]).to(distributed.device())
@@ -169,6 +172,8 @@ class HeldOut:
             stride = vae.backbone.stride
             clip, recon = (to_uint8(pictures[name].nan_to_num())[0] for name in SEEN)
             row |= cheap_measures(clip, recon, group=stride.time, cell=stride.space)
+            psnrs = frame_psnr(_unit(pictures["reconstruction"]), _unit(x))[0].cpu()
+            by_frame[index] = {"psnr": psnrs, "flat": flat_frames(clip)}
             if step == 0:
                 pictures["start"] = pictures["reconstruction"]
             if index < SHOWN and distributed.rank() % self.team == 0:
@@ -185,6 +190,8 @@ class HeldOut:
             means["prediction_ratio"] = means["prediction_mse"] / means["repeated_mse"]
         means = with_motion_explained(as_logged(means))
         means |= latents.numbers(count, team=self.team)
+        each = map_over_teams(count, by_frame.__getitem__, team=self.team)
+        means |= _nontrivial(split.side(each, test=False) if split else each, folder, step=step)
         if self._plugins is not None:
             own = map_over_teams(count, scored.__getitem__, team=self.team)
             means |= self._plugins.logged(split.side(own, test=False) if split else own, run=folder)
@@ -243,6 +250,14 @@ class HeldOut:
                 row |= position_errors(vae, x, seed=self.seed, number=number)
             pictures["prediction"] = predicted
         return row, pictures, slot.posterior
+
+
+def _nontrivial(rows: Sequence[dict[str, Tensor]], folder: Path, *, step: int) -> dict[str, float]:
+    """The PSNR without flat or exact frames, which is printed too, if they inflate it."""
+    found = inflation([row["psnr"] for row in rows], [row["flat"] for row in rows])
+    if found and distributed.is_main() and not is_in_overfitting_test(folder):
+        say(f"validation at step {step:,}: {found.note}")
+    return {"psnr_nontrivial": found.value} if found and found.value else {}
 
 
 def _unit(recon: Tensor) -> Tensor:

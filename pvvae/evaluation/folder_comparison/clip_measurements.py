@@ -24,7 +24,7 @@ from pvvae.metrics.c3d import C3D
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.lpips import LPIPS
 from pvvae.metrics.per_frame import to_unit
-from pvvae.metrics.psnr import frame_psnr
+from pvvae.metrics.psnr import flat_frames, frame_psnr
 from pvvae.metrics.results import Results, Value
 from pvvae.metrics.score_catalog import ARTEFACTS
 from pvvae.metrics.ssim import frame_ssim
@@ -123,6 +123,7 @@ class ClipMeasurer:
         row = {}
         if self.question.asks("psnr"):
             row["psnr"] = frame_psnr(to_unit(recon), to_unit(x))
+            row["flat"] = flat_frames(real)
         if self.question.asks("ssim"):
             row["ssim"] = frame_ssim(to_unit(recon), to_unit(x))
         if self.question.asks("lpips"):
@@ -155,11 +156,11 @@ def table(results: Results) -> str:
 
 
 def _number(value: float | None) -> str:
-    return "-" if value is None else f"{value:.4f}"
+    return "-" if value is None else f"{value:z.4f}"
 
 
 def _interval(value: Value) -> str:
-    return "" if value.interval is None else "{:.4f} to {:.4f}".format(*value.interval)
+    return "" if value.interval is None else "{:z.4f} to {:z.4f}".format(*value.interval)
 
 
 def _clips(name: str, results: Results) -> str:

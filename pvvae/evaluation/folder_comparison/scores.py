@@ -28,6 +28,7 @@ from pvvae.metrics.frame_protocol import FRAME_PROTOCOL
 from pvvae.metrics.inception_score import I3D_K400, InceptionScore
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.per_frame import PerFrame
+from pvvae.metrics.psnr import with_inflation
 from pvvae.metrics.released_weights import weights_digest
 from pvvae.metrics.results import Results, Value
 from pvvae.metrics.score_catalog import SCORES
@@ -139,6 +140,12 @@ def _frames(found: Conclusion, question: Question, sets: ClipSets, rows: Sequenc
         curve = frames.curve(larger_is_better=SCORES[name].better == "higher").plain()
         curves[name] = curve.pop("frames")
         flicker[name] = curve
+    parts = {
+        "psnr_observed": slice(question.observed),
+        "psnr_predicted": slice(question.observed, None),
+    }
+    for name, part in {"psnr": slice(None), **parts}.items():
+        found.metrics |= with_inflation(found.metrics, name, rows, seed=question.seed, frames=part)
     if curves:
         found.facts |= {"curves": curves, "flicker": flicker}
     if "lpips" in curves:

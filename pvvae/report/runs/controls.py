@@ -31,6 +31,7 @@ CONTROLS = {
 CONTROLLED = {
     RECONSTRUCTION: (
         "psnr",
+        "psnr_nontrivial",
         "ssim",
         "lpips",
         "rfvd",

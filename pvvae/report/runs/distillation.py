@@ -50,7 +50,7 @@ def _player(key: str, run: Path, index: int, *, group: str) -> str:
     truth, *clips = (np.load(file) for file in files)
     screens = [
         Screen(
-            head=f"{name} <small>{film.clip_psnr(clip, truth):.1f} dB</small>",
+            head=f"{name} <small>{film.psnr_caption(clip, truth)}</small>",
             words=f"Clip {index + 1}, decoded by the {name}",
             clip=clip,
             group=group,

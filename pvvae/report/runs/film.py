@@ -7,10 +7,12 @@ from typing import Any
 
 import av
 import numpy as np
+import torch
 from PIL import Image
 
 from pvvae.data.video.conversion import tag_colours
 from pvvae.data.video.video import CRF, REPEATABLE, Frames
+from pvvae.metrics.psnr import flat_frames, inflation
 
 FPS = 8
 """Frames a second: Latte's, as the sample videos of training."""
@@ -111,9 +113,21 @@ def strip_frames(frames: int, *, observed: int, shown: int = 6) -> list[int]:
 
 def clip_psnr(clip: Frames, target: Frames) -> float:
     """Mean PSNR in dB over the frames of two uint8 clips; 100 at most, as in the evaluation."""
+    return float(_psnrs(clip, target).mean())
+
+
+def psnr_caption(clip: Frames, target: Frames) -> str:
+    """A clip's PSNR in words, also without the flat or exact frames that inflate it."""
+    each = _psnrs(clip, target)
+    rest = inflation([torch.from_numpy(each)], [flat_frames(target)])
+    without = f" ({rest.value:.1f} without flat or exact frames)" if rest and rest.value else ""
+    return f"{each.mean():z.1f} dB{without}"
+
+
+def _psnrs(clip: Frames, target: Frames) -> np.ndarray:
     error = ((clip.astype(np.float64) - target) / 255.0) ** 2
     each = error.mean(axis=(1, 2, 3)).clip(min=1e-10)
-    return float((-10.0 * np.log10(each)).mean())
+    return np.asarray(-10.0 * np.log10(each))
 
 
 def _uri(kind: str, content: bytes) -> str:

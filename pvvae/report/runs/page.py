@@ -24,6 +24,7 @@ FILTER = (
 )
 HEADLINES = (
     score_catalog.SCORES["psnr"].label,
+    score_catalog.SCORES["psnr_nontrivial"].label,
     score_catalog.DERIVED["against_repeating"].label,
     score_catalog.SCORES["fvd"].label,
 )

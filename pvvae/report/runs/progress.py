@@ -43,7 +43,7 @@ def _card(key: str, group: RunGroup, index: int, *, first: Path, last: Path) -> 
     clips = {label: np.load(file) for label, file in files.items()}
     screens = [
         Screen(
-            head=f"{label} <small>{film.clip_psnr(clip, truth):.1f} dB</small>",
+            head=f"{label} <small>{film.psnr_caption(clip, truth)}</small>",
             words=f"Clip {index + 1}, {group.name}: {label}",
             clip=clip,
             group=group.name,

@@ -63,7 +63,7 @@ def _prediction_card(
 
 
 def _psnr(clip: Frames, truth: Frames) -> str:
-    return f"{film.clip_psnr(clip, truth):.1f} dB"
+    return film.psnr_caption(clip, truth)
 
 
 def reconstructions(groups: Sequence[RunGroup]) -> str:

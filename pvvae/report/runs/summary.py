@@ -13,6 +13,7 @@ from pvvae.report.tables.scores import (
     RECONSTRUCTION,
     TRAINING,
     Found,
+    at,
     number,
 )
 
@@ -47,12 +48,13 @@ def name(group: RunGroup) -> str:
 def summary(groups: Sequence[RunGroup]) -> str:
     """The first paragraphs of the page."""
     if len(groups) >= MANY:
-        said = (_best(groups), _against_controls(groups, only_losses=True))
+        said = (_best(groups), _inflated(groups), _against_controls(groups, only_losses=True))
         return f"<p>{len(groups)} networks. {' '.join(filter(None, said))}</p>"
     sentences = [
         _trained(groups),
         _validated(groups),
         _rebuilt(groups),
+        _inflated(groups),
         _against_controls(groups),
         _predicted(groups),
         _predicted_motion(groups),
@@ -174,6 +176,11 @@ def _rebuilt(groups: Sequence[RunGroup]) -> str:
     shape = f" of {_in_words(str(size))}" if size else ""
     above = f": {_listed(gains)} than showing the training set’s mean frame" if gains else ""
     return f"On {clips} held-out clips{shape}, {_listed(parts)}{above}."
+
+
+def _inflated(groups: Sequence[RunGroup]) -> str:
+    notes = ((g, at(RECONSTRUCTION, "metrics", "psnr", "note")(results_of(g))) for g in groups)
+    return " ".join(f"For {name(group)}, {escape(note)}." for group, note in notes if note)
 
 
 def _in_words(size: str) -> str:

@@ -96,7 +96,7 @@ def _held_out_clips(found: Found) -> str:
 
 SCORES = (
     *_of_frames("psnr"),
-    *(measured(RECONSTRUCTION, name) for name in ("pca_psnr", "psnr_over_pca")),
+    *(measured(RECONSTRUCTION, name) for name in ("psnr_nontrivial", "pca_psnr", "psnr_over_pca")),
     _computed("above_mean_frame", above_mean_frame),
     *_of_frames("ssim"),
     *_of_frames("lpips"),

@@ -112,3 +112,22 @@ def test_psnr_alone_gives_the_flicker_whichever_frame_is_worse(worse, tmp_path, 
     assert f"frames {1 + worse}, {5 + worse} and so on" in flicker["sentence"]
     assert "higher in red" in first["sentence"]
     assert first["sentence"] in capsys.readouterr().out and first["sentence"] in page.read_text()
+
+
+@pytest.mark.parametrize("level", [0, 16, 250, "exact", "plain"])
+def test_psnr_is_also_given_without_flat_or_exact_frames(level, tmp_path, capsys):
+    real = np.random.default_rng(0).integers(0, 200, (17, 16, 16, 3), np.uint8)
+    rebuilt = real + 10
+    if level == "exact":
+        rebuilt[:4] = real[:4]
+    elif level != "plain":
+        real[:4], rebuilt[:4] = level + real[:4] % 3, level
+    a, b, out = (tmp_path / name for name in ("a", "b", "out.json"))
+    for folder, clip in ((a, real), (b, rebuilt)):
+        folder.mkdir()
+        np.save(folder / "0.npy", clip)
+    assert cli.main(["metrics", str(a), str(b), "--metrics", "psnr", "--json", str(out)]) == 0
+    metrics = json.loads(out.read_text())["metrics"]
+    said = "(4 of 17) inflate the PSNR, which is 28.13 dB without" in capsys.readouterr().out
+    assert said == (metrics["psnr"]["value"] > 30) == (level != "plain")
+    assert metrics["psnr_nontrivial" if said else "psnr"]["value"] == pytest.approx(28.13, abs=0.01)

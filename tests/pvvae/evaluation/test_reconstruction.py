@@ -143,3 +143,13 @@ def test_without_a_predictor_nothing_is_predicted(examiner):
     found = summarise(rows, frames=17, group=4, fvd_frames="all", seed=0)
     assert sorted(found.metrics) == ["lpips", "psnr", "rfvd", "seam_ratio", "ssim"]
     assert "prediction" not in found.facts
+
+
+def test_flat_frames_that_inflate_the_psnr_are_counted_and_left_out(examiner):
+    x = clips(1)
+    x[:, :, :4] = in_8_bits(torch.zeros(()))
+    row, _ = examiner.examine(x, number=0, latent=False)
+    metrics = summarise([row], frames=17, group=4, fvd_frames="all", seed=0).metrics
+    assert metrics["psnr"].value == pytest.approx(float(row["psnr"].mean()))
+    assert metrics["psnr_nontrivial"].value == pytest.approx(float(row["psnr"][0, 4:].mean()))
+    assert "(4 of 17)" in metrics["psnr"].note and "(4 of 9)" in metrics["psnr_observed"].note
