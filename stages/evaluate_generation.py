@@ -184,7 +184,8 @@ def _find_nearest(
         say(f"nearest training clips are left out: {error}")
         return
     made = [read_sample(path) for path in paths[: nearest_clips.SAMPLES]]
-    say(f"{run}: {nearest_clips.copies_sentence(nearest_clips.write_nearest(run, made, clips))}")
+    found = nearest_clips.write_nearest(run, made, clips)
+    say(f"{run}: {nearest_clips.copies_sentence(found, balls=clips.index.holds_balls)}")
 
 
 def _measure(

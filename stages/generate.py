@@ -370,7 +370,8 @@ def _conclude(record: Run, config: Config, generator: Generator, maker: _Maker) 
         first = range(min(config.num, nearest_clips.SAMPLES))
         made = [read_sample(clip_path(record.folder, i)) for i in first]
         found = nearest_clips.write_nearest(record.folder, made, maker.training_clips)
-        say(f"{record.folder / 'samples'}: {nearest_clips.copies_sentence(found)}")
+        said = nearest_clips.copies_sentence(found, balls=maker.training_clips.index.holds_balls)
+        say(f"{record.folder / 'samples'}: {said}")
     if distributed.is_main():
         names, numbers = (*generator.classes, ""), range(config.num)  # the null label is last
         write_json(record.folder / LABELS, [names[maker.labels.of(i)] for i in numbers])

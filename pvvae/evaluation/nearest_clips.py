@@ -103,9 +103,14 @@ def nearest_path(run: Path, number: int) -> Path:
     return run / FOLDER / f"{number:06d}.npy"
 
 
-def copies_sentence(found: Sequence[Nearest]) -> str:
-    """How many samples are copies, and what that means."""
+def copies_sentence(found: Sequence[Nearest], *, balls: bool = False) -> str:
+    """How many samples are copies, and what that means; ``balls`` are often alike by chance."""
     copies = sum(one.copy for one in found)
+    if balls and 0 < 4 * copies <= len(found) and found[0].searched >= SEARCHED // 4:
+        return (
+            f"{copies} of {len(found)} samples resemble one of the {found[0].searched:,} training "
+            "clips that were searched. A few new balls do so by chance."
+        )
     counted = f"{copies} of {len(found)} samples are close copies of a training clip"
     if found[0].searched >= SEARCHED:
         counted += f", of the {SEARCHED:,} that were searched"

@@ -32,6 +32,8 @@ def predicted_motion(rows: Sequence[ItemRow], *, seed: int, prefix: str = "") ->
     if not all(prefix + KEY in row for row in rows):
         return {}
     found = motion_explained(torch.cat([row[prefix + KEY].cpu() for row in rows]), seed=seed)
-    if not prefix and found.value is not None and found.value < LEAST_MOTION:
+    if "position_error" in rows[0]:
+        found = replace(found, note="optical flow misses the motion of balls: see position_error")
+    elif not prefix and found.value is not None and found.value < LEAST_MOTION:
         found = replace(found, note="the VAE hardly predicts motion, whatever its error")
     return {f"{prefix}predicted_motion_explained": found}

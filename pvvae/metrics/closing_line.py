@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from pvvae.metrics.results import FILE
-from pvvae.metrics.score_catalog import PLUGIN_PREFIX, SCORES, ScoreEntry
+from pvvae.metrics.score_catalog import PLUGIN_PREFIX, SCORES, ScoreEntry, formatted
 from pvvae.metrics.verdict import verdict
 from pvvae.run.folder import read_metrics
 from pvvae.run.overfitting import is_in_overfitting_test
@@ -87,7 +87,8 @@ def _evaluation(line: Line) -> str:
     for name in HEADLINES.get(line["kind"], ()):
         if (value := values.get(name)) is not None:
             score = _SCORES[name]
-            parts.append(f"{score.label} {value * score.scale:{score.form}} {score.unit}".rstrip())
+            number = formatted(value * score.scale, score.form)
+            parts.append(f"{score.label} {number} {score.unit}".rstrip())
     own = (name for name in line if name.startswith(PLUGIN_PREFIX))
     parts += [f"{name} {line[name]:.4g}" for name in own if isinstance(line[name], float)]
     return ", ".join(parts)

@@ -52,7 +52,7 @@ class VideoDistance:
         return {"fvd": fvd, "kvd": Value(value=self.kvd, interval=self.kvd_interval)}
 
     def __str__(self) -> str:
-        kvd = "undefined" if self.kvd is None else f"{self.kvd:.2f}"
+        kvd = "undefined" if self.kvd is None else f"{self.kvd:z.2f}"
         halves = f"({self.num_floor} vs {self.num_floor})"
         floor = "unknown" if self.floor is None else f"{self.floor:.2f} {halves}"
         line = (

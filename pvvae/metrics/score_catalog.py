@@ -294,3 +294,9 @@ def score_entry(value: str, *, held_out: bool = False) -> ScoreEntry | None:
     if held_out and value in HELD_OUT:
         return HELD_OUT[value]
     return SCORES.get(value) or PROBES.get(value.partition("_")[2])
+
+
+def formatted(value: float, form: str) -> str:
+    """``format``, but a value that rounds to zero gets no minus sign."""
+    text = format(value, form)
+    return format(0.0, form) if text == format(-0.0, form) else text

@@ -33,4 +33,6 @@ def verdict(lines: Sequence[Mapping[str, Any]]) -> str:
 def _relation(gain: float) -> str:
     if round(gain, 2) == 0:
         return "equal to"
+    if -0.05 < gain < 0:
+        return "nearly equal to"
     return f"{abs(gain):.2f} dB {'BELOW' if gain < 0 else 'above'}"

@@ -67,7 +67,7 @@ def scale(axes: Any, values: Sequence[float], *, log: bool) -> None:
 
 def tick_label(value: float, _position: int | None = None) -> str:
     """A number at an axis; tens of thousands read 50K, not 5e+04."""
-    return f"{value / 1e3:.4g}K" if 1e4 <= abs(value) < 1e7 else f"{value:.4g}"
+    return f"{value / 1e3:.4g}K" if 1e4 <= abs(value) < 1e7 else f"{value:z.4g}"
 
 
 def stand_in(colour: int) -> str:

@@ -70,10 +70,10 @@ def motion_line(values: Mapping[str, float], *, run: Path, step: int, withheld: 
     if EXPLAINED in values:
         lines = read_metrics(run, "held_out") if step else []
         start = [line[EXPLAINED] for line in lines if line["step"] == 0 and EXPLAINED in line]
-        beside = f"step 0: {start[0]:.2f}, " if start else ""
+        beside = f"step 0: {start[0]:z.2f}, " if start else ""
         return (
             f"validation at step {step:,}: PSNR {values['psnr']:.1f} dB, and the prediction "
-            f"explains {values[EXPLAINED]:.2f} of the motion ({beside}frozen frame: 0)"
+            f"explains {values[EXPLAINED]:z.2f} of the motion ({beside}frozen frame: 0)"
         )
     if step:
         return None

@@ -97,6 +97,8 @@ def test_no_stage_prints_scores_of_other_clips(passed):
     lines = {run.name: closing_line(run).partition("See ")[0] for run in runs}
     assert lines["predictive"] == "Finished: 200 steps. "
     assert lines["evaluate_generation"] == lines["evaluate_reconstruction"] == "Finished. "
+    page = (passed / RUNS / "report/index.html").read_text()
+    assert "BELOW" not in page and "loses to" not in page and 'id="artefacts"' not in page
     last = read_metrics(passed / RUNS / "predictive", "held_out")[-1]
     assert motion_line(last, run=passed / RUNS / "predictive", step=200, withheld=8) is None
     assert "explains" in motion_line(last, run=passed / "elsewhere", step=0, withheld=8)

@@ -62,7 +62,7 @@ class Finding:
 
     def sentence(self, where: str = "") -> str:
         """The whole sentence; ``where`` says which clips have the artefact."""
-        return f"{self.what} (source: {self.source:.1f}{'; ' if where else ''}{where})."
+        return f"{self.what} (source: {self.source:z.1f}{'; ' if where else ''}{where})."
 
 
 @dataclass(kw_only=True)

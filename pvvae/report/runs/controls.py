@@ -45,6 +45,12 @@ CONTROLLED = {
 """By stage, the metrics that can have controls."""
 ALIASES = {"repeated_predicted_mse": "repeated_mse"}
 """Metrics of controls whose names do not follow the rule."""
+MARGINS = {"psnr": 0.2, "psnr_nontrivial": 0.2, "ssim": 0.03, "lpips": 0.03}
+MARGINS |= {"predicted_motion_explained": 0.1, "steadiness": 0.1}
+"""Differences that decide nothing on one clip; they shrink with the root of the number of clips.
+An FVD's is 60% of the larger value, and any other score's is 10%. Ours: a rule of thumb, since the
+stored intervals are not those of paired differences."""
+UNCLEAR = "does not clearly differ from"
 
 
 def control_table(subject: ScoredSubject) -> Table | None:
@@ -68,27 +74,31 @@ def control_verdicts(found: Found, *, only_losses: bool = False) -> list[str]:
         (GENERATION, STEP_ZERO, "an untrained denoiser"),
     ):
         theirs = _of_control(found, stage, prefix)
-        compared: dict[str, list[str]] = {"loses to": [], "only ties": [], "beats": []}
-        for score in _scores(stage):
-            if verb := _verb(score, found, theirs):
+        compared: dict[str, list[str]] = {"loses to": [], "only ties": [], "beats": [], UNCLEAR: []}
+        for name, score in zip(CONTROLLED[stage], _scores(stage), strict=True):
+            if verb := _verb(name, score, found, theirs):
                 values = f"{score.text(found)} against {score.text(theirs)} {score.unit}"
                 compared[verb].append(f"{score.title} ({values.strip()})")
         clauses: list[str] = []
         for verb, scores in compared.items():
             if scores and not (only_losses and verb != "loses to"):
                 words = f"{verb} {'it' if clauses else control}"
-                emphasised = words if verb == "beats" else f"<b>{words}</b>"
+                emphasised = words if verb in ("beats", UNCLEAR) else f"<b>{words}</b>"
                 clauses.append(f"{emphasised} in {', '.join(scores)}")
         verdicts += ["; it ".join(clauses)] if clauses else []
     return verdicts
 
 
-def _verb(score: Score, found: Found, control: Found) -> str:
+def _verb(name: str, score: Score, found: Found, control: Found) -> str:
     ours, theirs = score.value(found), score.value(control)
     if ours is None or theirs is None or score.better is None:
         return ""
     if score.text(found) == score.text(control):
         return "only ties"
+    counts = at(score.source, "counts")(found) or {}
+    margin = MARGINS.get(name, (0.6 if name.endswith("fvd") else 0.1) * max(ours, theirs))
+    if abs(ours - theirs) < margin / (counts.get("clips") or counts.get("samples") or 1) ** 0.5:
+        return UNCLEAR
     return "beats" if (ours > theirs) == (score.better == "higher") else "loses to"
 
 

@@ -18,7 +18,7 @@ from pvvae.metrics.score_catalog import BALL_SCORES, HELD_OUT, SCORES
 from pvvae.report.runs.hover import with_values
 from pvvae.report.runs.run_records import RunGroup, find_groups
 from pvvae.report.svg import AMBER, INK, STYLE, scale, stand_alone, stand_in, svg_of
-from pvvae.report.tables.scores import RECONSTRUCTION, at
+from pvvae.report.tables.scores import BY_FLOW, RECONSTRUCTION, at
 from pvvae.run.declarations import stage_order
 from pvvae.vae import TERM_PREFIX
 
@@ -214,6 +214,10 @@ def _logged(group: RunGroup, stage: str, panel: Panel) -> list[Series]:
     """A panel's lines of one group; its floor comes first, so that it lies beneath."""
     record = group.of(stage)
     lines = record.metrics if record else []
+    if group.memorises:
+        lines = [line for line in lines if line["kind"] == "train"]
+    if panel.name in BY_FLOW and _points(lines, "held_out", "position_error"):
+        return []
     found = {kind: _points(lines, kind, panel.name) for kind in ("train", "held_out")}
     drawn: dict[str, Drawn] = {"train": "line", "held_out": "points"}
     if not found["train"]:
@@ -256,7 +260,7 @@ def evaluation_plots(groups: Sequence[RunGroup]) -> list[tuple[str, str]]:
         series = []
         for group in groups:
             y: Any = at(RECONSTRUCTION, *keys)({RECONSTRUCTION: group.results(RECONSTRUCTION)})
-            if y:
+            if y and not group.memorises:
                 x = range(1, 1 + len(y))
                 y = [math.nan if value is None else value for value in y]
                 series.append(Series(colour=group.colour, x=x, y=y, drawn="both", name=group.name))

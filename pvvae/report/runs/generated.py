@@ -64,7 +64,8 @@ def _samples(key: str, run: Samples, *, most: int) -> str:
         cells.append(f"<figure>{screen}<figcaption>{caption or '&nbsp;'}</figcaption></figure>")
     sampler = record.config.get("sampler") or {}
     facts = f"{len(paths)} samples, {sampler['steps']} steps" if "steps" in sampler else ""
-    memorised = f'<p class="under">{copies_sentence(nearest)}</p>' if nearest else ""
+    balls = _generates_balls(group)
+    memorised = f'<p class="under">{copies_sentence(nearest, balls=balls)}</p>' if nearest else ""
     return (
         f'<div data-run="{escape(group.name)}"><h3>{name(group)} <small>{escape(facts)}</small>'
         f'</h3>{memorised}<div class="grid samples{" twos" if nearest else ""}">{"".join(cells)}'
@@ -170,5 +171,5 @@ def _motion(record: RunRecord) -> str:
     )
     if ours is None or best is None:
         return ""
-    before = "" if start is None else f"step 0 {start:.2f}, "
-    return f": motion explained {ours:.2f} ({before}frozen frame 0, reconstructions {best:.2f})"
+    before = "" if start is None else f"step 0 {start:z.2f}, "
+    return f": motion explained {ours:z.2f} ({before}frozen frame 0, reconstructions {best:z.2f})"

@@ -51,13 +51,14 @@ def report_page(runs: Path) -> str:
         ConfigError: if ``runs`` holds no run folder.
     """
     groups, title = find_groups(runs), runs.resolve().name
+    scored = [group for group in groups if not group.memorises]
     leading, further = generated.samples(groups)
     predictions = Section(
         key="predictions",
         head="Predicted futures",
         lead="The encoder sees the first frames of a held-out clip; the decoder makes the whole "
         f"clip. Amber marks what it had to predict.{_synthetic_motion(groups)}",
-        body=clips.predictions(groups),
+        body=clips.predictions(scored),
     )
     # Camera motion is added so that a small VAE learns to predict, which is then the main result.
     opens = any(group.has_synthetic_motion for group in groups)
@@ -89,7 +90,7 @@ def report_page(runs: Path) -> str:
             lead="Held-out clips. Step 0 is the same network before its first update. The PCA of "
             "patches has the same latent shape and needs no training. Reconstructions are what a "
             "perfect denoiser would generate. Best in bold.",
-            body=measurements.control_tables(groups),
+            body=measurements.control_tables(scored),
         ),
         Section(
             key="distillation",
@@ -102,29 +103,29 @@ def report_page(runs: Path) -> str:
             head="Before and after",
             lead="Held-out clips, a PCA of patches with the same latent shape, and the VAE before "
             "and after its training on video.",
-            body=before_and_after(groups),
+            body=before_and_after(scored),
         ),
         *([] if opens else [predictions]),
         Section(
             key="reconstructions",
             head="Reconstructions",
             lead="Held-out clips, seen whole by the encoder.",
-            body=clips.reconstructions(groups),
+            body=clips.reconstructions(scored),
         ),
         Section(
-            key="artefacts", head="Artefacts", lead=LEVELS, body=measurements.artefacts(groups)
+            key="artefacts", head="Artefacts", lead=LEVELS, body=measurements.artefacts(scored)
         ),
         Section(key="further-samples", head="Samples of other runs", body=further),
         Section(
             key="comparison",
             head="Comparison",
-            body=_headlines(groups) + measurements.comparison_table(groups),
+            body=_headlines(scored) + measurements.comparison_table(scored),
         ),
         Section(
             key="paper",
             head="Beside the paper",
             lead="Tables 1 and 2 of these runs, and in grey the paper's own figures.",
-            body=measurements.paper_tables(groups),
+            body=measurements.paper_tables(scored),
         ),
         Section(key="curves", head="Curves", body=clips.plots(groups)),
         Section(key="runs", head="Runs", body=_colophon(groups)),
@@ -142,12 +143,12 @@ def report_page(runs: Path) -> str:
 
 def _overfitting(groups: Sequence[RunGroup]) -> str:
     """A notice that keeps readers from judging an overfitting test by its held-out scores."""
-    tests = [name(group) for group in groups if group.holding("picked_clips")]
+    tests = [name(group) for group in groups if group.memorises]
     if not tests:
         return ""
     return (
         f'<p class="notice"><b>Overfitting test:</b> {", ".join(tests)}. These networks memorise a '
-        "few clips on purpose, so expect poor scores on held-out clips. The test's verdict is on "
+        "few clips on purpose, so scores on held-out clips are left out. The test's verdict is on "
         "a page of its own, in the folder of its last stage.</p>"
     )
 

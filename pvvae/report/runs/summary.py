@@ -47,11 +47,12 @@ def name(group: RunGroup) -> str:
 
 def summary(groups: Sequence[RunGroup]) -> str:
     """The first paragraphs of the page."""
+    everyone, groups = groups, [group for group in groups if not group.memorises]
     if len(groups) >= MANY:
         said = (_best(groups), _inflated(groups), _against_controls(groups, only_losses=True))
         return f"<p>{len(groups)} networks. {' '.join(filter(None, said))}</p>"
     sentences = [
-        _trained(groups),
+        _trained(everyone),
         _validated(groups),
         _rebuilt(groups),
         _inflated(groups),
@@ -67,7 +68,7 @@ def _best(groups: Sequence[RunGroup]) -> str:
     """A sentence for every score that several groups have."""
     scores: tuple[tuple[str, Callable[[Found], float | None], bool, str], ...] = (
         ("Highest PSNR", lambda found: number(found, RECONSTRUCTION, "psnr"), True, "{:.2f} dB"),
-        ("Best prediction", against_repeating, False, "{:+.1%} error against repeating a frame"),
+        ("Best prediction", against_repeating, False, "{:+z.1%} error against repeating a frame"),
         ("Lowest FVD", lambda found: number(found, GENERATION, "fvd"), False, "{:,.0f}"),
     )
     sentences = []
@@ -229,8 +230,16 @@ def _predicted_motion(groups: Sequence[RunGroup]) -> str:
     sentences = []
     for group in groups:
         motion = number(results_of(group), RECONSTRUCTION, "predicted_motion_explained")
-        if motion is not None:
-            hardly = ": it hardly predicts motion, and any lower error may come from blurring"
+        error = number(results_of(group), RECONSTRUCTION, "position_error")
+        frozen = number(results_of(group), RECONSTRUCTION, "frozen_position_error")
+        hardly = ": it hardly predicts motion, and any lower error may come from blurring"
+        if error is not None and frozen:
+            sentences.append(
+                f"The ball that {name(group)} predicts errs by <b>{error:.2f} pixels</b>, and a "
+                f"frozen frame by {frozen:.2f}{hardly if 1 - error / frozen < LEAST_MOTION else ''}"
+                ". Scores from optical flow are left out, since it misses the motion of balls."
+            )
+        elif motion is not None:
             amount = f"{motion:z.2f}".replace("-", "−")
             sentences.append(
                 f"The prediction of {name(group)} explains <b>{amount}</b> of the motion, where a "

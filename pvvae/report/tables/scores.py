@@ -8,7 +8,15 @@ from typing import Any
 from pvvae.metrics.machine_load import in_words, is_crowded
 from pvvae.metrics.plugin_labels import LABELS
 from pvvae.metrics.results import Value
-from pvvae.metrics.score_catalog import ARTEFACTS, BYTES, HELD_OUT, SCORES, Better, ScoreEntry
+from pvvae.metrics.score_catalog import (
+    ARTEFACTS,
+    BYTES,
+    HELD_OUT,
+    SCORES,
+    Better,
+    ScoreEntry,
+    formatted,
+)
 
 Found = Mapping[str, Mapping[str, Any]]
 """What was measured of one subject, by source: results.json of a stage, of a size or data set."""
@@ -27,6 +35,8 @@ SCORED = {
     LAST: "Validation:",
 }
 """What stands before a plugin's label, since one plugin may score several sources."""
+BY_FLOW = ("predicted_motion_explained", "steadiness", "speed")
+"""Scores that are not shown for bouncing balls, whose motion optical flow misses."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -81,7 +91,7 @@ class Score:
         """The value as it is shown, or as the paper prints it; empty where there is none."""
         value = self.value(found)
         form = self.printed if reference and self.printed else self.form
-        return "" if value is None else format(value, form)
+        return "" if value is None else formatted(value, form)
 
     def interval(self, found: Found) -> str:
         """The 95% interval as it is shown beside the value; empty where there is none.
@@ -93,10 +103,10 @@ class Score:
             return ""
         low, high = (bound * self.scale for bound in read.interval)
         plain = self.form.lstrip("+")
-        below, above = format(value - low, plain), format(high - value, plain)
+        below, above = formatted(value - low, plain), formatted(high - value, plain)
         if below == above and value > low:
             return f"± {below}"
-        return f"[{format(low, self.form)}, {format(high, self.form)}]"
+        return f"[{formatted(low, self.form)}, {formatted(high, self.form)}]"
 
     def note(self, found: Found) -> str:
         """What the evaluation says has to be read with the value."""
@@ -123,11 +133,14 @@ def declared(entry: ScoreEntry, source: str, read: ReadValue) -> Score:
 def measured(source: str, name: str) -> Score:
     """A metric's column; an FVD has clips and noise floor beside it, an artefact the source's."""
     score = declared(SCORES[name], source, metric(source, name))
+    if name in BY_FLOW:
+        balls = at(source, "protocol", "balls")
+        return replace(score, read=lambda found: None if balls(found) else score.read(found))
     if name in ARTEFACTS:
 
         def of_source(found: Found) -> str:
             value = number(found, source, f"source_{name}")
-            return "" if value is None else f"source {value:{score.form}}"
+            return "" if value is None else f"source {formatted(value, score.form)}"
 
         return replace(score, beside=of_source)
     return replace(score, beside=beside_fvd(source)) if name in ("fvd", "rfvd") else score

@@ -7,10 +7,13 @@ import shutil
 import pytest
 import yaml
 
+from pvvae.evaluation.nearest_clips import Nearest, copies_sentence
+from pvvae.files import write_json
 from pvvae.report.runs import summary as summary_module
 from pvvae.report.runs.measurements import control_tables
 from pvvae.report.runs.run_records import find_groups
 from pvvae.report.runs.summary import summary
+from pvvae.run.overfitting import ORIGINS
 
 
 def add(run, **values):
@@ -68,3 +71,42 @@ def test_a_network_is_called_by_its_registered_name(cnn, backbone, called):
         config = yaml.safe_load(path.read_text()) | {"backbone": {"name": backbone}}
         path.write_text(yaml.safe_dump(config))
     assert text(summary(find_groups(cnn))).startswith(called)
+
+
+def change(run, **entries):
+    write_json(run / "results.json", json.loads((run / "results.json").read_text()) | entries)
+
+
+@pytest.mark.parametrize(("clips", "loses"), [(3, False), (2048, True)])
+def test_a_hundredth_is_a_loss_only_on_many_clips_and_zero_has_no_sign(clips, loses, cnn):
+    run = cnn / "evaluate_reconstruction"
+    add(run, predicted_motion_explained=-0.001, untrained_predicted_motion_explained=0.01)
+    add(run, untrained_psnr=22.51, untrained_ssim=0.71, untrained_lpips=0.29, untrained_rfvd=750)
+    change(run, counts={"clips": clips})
+    words = text(summary(find_groups(cnn)) + control_tables(find_groups(cnn)))
+    assert ("loses to its own step 0" in words) is loses and "loses to the PCA" in words
+    assert "(0.00 against 0.01)" in words and "−0.00" not in words
+
+
+@pytest.mark.parametrize(("error", "fails"), [(1.29, False), (12.0, True)])
+def test_a_prediction_of_balls_is_judged_by_its_position(error, fails, cnn):
+    run = cnn / "evaluate_reconstruction"
+    add(run, predicted_motion_explained=-0.22, untrained_predicted_motion_explained=0.0)
+    add(run, position_error=error, frozen_position_error=8.24, untrained_position_error=9.54)
+    change(run, protocol={"balls": {"version": 1}})
+    words = text(summary(find_groups(cnn)) + control_tables(find_groups(cnn)))
+    assert ("loses to its own step 0" in words) == ("hardly predicts" in words) == fails
+    assert "Motion explained" not in words
+
+
+@pytest.mark.parametrize(("copies", "said"), [(1, "by chance"), (6, "copies"), (9, "memorised")])
+def test_only_many_balls_near_training_clips_are_copies(copies, said):
+    found = [Nearest(source="", psnr=20, copy=i < copies, searched=4096) for i in range(16)]
+    assert said in copies_sentence(found, balls=True)
+
+
+def test_an_overfitting_test_is_not_judged_on_held_out_clips(cnn, make_run):
+    make_run(cnn / "pick_clips", "pick_clips")
+    write_json(cnn / "pick_clips" / ORIGINS, {})
+    words = summary(find_groups(cnn))
+    assert "40 steps of images" in words and "PSNR" not in words
