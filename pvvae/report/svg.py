@@ -2,7 +2,9 @@
 
 import io
 import re
+import textwrap
 from collections.abc import Sequence
+from html import escape, unescape
 from pathlib import Path
 from typing import Any
 
@@ -31,6 +33,19 @@ STYLE = {
     "axes.facecolor": "none",
     "savefig.facecolor": "none",
 }
+MARKS = {
+    "line": '<path d="M0 0h12"/>',
+    "dashed": '<path d="M0 0h12" stroke-dasharray="3 2"/>',
+    "dotted": '<path d="M0 0h12" stroke-dasharray="1 2"/>',
+    "dot": '<circle cx="6" r="1.6"/>',
+    "ring": '<circle cx="6" r="3" fill="none"/>',
+    "cross": '<path d="M4 -2l4 4m0 -4l-4 4"/>',
+    "bar": '<path d="M6 -4v8"/>',
+    "band": '<path d="M0 0h12" stroke-width="6" opacity=".3"/>',
+}
+"""The symbols of a legend."""
+ROW, LETTER = 11, 4.8
+"""Points of a legend's row, and of a letter in a wide font."""
 
 
 def svg_of(figure: Figure, name: str) -> str:
@@ -41,8 +56,47 @@ def svg_of(figure: Figure, name: str) -> str:
     return _for_page(file.getvalue(), name)
 
 
-def stand_alone(svg: str) -> str:
-    """A page's plot as a file: on white, with the colours of the page by day."""
+def captioned(svg: str, caption: str) -> str:
+    """Add to the words that a plot gets as a file, as in ``Loss; line: training; dot: test``."""
+    return svg.replace("</svg>", f"<desc>{escape(caption)}</desc></svg>")
+
+
+def _with_legend(svg: str, names: Sequence[tuple[str, str]]) -> str:
+    """Draw the captions and the names above the plot, where they hide no data."""
+    box = re.search(r'viewBox="0 0 (\S+) (\S+)"', svg)
+    assert box is not None  # matplotlib writes it
+    width, titles = float(box[1]), []
+    entries = [("line", name, colour) for name, colour in names]
+    for part in unescape("; ".join(re.findall("<desc>(.*?)</desc>", svg, re.S))).split("; "):
+        mark, _, words = part.partition(": ")
+        if mark in MARKS:
+            entries.append((mark, words, ""))
+        else:
+            titles.append(part)
+    head, x, y = "", width, 0
+    for line in textwrap.wrap("; ".join(titles), int(width / LETTER)):
+        y += ROW
+        head += f'<text x="4" y="{y}" font-size="8.5" fill="var(--ink)">{escape(line)}</text>'
+    for mark, words, colour in entries:
+        room, ink = 20 + LETTER * len(words), colour or "var(--muted)"
+        if x + room > width:
+            x, y = 4, y + ROW
+        text = f'<tspan fill="{colour}">{escape(words)}</tspan>' if colour else escape(words)
+        head += (
+            f'<g transform="translate({x:g} {y - 3})" fill="{ink}"><g stroke="{ink}">{MARKS[mark]}'
+            f'</g><text x="15" y="3" font-size="8">{text}</text></g>'
+        )
+        x += room
+    svg = svg.replace(box[0], f'viewBox="0 {-y - 6} {box[1]} {float(box[2]) + y + 6:g}"', 1)
+    return svg.replace("</svg>", f'<g transform="translate(0 {-y - 6})">{head}</g></svg>')
+
+
+def stand_alone(svg: str, *, names: Sequence[tuple[str, str]] = ()) -> str:
+    """A page's plot as a file: on white, with the colours of the page by day, and with a legend.
+
+    ``names`` are the name and the colour of each run that the plot itself does not name.
+    """
+    svg = _with_legend(svg, names)
     style = (Path(__file__).parent / "page.css").read_text()
     day = style[: style.index("}")]
     colours = dict(re.findall(r"--([\w-]+): (#[0-9a-f]+)", day))

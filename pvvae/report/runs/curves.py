@@ -4,7 +4,6 @@ import math
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from html import escape
 from pathlib import Path
 from typing import Any, Literal
 
@@ -17,7 +16,7 @@ from pvvae.metrics.plugin_labels import ENDS, plugin_labels
 from pvvae.metrics.score_catalog import BALL_SCORES, HELD_OUT, SCORES
 from pvvae.report.runs.hover import with_values
 from pvvae.report.runs.run_records import RunGroup, find_groups
-from pvvae.report.svg import AMBER, INK, STYLE, scale, stand_alone, stand_in, svg_of
+from pvvae.report.svg import AMBER, INK, STYLE, captioned, scale, stand_alone, stand_in, svg_of
 from pvvae.report.tables.scores import BY_FLOW, RECONSTRUCTION, at
 from pvvae.run.declarations import stage_order
 from pvvae.vae import TERM_PREFIX
@@ -26,6 +25,7 @@ SIZE = (3.1, 2.0)
 """Ours: inches; four plots in a row of the page."""
 FRAME = "frame; lines between groups"
 Drawn = Literal["line", "points", "both", "floor", "real"]
+LEGEND = {"line": "line: training", "points": "dot: held out", "both": "dot: held out"}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -73,7 +73,7 @@ _PSNR = HELD_OUT["psnr"]
 PANELS = (
     *(
         Panel(
-            title=f"{score.label}{score.unit and f' ({score.unit})'}; dashed: reconstructions, "
+            title=f"{score.label}{score.unit and f' ({score.unit})'}; dashed: reconstructions; "
             "dotted: real clips",
             name=name,
             log=score.better == "lower",
@@ -333,7 +333,10 @@ def draw(
         if ground is None:
             axes.xaxis.set_major_locator(ticker.MaxNLocator(5, integer=whole))
         scale(axes, [value for one in series for value in one.y], log=log)
-        return with_values(svg_of(figure, name), axes, series)
+        marks = [LEGEND[one.drawn] for one in series if one.drawn in LEGEND]
+        marks += ["bar: 95% interval" for one in series if one.intervals]
+        svg = captioned(svg_of(figure, name), "; ".join(dict.fromkeys(marks)))
+        return with_values(svg, axes, series)
 
 
 def _lay(axes: Any, ground: Ground, *, frames: int) -> None:
@@ -347,8 +350,6 @@ def _lay(axes: Any, ground: Ground, *, frames: int) -> None:
         axes.axvline(start - 0.5, color=INK, linewidth=0.6, alpha=0.6)
 
 
-HEAD = 30
-"""Ours: points above the plot, for title and names."""
 WIDTH = 480
 """Ours: pixels; a document's column holds it."""
 
@@ -372,20 +373,10 @@ def write_plots(runs: Path, out: Path) -> list[Path]:
 
 
 def alone(svg: str, *, title: str, groups: Sequence[RunGroup]) -> str:
-    """A plot of the page as a whole document: light colours, its title and the groups' names."""
-    found = _match(r'viewBox="0 0 (\S+) (\S+)"', svg)
-    width, height = found[1], float(found[2])
-    names = "".join(
-        f'<tspan fill="var(--b{group.colour})" dx="{8 if i else 0}">{escape(group.name)}</tspan>'
-        for i, group in enumerate(groups)
-    )
-    head = (
-        f'<text x="4" y="{11 - HEAD}" style="font-size: 8.5px" fill="var(--ink)">{escape(title)}'
-        f'</text><text x="4" y="{23 - HEAD}" style="font-size: 8px">{names}</text>'
-    )
-    taller = f'viewBox="0 {-HEAD} {width} {height + HEAD:g}" width="{WIDTH}"'
-    opened = svg.index(">") + 1
-    return stand_alone(svg[:opened].replace(found[0], taller) + head + svg[opened:])
+    """A plot of the page as a whole document: light colours, its title and a legend."""
+    colours = [(group.name, f"var(--b{group.colour})") for group in groups]
+    svg = captioned(svg, title).replace("<svg", f'<svg width="{WIDTH}"', 1)
+    return stand_alone(svg, names=[one for one in colours if one[1] in svg])
 
 
 def _name(svg: str) -> str:

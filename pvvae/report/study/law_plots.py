@@ -53,8 +53,14 @@ def _plot(
         for axis in (axes.xaxis, axes.yaxis):
             axis.set_minor_locator(ticker.NullLocator())
         figure.legend(loc="upper center", ncols=3, frameon=False, fontsize=7, labelcolor=INK)
+        marks = "dot: a run"
+        if law.fitted is not None and not law.flat:
+            marks += "; line: the law" + ("; band: its interval" if law.identified else "")
         return Plot(
-            name=name, title=f"Held-out {law.design.loss} {title}", svg=svg_of(figure, name)
+            name=name,
+            title=f"Held-out {law.design.loss} {title}",
+            svg=svg_of(figure, name),
+            marks=marks,
         )
 
 

@@ -10,7 +10,7 @@ from matplotlib import ticker
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
-from pvvae.report.svg import INK, STYLE, scale, stand_in, svg_of
+from pvvae.report.svg import INK, STYLE, captioned, scale, stand_in, svg_of
 from pvvae.study.answers.analysis import Analysis
 from pvvae.study.answers.cost_comparison import COSTS, cost_of, pareto_front
 from pvvae.study.answers.step_zero import step_zero
@@ -36,6 +36,12 @@ class Plot:
     """Name of the picture's file."""
     title: str
     svg: str
+    marks: str = ""
+    """What its symbols mean, for the legend of its file: ``dot: a run; line: the law``."""
+
+    def __post_init__(self) -> None:
+        caption = "; ".join(filter(None, (self.title, self.marks)))
+        object.__setattr__(self, "svg", captioned(self.svg, caption))
 
 
 def paired_plots(analysis: Analysis) -> list[Plot]:
@@ -53,6 +59,7 @@ def paired_plots(analysis: Analysis) -> list[Plot]:
 
 def _paired(analysis: Analysis, cells: Sequence[Condition], measure: Measure) -> str:
     name = f"paired-{measure.name}"
+    marks = ["dot: a run", "bar: mean", "band: 95% interval", "line: same seed"]
     names = [_short(cell.name) for cell in cells]
     left = min(0.09 + 0.016 * max(map(len, names)), 0.5)
     height = 0.5 + 0.34 * len(cells)
@@ -70,11 +77,12 @@ def _paired(analysis: Analysis, cells: Sequence[Condition], measure: Measure) ->
             if measure.name == analysis.study.answer.y and (starts := step_zero(cell, measure)):
                 ink = stand_in(analysis.colour(cell))
                 axes.plot(list(starts.values()), [y] * len(starts), "x", color=ink, markersize=4.5)
+                marks.append("cross: step 0")
         axes.set_yticks(range(len(cells)), names, parse_math=False)
         axes.set_ylim(len(cells) - 0.5, -0.5)
         axes.xaxis.set_major_locator(ticker.MaxNLocator(5))
         axes.set_xlabel(_label(measure), color=INK, labelpad=2, parse_math=False)
-        return svg_of(figure, name)
+        return captioned(svg_of(figure, name), "; ".join(dict.fromkeys(marks)))
 
 
 def _row(axes: Any, y: int, values: Floats, colour: int) -> None:
@@ -137,7 +145,8 @@ def _pareto(analysis: Analysis, measure: Measure, cost: str, best: Mapping[str, 
         axes.set_xlabel(kind.unit, color=INK, labelpad=2)
         axes.xaxis.set_major_locator(ticker.MaxNLocator(5))
         scale(axes, ys, log=False)
-        return svg_of(figure, name)
+        marks = "dot: on the front; ring: behind it; dashed: Pareto front"
+        return captioned(svg_of(figure, name), marks)
 
 
 def relation_plots(analysis: Analysis) -> list[Plot]:
@@ -158,7 +167,7 @@ def relation_plots(analysis: Analysis) -> list[Plot]:
         axes.xaxis.set_major_locator(ticker.MaxNLocator(5))
         scale(axes, [y for _, _, y in related.runs], log=False)
         legend(axes, [(cell, colour, "-") for cell, colour in colours.items()][:MOST_ARMS])
-        svg = svg_of(figure, name)
+        svg = captioned(svg_of(figure, name), "dot: a run; line: fit; band: 95% interval")
     measure = analysis.study.drawn
     return [Plot(name=name, title=f"{_label(measure)} over {_label(across)}", svg=svg)]
 
@@ -228,6 +237,7 @@ def _curves(analysis: Analysis, measure: Measure, over: str, curves: Curves) -> 
             name=name,
             title=f"{_label(measure)} over {cost.name}",
             svg=svg_of(figure, name),
+            marks="line: a seed",
         )
 
 

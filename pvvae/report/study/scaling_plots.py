@@ -63,7 +63,9 @@ def _plot(
         sizes = sorted({size for law in found.values() for size in law.sizes})
         size_axis(axes, sizes, analysis.study.answer.x)
         _ticks(axes, values, log=log)
-        return Plot(name=f"scaling-{name}", title=title, svg=svg_of(figure, name))
+        lines = ("line: the law" if identified(law) else "dotted: trend" for law in found.values())
+        marks = "; ".join(["dot: a run", *dict.fromkeys(lines)])
+        return Plot(name=f"scaling-{name}", title=title, svg=svg_of(figure, name), marks=marks)
 
 
 def _step_zero(axes: Any, analysis: Analysis, curve: str) -> list[float]:

@@ -22,6 +22,8 @@ def test_every_curve_of_training_is_a_document_with_its_title_and_names(
     paths = write_plots(runs, tmp_path)
     assert "latte-flow.svg" in {path.name for path in paths}
     assert len(set(paths)) == len(paths)
+    texts = ElementTree.parse(tmp_path / "latte-flow.svg").iter(f"{SVG}text")
+    assert {"Flow matching loss", "training", "held out"} <= {text.text for text in texts}
     for path in paths:
         page = ElementTree.fromstring(path.read_text())
         assert (page.tag, page.get("width")) == (f"{SVG}svg", "480")

@@ -189,6 +189,8 @@ def test_plots_stand_alone_as_files(scaling: Path) -> None:
     svg = (scaling / "plots/scaling-law.svg").read_text()
     assert svg.startswith("<svg xmlns=")
     assert "var(--" not in svg
+    assert "90% band</text>" in svg and ">the law</text>" in svg
+    assert ">same seed</text>" in (scaling / "plots/paired-gfvd.svg").read_text()
 
 
 def test_curves_start_at_step_zero_over_every_cost(tmp_path, monkeypatch):
