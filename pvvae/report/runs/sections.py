@@ -110,7 +110,8 @@ def plots(groups: Sequence[RunGroup]) -> str:
         r.stage for g in groups for r in g.records if any(x["kind"] == "train" for x in r.metrics)
     }
     for stage in sorted(stages, key=stage_order):
-        note = f"{legend}<span>line: training</span><span>dot: held out</span>"
+        note = f"{legend}<span>line: training</span>"
+        note += "" if all(group.memorises for group in groups) else "<span>dot: held out</span>"
         drawn, timed = curves.stage_plots(groups, stage), curves.cost_plots(groups, stage)
         parts.append(_plot_row(stage, drawn, note, timed=timed))
     return "".join(parts)

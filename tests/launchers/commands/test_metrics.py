@@ -35,7 +35,8 @@ def test_it_prints_a_table_and_writes_the_same(
     psnr = 20 * np.log10(255)  # every pixel is off by one
     assert found["metrics"]["psnr"]["value"] == pytest.approx(psnr, rel=1e-6)
     assert found["protocol_hash"] == protocol_hash(found["protocol"])
-    header, row, last = capsys.readouterr().out.splitlines()
+    header, row, note, last = capsys.readouterr().out.splitlines()
+    assert note == "note: every frame is black, flat or exact, which inflates PSNR"
     assert header.split() == ["metric", "value", "95%", "interval", "clips"]
     assert row.split()[:2] == ["psnr", f"{psnr:.4f}"] and row.endswith("2 pairs")
     assert last == f"protocol {found['protocol_hash']}"

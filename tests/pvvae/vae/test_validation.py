@@ -9,7 +9,7 @@ from pvvae.metrics.prediction_error import prediction_error
 from pvvae.metrics.psnr import frame_psnr
 from pvvae.model import PredictiveVAE
 from pvvae.vae.objective import Objective, ObjectiveConfig
-from pvvae.vae.validation import HeldOut, HeldOutConfig
+from pvvae.vae.validation import HeldOut, HeldOutConfig, _nontrivial
 from tests.tiny import backbone_configs, tiny_vae
 
 
@@ -48,3 +48,10 @@ def test_a_clip_in_half_precision_is_the_same_target():
     levels = torch.Generator().manual_seed(2)
     x = to_pixels(torch.randint(256, (1, 5, 16, 16, 3), generator=levels))
     assert torch.equal(to_pixels(to_uint8(x.to(torch.bfloat16))), x)
+
+
+def test_a_validation_logs_the_psnr_without_a_black_clip(tmp_path):
+    black = {"psnr": torch.tensor([60.0, 60.0]), "flat": torch.tensor([True, True])}
+    plain = {"psnr": torch.tensor([24.0, 26.0]), "flat": torch.tensor([False, False])}
+    assert _nontrivial([black, plain], tmp_path, step=0) == {"psnr_nontrivial": 25.0}
+    assert _nontrivial([plain], tmp_path, step=0) == {}
