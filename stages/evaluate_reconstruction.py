@@ -16,6 +16,7 @@ from pvvae.config.reading import read_object
 from pvvae.data.clip_shape import ClipRate
 from pvvae.data.clips import HeldOutClips, to_pixels, to_uint8
 from pvvae.data.evaluation.clip_set import EvaluationClips
+from pvvae.data.latent_scale import encoder_digest
 from pvvae.data.loading.ahead import read_all
 from pvvae.errors import ConfigError
 from pvvae.evaluation.artefact_probes import ArtefactProber, default_clips
@@ -39,7 +40,7 @@ from pvvae.metrics.weight_catalog import I3D_KINETICS, LPIPS_ALEX
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.baseline import FIT_CLIPS, fit_crops, read_baseline, write_baseline
 from pvvae.pretrained.encoded_clips import EncodedClips
-from pvvae.pretrained.runs import load_vae
+from pvvae.pretrained.runs import load_vae, vae_config
 from pvvae.pretrained.trained_clips import say_if_trained_on
 from pvvae.run.folder import is_run
 from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, Input, Interface
@@ -52,6 +53,7 @@ from pvvae.vae.step_zero import untrained_vae
 
 ROUNDS = Rounds(warmup=2, timed=5)
 """A rough timing of one clip. Table 2's ISpeed comes from stage measure_reconstruction."""
+OWN_PREDICTOR = "this key may come from the config's file, and predictor=null uses vae instead"
 MEAN_CLIPS = 2048
 """Training clips that the mean frame is taken over. Ours: sampling them costs about 0.002 dB."""
 
@@ -109,6 +111,11 @@ class Config(ClipRate, EncodedClips, EvaluationConfig):
         check_side(JUDGE, height=self.height, width=self.width, where="height, width")
         self.check_rate()
         super().check(processes)
+        if self.predictor is not None:
+            try:
+                vae_config(Path(self.predictor))
+            except ConfigError as error:
+                raise ConfigError(f"predictor: {error}; {OWN_PREDICTOR}") from None
 
     def searched(self, clips: int) -> int:
         """How many of that many clips are searched for artefacts."""
@@ -237,6 +244,8 @@ def _predictor(config: Config, vae: PredictiveVAE) -> PredictiveVAE | None:
             f"predictor: {config.predictor} has groups of {theirs} frames, and vae of {mine}; name "
             "a VAE with the same stride in time"
         )
+    if encoder_digest(predictor.backbone.encoder) != encoder_digest(vae.backbone.encoder):
+        say(f"predictor: {config.predictor} has another encoder than vae; {OWN_PREDICTOR}")
     return _tiled_like(vae, predictor.to(distributed.device()))
 
 

@@ -255,7 +255,7 @@ def _paths(arguments: argparse.Namespace) -> int:
     )
     width = max(map(len, labels))
     for label, results in found.items():
-        values = [f"{name} {value.value:.4f}" for name, value in results.metrics.items()]
+        values = [f"{name} {value.value:z.4f}" for name, value in results.metrics.items()]
         print(f"{label.ljust(width)}  {'  '.join(values)}")
     if arguments.json is not None:
         plain = {label: results.plain() for label, results in found.items()}

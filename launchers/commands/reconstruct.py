@@ -35,8 +35,8 @@ Memory hardly grows with the length. cnn, and vit with block_causal attention, p
 chunks, with the result of one pass. Other networks reconstruct it clip by clip. Chunks and tiles
 are chosen to fit the free memory, or --memory.
 
-A Transformer gets tiles of the size of its training crops, and looks back only as far as its
-longest training clips. This is better and faster than --no-tiles and --whole-past.
+A Transformer gets tiles of the size of its training crops, unless one clip is better without them.
+It looks back only as far as its longest training clips, which is better than --whole-past.
 """
 FRAMES = 17
 """The usual length of a clip (section 4.1)."""
@@ -114,10 +114,11 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
     if facts.trained_frames and not arguments.whole_past:
         vae.backbone.look_back(facts.trained_frames)
         context = min(context, facts.trained_frames)
-    wanted = Cuts(
-        frames=_length(vae, facts, arguments.frames, most=timeline.frames),
-        tiling=chosen_tiling(arguments, vae.backbone, facts.trained_sizes, frame),
-    )
+    length = _length(vae, facts, arguments.frames, most=timeline.frames)
+    middle = (timeline.frames - 1) // length // 2 * length  # a video may open with a title
+    trial = range(middle, middle + length)
+    tiling = chosen_tiling(arguments, vae, facts.trained_sizes, frame, trial=trial)
+    wanted = Cuts(frames=length, tiling=tiling)
     memory = ReconstructionMemory(vae, frame, context=context)
     psnrs, note, watcher = _within_memory(arguments, memory, wanted, timeline)
     if not timeline.timed:

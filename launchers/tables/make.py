@@ -92,10 +92,7 @@ def make_table(
         print(f"{done} of {len(pipeline.jobs)} runs are finished already", flush=True)
     status = InOrder(pipeline, give).run()
     if status == 0:
-        page = write_table(asked)
-        if _names_model(asked.path):  # its first table has the scores
-            print("\n\n".join(page.with_name("table.md").read_text("utf-8").split("\n\n")[:2]))
-        print(page)
+        print(write_table(asked))
     return status
 
 
@@ -134,6 +131,7 @@ def write_table(asked: TableRequest) -> Path:
         kind=plan.kind,
         subjects=subjects,
         stand_ins=plan.stand_ins,
+        printed=_names_model(asked.path),
         paper_rows=asked.config.paper_rows,
         remarks=[f"{row.name}: {row.missing}." for row in plan.rows if row.missing],
         sections=_figure(asked),

@@ -90,7 +90,7 @@ def _of_steps(model: Path, steps: Sequence[str]) -> list[dict[str, str]]:
             f"step: {model} has no checkpoint of step {quoted(min(unknown))}; it has kept {listed}"
         )
     return [
-        {"name": f"{name}, step {step}", "vae": str(path)}
+        {"name": f"{name} at step {step}", "vae": str(path)}
         for (name, step), path in kept.items()
         if step in steps or "all" in steps
     ]

@@ -13,6 +13,7 @@ from pvvae.report.formats.grid import upright
 from pvvae.report.formats.html import html_table
 from pvvae.report.formats.latex import latex_table
 from pvvae.report.formats.markdown import markdown_table
+from pvvae.report.formats.text import text_table
 from pvvae.report.html_shell import Section, shell
 from pvvae.report.tables.artefacts import artefact_tables
 from pvvae.report.tables.paper import Kind
@@ -44,6 +45,7 @@ def write_tables(
     remarks: Sequence[str] = (),
     sections: Sequence[Section] = (),
     paper_rows: bool = True,
+    printed: bool = False,
 ) -> Path:
     """Write ``table.md``, ``table.tex``, ``table.json`` and ``index.html``; the page's path.
 
@@ -64,6 +66,7 @@ def write_tables(
         remarks: sentences below the table, such as which weights are missing.
         sections: further parts of the page, below the table.
         paper_rows: whether the paper's figures are shown.
+        printed: whether the scores are also printed.
 
     Raises:
         ConfigError: for a file that is not there or not of this version's form.
@@ -79,6 +82,8 @@ def write_tables(
     ]
     made = [*tables(context, rows, paper_rows=paper_rows), *artefact_tables(rows)]
     grids = [upright(table) for table in made]
+    if printed:
+        print(text_table(grids[0]))
     write_text(folder / "table.md", "\n".join(map(markdown_table, grids)))
     write_text(folder / "table.tex", "\n".join(map(latex_table, grids)))
     write_json(

@@ -6,9 +6,9 @@ import sys
 
 from tests.processes import ROOT
 
-MOST_LINES = 30_200
+MOST_LINES = 29_500
 """Lines of the project's files that the process has loaded when training ends."""
-MOST_LINES_WITH_PLANS = 32_500
+MOST_LINES_WITH_PLANS = 32_000
 """The same once it has counted FLOPs and planned a step, as it does on a GPU."""
 FORBIDDEN = (
     *("pvvae/data/packing/", "pvvae/denoiser/", "pvvae/report/", "pvvae/evaluation/"),

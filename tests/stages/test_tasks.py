@@ -10,6 +10,8 @@ import numpy as np
 import pytest
 import torch
 
+from arch import registry
+from arch.interface import BackboneConfig
 from launchers import cli
 from launchers.machines.command import StageCommand
 from launchers.machines.pipeline import read_pipeline
@@ -21,6 +23,8 @@ from pvvae.data.video.video import read_video, write_video
 from pvvae.diffusers import AutoencoderPV, PVPipeline
 from pvvae.errors import ConfigError
 from pvvae.latents import StoredLatents
+from pvvae.model import PredictiveVAE
+from pvvae.pretrained.vae_folder import describe
 from pvvae.run.folder import read_config
 from stages import program
 from tests.arch.peers.tiny_diffusers import save_tiny
@@ -127,19 +131,26 @@ def test_every_kept_step_is_scored_beside_other_vaes(capsys):
     *words, beside = documented("evaluation.md", "step=all")
     assert cli.main([*words, f"{beside},other/diffusion_pytorch_model.safetensors", quick]) == 0
     found = psnrs()
-    assert found["decoder_finetune, step 2"] == final
+    assert found["decoder_finetune at step 2"] == final
     assert len(set(found.values())) == 6
     for wrong, line in (("step=7", "it has kept 1 of predictive"), ("clips=no", "does not exist")):
         assert cli.main([*words, wrong]) == 2
         assert line in capsys.readouterr().err
 
 
-def test_an_export_gives_the_same_pixels_without_pvvae(tmp_path):
+def test_an_export_gives_the_same_pixels_without_pvvae(tmp_path, monkeypatch):
     assert cli.main(documented("using.md", "standalone")) == 0
     assert cli.main(["export", "box:cnn", "cnn", "--format", "standalone"]) == 0
+    source = re.search(r"(?s)```python\n(.*?)```", (ROOT / "docs/api.md").read_text())[1]
+    Path("unet.py").write_text(source.replace('"unet"', '"exported_unet"'))
+    monkeypatch.setitem(registry._members, BackboneConfig, {})
+    config = registry.load_plugin(Path("unet.py")).UNetConfig(latent_channels=4, width=8)
+    network = PredictiveVAE(config.build())
+    Autoencoder(network, describe(network, config)).save_pretrained("unet")
+    assert cli.main(["export", "unet", "plugin", "--format", "standalone"]) == 0
     x = to_pixels(moving_squares(5, 32, 48))
-    outputs = outputs_without_pvvae(["vae", "cnn"], x, tmp_path)
-    for source, found in zip((RUNS, "box:cnn"), outputs, strict=True):
+    outputs = outputs_without_pvvae(["vae", "cnn", "plugin"], x, tmp_path)
+    for source, found in zip((RUNS, "box:cnn", "unet"), outputs, strict=True):
         with torch.no_grad():
             assert torch.equal(found, Autoencoder.from_pretrained(source)(x).sample)
     for file in Path("vae").rglob("*.py"):
@@ -191,6 +202,12 @@ def test_every_name_of_a_vae_works_everywhere(capsys):
 def test_a_pipeline_stands_for_the_run_that_a_key_needs(run, key):
     config = program.load(RUNS / run / "config.yaml", [f"{key}={RUNS}"])[1]
     assert getattr(config, key) == read_config(RUNS / run)[key]
+
+
+def test_an_inherited_predictor_is_named():
+    config = program.load(ROOT / "configs/cnn/evaluate_reconstruction.yaml", [f"vae={RUNS}"])[1]
+    with pytest.raises(ConfigError, match=r"^predictor: runs/cnn/predictive: .*predictor=null"):
+        config.check(1)
 
 
 def test_a_kept_step_of_latte_samples():

@@ -59,6 +59,13 @@ def test_a_transformer_keeps_its_quality_on_wide_frames(wide, give):
     assert found > whole + 1
 
 
+@pytest.mark.parametrize(("gain", "is_tiled"), [(-0.1, False), (0.1, True)])
+def test_a_trial_decides_on_the_tiles(gain, is_tiled, wide, give, monkeypatch):
+    monkeypatch.setattr(long_video, "gain_of_tiles", lambda *_: gain)
+    assert ("cut into" in give("reconstruct", wide, "box:vit")[1]) == is_tiled
+    assert "cut into" not in give("reconstruct", wide, "box:lapped_vit")[1]
+
+
 def test_a_prediction_has_those_tiles_too(wide, give):
     lengths = "--frames", "5", "--observed", "1"
     out, err = give("predict", wide, "box:vit", *lengths)

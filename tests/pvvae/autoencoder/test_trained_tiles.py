@@ -8,7 +8,7 @@ import pytest
 import torch
 
 from pvvae.autoencoder import Autoencoder
-from pvvae.autoencoder.tiled import TiledBackbone, with_tile_key
+from pvvae.autoencoder.tiled import TiledBackbone, trial_pattern, with_tile_key
 from pvvae.autoencoder.tiling import Tiling
 from pvvae.autoencoder.trained_tiles import trained_tiling
 from pvvae.errors import ConfigError
@@ -51,7 +51,25 @@ def test_enable_tiling_takes_the_training_size_and_says_so(capsys):
     assert "tiles of 64x64 that overlap by 16" in capsys.readouterr().err
     assert torch.equal(model(WIDE).sample, expected)
     model.enable_tiling(overlap=128)  # this fitted the former default of 32 cells
-    assert model._tiling == Tiling(size=64, overlap=32)
+    assert model._tiling_for(64, 512) == Tiling(size=64, overlap=32)
+
+
+@pytest.mark.parametrize(
+    ("name", "frame", "is_tiled"),
+    [
+        ("vit", (128, 128), False),
+        ("vit", (64, 320), True),
+        ("lapped_vit", (128, 256), False),
+        ("balls", (64, 64), True),  # it cannot reconstruct the trial pattern at all
+    ],
+)
+def test_default_tiles_are_used_only_where_they_help(name, frame, is_tiled):
+    model = Autoencoder.from_pretrained(f"box:{name}").requires_grad_(False)
+    model.disable_tiling()
+    z = model.encode(trial_pattern(1, frame)).latent_dist.mean
+    whole = model.decode(z).sample
+    model.enable_tiling()
+    assert torch.equal(model.decode(z).sample, whole) != is_tiled
 
 
 @pytest.mark.parametrize("method", ["encode", "decode"])

@@ -2,6 +2,8 @@
 
 import os
 import pickle
+import weakref
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -12,7 +14,14 @@ from torch import nn
 from arch.cnn import CNN
 from arch.interface import Posterior
 from pvvae.errors import ConfigError
-from pvvae.pretrained.tensor_files import check_finite, fill, inflate, read_tensors
+from pvvae.pretrained.tensor_files import (
+    LazyTensors,
+    check_finite,
+    fill,
+    inflate,
+    open_tensors,
+    read_tensors,
+)
 from tests.arch.contract import awake
 from tests.arch.layers.image_cnn import ImageCNN
 from tests.pvvae.pretrained.small_network import small
@@ -162,3 +171,17 @@ def test_weights_of_another_architecture_leave_the_network_as_it_was(change, why
     with pytest.raises(ConfigError, match=f"^w: weights of another architecture: {why}"):
         fill(two, weights, where="w")
     torch.testing.assert_close(two.state_dict(), before, rtol=0, atol=0)
+
+
+def test_filling_a_network_holds_only_a_few_tensors_at_a_time(tmp_path):
+    saved, filled = (torch.nn.Sequential(*(torch.nn.Linear(2, 2) for _ in range(8))) for _ in "ab")
+    save_file(saved.state_dict(), tmp_path / "w.safetensors")
+    stored, read = open_tensors(tmp_path / "w.safetensors"), []
+
+    def watched(name):
+        assert sum(one() is not None for one in read) <= 1
+        read.append(weakref.ref(tensor := stored[name]))
+        return tensor
+
+    fill(filled, LazyTensors({name: partial(watched, name) for name in stored}), where="w")
+    torch.testing.assert_close(filled.state_dict(), saved.state_dict(), rtol=0, atol=0)

@@ -48,7 +48,7 @@ def component_pictures(
             columns = {f"{one.label}, rebuilt": to_uint8(whole[None])[0]}
             for place, part in enumerate(parts, start=1):
                 for what, change in (("content", part.content), ("motion", part.motion)):
-                    columns[f"{place}, {what}: {_strength(change):.1f}"] = _on_grey(change)
+                    columns[f"{place}, {what}: {_strength(change):z.1f}"] = _on_grey(change)
             made.append(Picture(f"{one.label}: {clips.title(number)}", columns))
     return made
 

@@ -88,7 +88,7 @@ def _film(title: str, truth: Frames, columns: Sequence[Column], *, observed: int
 
 
 def _caption(words: str, later: Frames, truth: Frames) -> str:
-    return words if words == "truth" else f"{words} {film.clip_psnr(later, truth):.1f} dB"
+    return words if words == "truth" else f"{words} {film.clip_psnr(later, truth):z.1f} dB"
 
 
 def write_films(made: Mapping[int, Sequence[Film]], folder: Path) -> None:

@@ -123,8 +123,8 @@ def _strength(one: Predictor) -> float:
 def _words(one: Estimate) -> str:
     if math.isnan(one.value):
         return "–"
-    ends = "" if one.interval is None else " [{:.2f}, {:.2f}]".format(*one.interval)
-    return f"{one.value:.2f}{ends}".replace("-", "−")
+    ends = "" if one.interval is None else " [{:z.2f}, {:z.2f}]".format(*one.interval)
+    return f"{one.value:z.2f}{ends}".replace("-", "−")
 
 
 def _plain(value: Any) -> Any:
