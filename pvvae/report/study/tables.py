@@ -9,15 +9,17 @@ import numpy as np
 from pvvae.metrics.machine_load import in_words
 from pvvae.report.formats.grid import ABSENT, Footnotes, Grid, Line, Slot
 from pvvae.study.answers.analysis import Analysis
-from pvvae.study.answers.claims import amount, effect_of, ends_of
+from pvvae.study.answers.claims import amount, compared_cells, ends_of, pooled_effect
 from pvvae.study.answers.controls import measured_controls
 from pvvae.study.answers.cost_comparison import COSTS, shown, title
 from pvvae.study.answers.step_zero import step_zero
 from pvvae.study.cells import Condition, cell_of
-from pvvae.study.outcomes import Outcome
-from pvvae.study.spec.entries import Measure, ValueReference
+from pvvae.study.outcomes import Outcome, arm_name
+from pvvae.study.spec.entries import ClaimEntry, Measure, ValueReference
 from pvvae.study.statistics.effects import mean_with_interval
 
+Pairs = Sequence[tuple[Condition, Condition]]
+"""Cells, each with the cell that it is compared with."""
 DATA = {"unique_samples": "Unique samples", "epochs": "Epochs", "steps": "Steps"}
 """Keys of outcomes that tables show, as far as they are known."""
 PAPER = (
@@ -105,21 +107,31 @@ def changes_grids(analysis: Analysis) -> list[Grid]:
         rows = [cell for cell in analysis.cells if (cell.arm, against.arm) in pairs]
         if rows and against.arm != study.arm({}):
             grids.append(_changes(analysis, rows, against))
-    return grids
+    pooled = {repr((c.arm, c.against, c.over)): c for c in study.comparisons if c.over}
+    return grids + [_pooled_changes(analysis, claim) for claim in pooled.values()]
+
+
+def _pooled_changes(analysis: Analysis, claim: ClaimEntry) -> Grid:
+    """A claim's change at each value of the factor that it pools, and then over all of them."""
+    pairs, over = compared_cells(analysis.study, claim, analysis.cells), claim.over
+    arm, against = (arm_name({f: v for f, v in c.arm.items() if f != over}) for c in pairs[0])
+    lines = [_line_of_changes(analysis, pair[0].name, [pair]) for pair in pairs]
+    lines.append(_line_of_changes(analysis, f"{arm}, pooled over {over}", pairs, over))
+    return _grid_of_changes(analysis, lines, f"{against} with the same {over}")
 
 
 def _changes(analysis: Analysis, others: Sequence[Condition], baseline: Condition) -> Grid:
-    columns = _shown(analysis)
-    lines = [
-        Line(
-            slots=(
-                Slot(text=cell.name, colour=analysis.colour(cell)),
-                *(_changed(m, cell, baseline, bold=analysis.concludes(m.name)) for m in columns),
-            )
-        )
-        for cell in others
-    ]
-    head = (Slot(text=f"against {baseline.name}"), *(_head(m) for m in columns))
+    lines = [_line_of_changes(analysis, cell.name, [(cell, baseline)]) for cell in others]
+    return _grid_of_changes(analysis, lines, baseline.name)
+
+
+def _line_of_changes(analysis: Analysis, name: str, pairs: Pairs, over: str = "") -> Line:
+    slots = (_changed(m, pairs, over, bold=analysis.concludes(m.name)) for m in _shown(analysis))
+    return Line(slots=(Slot(text=name, colour=analysis.colour(pairs[0][0])), *slots))
+
+
+def _grid_of_changes(analysis: Analysis, lines: Sequence[Line], against: str) -> Grid:
+    head = (Slot(text=f"against {against}"), *map(_head, _shown(analysis)))
     return Grid(
         title="",
         groups=(),
@@ -257,8 +269,8 @@ def _decimals(size: float, digits: int) -> int:
     return min(max(digits - 1 - math.floor(math.log10(size)), 0), 4)
 
 
-def _changed(measure: Measure, cell: Condition, baseline: Condition, *, bold: bool) -> Slot:
-    effect = effect_of(measure, cell.comparable(measure), baseline.comparable(measure))
+def _changed(measure: Measure, pairs: Pairs, over: str, *, bold: bool) -> Slot:
+    effect = pooled_effect(measure, pairs, over)
     if effect is None:
         return Slot(text=ABSENT)
     if not any(effect.changes):
@@ -267,7 +279,9 @@ def _changed(measure: Measure, cell: Condition, baseline: Condition, *, bold: bo
     return Slot(
         text=amount(effect.change, effect, measure),
         interval=ends_of(effect, sign=1) if effect.interval else "",
-        beside=f"{effect.agreeing} of {num} seeds" if num > 1 else "one seed",
+        beside=f"{effect.agreeing} of {num} {'pairs' if over else 'seeds'}"
+        if num > 1
+        else "one seed",
         rank="best" if bold and effect.seen else None,
     )
 

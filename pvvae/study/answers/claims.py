@@ -65,12 +65,8 @@ def _answer(
     study: Study, claim: ClaimEntry, measure: Measure, pairs: Sequence[tuple[Condition, Condition]]
 ) -> Answered:
     """Answer a claim from pairs of cells: one pair, or one at each value of ``claim.over``."""
-    if claim.over:
-        arms, others = (_placed(side, measure, claim.over) for side in zip(*pairs, strict=True))
-        effect, noun = effect_of(measure, arms, others), f"pairs (seed, {claim.over})"
-    else:
-        values = (cell.comparable(measure) for cell in pairs[0])
-        effect, noun = effect_of(measure, *values), "seeds"
+    effect = pooled_effect(measure, pairs, claim.over)
+    noun = f"pairs (seed, {claim.over})" if claim.over else "seeds"
     gaps = tuple(
         f"{arm_name(cell.arm)}, {gap}"
         for pair in pairs
@@ -99,6 +95,15 @@ def _answer(
         sentence=f"{sentence}.",
         gaps=gaps,
     )
+
+
+def pooled_effect(
+    measure: Measure, pairs: Sequence[tuple[Condition, Condition]], over: str
+) -> Effect | None:
+    """The effect in one pair of cells, or in one pair at each value of the factor ``over``."""
+    if not over:
+        return effect_of(measure, *(cell.comparable(measure) for cell in pairs[0]))
+    return effect_of(measure, *(_placed(side, measure, over) for side in zip(*pairs, strict=True)))
 
 
 def _placed(

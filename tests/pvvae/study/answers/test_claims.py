@@ -4,6 +4,8 @@ from dataclasses import replace
 
 import pytest
 
+from pvvae.report.study.tables import changes_grids
+from pvvae.study.answers.analysis import analyse
 from pvvae.study.answers.claims import Answered, answer_claims, effect_of
 from pvvae.study.cells import cells_of, foreign
 from pvvae.study.outcomes import Outcome
@@ -103,6 +105,19 @@ def test_a_claim_over_a_factor_pairs_runs_at_each_of_its_values() -> None:
     assert sorted(answer.effect.changes) == pytest.approx(sorted(r - 1 for r in ratios))
     assert answer.effect.pairs == ((0, "128"), (0, "64"), (1, "128"), (1, "64"))
     assert answer.verdict == "better"
+
+
+def test_a_pooled_claim_has_one_table_of_changes_even_without_a_verdict() -> None:
+    question, found = two_sizes()
+    question = replace(question, claims=question.claims * 2, inconclusive="It is too short.")
+    _, table = changes_grids(analyse(question, found))
+    assert table.head.slots[0].text == "against Baseline with the same clips"
+    assert [(line.slots[0].text, line.slots[1].beside) for line in table.lines] == [
+        ("+ predictive, 64", "2 of 2 seeds"),
+        ("+ predictive, 128", "2 of 2 seeds"),
+        ("+ predictive, pooled over clips", "4 of 4 pairs"),
+    ]
+    assert table.lines[-1].slots[1].text.startswith("−9")
 
 
 def test_a_pair_that_is_not_there_is_named_with_its_place() -> None:
