@@ -5,13 +5,16 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from launchers.arguments import add_command
+from pvvae.errors import ConfigError
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
 
 EXAMPLE = """\
-example:
+examples:
   pvvae status runs
+  pvvae status runs/vit_base --unneeded            lists what can be deleted, with sizes
+  pvvae status runs/vit_base --unneeded --delete   deletes it
 
 Prints a line for each run: folder, stage, progress, speed, remaining time, the latest metrics, and
 problems such as skipped steps, rollbacks and spikes. If a run has written nothing for ten minutes,
@@ -40,9 +43,29 @@ def add(commands: "Commands") -> None:
         metavar="RUNS",
         help="folder of runs; default: runs",
     )
+    status.add_argument(
+        "--unneeded",
+        action="store_true",
+        help="list the files that finished runs no longer need, and what is lost without them",
+    )
+    status.add_argument(
+        "--keep",
+        action="append",
+        choices=("replaced", "checkpoints", "optimizers"),
+        metavar="KIND",
+        help="with --unneeded: keep replaced, checkpoints or optimizers; can be repeated",
+    )
+    status.add_argument("--delete", action="store_true", help="delete what --unneeded lists")
 
 
 def _status(arguments: argparse.Namespace) -> int:
+    if arguments.unneeded:
+        from launchers.machines.unneeded import print_unneeded
+
+        print_unneeded(arguments.runs, keep=arguments.keep or (), delete=arguments.delete)
+        return 0
+    if arguments.delete or arguments.keep:
+        raise ConfigError("status: --delete and --keep need --unneeded; run that alone first")
     from launchers.run_status import print_status
 
     print_status(arguments.runs)

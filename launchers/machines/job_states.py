@@ -25,7 +25,14 @@ from pvvae.run.inputs import OutOfDateError, changed_captions, in_words
 from pvvae.run.interface import Input
 from pvvae.run.outdated import matters, outdating
 from pvvae.run.replaced import bring_back, set_aside
-from pvvae.run.resume import check_inputs, forbidden_changes, is_done, is_longer, other_data
+from pvvae.run.resume import (
+    WEIGHTS_ONLY,
+    check_inputs,
+    forbidden_changes,
+    is_done,
+    is_longer,
+    other_data,
+)
 
 RETRAIN = "--retrain was given"
 
@@ -150,6 +157,8 @@ def _with_own_state(job: Job) -> Job:
             why = found[0].replace(": ", " was ", 1).replace(" != ", " and is now ", 1) + more
             if not (found[0].startswith("steps: ") and is_longer(run, job.plain)):
                 return _outdated(job, why)
+        elif is_longer(run, job.plain) and any(run.glob(f"checkpoints/*/{WEIGHTS_ONLY}")):
+            why = f"steps is now {job.plain['steps']}"
         if not _is_accepted(job) and (changes := outdating(run, job.plain, finished=job.done)):
             return _outdated(job, in_words(changes))
     except ConfigError as error:
@@ -262,7 +271,8 @@ def _accepted(job: Job) -> Job:
     """An outdated training job, set to continue with its stored config and its present inputs."""
     run, why, command = Path(job.name), job.why, job.command
     assert isinstance(command, StageCommand)
-    if forbidden_changes(run, job.plain, job.config):
+    cannot_go_on = any(run.glob(f"checkpoints/*/{WEIGHTS_ONLY}"))
+    if cannot_go_on or forbidden_changes(run, job.plain, job.config):
         command = replace(command, config=run / "config.yaml", sets={"run": job.name})
     job = replace(stage_job(command), after=job.after, why=why)
     if job.problem or is_done(run, job.plain) or lost_weights(run):

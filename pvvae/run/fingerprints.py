@@ -126,8 +126,8 @@ def _of_run(run: Path, *, encoder: bool, former: bool) -> Fingerprint | None:
         return _known(digest_of([one and one.digest for one in given]) if any(given) else None)
     for path in sorted(run.glob(f"checkpoints/step_{8 * '[0-9]'}/manifest.json"))[-1:]:
         with expected_form(path):
-            manifest = read_object(path)
-            return Fingerprint(digest_of(manifest["files"]), int(manifest["step"]))
+            saved = read_object(path)  # it keeps its digest if its optimizer's state is deleted
+            return Fingerprint(saved.get("digest") or digest_of(saved["files"]), int(saved["step"]))
     return None
 
 

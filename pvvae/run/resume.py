@@ -43,9 +43,7 @@ FREE_WITHIN: Mapping[str, Sequence[str]] = {
 """The same for keys inside a section. They choose a location, or how the same result is
 computed."""
 FREE_GOING_ON = (
-    "workers",
-    "data.workers",
-    "latents.workers",
+    *("workers", "data.workers", "latents.workers"),
     "engine.memory_format",
     "max_unusable",
     "loop.log_every",
@@ -62,27 +60,25 @@ when a run resumes, but they are part of its address in a study."""
 MICRO_BATCHES = ("slots", "data.slots", "data.buckets")
 """Paths of keys that cut a step into micro-batches. They may change if the step keeps its size."""
 LENGTH = (
-    "steps",
+    *("steps", "loop.patience"),
     *(
         f"{optimizer}.{key}"
         for optimizer in ("optimizer", "discriminator_optimizer")
         for key in ("schedule", "cooldown", "final_ratio")
     ),
-    "loop.patience",
 )
 """Paths of keys that decide when and how a run ends. A branch may differ from its trunk in them."""
 EXTENSIBLE = ("constant", "cooldown")
 """Schedules under which a longer run begins with the same learning rates as a shorter one."""
+WEIGHTS_ONLY = ".weights_only"
+"""Marks a checkpoint from which the optimizer's state has been deleted."""
 
 
 def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None) -> None:
     """Refuse to go on in a folder with another config or changed inputs, if it has results.
 
-    Args:
-        folder: of a run, or where one will be.
-        plain: the resolved config, ``stage`` included.
-        config: its dataclass. Keys that are newer than the run must have its defaults; without it
-            they are left for the stage to check.
+    ``plain`` is the resolved config with its ``stage``, and ``config`` is its dataclass. Keys that
+    are newer than the run must have that class's defaults; without it, the stage checks them.
 
     Raises:
         ConfigError: naming the first key that differs, or the inputs that have changed.
@@ -90,6 +86,9 @@ def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None
     if not is_begun(folder):
         check_latents_current(plain)
         return
+    done = is_finished(folder) and not is_longer(folder, plain)
+    if not done and any(folder.glob(f"checkpoints/*/{WEIGHTS_ONLY}")):
+        raise ConfigError(f"{folder}: its optimizer state is gone; use it as init= of a new run")
     if other := forbidden_changes(folder, plain, config):
         other.sort(key=lambda line: "optimizer.name: " not in line)  # it explains the others
         if other[0].startswith("batch: ") and "slots" in plain:
@@ -106,7 +105,7 @@ def check_same_config(folder: Path, plain: Mapping[str, Any], config: Any = None
             f"choose another run=...{keeping}, or continue it as it began: "
             f"pvvae train {folder / 'config.yaml'} run={folder}"
         )
-    check_inputs(folder, plain, done=is_finished(folder) and not is_longer(folder, plain))
+    check_inputs(folder, plain, done=done)
 
 
 def check_same_as_trunk(trunk: Path, plain: Mapping[str, Any], config: Any) -> None:

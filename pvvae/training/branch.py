@@ -32,7 +32,13 @@ from pvvae.run.folder import (
 from pvvae.run.inputs import GENERATOR
 from pvvae.run.progress_bar import say
 from pvvae.run.provenance_file import NEW_DATA_STEP, PROVENANCE, read_provenance
-from pvvae.run.resume import EXTENSIBLE, check_same_as_trunk, other_data, schedules_other_than
+from pvvae.run.resume import (
+    EXTENSIBLE,
+    WEIGHTS_ONLY,
+    check_same_as_trunk,
+    other_data,
+    schedules_other_than,
+)
 from pvvae.training.loop import LoopConfig
 
 FITTED = ("baseline/*", "latents.json", GENERATOR, "clips/*_start.npy")
@@ -89,6 +95,8 @@ def branch_point(config: Branching, *, stage: str | None = None) -> Path | None:
 def _newest(trunk: Path, *, until: int) -> Path:
     folders = checkpoint_folders(trunk / "checkpoints")
     usable = [path for path in folders if step_of_folder(path) <= until]
+    if any((path / WEIGHTS_ONLY).exists() for path in usable[-1:] or folders):
+        raise ConfigError(f"the optimizer state of {trunk} is gone; set init={trunk} instead")
     if not usable:
         steps = ", ".join(str(step_of_folder(path)) for path in folders) or "none"
         raise ConfigError(
@@ -129,6 +137,8 @@ def longer_from(config: Branching) -> int:
     stored = {key: value for key, value in read_config(run).items() if key != "stage"}
     if config.loop.patience is not None:
         raise ConfigError("a run with loop.patience needs constant learning rates to go on")
+    if any(run.glob(f"checkpoints/*/{WEIGHTS_ONLY}")):
+        raise ConfigError("its optimizer state is gone")
     shorter = codec.decode(type(config), stored, f"{run}/config.yaml")
     shared = shared_steps(config, shorter)
     whole = (path for path in checkpoint_folders(run / "checkpoints") if not missing_part(path))

@@ -93,6 +93,18 @@ def started(finished, group, tmp_path, monkeypatch):
     return found
 
 
+def test_freeing_the_disk_outdates_nothing_and_longer_training_is_refused(started, capsys):
+    assert cli.main(["status", str(RUNS), "--unneeded", "--delete"]) == 0
+    assert "Freed" in capsys.readouterr().out and states() == {}
+    assert open_as_scored(RUNS).decoder is not None
+    assert run("latte.steps=6") != 0
+    assert "its optimizer state is gone" in capsys.readouterr().err
+    assert states() == {} and run("latte.steps=6", "--accept") == 0 and started == []
+    for more in ([], ["run=branch", f"branch={RUNS}/latte"]):
+        assert cli.main(["train", f"{RUNS}/latte/config.yaml", "steps=6", *more]) != 0
+        assert "optimizer state" in capsys.readouterr().err
+
+
 def test_longer_training_makes_the_samples_again_and_the_terminal_stays_short(started, capsys):
     assert states("latte.steps=6") == {"latte": "continues", "samples": "outdated"}
     capsys.readouterr()
