@@ -1,5 +1,6 @@
 # Figure 5b: data scaling with and without prediction. Ours: seven nested subsets, steps the same for all; the paper names neither.
 # Run: pvvae study configs/studies/figure5b.yaml
+# It plans 185 runs. To learn what more of your own videos would gain, use data_size.yaml.
 extends: base.yaml
 title: "Figure 5b: data scaling"
 folder: runs/studies/figure5b

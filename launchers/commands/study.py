@@ -26,6 +26,7 @@ examples:
   pvvae study configs/studies/table4.yaml --slurm slurm.partition=gpu slurm.at_once=8
   pvvae study configs/studies/table4.yaml --seeds 0 1 2 3    a fourth seed, nothing repeated
   pvvae study configs/studies/table4.yaml --report           the page, from what is there
+  pvvae study configs/studies/data_size.yaml pipeline=runs/vit_base
 
 The file lists stages, factors that change them, seeds, and what is measured. A cell is one
 combination of factors. Runs that cells have in common are run once, or taken from the folders under
@@ -290,6 +291,7 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
     from launchers.studies.flops import TrainingFlops
     from pvvae.addresses import is_remote
     from pvvae.report.study.page import write_study_page
+    from pvvae.study.answers.analysis import analyse
     from pvvae.study.cells import cells_of, standing
     from pvvae.study.outcomes import file_name, read_outcomes, write_outcome
     from pvvae.study.runs.gathering import found_now
@@ -316,5 +318,7 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
         from launchers.studies.withheld import write_forecasts
 
         write_forecasts(study, asked.whole.cells, outcomes)
+    if asked.study.answer.doubling:
+        print(*analyse(asked.reported, outcomes).opening, sep="\n")
     print(write_study_page(asked.reported, outcomes, out or asked.folder, command=asked.again))
     return 0

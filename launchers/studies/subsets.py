@@ -13,6 +13,7 @@ from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.subset import parse_fraction
 from pvvae.errors import ConfigError
 from pvvae.study.spec.study import Study
+from pvvae.study.statistics.model_selection import FEWEST
 
 COMMAND = "pvvae data subset "
 HELD_OUT = 0.1
@@ -23,6 +24,9 @@ def without_empty_subsets(study: Study, recipe: Recipe) -> Study:
     """The study without the values of factors whose fraction is less than one video.
 
     The recipe gets a note that names them. A study that lists its cells or curves is left as it is.
+
+    Raises:
+        ConfigError: if too few subsets remain to say what twice the videos would gain.
     """
     commands = {name: entry.command or "" for name, entry in study.stages.items()}
     stages = [
@@ -38,6 +42,13 @@ def without_empty_subsets(study: Study, recipe: Recipe) -> Study:
             if any(_is_empty(sets.get(stage, {}).get("fraction"), count) for stage in stages)
         ]
         factors[factor] = {label: sets for label, sets in values.items() if label not in empty}
+        if empty and study.answer.doubling and len(factors[factor]) < FEWEST:
+            shares = (values[label].get(stage, {}) for label in empty for stage in stages)
+            least = min(parse_fraction(str(sets.get("fraction", 1))) for sets in shares)
+            raise ConfigError(
+                f"videos: about {count} are for training, but a share of {least} needs "
+                f"{math.ceil(1 / least)}; add videos, or cut long ones into several files"
+            )
         if empty:
             recipe.notes.append(
                 f"videos: about {count} are for training, so {factor} {', '.join(empty)} would "

@@ -19,6 +19,7 @@ from launchers.recipe.request import RecipeRequest
 from launchers.recipe.resolutions import buckets
 from launchers.recipe.sizes import read_size, size_label
 from launchers.studies.cell_sets import is_relative
+from launchers.studies.pipeline_settings import PIPELINE, on_pipeline, with_pipeline_data
 from launchers.studies.subsets import without_empty_subsets
 from launchers.studies.words import is_own
 from pvvae import config as codec
@@ -63,6 +64,15 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
         ConfigError: for anything wrong with these. Faults of the data are the recipe's problems.
     """
     declared = codec.read_yaml(path).get("variables") or ()
+    pipeline = None
+    if PIPELINE in declared:  # its folder may also be given without the variable's name
+        named = [word for word in words if "=" not in word or word.startswith(f"{PIPELINE}=")]
+        if len(named) > 1:
+            raise ConfigError(
+                f"{PIPELINE}: got {' and '.join(map(quoted, named))}; name one folder"
+            )
+        pipeline = named[0].removeprefix(f"{PIPELINE}=") if named else None
+        words = [word for word in words if word not in named]
     own = [word for word in words if is_own(word) and word.partition("=")[0] not in declared]
     request = RecipeRequest.read([word for word in words if word not in own])
     typed, keys = request.variables, request.keys
@@ -70,6 +80,10 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
     asked = size_label(str(given.get("size", "full")))
     on_balls = "videos" in given and names_balls(str(given["videos"]))
     study = read_study(path, own, adapted=len(own) < len(words), size=asked, on_balls=on_balls)
+    if (pipeline := study.variables.get(PIPELINE) if pipeline is None else pipeline) is not None:
+        if typed:
+            raise ConfigError(f"{next(iter(typed))}: comes from {pipeline}; leave one of them out")
+        study = on_pipeline(study, Path(str(pipeline)).expanduser())
     chosen = {name: str(value) for name, value in study.variables.items() if is_variable(name)}
     placeholders = {
         name: keys.pop(name, value) for name, value in study.variables.items() if name not in chosen
@@ -83,13 +97,17 @@ def read_with_variables(path: Path, words: Sequence[str]) -> tuple[Study, SetsOf
             overrides.update(study.sizes.get(label, {}).get(name, {}))
     try:
         sets, recipe = _recipe(study, stated, variables, keys)
+        recipe = recipe if pipeline is None else with_pipeline_data(recipe, study)
         study = without_empty_subsets(study, recipe)
     except ConfigError as error:
         raise ConfigError(f"{path}: {error}") from None
     fixed = {word.partition("=")[0] for word in own} | (
-        {"folder"} if declared and not typed else set()
+        {"folder"} if declared and not typed and pipeline is None else set()
     )
-    places = {key: value for key, value in _places(study, recipe).items() if key not in fixed}
+    places = _places(study, recipe)
+    if pipeline is not None:
+        places = {"folder": f"{study.folder}/from_{Path(study.pipelines[0]).absolute().name}"}
+    places = {key: value for key, value in places.items() if key not in fixed}
     study = replace(
         study,
         stages=_stages(
@@ -189,6 +207,8 @@ def _recipe(
     for variant, given, stage in zip(variants, stages, recipe.stages, strict=True):
         typed = keys_for(given, keys, names=names)
         later = {k: v for k, v in stated[variant[0]].items() if _is_late(k, v) and k not in typed}
+        if "images" in variables and stage.output == "image_vae":
+            later.pop("data.train", None)
         sets[variant] = {key: value for key, value in stage.sets.items() if key != "run"} | later
         if BUCKETS in typed and variant[1] != PLAIN:  # what a factor sets wins over a key
             sets[variant] |= {k: v for k, v in given.sets.items() if k == BUCKETS}

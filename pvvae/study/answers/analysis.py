@@ -18,7 +18,7 @@ from pvvae.study.answers.scaling_sentences import (
     law_sentences,
     repetition_sentence,
 )
-from pvvae.study.answers.scaling_summary import summary_lines
+from pvvae.study.answers.scaling_summary import doubling_lines, summary_lines
 from pvvae.study.cells import Condition, cells_of, foreign, standing
 from pvvae.study.outcomes import Outcome, arm_name
 from pvvae.study.spec.study import Study
@@ -107,7 +107,7 @@ class Analysis:
             return self.sentences
         found, doubts = (self.laws.found, self.laws.doubts) if self.laws else ({}, {})
         curves = [[doubt] for doubt in doubts.values()] + [
-            summary_lines(name, law, self.study, self.cells)
+            self._doubling(name, law) + summary_lines(name, law, self.study, self.cells)
             for name, law in found.items()
             if name not in doubts
         ]
@@ -120,6 +120,13 @@ class Analysis:
         if not lines:
             lines = list(dict.fromkeys([*self.sentences[:1], *self._savings, *self.sentences]))
         return lines[:SUMMARY_LINES]
+
+    def _doubling(self, name: str, law: Scaling) -> list[str]:
+        """What twice the size would gain, and the first claim, if the study asks for that."""
+        if not self.study.answer.doubling:
+            return []
+        claims = [claim.sentence for claim in self.claims[:1]]
+        return doubling_lines(name, law, self.study, self.cells) + claims
 
     @property
     def _savings(self) -> list[str]:

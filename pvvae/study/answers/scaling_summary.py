@@ -3,12 +3,14 @@
 import math
 from collections.abc import Sequence
 
+from pvvae.study.answers.claims import effect_of, plain_minus, sentence_of
+from pvvae.study.answers.doubts import sized_cells
 from pvvae.study.answers.scaling_sentences import identified, interval_text, loss_format, scales
 from pvvae.study.cells import Condition
 from pvvae.study.spec.study import Study
 from pvvae.study.statistics.data_needed import SATURATED, Needed, saturated_from
 from pvvae.study.statistics.observations import sample_of, size_name
-from pvvae.study.statistics.scaling import Scaling
+from pvvae.study.statistics.scaling import Scaling, gain_of_doubling
 
 
 def summary_lines(name: str, found: Scaling, study: Study, cells: Sequence[Condition]) -> list[str]:
@@ -44,6 +46,28 @@ def summary_lines(name: str, found: Scaling, study: Study, cells: Sequence[Condi
             f"{forecast.measured:{form}}{other}."
         )
     return lines
+
+
+def doubling_lines(
+    name: str, found: Scaling, study: Study, cells: Sequence[Condition]
+) -> list[str]:
+    """What twice the largest size would gain, and what the last increase did gain."""
+    measure, size = study.drawn, size_name(study.answer.x)
+    (fewer, smaller), (most, largest) = sized_cells(name, study, cells)[-2:]
+    twice = f"{name}: twice the {size} ({2 * most:,.0f} instead of {most:,.0f})"
+    if saturated_from(sample_of(found.observations)) is not None:
+        answer = f"would probably lower {measure.label} by less than {SATURATED:.0%}"
+    elif scales(found):
+        gain, ends = gain_of_doubling(found)
+        verb = "would" if identified(found) else "might"
+        answer = f"{verb} lower {measure.label} by {gain:.1%}{interval_text(ends, 'z.1%')}"
+        answer += f", or {-10 * math.log10(1 - gain):.2f} dB" * (measure.value == "mse")
+        answer += "; this is a rough estimate, so add seeds" * (not identified(found))
+    else:
+        answer = "cannot be judged, since these runs show no clear trend; add seeds or steps"
+    effect = effect_of(measure, largest.comparable(measure), smaller.comparable(measure))
+    last = sentence_of(f"Going from {fewer:,.0f} to {most:,.0f} {size}", measure, effect)
+    return [plain_minus(f"{twice} {answer}."), f"{last}."]
 
 
 def _span(found: Scaling) -> str:

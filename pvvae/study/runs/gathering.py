@@ -115,6 +115,7 @@ def _with_known(found: Outcome, earlier: Outcome | None) -> Outcome:
     if earlier is None or earlier.runs != found.runs or earlier.stale:
         return found
     hours = {name: earlier.costs[name] for name in ("seconds",) if name in earlier.costs}
+    found = replace(found, data={**earlier.data, **found.data})  # its clips may be gone
     return replace(found, costs={**hours, **found.costs}, machine=found.machine or earlier.machine)
 
 

@@ -203,7 +203,8 @@ def _check_over(study: DeclaredStudy, claim: ClaimEntry) -> None:
         chosen = getattr(claim, where)
         if isinstance(chosen, str) or claim.over in chosen:
             raise ConfigError(
-                f"{where}: the claim is over all values of {claim.over!r}; name other factors"
+                f"{where}: cannot choose a value of {claim.over!r}, because `over` pools all of "
+                "them; write it as {FACTOR: VALUE} with another factor, or remove `over`"
             )
 
 
@@ -216,6 +217,8 @@ def _check_answer(study: DeclaredStudy) -> None:
         known(answer.by, study.factors, "factor")
     if answer.summary and not answer.y:
         raise ConfigError("summary: needs a measure to plot; name it as y")
+    if answer.doubling and not (answer.kind == "scaling" and answer.summary):
+        raise ConfigError("doubling: is part of a law's summary; set kind: scaling, summary: true")
     for curve in answer.targets:
         known(curve, filter(None, dict.fromkeys(map(answer.curve_of, study.arms))), "curve")
     costs = (*study.costs, "seconds", "flops")

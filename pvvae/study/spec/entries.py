@@ -233,6 +233,9 @@ class Answer:
     """Whether the main result of a study of curves is the steps that each row needs to reach the
     baseline's final ``y``. In a seed where a row never does, both are timed to that row's own final
     value, so that every seed counts."""
+    doubling: bool = field(default=False, metadata={"omit_default": True})
+    """Whether the summary of a scaling study opens with what twice the largest size would gain. The
+    summary is then printed in the terminal too."""
     targets: dict[str, Positive] = field(default_factory=dict)
     """Target loss for each scaling curve, for which the summary estimates the required size; by
     default 10% below the loss at the largest size."""

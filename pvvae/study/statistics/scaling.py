@@ -136,6 +136,18 @@ def without_smallest(found: Scaling, *, target: float | None = None) -> Scaling:
     return found
 
 
+def gain_of_doubling(found: Scaling) -> tuple[float, ConfidenceInterval | None]:
+    """The share by which the law's loss falls at twice the largest size, and its 90% interval."""
+    runs = [run for run in found.observations if run.size >= found.smallest]
+    sample, largest = replace(sample_of(runs), pure=found.pure), found.sizes[-1]
+    gain = 1 - found.at(2 * largest) / found.at(largest)
+    if (drawn := redrawn(sample, sample.law(), seed=0)) is None:
+        return gain, None
+    before, after = drawn.at(np.array([largest, 2 * largest])).T
+    low, high = interval(1 - after / before)
+    return gain, (min(low, gain), max(high, gain))
+
+
 def difference_of_exponents(
     one: Sequence[Observation], other: Sequence[Observation], *, seed: int = 0
 ) -> ExponentDifference:

@@ -198,7 +198,7 @@ VAE = "cell 'baseline', stage 'vae': "
                     }
                 ]
             },
-            "claims[0]: arm: the claim is over all values of 'objective'; name other factors",
+            "claims[0]: arm: cannot choose a value of 'objective', because `over` pools all",
         ),
         (
             {

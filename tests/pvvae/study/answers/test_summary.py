@@ -48,6 +48,20 @@ def test_the_size_for_a_target_inverts_the_law(law, target, size):
     assert "β = 0." in stated and "needs about" in need and "at 512 source videos" in forecast
 
 
+@pytest.mark.parametrize(
+    ("law", "words"),
+    [
+        (lambda d: 2 + 8 * d**-0.5, "would lower gFVD by 4.4% [4."),
+        pytest.param(lambda d: 2.0, "by less than 1%", marks=pytest.mark.matrix),
+        pytest.param(lambda d: d**0.1, "cannot be judged", marks=pytest.mark.matrix),
+    ],
+)
+def test_the_summary_says_what_twice_the_videos_would_gain(law, words):
+    forecast, measured, *_ = answered({"A": law}, doubling=True).opening
+    assert "(1,024 instead of 512)" in forecast and words in forecast
+    assert measured.startswith("Going from 256 to 512 source videos")
+
+
 def test_a_smallest_size_far_above_the_law_is_left_out_and_named():
     analysis = answered({"A": lambda d: (2 + 8 * d**-0.5) * (5 if d == 8 else 1)})
     law = analysis.laws.found["A"]

@@ -1,0 +1,54 @@
+# What would twice the videos gain? One VAE, the Transformer or backbone=cnn, on five nested subsets of your videos.
+# Run: pvvae study configs/studies/data_size.yaml videos=DIR size=small
+# pipeline=FOLDER takes the videos and all settings from a pipeline. include=latte adds generation. It needs 16 training videos.
+title: What twice the videos would gain
+folder: runs/studies/data_size
+note: >-
+  The rows differ only in their share of the training videos. All take the same steps, and are scored on the same held-out clips, with pixels
+  in [-1, 1]. Each seed draws its own nested subsets. No decoder is fine-tuned. More videos may gain more with longer training or a larger network.
+variables: {videos: data/mine, size: full, backbone: vit, pipeline: null}
+pipelines: [runs/vit]
+seeds: [0, 1]
+stages:
+  subset:
+    command: "pvvae data subset {train} --videos --fraction {fraction} --seed {seed} --out {run}"
+    set: {train: "{train}"}
+  images:
+    config: configs/cnn/image_pretrain.yaml
+    set: {data.train: "{vae.data.train}"}
+  vae:
+    config: configs/cnn/predictive.yaml
+    set: {init: $images, data.train: $subset}
+factors:
+  model: {VAE: {}}               # the name of the curve
+  videos:
+    1/16: {subset: {fraction: 1/16}}
+    1/8: {subset: {fraction: 1/8}}
+    1/4: {subset: {fraction: 1/4}}
+    1/2: {subset: {fraction: 1/2}}
+    all: {vae: {data.train: "{train}"}}   # not a subset, so that a pipeline's runs can be reused
+baseline: {videos: all}
+data: vae
+answer: {kind: scaling, x: videos, y: mse, by: model, summary: true, doubling: true}
+measures:
+  mse: {stage: vae, of: held_out, value: mse}
+  psnr: {stage: vae, of: held_out, value: psnr}
+optional:
+  latte:                         # each Latte learns from the videos that its VAE saw
+    stages:
+      latents:
+        config: configs/cnn/extract_latents.yaml
+        set: {vae: $vae, train: "{vae.data.train}"}
+      latte:
+        config: configs/cnn/latte.yaml
+        set: {latents: $latents}
+      samples:
+        config: configs/cnn/generate.yaml
+        set: {latte: $latte, vae: $vae}
+      generated:
+        config: configs/cnn/evaluate_generation.yaml
+        set: {samples: $samples, controls: true, real_features: runs/studies/features}
+    measures:
+      gfvd: {stage: generated, value: fvd}
+    claims:
+      - {subject: Going from half of the videos to all, measure: gfvd, arm: {videos: all}, against: {videos: 1/2}}
