@@ -218,3 +218,29 @@ def test_a_kept_step_of_latte_samples():
     )
     assert torch.equal(late, final) and not torch.equal(early, final)
     assert cli.main(["sample", "--run", str(first), "--num", "1", "--steps", "1"]) == 0
+
+
+@pytest.mark.parametrize("trains", [False, pytest.param(True, marks=pytest.mark.matrix)])
+def test_the_study_of_data_size_starts_from_the_pipeline(trains, capsys):
+    words = documented("studies.md", "data_size.yaml")
+    assert cli.main([*words, "seeds=[0]"] if trains else [*words, "--dry-run"]) == 0
+    said = capsys.readouterr().out
+    assert ("twice the videos (" if trains else "--videos --fraction 1/16") in said
+
+
+def test_freeing_the_disk_outdates_nothing(tmp_path, monkeypatch, capsys):
+    def stored():
+        return sum(path.stat().st_size for path in RUNS.glob("*/checkpoints/**/*.safetensors"))
+
+    for folder in (RUNS, "data", "DIR"):
+        shutil.copytree(folder, tmp_path / folder)
+    monkeypatch.chdir(tmp_path)
+    before, weights = stored(), Autoencoder.from_run(RUNS).state_dict()
+    assert cli.main(documented("runs.md", "--unneeded")) == 0
+    assert "predictive/checkpoints/step_00000001" in capsys.readouterr().out
+    assert stored() == before
+    assert cli.main(documented("runs.md", "--delete")) == 0
+    assert stored() < before / 3
+    jobs = read_pipeline(ROOT / PIPELINE[1], PIPELINE[2:]).jobs
+    assert [job.state for job in jobs if job.plain] == ["finished"] * 8
+    torch.testing.assert_close(Autoencoder.from_run(RUNS).state_dict(), weights, rtol=0, atol=0)

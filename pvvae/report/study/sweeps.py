@@ -87,4 +87,4 @@ def _plot(analysis: Analysis, sweeps: Sequence[Swept]) -> Plot:
         scale(axes, values, log=False)
         legend(axes, [(one.cell, _colour(analysis, one), "-") for one in sweeps])
         title = f"{MEASURES[measure][0]} in stage {stage}"
-        return Plot(name=name, title=title, svg=svg_of(figure, name))
+        return Plot(name=name, title=title, svg=svg_of(figure, name), marks="ring: chosen rate")

@@ -101,7 +101,7 @@ def difference_sentence(
         who = " and ".join(degenerate)
         what = f"{who} {'is' if len(degenerate) == 1 else 'are'} degenerate"
         return f"Exponents of {one} and {other} cannot be compared: {what}."
-    size = f"{difference.value:+.2f}{interval_text(difference.interval, '+.2f')}"
+    size = f"{difference.value:+z.2f}{interval_text(difference.interval, '+z.2f')}"
     runs = f"β differs by {size}, {difference.pairs} pairs of runs"
     if (ends := difference.interval) is None or ends[0] <= 0 <= ends[1]:
         least = DETECTABLE * (ends[1] - ends[0]) / 2 if ends else 0.0
