@@ -25,11 +25,11 @@ from pvvae.planning.encoding_and_sampling import (
 )
 from pvvae.planning.plan import Machines
 from pvvae.planning.vae_rehearsal import META
-from pvvae.pretrained.box import located, run_of
+from pvvae.pretrained.box import located
 from pvvae.pretrained.denoisers import denoiser_config, generator_facts, holds_denoiser
 from pvvae.pretrained.vae_folder import is_published
 from pvvae.pretrained.vae_source import fresh_vae
-from pvvae.run.folder import is_run
+from pvvae.run.folder import is_run, run_of
 from stages import extract_latents, generate, program
 
 MOMENTS, HALF = 2, 2

@@ -38,7 +38,7 @@ REFUSALS = (
 """What an operating system says when it does not let one write, or no longer can."""
 
 
-def write_atomic(path: Path, write: Callable[[Path], None], *, shared: bool = False) -> None:
+def write_atomic(path: Path, write: Callable[[Path], object], *, shared: bool = False) -> None:
     """Let ``write`` fill a temporary file beside ``path``, then put it in place.
 
     Args:

@@ -132,7 +132,7 @@ def decode(plain: Mapping[str, Any], path: Path) -> tuple[Callable[[Any], None],
 
 def _with_runs(plain: Mapping[str, Any]) -> Mapping[str, Any]:
     """Replace a pipeline's folder by the run that it stands for, under every key that names one."""
-    found = {}
+    found: dict[str, str] = {}
     for key in interface_of(plain).inputs if plain.get("stage") in names() else ():
         name, value = key.rpartition(".")[2], value_at(plain, key)
         if name in _RUN_KEYS and isinstance(value, str) and value and os.path.isdir(value):

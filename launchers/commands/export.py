@@ -125,11 +125,11 @@ def add(commands: "Commands") -> None:
 
 
 def _export(arguments: argparse.Namespace) -> int:
-    from pvvae.pretrained.box import model_folder, run_of
     from pvvae.pretrained.denoisers import holds_denoiser
     from pvvae.pretrained.runs import checkpoint_of
     from pvvae.pretrained.scored_runs import holds_runs, latents_in, scored_vae
-    from pvvae.run.folder import is_run
+    from pvvae.pretrained.weight_files import model_folder
+    from pvvae.run.folder import is_run, run_of
 
     source = arguments.run = model_folder(arguments.run)
     if run_of(source) != source:

@@ -69,10 +69,10 @@ def _push(arguments: argparse.Namespace) -> int:
     from tempfile import TemporaryDirectory
 
     from pvvae.files import write_text
-    from pvvae.pretrained.box import run_of
     from pvvae.pretrained.denoisers import holds_denoiser
     from pvvae.pretrained.runs import checkpoint_of
     from pvvae.pretrained.scored_runs import holds_runs
+    from pvvae.run.folder import run_of
 
     if (run := run_of(arguments.run)) != arguments.run:
         arguments.run, arguments.step = run, checkpoint_of(arguments.run, arguments.step).step

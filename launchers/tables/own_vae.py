@@ -9,13 +9,13 @@ from typing import Any
 from pvvae import config as codec
 from pvvae.addresses import is_remote
 from pvvae.errors import ConfigError, quoted
-from pvvae.pretrained.box import run_of, vae_path
+from pvvae.pretrained.box import vae_path
 from pvvae.pretrained.inherited import weight_facts
 from pvvae.pretrained.peer_names import peer_of
 from pvvae.pretrained.runs import vae_config
 from pvvae.pretrained.scored_runs import holds_runs, scored_vae, stored_evaluation
 from pvvae.run.data_seen import value_at
-from pvvae.run.folder import checkpoint_folders, is_run, read_config, step_of_folder
+from pvvae.run.folder import checkpoint_folders, is_run, read_config, run_of, step_of_folder
 
 WORDS = ("clips", "videos", "step", "beside")
 """Their values are text as typed, not YAML: a folder may be called 2024."""

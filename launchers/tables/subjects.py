@@ -87,9 +87,10 @@ def open_subject(subject: SubjectEntry, *, made: bool = False, whole: bool = Fal
     Raises:
         ConfigError: if it is ours and not there, or not said, or said twice.
     """
-    from pvvae.pretrained.box import run_of, vae_path  # these import torch
+    from pvvae.pretrained.box import vae_path  # these import torch
     from pvvae.pretrained.peer_names import peer_of, plugins_of
     from pvvae.pretrained.vae_folder import is_published
+    from pvvae.run.folder import run_of
 
     vae, plugins = _vae(subject)
     if isinstance(vae, str) and not made and (peer := peer_of(vae)) is not None:

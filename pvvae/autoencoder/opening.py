@@ -9,13 +9,14 @@ from pathlib import Path
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.box import model_folder, run_of, vae_path
+from pvvae.pretrained.box import vae_path
 from pvvae.pretrained.inherited import lost_statistics, weight_facts
 from pvvae.pretrained.runs import channel_facts, load_vae, vae_config
 from pvvae.pretrained.scored_runs import holds_runs, latents_in
 from pvvae.pretrained.stored_facts import PredictionFacts
 from pvvae.pretrained.vae_folder import AutoencoderConfig, describe, read_folder
-from pvvae.run.folder import is_run
+from pvvae.pretrained.weight_files import model_folder
+from pvvae.run.folder import is_run, run_of
 from pvvae.vae.predictor import prediction_facts
 
 

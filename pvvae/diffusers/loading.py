@@ -117,8 +117,8 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
     def _locate(cls, name: str | Path, **options: Any) -> tuple[Any, dict[str, Any]]:
         """The folder behind a name and facts that its config lacks, or else the opened model."""
         # A standalone export replaces this method, and so need not carry these modules.
-        from pvvae.pretrained.box import pretrained_path, run_of, vae_path
-        from pvvae.run.folder import is_run
+        from pvvae.pretrained.box import pretrained_path, vae_path
+        from pvvae.run.folder import is_run, run_of
         from pvvae.vae.predictor import boxed_facts
 
         folder = vae_path(source := pretrained_path(name, **options))

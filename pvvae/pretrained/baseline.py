@@ -11,8 +11,8 @@ from arch.interface import Backbone, BackboneConfig
 from pvvae import seeding
 from pvvae.distributed.life import alive
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.box import run_of
 from pvvae.pretrained.vae_folder import describe, is_published, read_folder, write_folder
+from pvvae.run.folder import run_of
 
 FOLDER = "baseline"
 """Where a run keeps its baseline, in the format of an exported VAE."""

@@ -12,7 +12,6 @@ Where a run's folder is asked for, ``box:NAME`` is network NAME of either, and
 """
 
 import os
-import re
 from dataclasses import dataclass, field
 from functools import cache
 from importlib.util import find_spec
@@ -33,9 +32,8 @@ from pvvae.model import PredictiveVAE
 from pvvae.pretrained.stored_facts import MANIFEST as MANIFEST
 from pvvae.pretrained.stored_facts import Sizes
 from pvvae.pretrained.tensor_files import fill, read_tensors
-from pvvae.pretrained.vae_folder import WEIGHTS as FOLDER_WEIGHTS
 from pvvae.pretrained.vae_folder import find_folder, is_published, read_folder
-from pvvae.pretrained.weight_files import CONFIG
+from pvvae.pretrained.weight_files import model_folder
 from pvvae.run.folder import is_run
 
 if TYPE_CHECKING:  # a VAE's training locates its weights here, and needs no generator's code
@@ -205,19 +203,6 @@ def located(source: str | Path) -> Path:
         if name in known:
             return box.folder / name
     raise ConfigError(f"{source}: the box has no {shown(name)}; it has {', '.join(known)}")
-
-
-def model_folder(source: str | Path) -> Path:
-    """``source``, or the folder of the model whose weights or config it names."""
-    path = Path(source) if os.path.exists(source) else Path(os.path.expanduser(source))
-    is_part = path.name in (CONFIG, FOLDER_WEIGHTS) and path.with_name(CONFIG).is_file()
-    return path.parent if is_part or path.name == "model_index.json" else path
-
-
-def run_of(path: Path) -> Path:
-    """The run whose checkpoint ``path`` is; any other path as it is."""
-    is_checkpoint = path.parent.name == "checkpoints" and re.fullmatch(r"step_\d+", path.name)
-    return path.parent.parent if is_checkpoint and is_run(path.parent.parent) else path
 
 
 def vae_path(source: str | Path) -> Path:

@@ -10,8 +10,9 @@ from arch.ranges import hints_of
 from pvvae import config as codec
 from pvvae.config.shipped import ROOT, find_config
 from pvvae.errors import ConfigError, said_of
-from pvvae.pretrained.box import HUB, model_folder
+from pvvae.pretrained.box import HUB
 from pvvae.pretrained.vae_folder import CLASS, WEIGHTS
+from pvvae.pretrained.weight_files import model_folder
 from pvvae.run.folder import is_run
 
 ConfigT = TypeVar("ConfigT")

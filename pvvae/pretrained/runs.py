@@ -17,7 +17,7 @@ from pvvae.data.latent_scale import encoder_digest
 from pvvae.errors import ConfigError, said_of, shown
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.pretrained.averages import say_if_young
-from pvvae.pretrained.box import run_of, vae_path
+from pvvae.pretrained.box import vae_path
 from pvvae.pretrained.checkpoint_weights import open_network, read_network
 from pvvae.pretrained.inherited import ChannelFacts, weight_facts
 from pvvae.pretrained.stored_facts import Sizes
@@ -32,7 +32,7 @@ from pvvae.run import checkpoints
 from pvvae.run.checkpoints import Checkpoint
 from pvvae.run.completeness import FINISHED, lost_file, lost_weights
 from pvvae.run.declarations import interface_of
-from pvvae.run.folder import read_config, step_of_folder
+from pvvae.run.folder import read_config, run_of, step_of_folder
 from pvvae.run.inputs import in_words
 from pvvae.run.outdated import changes_under
 from pvvae.run.places import path_in_run

@@ -6,9 +6,9 @@ from pathlib import Path
 from typing import Any
 
 from pvvae.errors import ConfigError
-from pvvae.pretrained.box import model_folder, run_of
+from pvvae.pretrained.weight_files import model_folder
 from pvvae.run.declarations import interface_of
-from pvvae.run.folder import checkpoint_folders, is_finished, is_run, read_config
+from pvvae.run.folder import checkpoint_folders, is_finished, is_run, read_config, run_of
 from pvvae.run.inputs import in_words
 from pvvae.run.interface import VAES, Output
 from pvvae.run.outdated import changes_under

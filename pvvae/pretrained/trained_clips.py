@@ -15,9 +15,8 @@ from pvvae.addresses import is_remote
 from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.shards.samples import load_contents
 from pvvae.errors import ConfigError
-from pvvae.pretrained.box import run_of
 from pvvae.run.data_seen import LATENTS, data_named, index_digest
-from pvvae.run.folder import is_run, read_config
+from pvvae.run.folder import is_run, read_config, run_of
 from pvvae.run.places import path_in_run
 from pvvae.run.progress_bar import say
 

@@ -10,7 +10,7 @@ from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, said_of
 from pvvae.files import apply_umask, write_json
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.box import run_of, vae_path
+from pvvae.pretrained.box import vae_path
 from pvvae.pretrained.checkpoint_weights import read_network
 from pvvae.pretrained.inherited import lost_statistics, weight_facts
 from pvvae.pretrained.peer_names import peer_of as peer_of
@@ -26,7 +26,7 @@ from pvvae.pretrained.runs import (
 from pvvae.pretrained.single_file import header, vae_tensors
 from pvvae.pretrained.tensor_files import fill
 from pvvae.pretrained.vae_folder import is_ours, is_published
-from pvvae.run.folder import is_run, read_config
+from pvvae.run.folder import is_run, read_config, run_of
 
 CONFIG = "config.json"
 LATENTS = ("latents_mean", "latents_std")

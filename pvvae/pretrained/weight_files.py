@@ -43,6 +43,13 @@ def patterns(variant: str | None) -> list[str]:
     return [CONFIG, name_of(variant), f"{_stem(variant)}-*{SAFE}", index_of(variant)]
 
 
+def model_folder(source: str | Path) -> Path:
+    """``source``, or the folder of the model whose weights or config it names."""
+    path = Path(source) if os.path.exists(source) else Path(os.path.expanduser(source))
+    is_part = path.name in (CONFIG, name_of(None)) and path.with_name(CONFIG).is_file()
+    return path.parent if is_part or path.name == "model_index.json" else path
+
+
 def find(folder: Path, variant: str | None) -> list[Path]:
     """The files that hold the weights; none where there are none. An index goes before a file.
 

@@ -101,9 +101,9 @@ def stand_alone(svg: str, *, names: Sequence[tuple[str, str]] = ()) -> str:
     day = style[: style.index("}")]
     colours = dict(re.findall(r"--([\w-]+): (#[0-9a-f]+)", day))
     svg = re.sub(r"var\(--([\w-]+)\)", lambda match: colours[match[1]], svg)
-    names = 'xmlns="http://www.w3.org/2000/svg" xmlns:xlink="http://www.w3.org/1999/xlink"'
+    spaces = 'xmlns="http://www.w3.org/2000/svg" xmlns:xlink="http://www.w3.org/1999/xlink"'
     ground = f'style="background: {colours["card"]}; font-family: sans-serif"'
-    return svg.replace("<svg", f"<svg {names} {ground}", 1) + "\n"
+    return svg.replace("<svg", f"<svg {spaces} {ground}", 1) + "\n"
 
 
 def scale(axes: Any, values: Sequence[float], *, log: bool) -> None:

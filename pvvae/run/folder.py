@@ -62,6 +62,14 @@ def is_run(folder: Path) -> bool:
     return (folder / "config.yaml").is_file()
 
 
+def run_of(path: Path) -> Path:
+    """The run whose checkpoint ``path`` is; any other path as it is."""
+    is_checkpoint = (
+        path.parent.name == "checkpoints" and path.name.removeprefix("step_").isdecimal()
+    )
+    return path.parent.parent if is_checkpoint and is_run(path.parent.parent) else path
+
+
 def read_config(folder: Path) -> dict[str, Any]:
     """The resolved config of a run.
 

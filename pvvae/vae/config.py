@@ -18,7 +18,7 @@ from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import Pad, PredictiveVAE
-from pvvae.pretrained.box import located, run_of
+from pvvae.pretrained.box import located
 from pvvae.pretrained.runs import (
     check_vae_run,
     load_discriminator_weights,
@@ -28,7 +28,7 @@ from pvvae.pretrained.runs import (
 from pvvae.pretrained.single_file import ENDINGS
 from pvvae.pretrained.vae_source import check_foreign, is_foreign, load_foreign
 from pvvae.pretrained.widening import is_narrower, widen
-from pvvae.run.folder import is_run
+from pvvae.run.folder import is_run, run_of
 from pvvae.run.interface import HELD_OUT, OPTIONAL_CLIPS, TRAIN, UNRECORDED, Input
 from pvvae.run.run import RunConfig
 from pvvae.training.loop import LoopConfig

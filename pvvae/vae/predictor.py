@@ -11,7 +11,6 @@ from pvvae.pretrained.box import (
     MANIFEST,
     PREFIX,
     read_manifest,
-    run_of,
     shipped_folders,
     vae_path,
 )
@@ -21,7 +20,7 @@ from pvvae.pretrained.stored_facts import PredictionFacts
 from pvvae.pretrained.vae_folder import is_published, read_published_config
 from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import interface_of
-from pvvae.run.folder import is_run, read_config
+from pvvae.run.folder import is_run, read_config, run_of
 
 
 def prediction_facts(source: Path, *, seen: tuple[Path, ...] = ()) -> PredictionFacts:

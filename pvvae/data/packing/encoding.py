@@ -10,7 +10,8 @@ from av.video.reformatter import VideoReformatter
 
 from pvvae.data.video.colours import EXACT
 from pvvae.data.video.conversion import tag_colours
-from pvvae.data.video.video import REPEATABLE, SLOWEST, Frames
+from pvvae.data.video.encoders import REPEATABLE, SLOWEST
+from pvvae.data.video.video import Frames
 
 
 class ShotFile:

@@ -56,16 +56,11 @@ VIDEO_SUFFIXES = frozenset(
 
 SAMPLE_FPS = 8
 """Frames a second of sample videos: Latte's."""
-CRF = 18  # ours: x264's customary "visually lossless"; written videos are looked at, never measured
-REPEATABLE = "rc-lookahead=0:bframes=0:mbtree=0:scenecut=0:weightp=0"
-"""Without reading frames ahead, and in one thread, x264 makes equal bytes of equal frames. With
-either it does so only mostly (seen on x264 165 at widths such as 390)."""
 PREPARED = re.compile(
     rb"(?s).{4}ftypisom.{,64}mdat.{,64}x264 .{,900} bframes=0 weightp=0 .{,64} scenecut=0 "
 )
-"""How a prepared video begins: x264 notes those settings in its first packet. Its header tells all
+"""How a prepared video begins: x264 notes its settings in its first packet. Its header tells all
 that decoding needs, so FFmpeg need not decode a frame in order to open it."""
-SLOWEST = Fraction(1, 1001)  # frames a second; ours: rates are rounded to such fractions
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -287,6 +282,8 @@ def write_video(
     Raises:
         ConfigError: for other frames or endings, no frame, or a file that cannot be written.
     """
-    from pvvae.data.video.writers import write_by_ending  # training writes no videos
+    from pvvae.data.video.encoders import write_by_ending  # training writes no videos
 
-    write_by_ending(Path(path), frames, fps=fps, times=times, aspect=aspect)
+    write_by_ending(
+        Path(path), frames, fps=fps, times=times, aspect=aspect, readable=VIDEO_SUFFIXES
+    )

@@ -11,7 +11,8 @@ import torch
 from PIL import Image
 
 from pvvae.data.video.conversion import tag_colours
-from pvvae.data.video.video import CRF, REPEATABLE, Frames
+from pvvae.data.video.encoders import CRF, REPEATABLE
+from pvvae.data.video.video import Frames
 from pvvae.metrics.psnr import flat_frames, inflation
 
 FPS = 8

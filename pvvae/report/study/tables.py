@@ -237,7 +237,7 @@ def _mean(cell: Condition, measure: Measure, places: int, notes: Footnotes) -> S
     if len(values) == 1 and (times := list(cell.times(measure).values())):
         ends = _rounds(measure, times[0])
     if ends:
-        slot = replace(slot, interval=f"[{ends[0]:,.{places}f}, {ends[1]:,.{places}f}]")
+        slot = replace(slot, interval=f"[{ends[0]:z,.{places}f}, {ends[1]:z,.{places}f}]")
     whole = len(values) == len(cell.seeds) or cell.is_shared(measure.name)
     beside = ["" if whole else f"{len(values)} of {len(cell.seeds)} seeds", _load(cell, measure)]
     return replace(slot, beside="; ".join(filter(None, beside)), marks=marks)
@@ -248,8 +248,8 @@ def _spread(by_seed: Mapping[int, float], places: int) -> Slot:
     if not by_seed:
         return Slot(text=ABSENT)
     mean, interval = mean_with_interval(np.array(list(by_seed.values())))
-    between = f"± {interval[1] - mean:,.{places}f}" if interval else ""
-    return Slot(text=f"{mean:,.{places}f}", interval=between)
+    between = f"± {interval[1] - mean:z,.{places}f}" if interval else ""
+    return Slot(text=f"{mean:z,.{places}f}", interval=between)
 
 
 def _places(measure: Measure, cells: Sequence[Condition]) -> int:
