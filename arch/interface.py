@@ -13,7 +13,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Annotated, Any, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, NamedTuple
 
 import torch
 from torch import Tensor, nn
@@ -23,11 +23,11 @@ from arch.bottlenecks import BottleneckConfig as BottleneckConfig
 from arch.bottlenecks import WithBottleneck as WithBottleneck
 from arch.bottlenecks import bottleneck_of as bottleneck_of
 from arch.interop import wan_file as wan_file
-from arch.interop.diffusers_source import find_vae as find_vae
 from arch.interop.features import DEFAULT_MODEL as DEFAULT_MODEL
 from arch.interop.features import FrozenFeatures as FrozenFeatures
 from arch.interop.features import frozen_in as frozen_in
 from arch.interop.torchvision import import_torchvision as import_torchvision
+from arch.interop.weights import MappedFile as MappedFile
 from arch.interop.weights import check_finite as check_finite
 from arch.interop.weights import check_fits as check_fits
 from arch.interop.weights import map_tensors as map_tensors
@@ -45,6 +45,9 @@ from arch.layers.taps import widths_of as widths_of
 from arch.layers.token_group import TokenGroup as TokenGroup
 from arch.ranges import Channels, Range
 from arch.registry import family_in
+
+if TYPE_CHECKING:
+    from arch.interop.diffusers_source import Source
 
 
 class Network(nn.Module):
@@ -467,3 +470,10 @@ class Discriminator(Network, ABC):
     @abstractmethod
     def forward(self, x: Tensor) -> Tensor:
         """Map pixels (B, C, T, H, W) to logits (B, patches); higher means more likely real."""
+
+
+def find_vae(source: str) -> tuple["Source", dict[str, Any]]:
+    """Where a VAE of diffusers is, and its config. Training our own networks never needs this."""
+    from arch.interop import diffusers_source
+
+    return diffusers_source.find_vae(source)

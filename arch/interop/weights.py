@@ -1,11 +1,12 @@
 """Loading and checking weights: no code is run, every tensor is there, finite and of its shape."""
 
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import torch
-from safetensors import SafetensorError
+from safetensors import SafetensorError, safe_open
 from safetensors.torch import load_file
 from torch import Tensor, nn
 
@@ -16,6 +17,27 @@ PICKLED = (b"PK\x03\x04", b"\x80\x02", b"\x80\x03", b"\x80\x04", b"\x80\x05")
 """How such files begin: torch.save's zip, or a pickle of protocol 2 to 5."""
 HEADER = 8
 """Bytes before the brace that every safetensors file has there: the header's length."""
+MOST_MAPPED = 2**24
+"""Bytes of one file that stay in memory after they were read."""
+
+
+class MappedFile:
+    """A safetensors file that is reopened now and then, since it keeps all pages that were read."""
+
+    def __init__(self, path: Path) -> None:
+        self._path, self._written, self._mapped = path, path.stat().st_mtime_ns, 0
+        self.opened: Any = safe_open(path, framework="pt")
+
+    def tensor(self, key: str) -> Tensor:
+        """A tensor whose values are read when they are used."""
+        tensor: Tensor = self.opened.get_tensor(key)
+        self._mapped += tensor.nbytes
+        if self._mapped > MOST_MAPPED:
+            with suppress(OSError):  # a file that was deleted or replaced is still read to its end
+                again = safe_open(self._path, framework="pt")
+                if self._path.stat().st_mtime_ns == self._written:
+                    self.opened, self._mapped = again, 0
+        return tensor
 
 
 def read_tensors(path: Path) -> dict[str, Tensor]:

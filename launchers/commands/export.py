@@ -323,8 +323,8 @@ def _pretrained(arguments: argparse.Namespace) -> int:
 
 def _backbone(arguments: argparse.Namespace) -> int:
     """A folder of the backbone's own class."""
+    from pvvae.pretrained.exported_statistics import export_backbone
     from pvvae.pretrained.inherited import weight_facts
-    from pvvae.pretrained.vae_source import export_backbone
 
     step = export_backbone(
         arguments.run, arguments.out, step=arguments.step, latents=arguments.latents

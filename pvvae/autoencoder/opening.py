@@ -10,8 +10,9 @@ from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import vae_path
+from pvvae.pretrained.exported_statistics import channel_facts
 from pvvae.pretrained.inherited import lost_statistics, weight_facts
-from pvvae.pretrained.runs import channel_facts, load_vae, vae_config
+from pvvae.pretrained.runs import load_vae, vae_config
 from pvvae.pretrained.scored_runs import holds_runs, latents_in
 from pvvae.pretrained.stored_facts import PredictionFacts
 from pvvae.pretrained.vae_folder import AutoencoderConfig, describe, read_folder

@@ -5,21 +5,16 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-import torch
 from torch import Tensor, nn
 
 from arch.interface import BackboneConfig, DiscriminatorConfig
 from pvvae import config as codec
-from pvvae import formats
-from pvvae.config.reading import expected_form, read_object
-from pvvae.data.latent_format import STATISTICS
-from pvvae.data.latent_scale import encoder_digest
-from pvvae.errors import ConfigError, said_of, shown
+from pvvae.errors import ConfigError, said_of
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.pretrained.averages import say_if_young
 from pvvae.pretrained.box import vae_path
 from pvvae.pretrained.checkpoint_weights import open_network, read_network
-from pvvae.pretrained.inherited import ChannelFacts, weight_facts
+from pvvae.pretrained.inherited import weight_facts
 from pvvae.pretrained.stored_facts import Sizes
 from pvvae.pretrained.tensor_files import LazyTensors, fill, inflate, open_tensors, read_tensors
 from pvvae.pretrained.vae_folder import (
@@ -31,11 +26,7 @@ from pvvae.pretrained.vae_folder import (
 from pvvae.run import checkpoints
 from pvvae.run.checkpoints import Checkpoint
 from pvvae.run.completeness import FINISHED, lost_file, lost_weights
-from pvvae.run.declarations import interface_of
 from pvvae.run.folder import read_config, run_of, step_of_folder
-from pvvae.run.inputs import in_words
-from pvvae.run.outdated import changes_under
-from pvvae.run.places import path_in_run
 from pvvae.run.progress_bar import say
 
 
@@ -149,66 +140,6 @@ def load_run_plugins(run: Path, plain: dict[str, Any]) -> None:
     if not isinstance(plugins, list) or not all(isinstance(one, str) for one in plugins):
         raise ConfigError(f"{run}/config.yaml: damaged: plugins must be a list of files")
     codec.load_plugins({"plugins": plugins})
-
-
-def channel_facts(latents: Path, *, vae: PredictiveVAE, run: Path) -> ChannelFacts:
-    """Statistics of what a run of extract_latents made with the encoder of ``vae``.
-
-    Args:
-        latents: folder of that run.
-        vae: of ``run``.
-        run: may differ from the one whose VAE made the latents, as after decoder fine-tuning.
-
-    Raises:
-        ConfigError: if ``latents`` is no such run, unfinished, or of another encoder.
-    """
-    from pvvae.pretrained.scored_runs import latents_run  # training needs no pipeline's folder
-
-    latents = latents_run(latents)
-    plain, path = read_config(latents), latents / "train" / STATISTICS
-    if interface_of(plain, latents).output != "latents":
-        raise ConfigError(
-            f"{latents}: is a run of stage {plain.get('stage')}; name one of extract_latents"
-        )
-    if not path.is_file():
-        raise ConfigError(
-            f"{path}: no such file; the latents are missing or unfinished: run "
-            "stage extract_latents to its end first"
-        )
-    maker = plain.get("vae")
-    if not isinstance(maker, str):
-        raise ConfigError(
-            f"{latents}: has latents of another project's VAE, {shown(maker)}, not "
-            f"of {run}; name the latents that {run} made"
-        )
-    facts, other = formats.check(read_object(path), path), path_in_run(latents, maker)
-    is_own = other.resolve() == run.resolve()
-    if facts.get("encoder"):
-        fits = facts["encoder"] == encoder_digest(vae.backbone.encoder)
-    else:
-        fits = is_own or _same_encoder(load_vae(other), vae)
-    if not fits and is_own:
-        raise ConfigError(
-            f"{latents}: is out of date: the encoder of {run} has changed since it made them; "
-            f"redo it with `pvvae train {latents / 'config.yaml'} --overwrite`"
-        )
-    if not fits:
-        raise ConfigError(
-            f"{latents}: has latents of another encoder, that of {maker}, not of "
-            f"{run}; name the latents that {run} made"
-        )
-    if changes := [change for change in changes_under(latents) if change.input.holds != "encoder"]:
-        say(f"{latents}: its statistics are out of date: {in_words(changes)}")
-    with expected_form(path):
-        mean, std = (tuple(map(float, facts[name])) for name in ("mean", "std"))
-        return ChannelFacts(mean, std, f"{int(facts['count'])} clips, {latents}")
-
-
-def _same_encoder(one: PredictiveVAE, two: PredictiveVAE) -> bool:
-    mine, theirs = one.backbone.encoder.state_dict(), two.backbone.encoder.state_dict()
-    return mine.keys() == theirs.keys() and all(
-        torch.equal(mine[name], theirs[name]) for name in mine
-    )
 
 
 def load_vae_weights(

@@ -5,7 +5,6 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
-from safetensors import safe_open
 from torch import Tensor, nn
 
 from arch import interface
@@ -37,19 +36,10 @@ class LazyTensors(Mapping[str, Tensor]):
 
 def open_tensors(path: Path) -> LazyTensors:
     """Like :func:`read_tensors`, for filling a network without a second copy of its weights."""
-
-    def read(name: str) -> Tensor:
-        # A file stays mapped while a tensor of it lives, with every page that was ever touched.
-        with safe_open(path, framework="pt") as file:
-            tensor: Tensor = file.get_tensor(name)
-        if path.stat().st_mtime_ns != written:
-            raise ConfigError(f"{path}: was rewritten while it was being read; load it again")
-        return tensor
-
     with _mistakes():
         names = list(interface.map_tensors(path))
-    written = path.stat().st_mtime_ns
-    tensors = LazyTensors({name: partial(read, name) for name in names})
+    file = interface.MappedFile(path)
+    tensors = LazyTensors({name: partial(file.tensor, name) for name in names})
     check_finite(tensors, where=str(path))
     return tensors
 

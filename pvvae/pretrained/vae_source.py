@@ -6,18 +6,12 @@ import torch
 
 from arch.interface import Backbone, BackboneConfig, PeerConfig, wan_file
 from pvvae import config as codec
-from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, said_of
-from pvvae.files import apply_umask, write_json
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import vae_path
-from pvvae.pretrained.checkpoint_weights import read_network
-from pvvae.pretrained.inherited import lost_statistics, weight_facts
 from pvvae.pretrained.peer_names import peer_of as peer_of
 from pvvae.pretrained.runs import (
-    channel_facts,
     check_published,
-    checkpoint_of,
     load_published,
     load_vae,
     load_vae_file,
@@ -27,10 +21,6 @@ from pvvae.pretrained.single_file import header, vae_tensors
 from pvvae.pretrained.tensor_files import fill
 from pvvae.pretrained.vae_folder import is_ours, is_published
 from pvvae.run.folder import is_run, read_config, run_of
-
-CONFIG = "config.json"
-LATENTS = ("latents_mean", "latents_std")
-"""What pipelines of diffusers normalise latents by, as keys of a VAE's config."""
 
 
 def check_trained(vae: str | PeerConfig) -> None:
@@ -162,42 +152,3 @@ def load_foreign(vae: PredictiveVAE, backbone: BackboneConfig, path: Path) -> No
         return
     with said_of("init"):
         vae.backbone.load_state_dict(backbone.pretrained(path))
-
-
-def export_backbone(
-    run: Path, folder: Path, *, step: int | None = None, latents: Path | None = None
-) -> int:
-    """Write the backbone of a run's VAE as others read it; the step it had come to.
-
-    A run of decoder_finetune leaves the encoder as it was, so its latents keep the mean and
-    deviation that the folder in ``init`` had for them. ``latents``, a run of extract_latents,
-    supplies measured ones instead.
-
-    Raises:
-        ConfigError: if its kind of backbone has no format but ours, or ``folder`` is no folder.
-    """
-    backbone, _ = vae_config(run)
-    found = checkpoint_of(run, step)
-    prefix = "backbone."
-    weights = {
-        name.removeprefix(prefix): value
-        for name, value in read_network(found.folder, "vae").items()
-        if name.startswith(prefix)
-    }
-    if folder.is_file():
-        raise ConfigError(f"{folder}: is a file; name a folder")
-    known = weight_facts(run)
-    facts = known.latents
-    if latents is not None:
-        facts = channel_facts(latents, vae=load_vae(run, step=step), run=run)
-    elif known.lost_source:
-        raise ConfigError(lost_statistics(run, known))
-    with said_of(str(run)):
-        backbone.export(folder, weights)
-    if facts is not None and (folder / CONFIG).is_file():
-        statistics = dict(zip(LATENTS, (facts.mean, facts.std), strict=True))
-        write_json(folder / CONFIG, read_object(folder / CONFIG) | statistics)
-    for path in folder.iterdir():
-        if path.is_file():
-            apply_umask(path)
-    return found.step

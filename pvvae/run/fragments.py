@@ -13,10 +13,11 @@ from pathlib import Path
 from typing import Any
 
 import torch
-from safetensors import SafetensorError, safe_open
+from safetensors import SafetensorError
 from safetensors.torch import save_file
 from torch import Tensor
 
+from arch.interface import MappedFile
 from pvvae.config.reading import expected_form
 from pvvae.files import apply_umask
 
@@ -67,8 +68,8 @@ class FragmentReader:
 
     def __init__(self, folder: Path) -> None:
         """Open the parts of ``folder``; nothing is read but their headers."""
-        self._parts: dict[tuple[str, str], list[tuple[int, int, Path, str]]] = {}
-        self._untrained: dict[str, tuple[Path, str]] = {}
+        self._parts: dict[tuple[str, str], list[tuple[int, int, MappedFile, str]]] = {}
+        self._untrained: dict[str, tuple[MappedFile, str]] = {}
         about: dict[str, Any] = {}
         for path in sorted(folder.glob("[!.]*.safetensors")):
             with expected_form(path, SafetensorError):
@@ -85,16 +86,17 @@ class FragmentReader:
 
     def _add(self, path: Path) -> dict[str, Any]:
         """Index the slices in one file, and return its metadata."""
-        part: Any = safe_open(path, framework="pt")
+        file = MappedFile(path)
+        part = file.opened
         for key in part.keys():  # noqa: SIM118 - not a dict
             kind, _, name = key.partition("/")
             if kind == UNTRAINED:
-                self._untrained[name] = (path, key)
+                self._untrained[name] = (file, key)
                 continue
             name, start = name.split("/")
             (length,) = part.get_slice(key).get_shape()
             pieces = self._parts.setdefault((kind, name), [])
-            pieces.append((int(start), length, path, key))
+            pieces.append((int(start), length, file, key))
         about: dict[str, Any] = json.loads(part.metadata()["about"])
         return about
 
@@ -111,12 +113,10 @@ class FragmentReader:
         """
         out = torch.empty(length)
         filled = 0
-        for begin, size, path, key in self._parts[kind, name]:
+        for begin, size, file, key in self._parts[kind, name]:
             low, high = max(begin, start), min(begin + size, start + length)
             if low < high:
-                out[low - start : high - start] = mapped_tensor(path, key)[
-                    low - begin : high - begin
-                ]
+                out[low - start : high - start] = file.tensor(key)[low - begin : high - begin]
                 filled += high - low
         if filled != length:
             raise KeyError(f"{name}: {length - filled} of {length} values of {kind} are missing")
@@ -141,17 +141,11 @@ class FragmentReader:
     def whole(self, name: str, *, averaged: bool) -> Tensor:
         """One tensor of :meth:`network`."""
         if name in self._untrained:
-            return mapped_tensor(*self._untrained[name]).clone()
+            file, key = self._untrained[name]
+            return file.tensor(key).clone()
         kind, shape = AVERAGE if averaged and AVERAGE in self.kinds else WEIGHT, self.shapes[name]
         return self.read(kind, name, 0, shape.numel()).view(shape)
 
     def untrained(self, names: Iterable[str]) -> dict[str, Tensor]:
         """Those of these frozen parameters and buffers that were stored."""
         return {name: self.whole(name, averaged=False) for name in names if name in self._untrained}
-
-
-def mapped_tensor(path: Path, key: str) -> Tensor:
-    """A file is opened for each tensor, since an open one keeps all pages that were read."""
-    with safe_open(path, framework="pt") as file:
-        tensor: Tensor = file.get_tensor(key)
-    return tensor

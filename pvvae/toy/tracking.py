@@ -26,7 +26,6 @@ from pvvae.toy.shapes import (
     bounced,
     discs,
 )
-from pvvae.user_values import as_uint8
 
 FAINT = 60.0
 """Levels by which the brightest spot must differ from the ground, all three colours together. Ours:
@@ -227,7 +226,7 @@ def _ball_mass(brightness: NDArray[np.float32]) -> NDArray[np.float32]:
 
 def ball_scores(clip: NDArray[np.uint8]) -> dict[str, float]:
     """The exact scores of a clip (T, H, W, 3), as docs/balls.md defines them."""
-    track = track_ball(as_uint8(clip, "THW", where="ball_scores: the clip"))
+    track = track_ball(clip)
     path, speed = track.nearest_path()
     offsets = track.centres - path
     path_error, velocity_error = _rms(offsets), _rms(np.diff(offsets))

@@ -100,7 +100,7 @@ def test_mistakes_are_one_line(run, tmp_path):
 
 
 def test_the_manuals_example_runs_as_written_without_deepspeed(run):
-    (block,) = re.findall(r"```python\n(.*?)```", (ROOT / "docs/latents.md").read_text(), re.DOTALL)
+    block, _ = re.findall(r"```python\n(.*?)```", (ROOT / "docs/latents.md").read_text(), re.DOTALL)
     check = "import sys; assert 'deepspeed' not in sys.modules; print(tuple(video.shape))"
     project = run.parents[2]
     program = f"import sys; sys.path.insert(0, {str(ROOT)!r})\n{block}\n{check}"

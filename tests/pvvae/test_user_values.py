@@ -10,8 +10,6 @@ from pvvae.autoencoder import Autoencoder
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import probe, read_video, write_video
 from pvvae.errors import ConfigError
-from pvvae.toy.shapes import ball_clips
-from pvvae.toy.tracking import ball_scores
 
 RED = np.full((5, 32, 48, 3), (200, 40, 40), np.uint8)
 READABLE = {
@@ -72,11 +70,6 @@ def test_the_format_matches_the_ending(ending, tmp_path):
 def test_other_formats_and_rates_are_refused(name, fps, tmp_path):
     with pytest.raises(ConfigError, match=r"MP4|fps"):
         write_video(tmp_path / name, RED, fps=fps)
-
-
-def test_a_ball_in_floats_has_the_same_scores():
-    (clip,) = ball_clips(1)
-    assert ball_scores(clip / 255) == ball_scores(clip)
 
 
 def test_a_vae_has_the_limits_of_the_commands():

@@ -5,6 +5,7 @@ from typing import Any
 
 import torch
 
+from launchers.machines.command import Command, StageCommand
 from stages import program
 from tests.tiny import CONFIGS
 
@@ -115,3 +116,13 @@ STAGES = (
     "evaluate_generation",
 )
 """In the order in which they build on each other."""
+
+
+def run_here(command: Command) -> int:
+    """A command in this process."""
+    if not isinstance(command, StageCommand):
+        return command.run()
+    start, config = program.load(command.config, command.overrides)
+    config.check(1)
+    start(config)
+    return 0

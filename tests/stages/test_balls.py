@@ -6,7 +6,6 @@ import numpy as np
 import pytest
 
 from launchers import cli
-from launchers.machines.command import StageCommand
 from launchers.machines.pipeline import read_pipeline, run_pipeline
 from launchers.machines.shipped_configs import ROOT
 from pvvae.config.reading import read_object
@@ -15,20 +14,13 @@ from pvvae.metrics.score_catalog import BALL_SCORES
 from pvvae.run.folder import read_metrics
 from stages import program
 from tests.pvvae.metrics.small_i3d import small_i3d
+from tests.stages.short import run_here
 
 WORDS = (
     *("videos=toy:balls", "size=mini", "prepare.clips=16", "prepare.held_out=4", "steps=2"),
     *("num=4", "early.num=4", "early.motion=true", "held_out.clips=2", "artefact_clips=0"),
     *("sampler.steps=2", "early.sampler.steps=2", "latte.batch=4", "optimizer.warmup=0"),
 )
-
-
-def run_here(command):
-    if not isinstance(command, StageCommand):
-        return command.run()
-    start, config = program.load(command.config, command.overrides)
-    start(config)
-    return 0
 
 
 @pytest.fixture(scope="module")

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 import torch
 
-from launchers.machines.command import Command, StageCommand
+from launchers.machines.command import StageCommand
 from launchers.machines.pipeline import read_pipeline, run_pipeline
 from launchers.machines.shipped_configs import ROOT
 from pvvae.data.latent_scale import encoder_digest
@@ -21,6 +21,7 @@ from pvvae.pretrained.runs import load_vae
 from pvvae.run.folder import read_config, read_metrics
 from stages import program
 from tests.pvvae.metrics.small_i3d import small_i3d
+from tests.stages.short import run_here
 
 pytestmark = [pytest.mark.matrix, pytest.mark.usefixtures("group")]
 PIPELINES = [ROOT / name / "pipeline.yaml" for name in ("cnn", "realestate10k", "vit")]
@@ -69,16 +70,6 @@ def smaller(plain: Any) -> Any:
             value = min(value, AT_MOST[key])
         found[key] = smaller(value)
     return found
-
-
-def run_here(command: Command) -> int:
-    """A command in this process."""
-    if not isinstance(command, StageCommand):
-        return command.run()
-    start, config = program.load(command.config, command.overrides)
-    config.check(1)
-    start(config)
-    return 0
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -31,7 +31,7 @@ from tests.arch.peers.tiny_diffusers import save_tiny
 from tests.launchers.squares import moving_squares
 from tests.processes import ROOT
 from tests.pvvae.metrics.small_i3d import small_i3d
-from tests.stages.test_balls import run_here
+from tests.stages.short import run_here
 from tests.standalone import outputs_without_pvvae
 
 RUNS = Path("runs/vit_base")
@@ -240,7 +240,7 @@ def test_freeing_the_disk_outdates_nothing(tmp_path, monkeypatch, capsys):
     assert "predictive/checkpoints/step_00000001" in capsys.readouterr().out
     assert stored() == before
     assert cli.main(documented("runs.md", "--delete")) == 0
-    assert stored() < before / 3
+    assert stored() < 0.45 * before  # the older checkpoints are half
     jobs = read_pipeline(ROOT / PIPELINE[1], PIPELINE[2:]).jobs
     assert [job.state for job in jobs if job.plain] == ["finished"] * 8
     torch.testing.assert_close(Autoencoder.from_run(RUNS).state_dict(), weights, rtol=0, atol=0)

@@ -28,7 +28,7 @@ def test_latents_are_those_of_the_autoencoder(tile, tmp_path_factory, tmp_path, 
     assert capsys.readouterr().err.count(WARNING) == (tile is None)
     assert ("tile:" in (tmp_path / "config.yaml").read_text()) == (tile is not None)
     vae = Autoencoder.from_pretrained("box:vit", torch_dtype=torch.float32)
-    vae.enable_tiling() if tile else vae.disable_tiling()
+    vae.enable_tiling(64, 16) if tile else vae.disable_tiling()
     x = to_pixels(held_out_clips(shards / "train", limit=1, **shape)[0].frames)
     expected = vae.encode(x).latent_dist.mean[0]
     found = LatentDataset(tmp_path / "train")[0][0].float()

@@ -350,6 +350,8 @@ def _lay(axes: Any, ground: Ground, *, frames: int) -> None:
         axes.axvline(start - 0.5, color=INK, linewidth=0.6, alpha=0.6)
 
 
+HEAD = 30
+"""Kept for programs that import it by its former path. A legend takes the room that it needs."""
 WIDTH = 480
 """Ours: pixels; a document's column holds it."""
 

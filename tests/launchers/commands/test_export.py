@@ -142,7 +142,8 @@ def test_a_plugin_that_has_changed_since_it_was_trained_is_one_line(
     [
         (
             ["--latents", "gone"],
-            "--latents: needs --format pretrained or diffusers or torch-export or onnx",
+            "--latents: needs --format pretrained or standalone or diffusers or "
+            "torch-export or onnx",
         ),
         (["--clip", "5x32x48"], "--clip: needs --format torch-export or onnx"),
         (

@@ -198,7 +198,8 @@ VAE = "cell 'baseline', stage 'vae': "
                     }
                 ]
             },
-            "claims[0]: arm: cannot choose a value of 'objective', because `over` pools all",
+            "claims[0]: arm: cannot choose a value of 'objective', because `over` pools all"
+            " of them; write it as {{FACTOR: VALUE}} with another factor, or remove `over`",
         ),
         (
             {

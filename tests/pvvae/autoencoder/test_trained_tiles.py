@@ -46,10 +46,11 @@ def test_a_cnn_needs_no_tiles():
 def test_enable_tiling_takes_the_training_size_and_says_so(capsys):
     model = vit()
     model.enable_tiling(64, 16)
-    expected = model(WIDE).sample
+    wider = WIDE[:1].repeat(1, 1, 1, 1, 3)
+    expected = model(wider).sample
     model.enable_tiling()
     assert "tiles of 64x64 that overlap by 16" in capsys.readouterr().err
-    assert torch.equal(model(WIDE).sample, expected)
+    assert torch.equal(model(wider).sample, expected)
     model.enable_tiling(overlap=128)  # this fitted the former default of 32 cells
     assert model._tiling_for(64, 512) == Tiling(size=64, overlap=32)
 
@@ -109,7 +110,7 @@ def test_a_stage_s_key_warns_or_tiles(capsys):
     tiled = with_tile_key(vae, "box:vit", "trained", frame=(32, 112))
     assert isinstance(tiled.backbone, TiledBackbone)
     model = vit()
-    model.enable_tiling()
+    model.enable_tiling(64, 16)
     torch.testing.assert_close(tiled(WIDE)[0], model(WIDE).sample)
     predicted = model.predict(WIDE[:, :, :1], 5).sample
     torch.testing.assert_close(tiled(WIDE, 1)[0], predicted)

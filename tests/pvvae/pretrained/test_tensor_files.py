@@ -13,6 +13,7 @@ from torch import nn
 
 from arch.cnn import CNN
 from arch.interface import Posterior
+from arch.interop import weights as weight_reading
 from pvvae.errors import ConfigError
 from pvvae.pretrained.tensor_files import (
     LazyTensors,
@@ -185,3 +186,18 @@ def test_filling_a_network_holds_only_a_few_tensors_at_a_time(tmp_path):
 
     fill(filled, LazyTensors({name: partial(watched, name) for name in stored}), where="w")
     torch.testing.assert_close(filled.state_dict(), saved.state_dict(), rtol=0, atol=0)
+
+
+@pytest.mark.parametrize("is_replaced", [False, True])
+def test_a_file_that_goes_while_it_is_read_gives_its_own_weights(
+    is_replaced, tmp_path, monkeypatch
+):
+    monkeypatch.setattr(weight_reading, "MOST_MAPPED", 0)
+    path = tmp_path / "w.safetensors"
+    save_file({name: torch.ones(2) for name in "abc"}, path)
+    os.utime(path, (0, 0))
+    stored = open_tensors(path)
+    path.unlink()
+    if is_replaced:
+        save_file({name: torch.zeros(2) for name in "abc"}, path)
+    assert [tensor.tolist() for tensor in stored.values()] == [[1, 1]] * 3

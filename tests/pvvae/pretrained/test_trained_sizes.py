@@ -76,4 +76,4 @@ def test_a_bundled_model_passes_its_sizes_on_to_a_pipeline(tmp_path):
     ):
         copy = AutoencoderPV.from_config(vae.config)
         copy.enable_tiling()
-        assert copy._tiling.shape == (64, 64)
+        assert copy._tiling_for(64, 512).shape == (64, 64)
