@@ -34,7 +34,7 @@ from launchers.recipe.sizes import LADDER, MOST_GPUS, Size, read_size, size_labe
 from pvvae import config as codec
 from pvvae.config.shipped import ROOT, find_config
 from pvvae.data.video.camera_motion import ENLARGEMENT
-from pvvae.errors import ConfigError, quoted
+from pvvae.errors import ConfigError, quoted, said_of
 from pvvae.toy.shapes import BALLS
 from stages import program
 
@@ -183,6 +183,9 @@ def apply_recipe(
 
     draft = completed({})
     backbone = _backbone_of(draft).load().backbone
+    if RESOLUTION in variables:
+        with torch.device("meta"), said_of(RESOLUTION):
+            backbone.build().check_size(*read_resolution(variables[RESOLUTION]))
     check_latents(draft)
     if on_balls:
         balls.check_lawful(draft)

@@ -30,7 +30,7 @@ def own_table(model: Path, words: Sequence[str]) -> dict[str, Any]:
     Raises:
         ConfigError: if the model, a step or the clips are missing.
     """
-    pairs = [word.partition("=") for word in words]
+    pairs = [(word if "=" in word else f"clips={word}").partition("=") for word in words]
     own = {name: os.path.expanduser(value) for name, _, value in pairs if name in WORDS}
     keys = codec.read_overrides(["".join(pair) for pair in pairs if pair[0] not in WORDS])
     subjects = _of_steps(model, _items(own["step"])) if "step" in own else [_subject(model)]
@@ -52,7 +52,9 @@ def own_table(model: Path, words: Sequence[str]) -> dict[str, Any]:
         "frames": stored["frames"],
         "sizes": [stored["height"]],
         "width": None if "sizes" in keys else stored["width"],
-        "evaluation": {key: stored[key] for key in INHERITED if stored.get(key) is not None},
+        # Every row draws the same clips. A stored list would hide videos that are added later.
+        "evaluation": {"manifest": None}
+        | {key: stored[key] for key in INHERITED if stored.get(key) is not None},
         "paper_rows": False,
         "plugins": [],
     }

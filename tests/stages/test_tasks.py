@@ -102,6 +102,12 @@ def test_the_advice_for_small_videos_works(words, advice):
     assert not problems(re.search(advice, problem)[0])
 
 
+@pytest.mark.parametrize(("text", "line"), [("36x64", "multiple of 8"), ("720p", "HEIGHTxWIDTH")])
+def test_a_wrong_resolution_is_one_line(text, line):
+    with pytest.raises(ConfigError, match=f"^resolution: .*{line}"):
+        read_pipeline(ROOT / PIPELINE[1], ["videos=DIR", "size=mini", f"resolution={text}"])
+
+
 def test_a_width_alone_names_the_variable_and_a_line_keeps_its_controls():
     text = (ROOT / PIPELINE[1]).read_text()
     Path("own.yaml").write_text(text.replace("generation.yaml", "generation.yaml controls=false"))
@@ -136,6 +142,9 @@ def test_every_kept_step_is_scored_beside_other_vaes(capsys):
     for wrong, line in (("step=7", "it has kept 1 of predictive"), ("clips=no", "does not exist")):
         assert cli.main([*words, wrong]) == 2
         assert line in capsys.readouterr().err
+    shutil.copy("DIR/2.mp4", "TEST")
+    assert cli.main([*documented("evaluation.md", "clips=TEST"), quick]) == 0
+    assert "3 clips" in capsys.readouterr().out
 
 
 def test_an_export_gives_the_same_pixels_without_pvvae(tmp_path, monkeypatch):
@@ -225,7 +234,9 @@ def test_the_study_of_data_size_starts_from_the_pipeline(trains, capsys):
     words = documented("studies.md", "data_size.yaml")
     assert cli.main([*words, "seeds=[0]"] if trains else [*words, "--dry-run"]) == 0
     said = capsys.readouterr().out
-    assert ("twice the videos (" if trains else "--videos --fraction 1/16") in said
+    assert (
+        "twice the source videos (36 instead of 18)" if trains else "--videos --fraction 1/16"
+    ) in said
 
 
 def test_freeing_the_disk_outdates_nothing(tmp_path, monkeypatch, capsys):

@@ -4,11 +4,13 @@ import argparse
 import statistics
 from collections.abc import Mapping
 from itertools import islice
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pvvae.errors import said_of
 
 if TYPE_CHECKING:
+    from pvvae.autoencoder.long_video import Frames
     from pvvae.autoencoder.tiling import Tiling
     from pvvae.model import PredictiveVAE
 
@@ -55,13 +57,35 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
         PredictiveVAE(vae_config(arguments.run)[0].build()), None, default=True
     )
     rows["baseline"] = psnrs(load_vae(arguments.baseline), None, default=False)
+    rows |= _in_python(arguments.run, clips, arguments.frames)
     protocol = {"trained_sizes": sizes, "clips": [list(clip.shape[:3]) for clip in clips]}
     protocol |= {"videos": [video.name for video in videos]}
     below = best - statistics.mean(rows["default"])
     return {"ratios": {}, "psnr": rows, "default_below_best": below, "protocol": protocol}
 
 
+def _in_python(run: Path, clips: "list[Frames]", frames: int) -> dict[str, list[float]]:
+    """The PSNRs with the tiles of ``enable_tiling()``, for the whole VAE and for its decoder."""
+    from pvvae import distributed
+    from pvvae.autoencoder import Autoencoder
+    from pvvae.autoencoder.long_video import psnr_of_levels
+
+    tiled, whole = (Autoencoder.from_run(run).to(distributed.device()) for _ in range(2))
+    tiled.enable_tiling()
+    whole.disable_tiling()
+
+    def psnr(encoder: Autoencoder, clip: "Frames") -> float:
+        recon = tiled.decode_video(encoder.encode_video(clip, frames=frames, normalized=False))
+        return statistics.mean(map(psnr_of_levels, recon, clip))
+
+    encoders = {"enable_tiling()": tiled, "enable_tiling(), latents of whole frames": whole}
+    return {name: [psnr(one, clip) for clip in clips] for name, one in encoders.items()}
+
+
 def table(result: Mapping[str, Any]) -> list[str]:
     """The result as lines for a terminal."""
-    lines = [f"{statistics.mean(of):6.2f} dB  {name}" for name, of in result["psnr"].items()]
+    lines = ["     mean  least gain over no tiles"]
+    for name, of in result["psnr"].items():
+        least = min(one - whole for one, whole in zip(of, result["psnr"]["no tiles"], strict=True))
+        lines.append(f"{statistics.mean(of):6.2f} dB  {least:+z6.2f} dB  {name}")
     return [*lines, f"the default is {result['default_below_best']:.2f} dB below the best"]

@@ -105,7 +105,8 @@ def _container(source: Path | str | bytes | BinaryIO, more: Mapping[str, str] = 
     except av.ArgumentError:
         known = ", ".join(FORMATS)
         raise DamagedError(
-            f"cannot be decoded (holds none of the formats that are read: {known})"
+            f"cannot be decoded (holds none of the formats that are read: {known}); "
+            "convert it to MP4"
         ) from None
 
 
