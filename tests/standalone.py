@@ -35,7 +35,7 @@ def outputs_without_pvvae(folders, x, home):
     (site := home / "site").mkdir()
     names = [name for one in folders for name in (one / "requirements.txt").read_text().split()]
     for name in names:
-        installed = distribution(name)
+        installed = distribution(Requirement(name).name)
         for top in {file.parts[0] for file in installed.files} - {"..", *os.listdir(site)}:
             (site / top).symlink_to(installed.locate_file(top))
         needed = map(Requirement, installed.requires or ())

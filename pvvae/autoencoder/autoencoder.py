@@ -125,7 +125,7 @@ class Autoencoder(nn.Module):
         """The trained VAE of a run.
 
         Args:
-            run: the folder of a VAE stage, or anything else that a command's ``--run`` takes.
+            run: the folder of a VAE stage, or any other name of one of our VAEs.
             latents: folder of a run of extract_latents, whose statistics become
                 ``latents_mean`` and ``latents_std``; None keeps those that came with the encoder
                 if it has not been trained since, and otherwise leaves zeros and ones.
@@ -438,4 +438,5 @@ class Autoencoder(nn.Module):
             frames = min(self._config.trained_frames, 1 + self.backbone.stride.time)
             x = trial_pattern(frames, frame).to(self.device, self.dtype)
             self._tiles_help[frame] = gain_of_tiles(self.backbone, x, tiling) > CLEAR_GAIN
+            torch.clear_autocast_cache()  # weights that the trial has cast would pass no gradient
         return tiling if self._tiles_help.get(frame, True) else None

@@ -32,8 +32,10 @@ def check_observed(vae: PredictiveVAE, *, frames: int, observed: int) -> None:
 
 def predicted(vae: PredictiveVAE, clip: Frames, *, observed: int, seed: int = 0) -> Frames:
     """What a VAE makes of a clip (T, H, W, 3) of which it is shown ``observed`` frames."""
-    stride, groups = vae.backbone.stride.time, vae.backbone.latent_frames(len(clip))
-    return through(vae, clip, dropped=groups - 1 - (observed - 1) // stride, seed=seed)
+    groups, seen = valid_length(vae, len(clip), "clip"), valid_length(vae, observed, "observed")
+    if seen > groups:
+        raise ConfigError(f"observed: the clip has only {len(clip)} frames, got {observed}")
+    return through(vae, clip, dropped=groups - seen, seed=seed)
 
 
 def repeated(clip: Frames, *, observed: int) -> Frames:

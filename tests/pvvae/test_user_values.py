@@ -10,6 +10,7 @@ from pvvae.autoencoder import Autoencoder
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import probe, read_video, write_video
 from pvvae.errors import ConfigError
+from pvvae.evaluation.futures import predicted
 
 RED = np.full((5, 32, 48, 3), (200, 40, 40), np.uint8)
 READABLE = {
@@ -78,3 +79,15 @@ def test_a_vae_has_the_limits_of_the_commands():
         vae.predict(x, 4 * 10**9 + 1)
     with pytest.raises(ConfigError, match=r"pixels must be in \[-1, 1\]"):
         vae.encode((x + 1) * 127.5)
+    for observed in (0, 3, 9):
+        with pytest.raises(ConfigError, match=r"^observed: "):
+            predicted(vae.vae, RED, observed=observed)
+
+
+def test_the_trial_of_tiles_cuts_no_gradient_under_autocast():
+    vae = Autoencoder.from_pretrained("box:balls")
+    vae.enable_tiling()
+    with torch.autocast("cpu", torch.bfloat16):
+        loss = vae(to_pixels(RED)).sample.square().mean()
+    loss.backward()
+    assert all(weight.grad is not None for weight in vae.backbone.parameters())

@@ -28,6 +28,8 @@ from pvvae.pretrained.weight_files import CONFIG
 
 OURS = ("arch", "pvvae")
 MODEL = "pvvae.diffusers.autoencoder_pv"
+DIFFUSERS = "diffusers>=0.42"
+"""The release that the export is tested with. Much older ones cannot load a model's own code."""
 REPLACED = {"arch": "", "pvvae": f'__version__ = "{__version__}"\n', "pvvae.diffusers": ""}
 """The packages whose own ``__init__.py`` would change the import system or diffusers itself."""
 MODULE_NAME = re.compile(
@@ -68,7 +70,7 @@ def write_standalone(vae: Autoencoder, folder: Path) -> None:
     roots = {MODEL: _file_of(MODEL)} | _defining_files(vae)
     sources, needs = _closure(roots)
     needs |= {"transformers"} if list(frozen_in(vae)) else set()
-    known = {**packages_distributions(), "diffusers": ["diffusers"]}
+    known = {**packages_distributions(), "diffusers": [DIFFUSERS]}
     if unknown := needs - known.keys():
         raise ConfigError(
             f"{vae.config.plugin}: imports {min(unknown)}, which is not an installed package; "
