@@ -37,7 +37,7 @@ def test_every_stride_takes_a_step_and_is_validated(stride, shards, tmp_path, gr
     assert 0 < step["gradient_norm"] < math.inf and after["mse"] != before["mse"]
     assert read_baseline(run).backbone.stride == stride
     start, end = (line["predicted_motion_explained"] for line in (before, after))
-    said = f"explains {end:.2f} of the motion (step 0: {start:.2f}, frozen frame: 0)"
+    said = f"explains {end:z.2f} of the motion (step 0: {start:z.2f}, frozen frame: 0)"
     assert said in capsys.readouterr().err and "flow_error" not in after
 
 
