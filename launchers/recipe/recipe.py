@@ -3,10 +3,9 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
-import torch
 from numpy.typing import NDArray
 
 from launchers.recipe import balls, clip_keys
@@ -37,6 +36,9 @@ from pvvae.data.video.camera_motion import ENLARGEMENT
 from pvvae.errors import ConfigError, quoted, said_of
 from pvvae.toy.shapes import BALLS
 from stages import program
+
+if TYPE_CHECKING:
+    from arch.interface import Backbone, BackboneConfig
 
 VARIABLES = (
     "videos", "images", "size", "backbone", LATENT, RESOLUTION, "text", "recipe", "optimizer",
@@ -184,8 +186,8 @@ def apply_recipe(
     draft = completed({})
     backbone = _backbone_of(draft).load().backbone
     if RESOLUTION in variables:
-        with torch.device("meta"), said_of(RESOLUTION):
-            backbone.build().check_size(*read_resolution(variables[RESOLUTION]))
+        with said_of(RESOLUTION):
+            _without_weights(backbone).check_size(*read_resolution(variables[RESOLUTION]))
     check_latents(draft)
     if on_balls:
         balls.check_lawful(draft)
@@ -415,8 +417,7 @@ def _require_a_resolution(
             trained = [one for one in stages if resolutions([one])]
             others = [name for name in LADDER[-2::-1] if size not in (name, None)]
             remedies = [f"size={n}" for n in others if all(_can_fill(sizes, n, s) for s in trained)]
-            with torch.device("meta"):
-                cell = stage.load().backbone.build().stride.space
+            cell = _without_weights(stage.load().backbone).stride.space
             if fitting := largest_filled(sizes, min(own), cell=cell):
                 remedies.append(
                     f"{as_variable(fitting)} (height x width) in place of these buckets"
@@ -427,6 +428,13 @@ def _require_a_resolution(
                 f"{in_words([typical(sizes)])} pixels, but {stage.kind} needs at least "
                 f"{in_words([min(own)])} and nothing is enlarged; use {remedy}"
             )
+
+
+def _without_weights(config: "BackboneConfig") -> "Backbone":
+    import torch  # preparing data imports this module, and starts without torch
+
+    with torch.device("meta"):
+        return config.build()
 
 
 def _can_fill(sizes: NDArray[np.int64], name: str, stage: Stage) -> bool:

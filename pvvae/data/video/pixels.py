@@ -55,7 +55,7 @@ def _levels(clips: object) -> Tensor:
 def to_uint8(x: Tensor) -> NDArray[np.uint8]:
     """Pixels (B, 3, T, H, W) to uint8 (B, T, H, W, 3), rounded and clamped: inverts to_pixels."""
     x = torch.as_tensor(x)
-    if x.ndim != 5 or x.shape[1] != 3 or not x.is_floating_point():
+    if x.ndim != 5 or x.shape[1] > 4 or not x.is_floating_point():
         raise ConfigError(
             f"to_uint8: takes floats (B, 3, T, H, W) in [-1, 1], got {x.dtype} {tuple(x.shape)}"
         )
