@@ -20,7 +20,6 @@ from pvvae.run.device_hours import device_hours
 from pvvae.run.folder import is_finished, read_config, read_metrics, runs_below
 from pvvae.run.interface import VAES, Output
 from pvvae.run.outdated import why_outdated
-from pvvae.run.overfitting import is_in_overfitting_test
 
 NUM_COLOURS = 6
 """Colours of the page's style sheet; a seventh group takes the first again."""
@@ -174,7 +173,7 @@ class RunGroup:
     @cached_property
     def memorises(self) -> bool:
         """Whether it is an overfitting test, whose scores on held-out clips mean nothing."""
-        return any(is_in_overfitting_test(record.folder) for record in self.records[:1])
+        return bool(self.holding("picked_clips"))
 
     def holding(self, *outputs: str) -> RunRecord | None:
         """As :meth:`of`, for the first of these outputs that one of its runs holds."""
