@@ -45,3 +45,11 @@ class Posterior:
     def sample(self, noise: Tensor) -> Tensor:
         """Reparameterised sample from standard normal ``noise`` of the mean's shape."""
         return self.mean + torch.exp(0.5 * self.logvar) * noise
+
+
+def repeat_first(x: Tensor, times: int) -> Tensor:
+    """Put ``times`` copies of the first frame before a clip (B, C, T, H, W).
+
+    Concatenating slices keeps ``channels_last_3d``; ``expand`` and ``repeat`` would lose it.
+    """
+    return torch.cat([*[x[:, :, :1]] * times, x], dim=2) if times else x

@@ -23,10 +23,9 @@ from arch.interface import (
     Tap,
     WithBottleneck,
 )
-from arch.latents import INITIAL_LOGVAR
+from arch.latents import INITIAL_LOGVAR, repeat_first
 from arch.layers import token_group as sharing
 from arch.layers.attention import Call, explained
-from arch.layers.causal_conv import repeat_first
 from arch.layers.patch_cosines import PatchCosines
 from arch.layers.streaming import Past, Stream, check_chunk
 from arch.layers.trunk import SelfAttention, TransformerStack, TrunkConfig, linear

@@ -204,3 +204,10 @@ class _Written:
     """
 
     write: Callable[[bytes], int]
+
+
+def in_units(size: float) -> str:
+    """Bytes as kB, MB, GB or TB."""
+    units = ((1e12, "TB"), (1e9, "GB"), (1e6, "MB"))
+    scale, unit = next((pair for pair in units if size >= pair[0]), (1e3, "kB"))
+    return f"{size / scale:.{0 if size >= 10 * scale else 1}f} {unit}"

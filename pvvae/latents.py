@@ -13,12 +13,12 @@ from arch.interface import PeerConfig, Posterior
 from pvvae.data import latent_captions as captions
 from pvvae.data.latent_format import STATISTICS
 from pvvae.data.latent_mirroring import say_mirrored_classes
-from pvvae.data.latent_scale import encoder_digest
+from pvvae.data.latent_scale import encoder_digest, vae_of_latents
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.errors import ConfigError, quoted
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.scored_runs import latents_run
-from pvvae.pretrained.vae_source import open_vae, vae_of_latents
+from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.places import path_in_run
 from pvvae.run.progress_bar import say
 

@@ -13,8 +13,8 @@ from pvvae import config as codec
 from pvvae import distributed
 from pvvae.autoencoder.tiled import say_if_too_large
 from pvvae.data.clip_shape import latent_grid
-from pvvae.data.clips import to_pixels, to_uint8
 from pvvae.data.loading.ahead import read_all
+from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import SAMPLE_FPS, write_video
 from pvvae.denoiser.generator import Generator, open_generator
 from pvvae.denoiser.rectified_flow import SamplerConfig

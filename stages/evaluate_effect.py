@@ -11,9 +11,8 @@ from pvvae import distributed
 from pvvae.autoencoder.tiled import say_if_too_large
 from pvvae.config import check_ranges
 from pvvae.data.clip_shape import ClipShape
-from pvvae.data.clips import to_pixels
 from pvvae.data.loading.ahead import read_all
-from pvvae.data.video.pixels import in_8_bits
+from pvvae.data.video.pixels import in_8_bits, to_pixels
 from pvvae.denoiser.rollout import check_continued, frames_of
 from pvvae.evaluation.moving_camera import MovingCameraConfig
 from pvvae.evaluation.predicted_motion import predicted_flow_errors, predicted_motion

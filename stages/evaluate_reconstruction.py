@@ -14,10 +14,11 @@ from pvvae import distributed
 from pvvae.autoencoder.tiled import TiledBackbone, TileKey, with_tile_key
 from pvvae.config.reading import read_object
 from pvvae.data.clip_shape import ClipRate
-from pvvae.data.clips import HeldOutClips, to_pixels, to_uint8
 from pvvae.data.evaluation.clip_set import EvaluationClips
+from pvvae.data.held_out import HeldOutClips
 from pvvae.data.latent_scale import encoder_digest
 from pvvae.data.loading.ahead import read_all
+from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.errors import ConfigError
 from pvvae.evaluation.artefact_probes import ArtefactProber, default_clips
 from pvvae.evaluation.judges import Judges

@@ -12,23 +12,19 @@ from arch.ranges import Count, Range, Share, Workers
 from pvvae import distributed
 from pvvae.autoencoder.tiled import TileKey, with_tile_key
 from pvvae.data.clip_shape import ClipRate
-from pvvae.data.clips import HeldOutClip, HeldOutClips, held_out_clips, to_pixels
 from pvvae.data.first_windows import first_windows_note
+from pvvae.data.held_out import HeldOutClip, HeldOutClips, held_out_clips
 from pvvae.data.latent_captions import keep_captions
 from pvvae.data.latent_format import open_shard
 from pvvae.data.latent_mirroring import begin_mirroring
 from pvvae.data.latent_scale import encoder_digest
-from pvvae.data.latent_shards import (
-    channel_statistics,
-    clip_id,
-    shard_path,
-    write_shard,
-    write_statistics,
-)
+from pvvae.data.latent_shards import channel_statistics, shard_path, write_shard, write_statistics
 from pvvae.data.loading.ahead import read_ahead
 from pvvae.data.mirroring import is_sided
 from pvvae.data.random_crops import RandomCrops
 from pvvae.data.shards.foreign_index import FOREIGN_INDEX
+from pvvae.data.validation_split import clip_id
+from pvvae.data.video.pixels import to_pixels
 from pvvae.data.windows import Windows
 from pvvae.denoiser.given_latents import encode_given_alone
 from pvvae.engine import KernelFlags

@@ -14,7 +14,8 @@ from arch.ranges import Count, Length, Number, Pixels
 from pvvae import distributed
 from pvvae.autoencoder.tiled import TileKey, with_tile_key
 from pvvae.config import check_ranges
-from pvvae.data.clips import HeldOutClips, held_out_clips, to_pixels, to_uint8
+from pvvae.data.held_out import HeldOutClips, held_out_clips
+from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.denoiser.beginnings import (
     Beginnings,
     FileBeginnings,

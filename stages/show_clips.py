@@ -10,8 +10,8 @@ import torch
 
 from arch.ranges import Count, Number
 from pvvae import distributed
-from pvvae.data.clips import to_pixels, to_uint8
 from pvvae.data.loading.ahead import read_all
+from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.text_page import text_page
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError

@@ -10,11 +10,11 @@ import pytest
 import yaml
 
 from launchers.commands.configs import runnable_configs
-from launchers.machines.shipped_configs import ROOT
 from launchers.recipe.overfit import JUDGED
 from launchers.tables.generation import GenerationTable
 from launchers.tables.reconstruction import ReconstructionTable
 from pvvae import config as codec
+from pvvae.config.shipped import ROOT
 from pvvae.pretrained import box as box_module
 from pvvae.report.tables.paper import ROWS, Kind
 from stages import program

@@ -3,7 +3,7 @@
 import json
 
 from arch.peers.image_vae import ImageVAEConfig
-from pvvae.data.packing.forecast import in_units
+from pvvae.files import in_units
 from tests.hub_files import client_of, files_in, vae_files
 from tests.processes import run_python
 from tests.pvvae.diffusers.hub import Hub

@@ -20,7 +20,8 @@ import numpy as np
 from pvvae.data.packing.sample_videos import sample_videos
 from pvvae.data.video.frames import resize_to_cover
 from pvvae.data.video.video import Frames, iterate_video
-from pvvae.metrics.artefacts.findings import ClipArtefacts, Floats
+from pvvae.metrics.artefacts.findings import ClipArtefacts
+from pvvae.metrics.artefacts.periods import Floats
 from pvvae.metrics.artefacts.stills import drift
 from pvvae.metrics.artefacts.watcher import watched
 

@@ -7,6 +7,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
+from arch.latents import repeat_first
 from arch.layers.eager_cpu import eager
 from arch.layers.normal_init import normal_
 from arch.layers.streaming import Past, Stream
@@ -15,14 +16,6 @@ from arch.layers.unfolded_conv import unfolded_conv3d, unfolding_pays
 FEW_PIXELS = 128
 """Output positions up to which a CPU convolves an image with all three temporal taps: reading a
 large kernel once is then cheaper than summing its taps. Ours."""
-
-
-def repeat_first(x: Tensor, times: int) -> Tensor:
-    """Put ``times`` copies of the first frame before a clip (B, C, T, H, W).
-
-    Concatenating slices keeps ``channels_last_3d``; ``expand`` and ``repeat`` would lose it.
-    """
-    return torch.cat([*[x[:, :, :1]] * times, x], dim=2) if times else x
 
 
 def without_first(x: Tensor, frames: int) -> Tensor:

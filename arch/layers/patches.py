@@ -6,8 +6,7 @@ import torch
 from einops import rearrange
 from torch import Tensor
 
-from arch.latents import Stride
-from arch.layers.causal_conv import repeat_first
+from arch.latents import Stride, repeat_first
 from arch.layers.eager_cpu import eager_on_cpu
 
 CLIP, PATCHES = "b c (t r) (h p) (w q)", "b t h w (c r p q)"

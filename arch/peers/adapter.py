@@ -17,8 +17,7 @@ from torch import Tensor, nn
 from arch.interface import Backbone
 from arch.interop.diffusers import class_of_diffusers
 from arch.interop.diffusers_source import one_line
-from arch.latents import CERTAIN, Posterior, Stride
-from arch.layers.causal_conv import repeat_first
+from arch.latents import CERTAIN, Posterior, Stride, repeat_first
 
 CLASS = "_class_name"
 """The key of ``config.json`` that names the class of diffusers."""

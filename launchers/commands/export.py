@@ -220,11 +220,11 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
     from pvvae.files import write_atomic
     from pvvae.pretrained.averages import say_if_young
     from pvvae.pretrained.checkpoint_weights import NEVER_AVERAGED, networks_in, read_network
-    from pvvae.pretrained.inherited import WeightFacts, file_metadata, weight_facts
+    from pvvae.pretrained.inherited import file_metadata, weight_facts
     from pvvae.pretrained.runs import checkpoint_of, vae_config
     from pvvae.pretrained.scored_runs import holds_runs, scored_generator
     from pvvae.pretrained.single_file import network_metadata
-    from pvvae.pretrained.stored_facts import prediction_metadata
+    from pvvae.pretrained.stored_facts import WeightFacts, prediction_metadata
     from pvvae.run.folder import is_run
     from pvvae.vae.predictor import prediction_facts
 

@@ -86,8 +86,8 @@ def _predict(arguments: argparse.Namespace) -> int:
     from pvvae.autoencoder import Autoencoder
     from pvvae.data.video.timeline import read_timeline
     from pvvae.data.video.video import write_video
+    from pvvae.pretrained.peer_names import peer_of
     from pvvae.pretrained.scored_runs import scored_vae
-    from pvvae.pretrained.vae_source import peer_of
 
     if peer_of(arguments.run) is not None:
         raise ConfigError(

@@ -136,10 +136,11 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
 def _opened(source: Path) -> "tuple[PredictiveVAE, WeightFacts]":
     """The VAE on this process's device, and the clips that it was trained on, if it is ours."""
     from pvvae import distributed
+    from pvvae.pretrained.peer_names import peer_of
     from pvvae.pretrained.runs import load_vae, trained_frames, trained_sizes
     from pvvae.pretrained.scored_runs import scored_vae
     from pvvae.pretrained.stored_facts import WeightFacts
-    from pvvae.pretrained.vae_source import open_vae, peer_of
+    from pvvae.pretrained.vae_source import open_vae
 
     if (peer := peer_of(source)) is not None:
         return open_vae(peer).to(distributed.device()), WeightFacts()
@@ -236,12 +237,13 @@ def _write(
 
     from pvvae.autoencoder.long_video import psnr_of_levels
     from pvvae.data.video.video import iterate_video, write_video
+    from pvvae.metrics.artefacts.watcher import ArtefactWatcher
     from pvvae.metrics.psnr import flat_frames, inflation
     from pvvae.run.progress_bar import progress
 
     psnrs: list[float] = []
     flat: list[bool] = []
-    watcher = rebuilder.artefact_watcher(_frame_size(arguments.video))
+    watcher = ArtefactWatcher(**rebuilder.borders(_frame_size(arguments.video))._asdict())
     with progress("reconstruct", timeline.frames) as bar:
 
         def frames() -> "Iterator[Frames]":

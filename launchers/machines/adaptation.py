@@ -6,11 +6,11 @@ from pathlib import Path
 
 from launchers.machines.command import Command, ConsoleCommand, StageCommand, read_command
 from launchers.recipe import Recipe, Stage, apply_recipe, recipe_name, with_keys
-from launchers.recipe.keys import dotted
 from launchers.recipe.overfit import JUDGE, for_optimizer, overfit_recipe
 from launchers.recipe.request import RecipeRequest
 from launchers.recipe.sizes import Size, read_size
 from pvvae import config as codec
+from pvvae.config.overrides import dotted
 from pvvae.errors import ConfigError
 
 FOLDER = "folder"

@@ -17,10 +17,11 @@ from typing import Any
 
 from launchers import cli
 from launchers.machines.local import check_machines, explain, run_to_end
-from launchers.machines.shipped_configs import ROOT, as_typed
+from launchers.machines.shipped_configs import as_typed
 from launchers.machines.single import is_single, run_single
 from pvvae import config as codec
 from pvvae.config.overrides import write_override
+from pvvae.config.shipped import ROOT
 from pvvae.errors import ConfigError
 from pvvae.launch import python_module
 from pvvae.run.progress_bar import log_line

@@ -15,10 +15,11 @@ from launchers.machines.command import ConsoleCommand
 from launchers.machines.job_cpus import NodeCpus, cpus_here, cpus_of_job, cpus_of_smallest
 from launchers.machines.job_graph import Graph, Job
 from launchers.machines.nodes import gpus_per_node
-from launchers.machines.site import Node, read_site
+from launchers.machines.site import read_site
 from launchers.machines.slurm import parts_of
 from launchers.planned_items import clip_encoder, coming_latents, planned_items
 from launchers.recipe.passes import DataUse, data_use
+from launchers.slurm_client import Node
 from launchers.tuning import budget
 from pvvae.config.overrides import dotted
 from pvvae.denoiser.config import DenoiserTrainingConfig

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from launchers.machines import resources
-from launchers.machines.site import Node
+from launchers.slurm_client import Node
 from pvvae.distributed import visible_cores
 from pvvae.planning.cpus import Cpus
 

@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from launchers.closing import counted
 from launchers.machines.job_costs import JobCost, Place
 from launchers.machines.job_graph import Job
-from pvvae.data.packing.forecast import in_units
 from pvvae.errors import one_line
+from pvvae.files import in_units
 from pvvae.planning.table import GIB, columns
 from pvvae.run.interface import NETWORKS
 

@@ -16,11 +16,10 @@ from launchers.recipe.listing import list_sources
 from pvvae.data.packing.folder import UNFINISHED
 from pvvae.data.packing.forecast import VIDEO_MARGIN, Forecast
 from pvvae.data.packing.headers import Header, read_headers
-from pvvae.data.packing.records import RECORDS
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import FoundSources
 from pvvae.data.packing.storing import LONGEST
-from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
+from pvvae.data.shards.index import PACKED_INDEX, RECORDS, ShardIndex
 from pvvae.data.shards.samples import lost_side_files
 from pvvae.errors import ConfigError
 from pvvae.planning.loader import StoredClips

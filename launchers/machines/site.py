@@ -11,8 +11,7 @@ from typing import Any
 from launchers import slurm_client
 from launchers.closing import counted
 from launchers.machines.time_limits import minutes_of, time_limit
-from launchers.slurm_client import Fields, amounts_in, if_known, number_in
-from launchers.slurm_client import Node as Node
+from launchers.slurm_client import Fields, Node, amounts_in, if_known, number_in
 
 ANYWHERE = "ALL"
 FILTERS = ("JobSubmitPlugins", "CliFilterPlugins")

@@ -11,10 +11,10 @@ from typing import Any
 from launchers.machines import resources
 from launchers.machines.nodes import gpus_per_node
 from launchers.machines.resources import Options
-from launchers.machines.site import GPU, PER_NODE, Cap, Node, Partition, Site
+from launchers.machines.site import GPU, PER_NODE, Cap, Partition, Site
 from launchers.machines.submission import RESERVED
 from launchers.machines.time_limits import minutes_of, time_limit
-from launchers.slurm_client import amounts_in, gpus_by_type
+from launchers.slurm_client import Node, amounts_in, gpus_by_type
 
 
 def fitted(options: Options, site: Site | None) -> tuple[dict[str, Any], list[str]]:

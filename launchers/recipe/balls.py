@@ -8,9 +8,10 @@ from typing import Any
 
 from launchers import cli
 from launchers.recipe.camera import CLIPS_OF
-from launchers.recipe.keys import Stage, dotted, keys_for
+from launchers.recipe.keys import Stage, keys_for
 from launchers.recipe.own_data import OwnData
 from launchers.recipe.resolutions import clip_resolutions, in_words, resolutions
+from pvvae.config.overrides import dotted
 from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.toy_shards import BALLS_TAR, BallSet
 from pvvae.errors import ConfigError, quoted

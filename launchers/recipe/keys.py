@@ -12,7 +12,7 @@ from typing import Annotated, Any, Union, get_args, get_origin
 
 from arch import ranges, registry
 from pvvae import config as codec
-from pvvae.config.overrides import dotted as dotted
+from pvvae.config.overrides import dotted
 from pvvae.errors import ConfigError, quoted
 from pvvae.run.interface import Interface, Output
 from stages import program

@@ -6,12 +6,13 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from launchers.recipe.keys import Stage, dotted, with_keys
+from launchers.recipe.keys import Stage, with_keys
 from launchers.recipe.latent import LATENT
 from launchers.recipe.optimizer import PAPERS
 from launchers.recipe.recipe import PREPARE, Recipe, apply_recipe
 from launchers.recipe.sizes import read_size
 from pvvae.config import read_overrides
+from pvvae.config.overrides import dotted
 from pvvae.config.shipped import ROOT
 from pvvae.errors import ConfigError
 from pvvae.run.interface import Output

@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 from launchers.recipe import balls, clip_keys
 from launchers.recipe.camera import CAMERA_MOTION, camera_sets
 from launchers.recipe.fast import with_cheaper_pixels, with_larger_slots
-from launchers.recipe.keys import Stage, check_values, dotted, keys_for, with_keys
+from launchers.recipe.keys import Stage, check_values, keys_for, with_keys
 from launchers.recipe.latent import LATENT, check_latents, latent_label, read_latent, with_latent
 from launchers.recipe.optimizer import chosen_optimizer, rates_of_another, with_optimizer
 from launchers.recipe.own_data import OwnData
@@ -31,6 +31,7 @@ from launchers.recipe.resolutions import (
 )
 from launchers.recipe.sizes import LADDER, MOST_GPUS, Size, read_size, size_label
 from pvvae import config as codec
+from pvvae.config.overrides import dotted
 from pvvae.config.shipped import ROOT, find_config
 from pvvae.data.video.camera_motion import ENLARGEMENT
 from pvvae.errors import ConfigError, quoted, said_of

@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Any, Literal
 
 from arch.ranges import Count, Share
-from launchers.recipe.keys import dotted
 from pvvae import config as codec
+from pvvae.config.overrides import dotted
 from pvvae.config.shipped import ROOT, find_config
 from pvvae.errors import ConfigError, quoted
 

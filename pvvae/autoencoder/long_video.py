@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain, islice
+from typing import NamedTuple
 
 import numpy as np
 import torch
@@ -19,9 +20,8 @@ from pvvae.autoencoder.tile_pasts import TilePasts
 from pvvae.autoencoder.tiled import gain_of_tiles
 from pvvae.autoencoder.tiling import Tiles, Tiling, in_batches, tile_count
 from pvvae.autoencoder.trained_tiles import trained_tiling
-from pvvae.data.clips import to_pixels, to_uint8
+from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.errors import ConfigError
-from pvvae.metrics.artefacts.watcher import ArtefactWatcher
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.stored_facts import Sizes
 
@@ -29,6 +29,16 @@ Frames = NDArray[np.uint8]
 """(T, H, W, 3)."""
 MOST_TRIED_TOKENS = 10_000
 """Ours: twice those of the paper's largest clips. Attention over more is slower than tiles are."""
+
+
+class Borders(NamedTuple):
+    """Where a video is cut on its way through a VAE, and therefore where seams can appear."""
+
+    group: int
+    cell: int
+    tile_rows: Sequence[tuple[int, int]]
+    tile_columns: Sequence[tuple[int, int]]
+    independent_chunks: bool
 
 
 class Rebuilder:
@@ -92,15 +102,15 @@ class Rebuilder:
                 yield recon[i].copy(), psnr_of_levels(recon[i], clip[i])
             del clip, recon
 
-    def artefact_watcher(self, frame: tuple[int, int]) -> ArtefactWatcher:
-        """A watcher that knows where this rebuilder cuts frames of the given height and width."""
+    def borders(self, frame: tuple[int, int]) -> Borders:
+        """Where this rebuilder cuts a video whose frames have the given height and width."""
         stride = self._vae.backbone.stride
         rows: Sequence[tuple[int, int]] = ()
         columns = rows
         if self._tiling is not None:
             height, width = (side + -side % stride.space for side in frame)
             rows, columns = Tiles(height, width, self._tiling, stride=stride.space).spans
-        return ArtefactWatcher(
+        return Borders(
             group=stride.time,
             cell=stride.space,
             tile_rows=rows,

@@ -16,7 +16,7 @@ from arch.ranges import Count, Positive, Range, Share, Workers
 from pvvae import distributed, seeding
 from pvvae.config import check_ranges
 from pvvae.data.fitting import FittingSamples
-from pvvae.data.held_out import HeldOutClip, HeldOutClips, held_out_clips
+from pvvae.data.held_out import HeldOutClips
 from pvvae.data.loading.batches import Batches, StoredBatch
 from pvvae.data.loading.clip_reader import ClipReader
 from pvvae.data.loading.sending import SentClips, one_ahead
@@ -25,21 +25,9 @@ from pvvae.data.random_crops import RandomCrops
 from pvvae.data.schedule import MOST_BUCKETS, Bucket, BucketPer, Schedule, SlotDraw
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.crops import Resize
-from pvvae.data.video.pixels import to_pixels, to_uint8
+from pvvae.data.video.pixels import to_pixels
 from pvvae.errors import ConfigError
 from pvvae.run.quarantine import Quarantine, Unusable
-
-__all__ = [
-    "ClipBatch",
-    "DataConfig",
-    "HeldOutClip",
-    "HeldOutClips",
-    "TrainingClips",
-    "check_shards",
-    "held_out_clips",
-    "to_pixels",
-    "to_uint8",
-]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -310,10 +298,10 @@ class TrainingClips:
         if self.index.classes and not self.config.more:
             labels = torch.from_numpy(self.index.column("label")[np.array(ids)])
         for position, found, key in zip(stored.draw.positions, stored.found, keys, strict=True):
-            self.quarantine.add(
-                self._unusable(i, reason, position=int(position), instead=key)
-                for i, reason in found.unusable
-            )
+            for i, reason in found.unusable:
+                self.quarantine.add(
+                    [self._unusable(i, reason, position=int(position), instead=key)]
+                )
         return ClipBatch(
             x=clips.pixels(),
             positions=torch.from_numpy(stored.draw.positions),

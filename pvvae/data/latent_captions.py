@@ -18,10 +18,10 @@ from safetensors.numpy import save_file
 
 from pvvae import formats
 from pvvae.config.reading import expected_form
-from pvvae.data.latent_format import clip_id
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.data.shards.captions import SEPARATOR, SEVERAL, packed, unpacked
 from pvvae.data.shards.index import ShardIndex
+from pvvae.data.validation_split import clip_id
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
 from pvvae.run.folder import is_run, read_config

@@ -9,7 +9,6 @@ import torch
 from safetensors import SafetensorError, safe_open
 from torch import Tensor
 
-from pvvae import seeding
 from pvvae.config.reading import expected_form
 from pvvae.errors import shown
 
@@ -19,11 +18,6 @@ HEADER = 2**16
 long."""
 FLOATS = frozenset(("F16", "BF16", "F32", "F64"))
 """Number formats of stored moments, in safetensors' words."""
-
-
-def clip_id(key: str, source: str) -> int:
-    """The number by which a latent names its clip, from the clip's key and source video."""
-    return seeding.key(0, "clip", key, source)
 
 
 def check_facts(facts: Mapping[str, Any]) -> None:

@@ -2,13 +2,18 @@
 
 import hashlib
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
 import torch
 from torch import Tensor, nn
 
+from arch.interface import PeerConfig
 from arch.layers.transfer import to_device
+from pvvae import config as codec
 from pvvae.data.latent_format import check_facts
+from pvvae.errors import ConfigError
+from pvvae.run.folder import read_config
 
 
 class LatentScale:
@@ -110,3 +115,19 @@ def encoder_digest(encoder: nn.Module) -> str:
         digest.update(f"{name} {whole.dtype} {tuple(whole.shape)}\n".encode())
         digest.update(whole.reshape(-1).view(torch.uint8).numpy().data)
     return digest.hexdigest()
+
+
+def vae_of_latents(run: Path) -> str | PeerConfig:
+    """The run folder of the VAE that made the latents of a run of extract_latents, or the peer.
+
+    Raises:
+        ConfigError: if there is no such run.
+    """
+    plain = read_config(run)
+    if "vae" not in plain:
+        raise ConfigError(
+            f"{run}: is a run of stage {plain['stage']}, which has no latents; name one of "
+            "stage extract_latents"
+        )
+    source = plain["vae"]
+    return source if isinstance(source, str) else codec.decode(PeerConfig, source, "vae")

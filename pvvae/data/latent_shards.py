@@ -23,9 +23,7 @@ from torch import Tensor
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.channel_statistics import ChannelStatistics
-from pvvae.data.latent_format import STATISTICS as STATISTICS
-from pvvae.data.latent_format import clip_id as clip_id
-from pvvae.data.latent_format import open_shard
+from pvvae.data.latent_format import STATISTICS, open_shard
 from pvvae.data.latent_scale import LatentScale
 from pvvae.errors import ConfigError, shown
 from pvvae.files import write_atomic, write_json

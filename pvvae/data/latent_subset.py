@@ -5,9 +5,9 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from pvvae.data.latent_format import clip_id
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.data.shards.index import ShardIndex
+from pvvae.data.validation_split import clip_id
 from pvvae.errors import ConfigError
 from pvvae.run.progress_bar import say
 

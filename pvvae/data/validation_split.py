@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from statistics import fmean
 from typing import TypeVar
 
-from pvvae.data.latent_format import clip_id
+from pvvae import seeding
 from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError
 
@@ -41,3 +41,8 @@ class ValidationSplit:
         """The values of one side's clips, given one for each measured clip."""
         pairs = zip(values, self._validates, strict=True)
         return [value for value, validates in pairs if validates != test]
+
+
+def clip_id(key: str, source: str) -> int:
+    """The number by which a latent names its clip, from the clip's key and source video."""
+    return seeding.key(0, "clip", key, source)

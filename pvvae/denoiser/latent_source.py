@@ -25,7 +25,7 @@ from pvvae import distributed, seeding
 from pvvae.data.clips import drawn_caption
 from pvvae.data.latent_captions import latent_captions
 from pvvae.data.latent_mirroring import may_contradict_captions, say_mirrored_classes
-from pvvae.data.latent_scale import LatentScale
+from pvvae.data.latent_scale import LatentScale, vae_of_latents
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.data.latent_subset import latent_subset
 from pvvae.data.loading.ahead import look_ahead
@@ -35,7 +35,6 @@ from pvvae.data.schedule import Bucket, Schedule, SlotDraw
 from pvvae.data.validation_clips import ValidationClips
 from pvvae.data.windows import Windows
 from pvvae.errors import ConfigError
-from pvvae.pretrained.vae_source import vae_of_latents
 from pvvae.run.folder import is_run, read_config
 from pvvae.run.progress_bar import say
 from pvvae.run.quarantine import Quarantine, Unusable

@@ -26,7 +26,8 @@ from pvvae.denoiser.steps_to_fvd import steps_to_fvd
 from pvvae.denoiser.text_training import check_captions, say_captions, shuffled, text_gain
 from pvvae.denoiser.times import TIME_LAWS, shift_of, shifted
 from pvvae.denoiser.validation_fvd import SampleFVD
-from pvvae.distributed.slots import map_over_teams, numbers_of_team, once, process_slots, teams_of
+from pvvae.distributed.collectives import once
+from pvvae.distributed.slots import map_over_teams, numbers_of_team, process_slots, teams_of
 from pvvae.engine import Engine, KernelFlags, share_clips, step_all_or_none
 from pvvae.pretrained.generator_facts import latents_of
 from pvvae.pretrained.learned_latents import check_same_captions, keep_latents

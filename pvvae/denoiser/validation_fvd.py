@@ -15,9 +15,9 @@ from torch import Tensor
 from arch.ranges import Count, Number, Positive
 from pvvae import distributed, seeding
 from pvvae.config import check_ranges
-from pvvae.data.clips import to_pixels, to_uint8
 from pvvae.data.held_out import HeldOutClips, held_out_clips, say_left_out
 from pvvae.data.loading.ahead import read_ahead
+from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
 from pvvae.data.video.writers import contact_sheet
 from pvvae.denoiser.latent_source import LatentSource

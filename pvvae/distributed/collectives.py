@@ -6,7 +6,7 @@ they are too, so torch, which takes seconds to import, is only looked for where 
 
 import os
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 from pvvae.errors import ConfigError
@@ -54,6 +54,11 @@ def barrier() -> None:
     """Wait for all processes."""
     if (group := _group()) and world_size() > 1:
         group.barrier()
+
+
+def once(values: Mapping[str, "Tensor"], *, team: int) -> dict[str, "Tensor"]:
+    """Divide by the team size, so that a sum over processes counts each team once."""
+    return {name: value / team for name, value in values.items()}
 
 
 def sum_(values: "Tensor") -> "Tensor":

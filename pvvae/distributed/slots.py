@@ -3,10 +3,8 @@
 A slot belongs to a team: to one process, or to as many as share each clip (``sequence_parallel``).
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import TypeVar, cast
-
-from torch import Tensor
 
 from arch.interface import Shareable
 from pvvae import distributed
@@ -80,11 +78,6 @@ def check_sharing(network: Shareable, *, team: int) -> None:
         network.check_sharing(team)
     except ValueError as error:
         raise ConfigError(f"sequence_parallel: {error}") from None
-
-
-def once(values: Mapping[str, Tensor], *, team: int) -> dict[str, Tensor]:
-    """Divide by the team size, so that a sum over processes counts each team once."""
-    return {name: value / team for name, value in values.items()}
 
 
 def _divisors(number: int) -> list[int]:

@@ -9,7 +9,8 @@ from torch import Tensor
 from pvvae.autoencoder.long_video import Rebuilder, is_streamed, through
 from pvvae.autoencoder.tiled import TiledBackbone
 from pvvae.autoencoder.tiling import Tiles, Tiling, even_tiling
-from pvvae.metrics.artefacts.findings import SOURCE, ClipArtefacts, Frames
+from pvvae.metrics.artefacts.findings import SOURCE, ClipArtefacts
+from pvvae.metrics.artefacts.periods import Frames
 from pvvae.metrics.artefacts.spatial import spatial_artefacts
 from pvvae.metrics.artefacts.stills import drift, flat_pattern, shimmer
 from pvvae.metrics.artefacts.summary import PROBES, artefact_row

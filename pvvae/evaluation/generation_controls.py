@@ -10,7 +10,7 @@ from arch.interface import PeerConfig
 from pvvae import config as codec
 from pvvae import distributed
 from pvvae.data.clip_shape import latent_grid
-from pvvae.data.clips import to_pixels, to_uint8
+from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.denoiser.generator import open_generator
 from pvvae.denoiser.prompts import Prompts
 from pvvae.denoiser.rectified_flow import SamplerConfig

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Annotated, Any
 
 from arch.ranges import Range, Several, Share, Weight
-from pvvae.data.clips import HeldOutClips, held_out_clips
+from pvvae.data.held_out import HeldOutClips, held_out_clips
 from pvvae.data.panned_crops import PannedCrops
 from pvvae.data.random_crops import RandomCrops
 from pvvae.data.shards.samples import Sample

@@ -21,11 +21,12 @@ from safetensors.torch import save_file
 from torch import Tensor
 
 from arch.interface import read_tensors, read_weights
+from arch.offline import is_offline
 from pvvae.config.reading import file_digest, stream_digest
 from pvvae.errors import ConfigError, said_of, shown
 from pvvae.files import apply_umask, write_bytes
 from pvvae.metrics.array_pickle import ArrayUnpickler
-from pvvae.metrics.weight_catalog import Download, WeightFile, default_cache, is_offline
+from pvvae.metrics.weight_catalog import Download, WeightFile, default_cache
 from pvvae.metrics.weight_layouts import renamed
 from pvvae.run.progress_bar import say
 

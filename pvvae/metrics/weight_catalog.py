@@ -8,7 +8,6 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 
-from arch.offline import is_offline as is_offline
 from pvvae.addresses import is_remote
 from pvvae.errors import ConfigError
 

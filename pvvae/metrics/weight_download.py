@@ -14,11 +14,12 @@ from urllib.request import Request, urlopen
 
 from filelock import FileLock, Timeout
 
+from arch.offline import is_offline
 from pvvae import addresses
 from pvvae.config.reading import file_digest
 from pvvae.distributed import life
 from pvvae.errors import ConfigError
-from pvvae.metrics.weight_catalog import Release, is_offline
+from pvvae.metrics.weight_catalog import Release
 from pvvae.run.progress_bar import Bar
 
 CHUNK_BYTES = 2**18

@@ -3,7 +3,6 @@
 from dataclasses import dataclass
 
 from pvvae.distributed.slots import turns
-from pvvae.planning.loader import PIXELS_A_SECOND as PIXELS_A_SECOND
 from pvvae.planning.stage import Stage
 from pvvae.planning.states import FP32, Sizes, weight_bytes
 

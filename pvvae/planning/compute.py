@@ -9,8 +9,8 @@ from numpy.typing import NDArray
 
 from pvvae.data.schedule import Bucket, Schedule
 from pvvae.distributed.slots import turns
-from pvvae.planning.beside import PIXELS_A_SECOND
 from pvvae.planning.floors import Limits, Operator, kernel_seconds
+from pvvae.planning.loader import PIXELS_A_SECOND
 from pvvae.planning.measure import flops_in, operators_of
 from pvvae.planning.stage import Stage, stage_of
 from pvvae.planning.training_configs import Training

@@ -9,7 +9,8 @@ import torch
 from torch import nn
 
 from arch.interface import Backbone, Network, Text, frozen_in
-from pvvae.data.latent_shards import STATISTICS, LatentDataset
+from pvvae.data.latent_format import STATISTICS
+from pvvae.data.latent_shards import LatentDataset
 from pvvae.data.schedule import Bucket
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.loss import Noised, denoising_loss, with_terms

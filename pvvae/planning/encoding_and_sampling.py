@@ -10,7 +10,7 @@ from torch import Tensor, nn
 
 from arch.interface import Backbone, DenoiserConfig, Text, frozen_in
 from pvvae.denoiser.rectified_flow import SamplerConfig
-from pvvae.planning.beside import PIXELS_A_SECOND
+from pvvae.planning.loader import PIXELS_A_SECOND
 from pvvae.planning.measure import memory_of
 from pvvae.planning.plan import Machines
 from pvvae.planning.table import columns

@@ -7,13 +7,13 @@ from typing import Any
 from pvvae.data.idle_teams import idle_line
 from pvvae.data.schedule import Bucket
 from pvvae.engine import Recomputed
-from pvvae.planning.beside import PIXELS_A_SECOND
 from pvvae.planning.cpus import SECOND_THREAD, TOLERATED, waiting_share
 from pvvae.planning.dry_run import DryRun
 from pvvae.planning.floors import OF_PEAK
 from pvvae.planning.loader import (
     DECODED_A_SECOND,
     FAST_DECODE_A_SECOND,
+    PIXELS_A_SECOND,
     PLANAR_A_SECOND,
     RESIZED_A_SECOND,
     SHRUNK_A_SECOND,

@@ -29,8 +29,7 @@ from pvvae.config.reading import file_digest, read_object
 from pvvae.data.latent_scale import LatentScale
 from pvvae.errors import ConfigError, shown
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.stored_facts import MANIFEST as MANIFEST
-from pvvae.pretrained.stored_facts import Sizes
+from pvvae.pretrained.stored_facts import MANIFEST, Sizes
 from pvvae.pretrained.tensor_files import fill, read_tensors
 from pvvae.pretrained.vae_folder import find_folder, is_published, read_folder
 from pvvae.pretrained.weight_files import model_folder

@@ -19,7 +19,6 @@ from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import (
     FORMAT,
     LATTE,
-    MANIFEST,
     WEIGHTS,
     BoxedLatte,
     BoxedVAE,
@@ -29,6 +28,7 @@ from pvvae.pretrained.box import (
     read_manifest,
 )
 from pvvae.pretrained.generator_facts import GeneratorFacts, latents_of
+from pvvae.pretrained.stored_facts import MANIFEST
 from pvvae.pretrained.tensor_files import check_finite
 from pvvae.pretrained.vae_folder import AutoencoderConfig, write_folder
 

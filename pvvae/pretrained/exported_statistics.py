@@ -12,13 +12,14 @@ from pvvae.errors import ConfigError, said_of, shown
 from pvvae.files import apply_umask, write_json
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.checkpoint_weights import read_network
-from pvvae.pretrained.inherited import ChannelFacts, lost_statistics, weight_facts
+from pvvae.pretrained.inherited import lost_statistics, weight_facts
 from pvvae.pretrained.runs import (
     checkpoint_of,
     load_vae,
     vae_config,
 )
 from pvvae.pretrained.scored_runs import latents_run
+from pvvae.pretrained.stored_facts import ChannelFacts
 from pvvae.run.declarations import interface_of
 from pvvae.run.folder import read_config
 from pvvae.run.inputs import in_words

@@ -10,8 +10,8 @@ from pathlib import Path
 
 from arch.offline import hub_follows_offline, is_offline
 from pvvae.config.reading import read_object
-from pvvae.data.packing.forecast import in_units
 from pvvae.errors import ConfigError
+from pvvae.files import in_units
 from pvvae.run.progress_bar import say
 
 FILES = ("*.json", "*.model", "*.txt", "model*.safetensors")

@@ -15,10 +15,15 @@ from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
 from pvvae.pretrained.box import HUB, located, vae_path
-from pvvae.pretrained.stored_facts import METADATA, Sizes, file_facts, folder_facts
-from pvvae.pretrained.stored_facts import ChannelFacts as ChannelFacts
-from pvvae.pretrained.stored_facts import WeightFacts as WeightFacts
-from pvvae.pretrained.vae_folder import TRAINED_FRAMES, is_published
+from pvvae.pretrained.stored_facts import (
+    METADATA,
+    TRAINED_FRAMES,
+    Sizes,
+    WeightFacts,
+    file_facts,
+    folder_facts,
+)
+from pvvae.pretrained.vae_folder import is_published
 from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import interface_of
 from pvvae.run.folder import INHERITED, is_run, read_config, run_of

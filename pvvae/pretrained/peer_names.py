@@ -11,7 +11,8 @@ from pvvae import config as codec
 from pvvae.config.shipped import ROOT, find_config
 from pvvae.errors import ConfigError, said_of
 from pvvae.pretrained.box import HUB
-from pvvae.pretrained.vae_folder import CLASS, WEIGHTS
+from pvvae.pretrained.stored_facts import CLASS
+from pvvae.pretrained.vae_folder import WEIGHTS
 from pvvae.pretrained.weight_files import model_folder
 from pvvae.run.folder import is_run
 

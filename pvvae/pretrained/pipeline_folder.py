@@ -22,16 +22,10 @@ from pvvae.files import raise_if_unwritable, write_atomic, write_json
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained import weight_files
 from pvvae.pretrained.generator_facts import GeneratorFacts
+from pvvae.pretrained.stored_facts import CLASS
 from pvvae.pretrained.tensor_files import check_finite
 from pvvae.pretrained.text_encoder import ENCODER, TOKENIZER, TextEncoder
-from pvvae.pretrained.vae_folder import (
-    CLASS,
-    STAMP,
-    WEIGHTS,
-    AutoencoderConfig,
-    hub_errors,
-    write_folder,
-)
+from pvvae.pretrained.vae_folder import STAMP, WEIGHTS, AutoencoderConfig, hub_errors, write_folder
 from pvvae.pretrained.weight_files import CONFIG
 
 INDEX = "model_index.json"

@@ -14,6 +14,8 @@ from pvvae import distributed
 from pvvae.addresses import is_remote
 from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.shards.samples import load_contents
+from pvvae.data.shards.tars import digest_of_ends
+from pvvae.data.video.images import frames_in_folder
 from pvvae.errors import ConfigError
 from pvvae.run.data_seen import LATENTS, data_named, index_digest
 from pvvae.run.folder import is_run, read_config, run_of
@@ -93,14 +95,14 @@ def _overlap(clips: str, shards: str) -> str:
 
 def _packed_videos(folder: Path, trained: Mapping[str, NDArray[Any]]) -> int:
     """Files below ``folder`` that were packed as ``trained``; only those of its names are read."""
-    # Only evaluations take unpacked videos, so a training process does not load the packing code.
-    from pvvae.data.packing.content import content_key
-    from pvvae.data.packing.sources import Source
-
     names = {name.rpartition(b"/")[2] for name in np.unique(trained["source"]).tolist()}
     files = [p for p in folder.rglob("*") if p.name.encode(errors="replace") in names]
-    keys = np.array([content_key(Source(path=p, name=p.name)) for p in files], f"S{PREFIX}")
+    keys = np.array([digest_of_ends(_parts(p), name=p.name) for p in files], f"S{PREFIX}")
     return int(_among(keys, trained["key"].astype(f"S{PREFIX}")).sum()) if files else 0
+
+
+def _parts(video: Path) -> Iterator[tuple[Path, None]]:
+    yield from ((path, None) for path in (frames_in_folder(video) if video.is_dir() else [video]))
 
 
 def _among(few: NDArray[Any], many: NDArray[Any]) -> NDArray[np.bool_]:

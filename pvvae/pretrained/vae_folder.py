@@ -26,9 +26,9 @@ from pvvae.files import write_atomic, write_json
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.pretrained import weight_files
 from pvvae.pretrained.single_file import ENDINGS, file_network, is_single_file, vae_tensors
-from pvvae.pretrained.stored_facts import CLASS as CLASS
-from pvvae.pretrained.stored_facts import TRAINED_FRAMES as TRAINED_FRAMES
 from pvvae.pretrained.stored_facts import (
+    CLASS,
+    TRAINED_FRAMES,
     PredictionFacts,
     Sizes,
     bundled_sizes,

@@ -5,11 +5,10 @@ from pathlib import Path
 import torch
 
 from arch.interface import Backbone, BackboneConfig, PeerConfig, wan_file
-from pvvae import config as codec
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import vae_path
-from pvvae.pretrained.peer_names import peer_of as peer_of
+from pvvae.pretrained.peer_names import peer_of
 from pvvae.pretrained.runs import (
     check_published,
     load_published,
@@ -20,7 +19,7 @@ from pvvae.pretrained.runs import (
 from pvvae.pretrained.single_file import header, vae_tensors
 from pvvae.pretrained.tensor_files import fill
 from pvvae.pretrained.vae_folder import is_ours, is_published
-from pvvae.run.folder import is_run, read_config, run_of
+from pvvae.run.folder import is_run, run_of
 
 
 def check_trained(vae: str | PeerConfig) -> None:
@@ -68,22 +67,6 @@ def bare_backbone(run: Path | PeerConfig) -> Backbone:
     backbone, _ = vae_config(Path(source))
     with torch.device("meta"), said_of(f"{run}: backbone"):
         return backbone.build()
-
-
-def vae_of_latents(run: Path) -> str | PeerConfig:
-    """The run folder of the VAE that made the latents of a run of extract_latents, or the peer.
-
-    Raises:
-        ConfigError: if there is no such run.
-    """
-    plain = read_config(run)
-    if "vae" not in plain:
-        raise ConfigError(
-            f"{run}: is a run of stage {plain['stage']}, which has no latents; name one of "
-            "stage extract_latents"
-        )
-    source = plain["vae"]
-    return source if isinstance(source, str) else codec.decode(PeerConfig, source, "vae")
 
 
 def fresh_vae(vae: str | PeerConfig) -> PredictiveVAE:

@@ -19,7 +19,6 @@ from pvvae.run.fingerprints import digest_of
 from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_config
 from pvvae.run.inputs import Change, OutOfDateError, has_moved, in_words
 from pvvae.run.migrations import migrated_settings
-from pvvae.run.outdated import NEEDLESS_LATER as NEEDLESS_LATER
 from pvvae.run.outdated import blocking, outdating
 
 FREE_KEYS = (

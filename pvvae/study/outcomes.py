@@ -16,6 +16,13 @@ from pvvae.errors import ConfigError
 from pvvae.run.completeness import missing_file, record_files
 from pvvae.run.folder import is_finished
 
+SIZE_NAMES = {
+    "unique_samples": "unique samples",
+    "parameters": "parameters",
+    "videos": "source videos",
+}
+"""What sizes are called in sentences and on axes."""
+
 MARK = ".finished"
 """File in the folder of a finished command; its name is hidden, so readers of shards pass it by."""
 
@@ -212,3 +219,19 @@ def read_outcome(path: Path) -> Outcome:
             f"{path}: not an outcome of a study ({error}); remove it, and the same command makes "
             "it again"
         ) from None
+
+
+def size_name(x: str) -> str:
+    """Name of a size in a sentence."""
+    return SIZE_NAMES.get(x, x.replace("_", " "))
+
+
+def size_of(outcome: Outcome, x: str) -> float | None:
+    """The number of samples, or of parameters, that a run stands at."""
+    size = outcome.data.get(x, outcome.costs.get(x))
+    return None if size is None or not size > 0 else size
+
+
+def loss_format(loss: float) -> str:
+    """The format of losses of about this size: 22,110, not 2.211e+04."""
+    return ",.0f" if abs(loss) >= 1000 else ".4g"

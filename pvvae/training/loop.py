@@ -25,8 +25,6 @@ from pvvae.training.saving import Saver
 from pvvae.training.trainer import Trainer
 from pvvae.training.training_log import TrainingLog
 
-__all__ = ["LoopConfig", "Trainer", "run_loop", "write_snapshot"]
-
 
 @dataclass(frozen=True, kw_only=True)
 class LoopConfig:

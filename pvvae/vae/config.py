@@ -10,8 +10,9 @@ from arch.ranges import Count, Steps, Weight
 from pvvae import seeding
 from pvvae.config import check_ranges
 from pvvae.data.clip_shape import latent_grid
-from pvvae.data.clips import DataConfig, HeldOutClips, TrainingClips
+from pvvae.data.clips import DataConfig, TrainingClips
 from pvvae.data.data_facts import crops_planes
+from pvvae.data.held_out import HeldOutClips
 from pvvae.data.schedule import Bucket
 from pvvae.distributed.slots import check_clips, check_sharing
 from pvvae.engine import EngineConfig

@@ -6,7 +6,7 @@ from pathlib import Path
 import torch
 from torch import Tensor
 
-from pvvae.data.clips import to_uint8
+from pvvae.data.video.pixels import to_uint8
 from pvvae.metrics.motion_explained import LAST, future_flow_errors
 from pvvae.model import PredictiveVAE
 from pvvae.run.folder import read_metrics

@@ -4,6 +4,7 @@ A slot (one micro-batch of a step) passes through ``draw_slot``, ``reconstruct``
 ``Objective.slot_gradients`` and ``Objective.backward_loss``, in that order.
 """
 
+import functools
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
@@ -41,8 +42,10 @@ from pvvae.vae.plugins import (
 )
 from pvvae.vae.plugins.interface import mean_over_clips
 from pvvae.vae.plugins.masking import FutureConfig
-from pvvae.vae.plugins.masking import most_dropped as most_dropped
 from pvvae.vae.regularized import RegularizedVAE
+
+# A config checks its values when it is made, which need not be repeated at every step.
+_papers_mask = functools.lru_cache(typed=True)(FutureConfig)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -142,7 +145,7 @@ class ObjectiveConfig:
     @property
     def active_masking(self) -> MaskingConfig:
         """``masking``, or the paper's mask."""
-        return self.masking or FutureConfig(max_drop_ratio=self.max_drop_ratio, drop=self.drop)
+        return self.masking or _papers_mask(max_drop_ratio=self.max_drop_ratio, drop=self.drop)
 
     @property
     def active_regularizers(self) -> dict[str, RegularizerConfig]:

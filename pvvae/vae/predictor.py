@@ -6,17 +6,10 @@ from typing import Any
 
 from pvvae import config as codec
 from pvvae.errors import ConfigError
-from pvvae.pretrained.box import (
-    HUB,
-    MANIFEST,
-    PREFIX,
-    read_manifest,
-    shipped_folders,
-    vae_path,
-)
+from pvvae.pretrained.box import HUB, PREFIX, read_manifest, shipped_folders, vae_path
 from pvvae.pretrained.runs import load_run_plugins
 from pvvae.pretrained.scored_runs import folder_named
-from pvvae.pretrained.stored_facts import PredictionFacts
+from pvvae.pretrained.stored_facts import MANIFEST, PredictionFacts
 from pvvae.pretrained.vae_folder import is_published, read_published_config
 from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import interface_of

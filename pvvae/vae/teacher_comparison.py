@@ -10,8 +10,7 @@ from torch import Tensor
 
 from arch.interface import Backbone
 from pvvae import distributed
-from pvvae.data.clips import to_pixels, to_uint8
-from pvvae.data.video.pixels import in_8_bits
+from pvvae.data.video.pixels import in_8_bits, to_pixels, to_uint8
 from pvvae.files import write_array, write_json
 from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.psnr import frame_psnr

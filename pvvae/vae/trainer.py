@@ -15,7 +15,8 @@ from pvvae.data.clips import ClipBatch
 from pvvae.data.data_facts import record_data
 from pvvae.data.idle_teams import say_idle
 from pvvae.data.shards.subset import subset_videos
-from pvvae.distributed.slots import once, process_slots, teams_of
+from pvvae.distributed.collectives import once
+from pvvae.distributed.slots import process_slots, teams_of
 from pvvae.engine import Engine, KernelFlags, compile_static, share_clips, step_all_or_none
 from pvvae.pretrained.runs import checkpoint_of
 from pvvae.run import checkpoints

@@ -12,11 +12,11 @@ from arch.ranges import Count
 from pvvae import distributed
 from pvvae.config import check_ranges
 from pvvae.data.clip_shape import ClipShape
-from pvvae.data.clips import DataConfig, HeldOutClips, to_pixels, to_uint8
-from pvvae.data.latent_format import clip_id
+from pvvae.data.clips import DataConfig
+from pvvae.data.held_out import HeldOutClips
 from pvvae.data.validation_clips import ValidationClips, frames_of
-from pvvae.data.validation_split import TEST, ValidationSplit
-from pvvae.data.video.pixels import in_8_bits
+from pvvae.data.validation_split import TEST, ValidationSplit, clip_id
+from pvvae.data.video.pixels import in_8_bits, to_pixels, to_uint8
 from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
 from pvvae.distributed.slots import map_over_teams
 from pvvae.engine import Engine

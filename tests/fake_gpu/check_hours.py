@@ -14,10 +14,10 @@ import torch
 from torch._inductor import compile_fx, config, scheduler
 from torch.utils._pytree import tree_leaves, tree_map_only
 
-from launchers.machines.shipped_configs import ROOT
 from launchers.recipe import Stage, apply_recipe
 from launchers.recipe.fast import with_cheaper_pixels
 from launchers.recipe.sizes import MOST_GPUS
+from pvvae.config.shipped import ROOT
 from pvvae.planning import FRACTION
 from pvvae.planning.floors import OF_PEAK, Limits, Operator, kernel_seconds
 from pvvae.planning.measure import flops_in, operators_of

@@ -10,9 +10,9 @@ from launchers.machines.command import StageCommand
 from launchers.machines.job_costs import place_of, stage_cost
 from launchers.machines.nodes import gpus_per_node
 from launchers.machines.pipeline import read_pipeline
-from launchers.machines.shipped_configs import ROOT
 from launchers.planned_items import coming_latents
 from launchers.recipe.sizes import LADDER
+from pvvae.config.shipped import ROOT
 from pvvae.engine import EngineConfig
 from pvvae.engine.optimizers.muon import MuonConfig
 from pvvae.engine.sharding import Sharding

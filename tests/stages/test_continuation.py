@@ -7,7 +7,7 @@ import pytest
 import torch
 
 from launchers import cli
-from pvvae.data.clips import held_out_clips
+from pvvae.data.held_out import held_out_clips
 from pvvae.denoiser.sampling import Generation
 from pvvae.errors import ConfigError
 from pvvae.evaluation.continuation import Continuer, Scorer

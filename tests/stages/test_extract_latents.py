@@ -5,8 +5,9 @@ import json
 import pytest
 import torch
 
-from pvvae.data.clips import held_out_clips, to_pixels
+from pvvae.data.held_out import held_out_clips
 from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.video.pixels import to_pixels
 from pvvae.errors import ConfigError
 from pvvae.pretrained.vae_source import open_vae
 from tests.stages.damage import damage

@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from pvvae.data.clips import held_out_clips
+from pvvae.data.held_out import held_out_clips
 from pvvae.errors import ConfigError
 from tests.stages.short import run_stage
 from tests.stages.toy_runs import SMALL, cache, vae_run

@@ -7,7 +7,8 @@ import pytest
 import torch
 from safetensors.torch import load_file
 
-from pvvae.data.clips import held_out_clips, to_pixels, to_uint8
+from pvvae.data.held_out import held_out_clips
+from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.denoiser import generator
 from pvvae.errors import ConfigError
 from pvvae.evaluation.generation_controls import Controls

@@ -9,9 +9,9 @@ import torch
 from diffusers import AutoencoderKL
 
 from launchers import cli
-from pvvae.data.clips import to_pixels
 from pvvae.data.held_out import held_out_clips
 from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.video.pixels import to_pixels
 from pvvae.data.video.video import read_video
 from pvvae.report import comparison
 from tests.pvvae.metrics.small_i3d import small_i3d

@@ -13,7 +13,7 @@ from arch import registry
 from launchers import cli
 from launchers.studies.request import read
 from pvvae.config.reading import read_object
-from pvvae.data.clips import held_out_clips
+from pvvae.data.held_out import held_out_clips
 from pvvae.errors import ConfigError
 from pvvae.report.runs.comparison import comparison
 from pvvae.report.runs.page import report_page

@@ -14,7 +14,7 @@ import torch
 
 from launchers.machines.command import StageCommand
 from launchers.machines.pipeline import read_pipeline, run_pipeline
-from launchers.machines.shipped_configs import ROOT
+from pvvae.config.shipped import ROOT
 from pvvae.data.latent_scale import encoder_digest
 from pvvae.denoiser.latte_latents import latte_scale
 from pvvae.pretrained.runs import load_vae

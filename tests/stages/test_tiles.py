@@ -6,9 +6,10 @@ import torch
 
 from launchers import cli
 from pvvae.autoencoder import Autoencoder
-from pvvae.data.clips import held_out_clips, to_pixels
+from pvvae.data.held_out import held_out_clips
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.data.packing.pack import pack
+from pvvae.data.video.pixels import to_pixels
 from pvvae.data.video.video import write_video
 from stages import extract_latents
 from tests.launchers.squares import FPS, moving_squares

@@ -10,7 +10,7 @@ from torch import Tensor
 from launchers.lab.bench.bare_steps import Bare
 from pvvae import distributed
 from pvvae.run import checkpoints
-from pvvae.training.loop import Trainer
+from pvvae.training.trainer import Trainer
 
 
 @dataclass(frozen=True)

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 from arch.ranges import Count, Number
 from launchers.arguments import number
-from launchers.machines.shipped_configs import ROOT
 from pvvae.accelerator import keep_freed_memory, on_cpu, settle_accelerator
+from pvvae.config.shipped import ROOT
 
 if TYPE_CHECKING:
     from launchers.lab.bench.alternating import Alternating

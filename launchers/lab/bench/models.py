@@ -5,7 +5,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from launchers.machines.shipped_configs import ROOT
+from pvvae.config.shipped import ROOT
 from pvvae.errors import ConfigError, said_of
 from pvvae.run.folder import is_run
 from pvvae.run.places import NAMED

@@ -119,7 +119,8 @@ def _folded(clip: tuple[int, int, int]) -> Lever:
     import torch
     from torch.nn import functional as F
 
-    from arch.layers.causal_conv import CausalUpsampleConv3d, repeat_first
+    from arch.latents import repeat_first
+    from arch.layers.causal_conv import CausalUpsampleConv3d
 
     frames, height, width = clip
     conv = CausalUpsampleConv3d(128, 64, time=True)
@@ -136,7 +137,8 @@ def _folded(clip: tuple[int, int, int]) -> Lever:
 def _image(clip: tuple[int, int, int]) -> Lever:
     from torch.nn import functional as F
 
-    from arch.layers.causal_conv import CausalConv3d, repeat_first
+    from arch.latents import repeat_first
+    from arch.layers.causal_conv import CausalConv3d
 
     conv = CausalConv3d(64, 64)
     x = _noise(64, 1, *clip[1:])
@@ -159,7 +161,8 @@ def _layout(clip: tuple[int, int, int]) -> Lever:
 def _padding(clip: tuple[int, int, int]) -> Lever:
     from torch.nn import functional as F
 
-    from arch.layers.causal_conv import CausalConv3d, repeat_first
+    from arch.latents import repeat_first
+    from arch.layers.causal_conv import CausalConv3d
 
     conv = CausalConv3d(64, 64)
     x = _noise(64, *clip)

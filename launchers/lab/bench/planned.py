@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from launchers.arguments import add_blocks
-from launchers.machines.shipped_configs import ROOT
+from pvvae.config.shipped import ROOT
 
 if TYPE_CHECKING:
     from pvvae.planning.floors import Limits

@@ -8,8 +8,8 @@ from torch import Tensor
 from launchers.lab.gpu_checks.figure import Figure
 from launchers.lab.gpu_checks.shipped_networks import shipped_backbone, shipped_denoiser
 from pvvae import distributed
-from pvvae.data.clips import to_uint8
 from pvvae.data.latent_scale import LatentScale
+from pvvae.data.video.pixels import to_uint8
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.sampling import Generation, Labels
 from pvvae.evaluation.timing.speed import now

@@ -6,9 +6,9 @@ import torch
 from torch import nn
 
 from arch.interface import BackboneConfig, DenoiserConfig
-from launchers.machines.shipped_configs import ROOT
 from pvvae import config as codec
 from pvvae import distributed
+from pvvae.config.shipped import ROOT
 
 NOISE = 0.02
 """Standard deviation of what is added to weights: that of a fresh linear layer."""

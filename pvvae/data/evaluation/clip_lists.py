@@ -11,10 +11,10 @@ from contextlib import suppress
 from pathlib import Path
 
 from pvvae.config.reading import expected_form
-from pvvae.data.packing.layouts.split_folders import side
 from pvvae.data.packing.sources import Source
 from pvvae.data.tables.names import KNOWN, describe, matching
 from pvvae.data.tables.reader import TableReader
+from pvvae.data.tables.splits import side
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.errors import ConfigError
 from pvvae.run.progress_bar import say

@@ -7,13 +7,12 @@ from pathlib import Path
 import numpy as np
 
 from pvvae.data.file_names import printable
-from pvvae.data.packing.sources import Source, frame_files, iterate_pictures
+from pvvae.data.packing.sources import Source, iterate_pictures
 from pvvae.data.packing.tree import told, tree_of
-from pvvae.data.video.arrays import NPY as NPY
-from pvvae.data.video.arrays import read_array
+from pvvae.data.video.arrays import NPY, read_array
 from pvvae.data.video.crops import Crop
 from pvvae.data.video.frames import resize_to_cover
-from pvvae.data.video.images import IMAGE_SUFFIXES, RARE_IMAGE_SUFFIXES
+from pvvae.data.video.images import IMAGE_SUFFIXES, RARE_IMAGE_SUFFIXES, frames_in_folder
 from pvvae.data.video.video import VIDEO_SUFFIXES, Frames, count_frames, iterate_video, probe
 from pvvae.errors import ConfigError
 from pvvae.run.progress_bar import say
@@ -74,7 +73,7 @@ def is_lossless(source: Source) -> bool:
     """Whether the pixels are those that were computed, not what a codec made of them."""
     if source.path.is_dir():
         lossy = (".jpg", ".jpeg", ".webp", ".gif", ".avif")  # WebP can be either
-        return not any(path.suffix.lower() in lossy for path in frame_files(source))
+        return not any(path.suffix.lower() in lossy for path in frames_in_folder(source.path))
     return source.path.suffix.lower() in (NPY, ".png", ".bmp", ".tif", ".tiff")
 
 
@@ -87,7 +86,7 @@ def known_length(source: Source) -> int | None:
     if source.path.suffix.lower() == NPY:
         return len(read_array(source.path))
     if source.path.is_dir():
-        return len(frame_files(source))
+        return len(frames_in_folder(source.path))
     return 1 if source.is_image else probe(source.path).frames
 
 

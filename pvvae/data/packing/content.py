@@ -2,17 +2,13 @@
 
 import hashlib
 import json
-import os
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from pvvae.config.reading import file_digest
-from pvvae.data.packing.sources import Source, frame_files
-from pvvae.data.shards.tars import Extent, read_extent
-
-SAMPLED = 2**16
-"""Bytes at either end of a file that its key is made of. Ours: what differs only in between gets
-one key, which puts it on one side of a split and changes nothing else."""
+from pvvae.data.packing.sources import Source
+from pvvae.data.shards.tars import Extent, digest_of_ends, read_extent
+from pvvae.data.video.images import frames_in_folder
 
 
 def content_key(source: Source) -> str:
@@ -20,16 +16,14 @@ def content_key(source: Source) -> str:
 
     A source that cannot be read has its name for content.
     """
-    digest = hashlib.sha256(json.dumps([source.start, source.stop]).encode())
-    try:
+
+    def parts() -> Iterable[tuple[Path, Extent | None]]:
         if source.member:
-            digest.update(_ends(source.path, source.member.extent))
+            yield source.path, source.member.extent
         else:
-            for path in _files(source):
-                digest.update(_ends(path))
-    except OSError:
-        digest.update(json.dumps(source.name).encode())
-    return digest.hexdigest()
+            yield from ((path, None) for path in _files(source))
+
+    return digest_of_ends(parts(), name=source.name, frames=(source.start, source.stop))
 
 
 def same_content(sources: Sequence[Source], keys: dict[str, str]) -> list[tuple[str, ...]]:
@@ -63,16 +57,4 @@ def _whole(source: Source) -> str:
 
 
 def _files(source: Source) -> Iterable[Path]:
-    return frame_files(source) if source.is_folder else [source.path]
-
-
-def _ends(path: Path, extent: Extent | None = None) -> bytes:
-    """Size, first and last bytes of a file, or of a part of it."""
-    if not path.is_file():
-        raise OSError
-    with path.open("rb") as file:
-        offset, size = extent or (0, file.seek(0, os.SEEK_END))
-        file.seek(offset)
-        head = file.read(min(SAMPLED, size))
-        file.seek(offset + max(size - SAMPLED, 0))
-        return size.to_bytes(8, "big") + head + file.read(min(SAMPLED, size))
+    return frames_in_folder(source.path) if source.is_folder else [source.path]

@@ -16,7 +16,6 @@ from pvvae.config.reading import read_object
 from pvvae.data.packing.headers import Header
 from pvvae.data.packing.indexing import fingerprint, write_index
 from pvvae.data.packing.records import (
-    RECORDS,
     Identity,
     SourceRecord,
     Unit,
@@ -30,7 +29,7 @@ from pvvae.data.packing.writing import AGAIN, UnitWork
 from pvvae.data.shards import tars
 from pvvae.data.shards.captions import has_captions
 from pvvae.data.shards.foreign_index import FOREIGN_INDEX, changed_shards
-from pvvae.data.shards.index import PACKED_INDEX
+from pvvae.data.shards.index import PACKED_INDEX, RECORDS
 from pvvae.data.shards.samples import Shard, check_no_other_index, lost_side_files, read_index
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_atomic, write_json

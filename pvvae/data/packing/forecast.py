@@ -10,6 +10,7 @@ from pvvae.data.packing.headers import Header
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Source
 from pvvae.errors import ConfigError
+from pvvae.files import in_units
 
 OVERHEAD = 3584
 """Bytes that a tar adds to a sample: headers, padding and the JSON member."""
@@ -93,13 +94,6 @@ class Forecast:
         return ", ".join(
             f"{word} writes about {in_units(size)}" for word, size in sizes.items() if size < own
         )
-
-
-def in_units(size: float) -> str:
-    """Bytes as kB, MB, GB or TB."""
-    units = ((1e12, "TB"), (1e9, "GB"), (1e6, "MB"))
-    scale, unit = next((pair for pair in units if size >= pair[0]), (1e3, "kB"))
-    return f"{size / scale:.{0 if size >= 10 * scale else 1}f} {unit}"
 
 
 def _clip_bytes(header: Header, settings: PackSettings) -> int:

@@ -9,10 +9,11 @@ from pathlib import Path
 from pvvae.data.packing.content import content_key
 from pvvae.data.packing.cutting import Cutting
 from pvvae.data.packing.headers import Header
-from pvvae.data.packing.records import RECORDS, SourceRecord, plain_key, read_units
+from pvvae.data.packing.records import SourceRecord, plain_key, read_units
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.storing import stored
 from pvvae.data.shards.digests import stored_digest
+from pvvae.data.shards.index import RECORDS
 from pvvae.errors import ConfigError
 
 

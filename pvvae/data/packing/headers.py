@@ -11,11 +11,11 @@ import numpy as np
 from pvvae.data.packing.content import content_key
 from pvvae.data.packing.cutting import too_short
 from pvvae.data.packing.settings import PackSettings
-from pvvae.data.packing.sources import Check, Source, frame_files, reason_of
+from pvvae.data.packing.sources import Check, Source, reason_of
 from pvvae.data.slow_loops import tracked
 from pvvae.data.video.arrays import read_array
 from pvvae.data.video.decoding import from_first_key, opened
-from pvvae.data.video.images import check_image
+from pvvae.data.video.images import check_image, frames_in_folder
 from pvvae.data.video.listing import read_listing
 from pvvae.data.video.moments import EVEN, uneven_times
 from pvvae.data.video.video import probe
@@ -167,7 +167,7 @@ class _Length(NamedTuple):
 
 def _probe(source: Source) -> _Length:
     if source.is_folder:
-        files = frame_files(source)
+        files = frames_in_folder(source.path)
         return _Length(len(files), 0.0, True, check_image(files[0]) if files else (0, 0))
     if source.is_array:
         count, height, width, _ = read_array(source.path).shape

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from tempfile import TemporaryFile
 
-from pvvae.data.packing.records import RECORDS, Identity, SourceRecord, read_units
+from pvvae.data.packing.records import Identity, SourceRecord, read_units
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Source
-from pvvae.data.shards.index import PACKED_INDEX
+from pvvae.data.shards.index import PACKED_INDEX, RECORDS
 from pvvae.data.shards.samples import Contents, Reject, Sample, Shard, save_contents
 from pvvae.data.shards.stored_rows import store_rows
 

@@ -19,13 +19,14 @@ from pvvae.data.packing.headers import Header, read_headers
 from pvvae.data.packing.layouts.find import find_any
 from pvvae.data.packing.locks import folder_lock
 from pvvae.data.packing.losses import Losses, fewer_frames
-from pvvae.data.packing.records import RECORDS, SourceRecord, read_units
+from pvvae.data.packing.records import SourceRecord, read_units
 from pvvae.data.packing.report import FolderReport, PackReport, folder_report, unseen_classes
 from pvvae.data.packing.settings import PackSettings, Store
 from pvvae.data.packing.shared_headers import forget_headers, read_headers_of_all
 from pvvae.data.packing.sides import Sides, Wish, choose_sides
 from pvvae.data.packing.sources import Check, FoundSources, Only, Source
 from pvvae.data.packing.writing import UnitWork, do_all
+from pvvae.data.shards.index import RECORDS
 from pvvae.errors import ConfigError
 from pvvae.files import raise_if_unwritable
 

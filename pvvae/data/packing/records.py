@@ -8,7 +8,6 @@ from typing import Any, NamedTuple
 
 from pvvae import formats
 from pvvae.config.reading import expected_form, parse_json
-from pvvae.data.shards.index import RECORDS as RECORDS
 from pvvae.data.shards.samples import Shard
 from pvvae.data.video.flaws import Flaws
 

@@ -6,9 +6,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pvvae.data.packing.losses import Losses
-from pvvae.data.packing.records import RECORDS, Identity, SourceRecord, read_units
+from pvvae.data.packing.records import Identity, SourceRecord, read_units
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Source
+from pvvae.data.shards.index import RECORDS
 from pvvae.data.shards.samples import Reject, Shard
 from pvvae.data.video.flaws import Flaws, flaw_lines
 from pvvae.errors import quoted

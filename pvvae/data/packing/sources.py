@@ -1,6 +1,5 @@
 """Sources to pack: videos, parts of videos, and images."""
 
-import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -20,6 +19,7 @@ from pvvae.data.video.images import (
     COMMON_IMAGE_SUFFIXES,
     IMAGE_SUFFIXES,
     RARE_IMAGE_SUFFIXES,
+    frames_in_folder,
     read_image,
 )
 from pvvae.data.video.listing import Listing
@@ -321,25 +321,9 @@ def iterate_pictures(source: Source, *, start: int = 0) -> Iterator[Frames]:
         yield from map(np.array, read_array(source.path)[source.start + start : source.stop])
         return
     size = None
-    for path in frame_files(source)[source.start + start : source.stop]:
+    for path in frames_in_folder(source.path)[source.start + start : source.stop]:
         frame = read_image(path)
         size = size or frame.shape
         if frame.shape != size:
             raise ConfigError(f"{source.path}: {path.name} has another size than the first frame")
         yield frame
-
-
-def frame_files(source: Source) -> list[Path]:
-    """Images of a folder of frames by name, numbers by value: frame 10 comes after frame 9.
-
-    Hidden files (a leading dot) are no frames, nor are rare formats beside common ones.
-    """
-    images = (p for p in source.path.iterdir() if p.suffix.lower() in IMAGE_SUFFIXES)
-    frames = sorted((p for p in images if not p.name.startswith(".")), key=_numbered)
-    return [p for p in frames if p.suffix.lower() in COMMON_IMAGE_SUFFIXES] or frames
-
-
-def _numbered(path: Path) -> list[tuple[int, str]]:
-    """A name as words and numbers; equal numbers, written differently, as text."""
-    parts = re.split(r"([0-9]+)", path.name)
-    return [(int(part), part) if part.isdecimal() else (-1, part) for part in parts]

@@ -1,7 +1,9 @@
 """WebDataset tar files: equal contents give equal bytes, and nothing is unpacked to be listed."""
 
 import errno
+import hashlib
 import io
+import json
 import os
 import tarfile
 import time
@@ -14,6 +16,10 @@ from pvvae.data.file_names import is_hidden, printable
 from pvvae.data.tables.captions import CAPTION_SUFFIXES, LONGEST, captions_in, decoded_caption
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
+
+SAMPLED = 2**16
+"""Bytes at either end of a file that its key is made of. Ours: what differs only in between gets
+one key, which puts it on one side of a split and changes nothing else."""
 
 Members = Mapping[str, bytes]
 """What a sample holds: extension (without the dot) to contents."""
@@ -187,3 +193,37 @@ def open_extent(path: Path, extent: Extent) -> BinaryIO:
     Reading raises as :func:`read_extent`.
     """
     return io.BufferedReader(_MemberBytes(path, extent), BUFFERED)
+
+
+def digest_of_ends(
+    parts: Iterable[tuple[Path, Extent | None]],
+    *,
+    name: str,
+    frames: tuple[int, int | None] = (0, None),
+) -> str:
+    """The digest with which the keys of a video's packed clips begin.
+
+    Args:
+        parts: the video's files, each whole or with the part of it that holds the video.
+        name: stands in for the content if a file cannot be read.
+        frames: the first frame that is used, and the frame after the last.
+    """
+    digest = hashlib.sha256(json.dumps(frames).encode())
+    try:
+        for path, extent in parts:
+            digest.update(_ends(path, extent))
+    except OSError:
+        digest.update(json.dumps(name).encode())
+    return digest.hexdigest()
+
+
+def _ends(path: Path, extent: Extent | None = None) -> bytes:
+    """Size, first and last bytes of a file, or of a part of it."""
+    if not path.is_file():
+        raise OSError
+    with path.open("rb") as file:
+        offset, size = extent or (0, file.seek(0, os.SEEK_END))
+        file.seek(offset)
+        head = file.read(min(SAMPLED, size))
+        file.seek(offset + max(size - SAMPLED, 0))
+        return size.to_bytes(8, "big") + head + file.read(min(SAMPLED, size))

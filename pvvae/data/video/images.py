@@ -1,6 +1,7 @@
 """Image files of any depth and kind of colour as 8-bit red, green and blue."""
 
 import io
+import re
 import struct
 import warnings
 from collections.abc import Iterator
@@ -194,3 +195,19 @@ def _of_16_bits(data: bytes) -> NDArray[np.uint8]:
     wide = rows[:, : frame.width * channels].reshape(frame.height, frame.width, channels)
     order = [0, 0, 0, 1][: channels + 2] if channels < 3 else list(range(channels))
     return np.ascontiguousarray((wide[..., order].astype(np.uint32) + WIDE // 2) // WIDE, np.uint8)
+
+
+def frames_in_folder(folder: Path) -> list[Path]:
+    """Images of a folder of frames by name, numbers by value: frame 10 comes after frame 9.
+
+    Hidden files (a leading dot) are no frames, nor are rare formats beside common ones.
+    """
+    images = (p for p in folder.iterdir() if p.suffix.lower() in IMAGE_SUFFIXES)
+    frames = sorted((p for p in images if not p.name.startswith(".")), key=_numbered)
+    return [p for p in frames if p.suffix.lower() in COMMON_IMAGE_SUFFIXES] or frames
+
+
+def _numbered(path: Path) -> list[tuple[int, str]]:
+    """A name as words and numbers; equal numbers, written differently, as text."""
+    parts = re.split(r"([0-9]+)", path.name)
+    return [(int(part), part) if part.isdecimal() else (-1, part) for part in parts]

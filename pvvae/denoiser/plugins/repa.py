@@ -9,7 +9,7 @@ from torch import Tensor, nn
 from arch.interface import FrozenFeatures
 from arch.ranges import Channels, Weight
 from arch.registry import register
-from pvvae.denoiser.plugins import FeatureTermConfig, LossTermConfig, Prediction
+from pvvae.denoiser.plugins.interface import FeatureTermConfig, LossTermConfig, Prediction
 
 
 @register(LossTermConfig, "repa")

@@ -5,7 +5,8 @@ import time
 from pathlib import Path
 
 from pvvae import seeding
-from pvvae.data.packing.sources import Source, frame_files
+from pvvae.data.packing.sources import Source
+from pvvae.data.video.images import frames_in_folder
 from pvvae.evaluation.folder_comparison.clip_measurements import ClipMeasurer
 from pvvae.evaluation.folder_comparison.clip_sets import ClipPair, open_sets
 from pvvae.evaluation.folder_comparison.scores import conclude
@@ -65,7 +66,7 @@ def _key(question: Question, task: ClipPair, device: str) -> int:
 
 
 def _files(clip: Source) -> list[Path]:
-    return frame_files(clip) if clip.path.is_dir() else [clip.path]
+    return frames_in_folder(clip.path) if clip.path.is_dir() else [clip.path]
 
 
 def _state(file: Path | None) -> list[str | int]:

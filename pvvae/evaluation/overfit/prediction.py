@@ -9,7 +9,7 @@ from torch import Tensor
 
 from pvvae import config as codec
 from pvvae import distributed
-from pvvae.data.clips import to_pixels, to_uint8
+from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE

@@ -16,6 +16,7 @@ from pvvae.lab.analysis.clips import AnalysedClips
 from pvvae.lab.analysis.measure import KeptLatents, encoded
 from pvvae.lab.analysis.numbers import latent_numbers
 from pvvae.metrics.results import Results
+from pvvae.model import PredictiveVAE
 from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.item_results import ItemResults
 from pvvae.run.progress_bar import progress
@@ -123,3 +124,8 @@ def _analyse(label: str, source: str | PeerConfig, clips: AnalysedClips, out: Pa
         times={"seconds": time.monotonic() - began},
     )
     return AnalysedVAE(label, results, looked, (stride.time, stride.space))
+
+
+def opened(sources: Mapping[str, str | PeerConfig], label: str) -> PredictiveVAE:
+    """The VAE of a label, on this process's device."""
+    return open_vae(sources[label]).to(distributed.device())

@@ -13,8 +13,8 @@ from torch import Tensor
 from arch.interface import Posterior
 from pvvae import seeding
 from pvvae.data.channel_statistics import ChannelStatistics
-from pvvae.data.clips import to_pixels
 from pvvae.data.latent_scale import LatentScale
+from pvvae.data.video.pixels import to_pixels
 from pvvae.data.video.video import Frames
 from pvvae.lab.analysis.flow import Flow, speed
 from pvvae.lab.metrics.motion_match import motion_matches, motion_of_cells

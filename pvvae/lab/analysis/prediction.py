@@ -11,7 +11,6 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from arch.interface import PeerConfig
 from pvvae import distributed, seeding
 from pvvae.autoencoder.long_video import through, unit
 from pvvae.data.clip_shape import latent_grid
@@ -224,8 +223,3 @@ def _facts(rows: Sequence[ItemRow], observed: int) -> dict[str, Any]:
             curves.setdefault(pixels, {})[maker] = known
     moving = torch.stack([row["share"][0, observed:] for row in rows]).mean()
     return {"observed": observed, "curves": curves, "moving_share": float(moving)}
-
-
-def opened(sources: Mapping[str, str | PeerConfig], label: str) -> PredictiveVAE:
-    """The VAE of a label, on this process's device."""
-    return open_vae(sources[label]).to(distributed.device())

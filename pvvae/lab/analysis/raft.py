@@ -11,7 +11,7 @@ from einops import rearrange
 from arch.interface import import_torchvision, read_weights
 from pvvae import distributed
 from pvvae.config.reading import file_digest
-from pvvae.data.clips import to_pixels
+from pvvae.data.video.pixels import to_pixels
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 from pvvae.lab.analysis.flow import Flow, enlarged, enlargement, reduced

@@ -17,8 +17,8 @@ from PIL import Image
 from pvvae import seeding
 from pvvae.data.evaluation.candidates import Candidates, Choose
 from pvvae.data.packing.clip_files import iterate_clip
-from pvvae.data.packing.sources import Source, frame_files
-from pvvae.data.video.images import image_size
+from pvvae.data.packing.sources import Source
+from pvvae.data.video.images import frames_in_folder, image_size
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 from pvvae.lab.metrics.endpoint_error import read_flo
@@ -110,7 +110,7 @@ class SintelClips(Candidates):
 
     def _images(self, name: str, scene: str) -> list[Path]:
         folder = self._folder / name / scene
-        return list(frame_files(Source(path=folder, name=f"{name}/{scene}")))
+        return frames_in_folder(folder)
 
 
 def flow_to_cover(flow: NDArray[np.float32], *, height: int, width: int) -> NDArray[np.float32]:

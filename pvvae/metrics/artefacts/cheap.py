@@ -5,9 +5,8 @@ from collections.abc import Mapping
 
 import numpy as np
 
-from pvvae.metrics.artefacts import Frames
 from pvvae.metrics.artefacts.cycles import cycle_at
-from pvvae.metrics.artefacts.periods import column_means, folded, row_means
+from pvvae.metrics.artefacts.periods import Frames, column_means, folded, row_means
 
 ROUNDING = 1 / 12
 """Mean squared error of rounding to whole levels; smaller errors count as this."""

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 import numpy as np
 from scipy.special import fdtrc
 
-from pvvae.metrics.artefacts import Floats
+from pvvae.metrics.artefacts.periods import Floats
 
 LONGEST = 16
 """Longest period in frames that is tried, unless the VAE's groups are longer."""

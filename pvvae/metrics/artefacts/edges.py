@@ -6,8 +6,7 @@ from itertools import pairwise
 
 import numpy as np
 
-from pvvae.metrics.artefacts.findings import Floats, Frames
-from pvvae.metrics.artefacts.periods import LONGEST
+from pvvae.metrics.artefacts.periods import LONGEST, Floats, Frames
 from pvvae.metrics.artefacts.residual import Residual, means_of_parts
 
 Span = tuple[int, int]

@@ -10,8 +10,7 @@ import cv2
 import numpy as np
 from numpy.typing import NDArray
 
-from pvvae.metrics.artefacts import Floats as Floats
-from pvvae.metrics.artefacts import Frames as Frames
+from pvvae.metrics.artefacts.periods import Floats, Frames
 
 KINDS = {
     "grid": "grids and stripes",

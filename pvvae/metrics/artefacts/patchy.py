@@ -2,8 +2,9 @@
 
 import numpy as np
 
-from pvvae.metrics.artefacts.findings import Finding, Floats, window
+from pvvae.metrics.artefacts.findings import Finding, window
 from pvvae.metrics.artefacts.patterns import LEAST_LEVELS
+from pvvae.metrics.artefacts.periods import Floats
 from pvvae.metrics.artefacts.residual import Residual
 
 PATCH = 4

@@ -10,23 +10,20 @@ import numpy as np
 from scipy import fft
 from scipy.ndimage import uniform_filter
 
-from pvvae.metrics.artefacts.findings import CROP, Floats, window
+from pvvae.metrics.artefacts.findings import CROP, window
 from pvvae.metrics.artefacts.periods import (
     LONGEST,
     MOST,
     Fit,
+    Floats,
     candidates,
+    column_means,
     fine_pattern,
     folded,
+    row_means,
     sinusoid,
 )
-from pvvae.metrics.artefacts.residual import (
-    TO_RGB,
-    Residual,
-    column_means,
-    means_of_parts,
-    row_means,
-)
+from pvvae.metrics.artefacts.residual import TO_RGB, Residual, means_of_parts
 
 Direction = Literal["columns", "rows", "both"]
 

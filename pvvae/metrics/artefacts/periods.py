@@ -2,11 +2,15 @@
 
 from dataclasses import dataclass
 from functools import lru_cache
+from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 from scipy import fft
 
-from pvvae.metrics.artefacts import Floats
+Floats = NDArray[np.floating[Any]]
+Frames = NDArray[np.uint8]
+"""(T, H, W, 3)."""
 
 LONGEST = 128
 """Longest whole period in pixels that is tried. A period must also fit twice into the frame."""

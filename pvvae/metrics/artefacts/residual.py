@@ -13,9 +13,8 @@ import cv2
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
-from pvvae.metrics.artefacts.findings import CROP, Floats, Frames, crop, window
-from pvvae.metrics.artefacts.periods import column_means as column_means
-from pvvae.metrics.artefacts.periods import row_means as row_means
+from pvvae.metrics.artefacts.findings import CROP, crop, window
+from pvvae.metrics.artefacts.periods import Floats, Frames, column_means, row_means
 
 OPPONENT = np.array([[1, 1, 1], [1, 0, -1], [1, -2, 1]]) / np.sqrt([[9], [6], [18]])
 """RGB to grey and two colour differences, with equal noise in all three."""

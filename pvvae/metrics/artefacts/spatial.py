@@ -13,9 +13,10 @@ from pvvae.metrics.artefacts.edges import (
     between_bars,
     overlaps_of,
 )
-from pvvae.metrics.artefacts.findings import ClipArtefacts, Finding, Frames, in_colour, listed
+from pvvae.metrics.artefacts.findings import ClipArtefacts, Finding, in_colour, listed
 from pvvae.metrics.artefacts.patchy import patchy_pattern
 from pvvae.metrics.artefacts.patterns import Direction, Pattern, PatternSearch
+from pvvae.metrics.artefacts.periods import Frames
 from pvvae.metrics.artefacts.residual import Residual
 
 SMALLEST = 16

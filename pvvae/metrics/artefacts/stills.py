@@ -10,12 +10,12 @@ from pvvae.metrics.artefacts.findings import (
     CROP,
     ClipArtefacts,
     Finding,
-    Frames,
     colour_change,
     crop,
     plot,
     window,
 )
+from pvvae.metrics.artefacts.periods import Frames
 
 LEAST_RMS = 0.75
 """Least root mean square of shimmer or of a pattern; rounding alone causes up to 0.5."""

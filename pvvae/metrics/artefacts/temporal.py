@@ -6,17 +6,17 @@ from dataclasses import dataclass
 import numpy as np
 from scipy.ndimage import maximum_filter1d
 
-from pvvae.metrics.artefacts.cheap import ROUNDING as ROUNDING
+from pvvae.metrics.artefacts.cheap import ROUNDING
 from pvvae.metrics.artefacts.cycles import Cycle, cycle_at, find_cycle
 from pvvae.metrics.artefacts.findings import (
     ClipArtefacts,
     Finding,
-    Floats,
     colour_change,
     in_colour,
     listed,
     plot,
 )
+from pvvae.metrics.artefacts.periods import Floats
 
 LEAST_LEVELS = 1.0
 """Least change of a frame's mean colour."""

@@ -8,7 +8,8 @@ import numpy as np
 
 from pvvae import seeding
 from pvvae.metrics.artefacts.edges import Span
-from pvvae.metrics.artefacts.findings import ClipArtefacts, Floats, Frames
+from pvvae.metrics.artefacts.findings import ClipArtefacts
+from pvvae.metrics.artefacts.periods import Floats, Frames
 from pvvae.metrics.artefacts.residual import unexplained
 from pvvae.metrics.artefacts.spatial import SMALLEST, spatial_artefacts
 from pvvae.metrics.artefacts.stills import flat_pattern, shimmer

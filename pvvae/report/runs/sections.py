@@ -8,7 +8,6 @@ import numpy as np
 
 from pvvae.data.video.video import Frames
 from pvvae.report.runs import curves, film, generated
-from pvvae.report.runs.generated import MOST_SAMPLES as MOST_SAMPLES
 from pvvae.report.runs.player import NARROWEST, Screen, player
 from pvvae.report.runs.run_records import RunGroup
 from pvvae.report.runs.summary import name

@@ -15,10 +15,10 @@ from pvvae.study.answers.analysis import Analysis
 from pvvae.study.answers.cost_comparison import COSTS, cost_of, pareto_front
 from pvvae.study.answers.step_zero import step_zero
 from pvvae.study.cells import Condition
+from pvvae.study.outcomes import size_name
 from pvvae.study.spec.entries import Measure
 from pvvae.study.statistics.effects import Floats, mean_with_interval
 from pvvae.study.statistics.equal_cost import curves_of, time_of_curves
-from pvvae.study.statistics.observations import size_name
 
 MOST_ARMS = 14
 """Ours: rows of dots that a plot holds; of more, those of claims are shown."""

@@ -20,9 +20,9 @@ from pvvae.study.answers.scaling_sentences import (
 )
 from pvvae.study.answers.scaling_summary import doubling_lines, summary_lines
 from pvvae.study.cells import Condition, cells_of, foreign, standing
-from pvvae.study.outcomes import Outcome, arm_name
+from pvvae.study.outcomes import Outcome, arm_name, size_name
 from pvvae.study.spec.study import Study
-from pvvae.study.statistics.observations import Repetition, grouped, repetitions, size_name
+from pvvae.study.statistics.observations import Repetition, grouped, repetitions
 from pvvae.study.statistics.scaling import (
     ExponentDifference,
     Scaling,

@@ -7,12 +7,11 @@ from statistics import fmean
 
 from pvvae.study.answers.claims import Answered, compared_cells
 from pvvae.study.answers.learning_rates import own_rate_twin
-from pvvae.study.answers.scaling_sentences import loss_format
 from pvvae.study.answers.step_zero import is_unlearned, step_zero
 from pvvae.study.cells import Condition
+from pvvae.study.outcomes import loss_format, size_name, size_of
 from pvvae.study.spec.entries import Measure
 from pvvae.study.spec.study import Study
-from pvvae.study.statistics.observations import size_name, size_of
 
 CANNOT_TELL = "This study cannot tell"
 BUILT_IN = 0.5

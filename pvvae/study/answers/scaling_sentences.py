@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from pvvae.study.answers.claims import plain_minus
+from pvvae.study.outcomes import loss_format
 from pvvae.study.statistics.forecast import Forecast
 from pvvae.study.statistics.model_selection import UNDECIDED, Rivals
 from pvvae.study.statistics.observations import Repetition
@@ -133,11 +134,6 @@ def repetition_sentence(found: Sequence[Repetition], *, size: str) -> str:
         f"Steps go from {min(steps):,.0f} to {max(steps):,.0f} and epochs from "
         f"{min(epochs):,.3g} to {max(epochs):,.3g}: sizes differ in both."
     )
-
-
-def loss_format(loss: float) -> str:
-    """The format of losses of about this size: 22,110, not 2.211e+04."""
-    return ",.0f" if abs(loss) >= 1000 else ".4g"
 
 
 def interval_text(ends: ConfidenceInterval | None, form: str) -> str:

@@ -5,11 +5,12 @@ from collections.abc import Sequence
 
 from pvvae.study.answers.claims import effect_of, plain_minus, sentence_of
 from pvvae.study.answers.doubts import sized_cells
-from pvvae.study.answers.scaling_sentences import identified, interval_text, loss_format, scales
+from pvvae.study.answers.scaling_sentences import identified, interval_text, scales
 from pvvae.study.cells import Condition
+from pvvae.study.outcomes import loss_format, size_name
 from pvvae.study.spec.study import Study
 from pvvae.study.statistics.data_needed import SATURATED, Needed, saturated_from
-from pvvae.study.statistics.observations import sample_of, size_name
+from pvvae.study.statistics.observations import sample_of
 from pvvae.study.statistics.scaling import Scaling, gain_of_doubling
 
 

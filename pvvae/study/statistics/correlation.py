@@ -5,14 +5,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 import numpy as np
-from numpy.typing import NDArray
 from scipy.special import nctdtrinc, ndtri, stdtrit
 from scipy.stats import pearsonr, rankdata
 
-from pvvae.study.statistics.effects import POWER
+from pvvae.study.statistics.effects import POWER, Floats
 from pvvae.study.statistics.jackknife import jackknife_reach, leave_one_out
 
-Floats = NDArray[np.float64]
 XY = tuple[Floats, Floats]
 LEVEL = 0.95
 """Confidence level of the intervals."""

@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 
 from pvvae.errors import ConfigError
 from pvvae.study.cells import Condition
-from pvvae.study.outcomes import Outcome
+from pvvae.study.outcomes import Outcome, size_of
 from pvvae.study.spec.entries import Answer
 from pvvae.study.statistics.power_law import EXACT, Floats, PowerLaws, fit
 
@@ -103,14 +103,6 @@ def sample_of(observations: Sequence[Observation]) -> SizeSample:
     )
 
 
-SIZE_NAMES = {
-    "unique_samples": "unique samples",
-    "parameters": "parameters",
-    "videos": "source videos",
-}
-"""What sizes are called in sentences and on axes."""
-
-
 @dataclass(frozen=True, kw_only=True)
 class Repetition:
     """How often what was learned from was seen, by size."""
@@ -119,17 +111,6 @@ class Repetition:
     steps: tuple[float, float]
     """Fewest and most."""
     epochs: tuple[float, float]
-
-
-def size_of(outcome: Outcome, x: str) -> float | None:
-    """The number of samples, or of parameters, that a run stands at."""
-    size = outcome.data.get(x, outcome.costs.get(x))
-    return None if size is None or not size > 0 else size
-
-
-def size_name(x: str) -> str:
-    """Name of a size in a sentence."""
-    return SIZE_NAMES.get(x, x.replace("_", " "))
 
 
 def grouped(cells: Sequence[Condition], answer: Answer) -> Mapping[str, tuple[Observation, ...]]:

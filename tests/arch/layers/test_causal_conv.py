@@ -5,7 +5,8 @@ import torch
 import torch.nn.functional as F
 from torch import nn
 
-from arch.layers.causal_conv import CausalConv3d, CausalUpsampleConv3d, repeat_first
+from arch.latents import repeat_first
+from arch.layers.causal_conv import CausalConv3d, CausalUpsampleConv3d
 from arch.layers.streaming import Stream
 
 STRIDES = ((1, 1, 1), (1, 2, 2), (2, 2, 2))

@@ -5,7 +5,8 @@ import re
 import pytest
 
 from launchers import cli
-from launchers.machines.shipped_configs import ROOT, successor
+from launchers.machines.shipped_configs import successor
+from pvvae.config.shipped import ROOT
 from tests.launchers.terminal import at_terminal
 
 

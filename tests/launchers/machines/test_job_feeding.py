@@ -15,7 +15,7 @@ from launchers.machines.job_cpus import NodeCpus, cpus_of_job, cpus_of_smallest
 from launchers.machines.job_feeding import starving_warning
 from launchers.machines.job_problems import problems_of
 from launchers.machines.pipeline import read_pipeline
-from launchers.machines.site import Node
+from launchers.slurm_client import Node
 from pvvae.planning import loader
 from pvvae.planning.cost import Cost
 from pvvae.planning.cpus import Cpus

@@ -17,8 +17,8 @@ from launchers.machines import job_problems
 from launchers.machines.command import ConsoleCommand, StageCommand
 from launchers.machines.job_costs import Place, job_costs, place_of
 from launchers.machines.pipeline import read_pipeline
-from launchers.machines.site import Node, Partition, Site
-from launchers.slurm_client import gpus_in
+from launchers.machines.site import Partition, Site
+from launchers.slurm_client import Node, gpus_in
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.planning import cost as cost_module

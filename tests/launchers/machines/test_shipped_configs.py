@@ -9,7 +9,8 @@ from launchers import cli
 from launchers.commands.configs import runnable_configs
 from launchers.machines import pipeline
 from launchers.machines.command import StageCommand
-from launchers.machines.shipped_configs import ROOT, config_named, short_name, successor
+from launchers.machines.shipped_configs import config_named, short_name, successor
+from pvvae.config.shipped import ROOT
 
 BOX = "configs/own/box.yaml"
 

@@ -8,11 +8,11 @@ from launchers import slurm_client
 from launchers.machines import resources, sbatch_calls
 from launchers.machines.nodes import gpus_per_node
 from launchers.machines.queue import Queued
-from launchers.machines.site import Node, Partition, Site, describe_site, read_site
+from launchers.machines.site import Partition, Site, describe_site, read_site
 from launchers.machines.site_check import check_requests
 from launchers.machines.site_fit import barred, fitted, remedy
 from launchers.machines.slurm import Batch, options
-from launchers.slurm_client import gpus_in
+from launchers.slurm_client import Node, gpus_in
 from launchers.waiting_jobs import oversized
 from pvvae.errors import ConfigError
 

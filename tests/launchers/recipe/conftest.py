@@ -5,7 +5,7 @@ import pytest
 
 from launchers.machines.command import StageCommand
 from launchers.machines.pipeline import read_pipeline
-from launchers.machines.shipped_configs import ROOT
+from pvvae.config.shipped import ROOT
 from pvvae.data.video.video import write_video
 from stages import program
 

@@ -6,9 +6,10 @@ import numpy as np
 import pytest
 
 from launchers import cli
-from pvvae.data.clips import TrainingClips, to_uint8
+from pvvae.data.clips import TrainingClips
 from pvvae.data.shards.clip import read_clip
 from pvvae.data.shards.index import ShardIndex
+from pvvae.data.video.pixels import to_uint8
 from pvvae.errors import ConfigError
 from pvvae.toy.tracking import ball_scores
 from tests.launchers.recipe.conftest import configs_of, paper

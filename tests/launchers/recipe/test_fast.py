@@ -1,9 +1,9 @@
 import pytest
 
 from launchers.machines import slurm
-from launchers.machines.shipped_configs import ROOT
 from launchers.studies.request import read
 from pvvae import config as codec
+from pvvae.config.shipped import ROOT
 from pvvae.errors import ConfigError
 from tests.launchers.recipe.conftest import configs_of, paper
 

@@ -1,8 +1,8 @@
 import pytest
 
 from launchers.machines.pipeline import read_pipeline
-from launchers.machines.shipped_configs import ROOT
 from pvvae import config as codec
+from pvvae.config.shipped import ROOT
 from pvvae.errors import ConfigError
 from tests.launchers.recipe.conftest import configs_of, paper
 

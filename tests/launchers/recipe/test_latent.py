@@ -6,8 +6,8 @@ import pytest
 import torch
 import yaml
 
-from launchers.machines.shipped_configs import ROOT
 from launchers.studies.request import read
+from pvvae.config.shipped import ROOT
 from pvvae.errors import ConfigError
 from tests.launchers.recipe.conftest import configs_of, paper, write_videos
 

@@ -8,9 +8,9 @@ import pytest
 from PIL import Image
 
 from launchers.machines.pipeline import read_pipeline
-from launchers.machines.shipped_configs import ROOT
 from launchers.studies.request import read
-from pvvae.data.clips import held_out_clips
+from pvvae.config.shipped import ROOT
+from pvvae.data.held_out import held_out_clips
 from pvvae.data.packing import clip_crops, moving_clips
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.picked_clips import PickedClips

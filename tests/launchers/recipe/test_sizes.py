@@ -2,9 +2,9 @@ from pathlib import Path
 
 import pytest
 
-from launchers.machines.shipped_configs import ROOT
 from launchers.recipe.sizes import LADDER
 from pvvae import config as codec
+from pvvae.config.shipped import ROOT
 from pvvae.errors import ConfigError
 from pvvae.planning.compute import total_flops
 from tests.launchers.recipe.conftest import configs_of, paper

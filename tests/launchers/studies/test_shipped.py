@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from launchers.machines.shipped_configs import ROOT
 from launchers.studies.request import read
 from pvvae import config as codec
+from pvvae.config.shipped import ROOT
 from pvvae.denoiser.times import shift_of
 from pvvae.metrics.score_catalog import score_entry
 from pvvae.study.spec.expansion import Trial

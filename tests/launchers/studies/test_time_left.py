@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from launchers.machines.shipped_configs import ROOT
 from launchers.studies.show import estimate
 from launchers.studies.time_left import size_of
 from pvvae.config import read_yaml
+from pvvae.config.shipped import ROOT
 from pvvae.study.runs.journal import Attempt
 
 

@@ -8,9 +8,9 @@ import pytest
 import yaml
 
 from launchers import cli
-from launchers.machines.shipped_configs import ROOT
 from launchers.tables.make import read_table
 from pvvae import config as codec
+from pvvae.config.shipped import ROOT
 from pvvae.errors import ConfigError
 from tests.launchers.tables.conftest import GENERATION, leave_shards
 from tests.launchers.tables.planned import all_words, short

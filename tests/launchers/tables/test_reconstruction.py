@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from launchers import cli
-from launchers.machines.shipped_configs import ROOT
 from launchers.tables.make import read_table
+from pvvae.config.shipped import ROOT
 from pvvae.errors import ConfigError
 from tests.launchers.tables.conftest import RECONSTRUCTION
 from tests.launchers.tables.planned import all_words, short

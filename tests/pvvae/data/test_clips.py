@@ -11,7 +11,8 @@ import pytest
 import torch
 
 from pvvae.config import decode, encode
-from pvvae.data.clips import DataConfig, TrainingClips, held_out_clips, to_pixels, to_uint8
+from pvvae.data.clips import DataConfig, TrainingClips
+from pvvae.data.held_out import held_out_clips
 from pvvae.data.loading import own_reads
 from pvvae.data.loading.readers import Patience
 from pvvae.data.mixture import MoreData
@@ -19,6 +20,7 @@ from pvvae.data.packing.pack import pack
 from pvvae.data.schedule import Bucket
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.join import join_shards
+from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 

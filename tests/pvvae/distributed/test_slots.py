@@ -5,11 +5,11 @@ import torch
 
 from arch.interface import Shareable
 from pvvae import distributed
+from pvvae.distributed.collectives import once
 from pvvae.distributed.slots import (
     check_clips,
     check_sharing,
     map_over_teams,
-    once,
     process_slots,
     teams_of,
     turns,

@@ -4,7 +4,6 @@ import pytest
 import torch
 
 from pvvae.denoiser.rectified_flow import SamplerConfig
-from pvvae.planning.beside import PIXELS_A_SECOND
 from pvvae.planning.encoding_and_sampling import (
     ItemPlan,
     Part,
@@ -14,6 +13,7 @@ from pvvae.planning.encoding_and_sampling import (
     encoding,
     text,
 )
+from pvvae.planning.loader import PIXELS_A_SECOND
 from pvvae.planning.plan import Machines
 from pvvae.training.monitoring.flops import device_named
 from tests.tiny import backbone_configs, denoiser_config

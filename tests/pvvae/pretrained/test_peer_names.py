@@ -11,8 +11,8 @@ from launchers.tables.subjects import SubjectEntry, open_subject
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.pretrained.box import located
-from pvvae.pretrained.peer_names import peer_names
-from pvvae.pretrained.vae_source import open_vae, peer_of
+from pvvae.pretrained.peer_names import peer_names, peer_of
+from pvvae.pretrained.vae_source import open_vae
 from stages import program
 from tests.arch.peers.tiny_diffusers import save_tiny
 from tests.hub_files import client_of, files_in, vae_files

@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from pvvae.data.clips import to_pixels, to_uint8
+from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.prediction_error import prediction_error
 from pvvae.metrics.psnr import frame_psnr

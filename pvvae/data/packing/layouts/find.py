@@ -16,7 +16,7 @@ from pvvae.data.packing.layouts.lerobot import lerobot_roots, with_episodes
 from pvvae.data.packing.layouts.metadata import with_tables
 from pvvae.data.packing.layouts.numbered_frames import frame_folder_note
 from pvvae.data.packing.layouts.recordings import with_recordings
-from pvvae.data.packing.layouts.split_folders import side, split_folder
+from pvvae.data.packing.layouts.split_folders import split_folder
 from pvvae.data.packing.layouts.table import table_sources
 from pvvae.data.packing.layouts.table_search import HEAD_ROWS, prepare_command
 from pvvae.data.packing.layouts.tar_files import tar_sources
@@ -35,7 +35,7 @@ from pvvae.data.packing.tree import tree_of, walk
 from pvvae.data.tables.delimited import first_cells
 from pvvae.data.tables.names import matching
 from pvvae.data.tables.reader import TableReader
-from pvvae.data.tables.splits import fold_in, side_in
+from pvvae.data.tables.splits import fold_in, side, side_in
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.errors import ConfigError
 

@@ -15,12 +15,12 @@ from typing import Any
 
 from pvvae.data.file_names import printable
 from pvvae.data.packing.layouts.episode_times import fitted_to_files
-from pvvae.data.packing.layouts.split_folders import side
 from pvvae.data.packing.sources import FoundSources, Source
 from pvvae.data.slow_loops import tracked
 from pvvae.data.tables.captions import tidied
 from pvvae.data.tables.reader import TableReader
 from pvvae.data.tables.row import Row
+from pvvae.data.tables.splits import side
 from pvvae.data.tables.text import text_lines
 from pvvae.errors import ConfigError, quoted
 

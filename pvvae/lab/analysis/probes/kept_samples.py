@@ -3,7 +3,7 @@
 import torch
 
 from pvvae import distributed, seeding
-from pvvae.data.clips import to_pixels
+from pvvae.data.video.pixels import to_pixels
 from pvvae.errors import ConfigError
 from pvvae.lab.analysis.clips import AnalysedClips
 from pvvae.lab.analysis.prediction import weights_digest

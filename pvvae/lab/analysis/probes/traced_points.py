@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from pvvae import distributed, seeding
-from pvvae.data.clips import to_pixels
+from pvvae.data.video.pixels import to_pixels
 from pvvae.files import write_json
 from pvvae.lab.analysis.clips import AnalysedClips
 from pvvae.lab.analysis.latents import MEASURED, Sources

@@ -13,8 +13,7 @@ from pvvae.data.video.pixels import to_uint8
 from pvvae.data.video.video import Frames
 from pvvae.lab.analysis.clips import AnalysedClips
 from pvvae.lab.analysis.components import responses
-from pvvae.lab.analysis.latents import AnalysedVAE, Sources
-from pvvae.lab.analysis.prediction import opened
+from pvvae.lab.analysis.latents import AnalysedVAE, Sources, opened
 from pvvae.lab.report.latents.pictures import Basis, Picture, bases_of, normalised
 from pvvae.model import PredictiveVAE
 

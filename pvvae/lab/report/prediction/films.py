@@ -11,14 +11,8 @@ from pvvae.autoencoder.long_video import through
 from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
 from pvvae.lab.analysis.clips import AnalysedClips
 from pvvae.lab.analysis.futures import Future, future_of
-from pvvae.lab.analysis.latents import Sources
-from pvvae.lab.analysis.prediction import (
-    EXTRAPOLATED,
-    REPEATED,
-    AnalysedPrediction,
-    opened,
-    split_of,
-)
+from pvvae.lab.analysis.latents import Sources, opened
+from pvvae.lab.analysis.prediction import EXTRAPOLATED, REPEATED, AnalysedPrediction, split_of
 from pvvae.lab.report.prediction.plot import WORDS
 from pvvae.report.runs import film
 

@@ -4,7 +4,8 @@ import numpy as np
 import pytest
 
 from pvvae.data.packing.clip_files import clip_length, find_clip_files, is_lossless, iterate_clip
-from pvvae.data.packing.sources import Source, frame_files
+from pvvae.data.packing.sources import Source
+from pvvae.data.video.images import frames_in_folder
 from pvvae.data.video.video import read_video
 from pvvae.errors import ConfigError
 
@@ -34,7 +35,7 @@ def test_frames_come_by_number_whether_or_not_it_is_padded(image: Path) -> None:
     for name in ("f10.png", "f8.png"):
         (image.parent / name).write_bytes(image.with_name("f9.png").read_bytes())
     _, (source,) = find_clip_files(image.parent)
-    assert [path.name for path in frame_files(source)] == ["f8.png", "f9.png", "f10.png"]
+    assert [path.name for path in frames_in_folder(source.path)] == ["f8.png", "f9.png", "f10.png"]
 
 
 def test_a_folder_of_images_is_itself_a_clip(image: Path) -> None:

@@ -4,10 +4,10 @@ import tracemalloc
 from pathlib import Path
 
 from pvvae.data.packing.indexing import write_index
-from pvvae.data.packing.records import RECORDS, ClipPlace, SourceRecord, Unit, unit_lines
+from pvvae.data.packing.records import ClipPlace, SourceRecord, Unit, unit_lines
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Source
-from pvvae.data.shards.index import PACKED_INDEX
+from pvvae.data.shards.index import PACKED_INDEX, RECORDS
 from pvvae.data.shards.samples import Shard, load_contents
 
 CLIPS = 256

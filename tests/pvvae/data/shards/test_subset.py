@@ -4,7 +4,7 @@ from itertools import pairwise
 import numpy as np
 import pytest
 
-from pvvae.data.clips import held_out_clips
+from pvvae.data.held_out import held_out_clips
 from pvvae.data.packing.pack import pack
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.subset import lowest, make_subset, split_shards

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 import torch
 
-from pvvae.data.clips import to_pixels
+from pvvae.data.video.pixels import to_pixels
 from pvvae.errors import ConfigError
 from pvvae.lab.analysis import latents as module
 from pvvae.lab.analysis.clips import AnalysedClips, ClipQuestion

@@ -8,7 +8,7 @@ import torch
 from torch import nn
 
 from arch.interface import import_torchvision
-from pvvae.data.clips import to_pixels
+from pvvae.data.video.pixels import to_pixels
 from pvvae.errors import ConfigError
 from pvvae.lab.analysis import raft as module
 from pvvae.lab.analysis.clips import AnalysedClips, ClipQuestion

@@ -4,7 +4,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from pvvae.data.clips import held_out_clips
+from pvvae.data.held_out import held_out_clips
 from pvvae.data.shards import tars
 from pvvae.data.shards.clip import read_clip
 from pvvae.data.shards.index import ShardIndex

@@ -9,9 +9,9 @@ import pytest
 
 from pvvae.data.packing.layouts.find import find_any
 from pvvae.data.packing.pack import pack
-from pvvae.data.packing.records import RECORDS, read_units
+from pvvae.data.packing.records import read_units
 from pvvae.data.shards.clip import read_clip
-from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.index import RECORDS, ShardIndex
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 
