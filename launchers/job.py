@@ -57,7 +57,7 @@ from pvvae.errors import ConfigError
 from pvvae.files import write_text
 from pvvae.run.folder import checkpoint_folders, is_finished
 from pvvae.run.resume import check_same_config, is_done
-from pvvae.run.stop_request import STOPPED, VARIABLE
+from pvvae.run.stop_request import STOP_FILE_VARIABLE, STOPPED
 
 RETRIES = 1
 """How often a try is repeated that brought nothing new. Ours, as a study's."""
@@ -293,7 +293,9 @@ def _launch(command: Sequence[str], wish: Path, more: Mapping[str, str]) -> int:
 
     signal.signal(signal.SIGALRM, late)
     signal.signal(signal.SIGUSR2, ask)  # first of all: it may come at any moment
-    process = subprocess.Popen(command, env=step_environment({VARIABLE: str(wish), **more}))
+    process = subprocess.Popen(
+        command, env=step_environment({STOP_FILE_VARIABLE: str(wish), **more})
+    )
     try:
         return exit_status(process.wait())
     finally:

@@ -185,7 +185,7 @@ class StoredLatents(Dataset[LatentItem]):
 
 
 def _captions_of(latents: LatentDataset) -> captions.LatentCaptions | None:
-    if (latents.folder / captions.FILE).is_file():
+    if (latents.folder / captions.CAPTIONS_FILE).is_file():
         return captions.latent_captions(latents)
     index = captions.clips_of(latents.folder)
     if index is None or not index.captions_digest:

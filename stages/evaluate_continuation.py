@@ -149,7 +149,7 @@ def run(config: Config) -> None:
                 "observed": continuer.seen,
                 "fvd": videos.protocol() | {"num_real": config.num, "num_generated": config.num},
                 "sampling": {"sampler": codec.encode(config.sampler)},
-                "motion_explained": motion_explained.PROTOCOL,
+                "motion_explained": motion_explained.EXPLAINED_PROTOCOL,
                 "untrained": STEP_ZERO,
                 **config.camera_protocol,
                 **judges.protocol,

@@ -298,7 +298,7 @@ def _results(
     }
     if config.steadiness:
         metrics |= _steadiness(rows, seed=config.seed)
-        protocol["steadiness"] = steadiness.PROTOCOL
+        protocol["steadiness"] = steadiness.STEADINESS_PROTOCOL
     if real.shows_balls:
         metrics |= _exact_scores(rows, seed=config.seed)
         protocol["balls"] = tracking.PROTOCOL

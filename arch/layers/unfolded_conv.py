@@ -76,7 +76,7 @@ def _unfolded(x: Tensor, kernel: Sequence[int], stride: Sequence[int]) -> Tensor
     return x
 
 
-def _folded(columns: Tensor, size: Sequence[int], stride: Sequence[int]) -> Tensor:
+def _summed_windows(columns: Tensor, size: Sequence[int], stride: Sequence[int]) -> Tensor:
     """The transpose of :func:`_unfolded`: sums the windows into (C, B, T, H, W) of ``size``."""
     for axis in (-3, -2, -1):
         taps = columns.unbind(1)
@@ -118,7 +118,7 @@ class _Product(torch.autograd.Function):
             weight = torch.cat([weight[:, :, :frozen].detach(), weight[:, :, frozen:]], dim=2)
         if ctx.needs_input_grad[0]:
             columns = matmul(weight.flatten(1).T, rows).view(*weight.shape[1:], *grad.shape[1:])
-            of_x = _folded(columns, x.shape, ctx.stride)
+            of_x = _summed_windows(columns, x.shape, ctx.stride)
         if ctx.needs_input_grad[1]:
             columns = _unfolded(x, weight.shape[2:], ctx.stride)
             columns[:, : ctx.frozen_taps] = 0.0

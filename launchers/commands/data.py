@@ -81,9 +81,9 @@ def add(commands: "Commands") -> None:
         action="store_true",
         help="write a single data set to OUT, without a held-out split",
     )
-    data_scenes.add(inner)
-    data_shapes.add(inner)
-    data_subset.add(inner)
+    data_scenes.add_scenes(inner)
+    data_shapes.add_shapes(inner)
+    data_subset.add_subset(inner)
     join = add_command(
         inner,
         "join",

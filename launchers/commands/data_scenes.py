@@ -11,7 +11,7 @@ from launchers.outputs import check_data_folder
 if TYPE_CHECKING:
     from launchers.arguments import Commands
 
-MORE = """\
+SCENES_HELP = """\
 examples:
   pvvae data scenes --out data/scenes/train --clips 4096 --seed 0
   pvvae data scenes --out data/scenes/held_out --clips 256 --seed 1
@@ -25,14 +25,14 @@ Shards that are there are never replaced: a folder with other scenes is refused 
 """
 
 
-def add(commands: "Commands") -> None:
+def add_scenes(commands: "Commands") -> None:
     """Declare the command."""
     scenes = add_command(
         commands,
         "scenes",
         help="render synthetic videos with ground-truth motion",
-        more=MORE,
-        run=_run,
+        more=SCENES_HELP,
+        run=_draw_scenes,
         interrupted=GOES_ON,
         made="{out}",
         then=("pvvae data inspect {out}",),
@@ -111,7 +111,7 @@ def add(commands: "Commands") -> None:
     )
 
 
-def _run(arguments: argparse.Namespace) -> int:
+def _draw_scenes(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out)
     from pvvae.lab.scenes.pictures import packaged_pictures, pictures_in
     from pvvae.lab.scenes.settings import KINDS, SceneSettings

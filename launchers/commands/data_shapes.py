@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 PictureSide = Annotated[int, Range(16, 1_024)]
 """Pixels. Ours: below 16 a shape is a spot of 5."""
-MORE = """\
+SHAPES_HELP = """\
 examples:
   pvvae data shapes --out data/shapes/train --clips 8192 --seed 0
   pvvae data shapes --out data/shapes/held_out --clips 128 --seed 1 --shards 1
@@ -29,14 +29,14 @@ pipeline or study with videos=toy:balls runs this command itself.
 """
 
 
-def add(commands: "Commands") -> None:
+def add_shapes(commands: "Commands") -> None:
     """Declare the command."""
     shapes = add_command(
         commands,
         "shapes",
         help="make clips of one moving shape",
-        more=MORE,
-        run=_run,
+        more=SHAPES_HELP,
+        run=_draw_shapes,
         interrupted=GOES_ON,
         made="{out}",
         then=("pvvae data inspect {out}",),
@@ -83,7 +83,7 @@ def add(commands: "Commands") -> None:
     )
 
 
-def _run(arguments: argparse.Namespace) -> int:
+def _draw_shapes(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out)
     from pvvae.data.toy_shards import write_shapes
 

@@ -23,7 +23,7 @@ anything else is refused until you delete it.
 """
 
 
-def add(commands: "Commands") -> None:
+def add_subset(commands: "Commands") -> None:
     """Declare the command."""
     subset = add_command(
         commands,

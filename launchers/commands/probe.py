@@ -182,7 +182,7 @@ def _tracers(arguments: argparse.Namespace) -> int:
     from pvvae.lab.analysis.latents import forget
     from pvvae.lab.analysis.probes.traced_points import probe_tracers
     from pvvae.lab.analysis.probes.tracer import TracerConfig
-    from pvvae.lab.report.probes.tracers import write_page
+    from pvvae.lab.report.probes.tracers import write_tracer_page
 
     sources, clips = vaes_of(arguments), clips_of(arguments)
     found = probe_tracers(
@@ -194,7 +194,7 @@ def _tracers(arguments: argparse.Namespace) -> int:
         config=TracerConfig(),
         shown=arguments.shown,
     )
-    text, page = write_page(found, clips, arguments.out)
+    text, page = write_tracer_page(found, clips, arguments.out)
     write_results([one.results for one in found], arguments.out)
     forget(arguments.out)
     print(text)

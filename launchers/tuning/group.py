@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import IO
 
 from pvvae.launch import python_module
-from pvvae.run.process_lifetime import VARIABLE, hold_lifeline
+from pvvae.run.process_lifetime import LIFELINE_VARIABLE, hold_lifeline
 
 GRACE_SECONDS = 2.0
 """How long the other processes get to end after one has failed. Ours: an exit takes far less."""
@@ -58,7 +58,7 @@ class Group:
         with log.open("w") as file:
             if not self.srun:
                 return _run_node(module, words, environment, node=0, log=file)
-            environment.pop(VARIABLE, None)  # a file of this node alone
+            environment.pop(LIFELINE_VARIABLE, None)  # a file of this node alone
             command = [*self.srun, *python_module(__name__), module, *words]
             return subprocess.run(command, env=environment, stdout=file, stderr=file).returncode
 
@@ -88,7 +88,7 @@ def _run_node(
             stack.callback(process.kill)
             started.append(process)
         statuses = _wait(started)
-        if not Path(environment[VARIABLE]).exists():
+        if not Path(environment[LIFELINE_VARIABLE]).exists():
             raise KeyboardInterrupt
     return min(filter(None, statuses), default=0)
 

@@ -27,7 +27,7 @@ from pvvae.files import write_atomic
 from pvvae.run.folder import is_run, read_config
 from pvvae.run.places import path_in_run
 
-FILE = "captions.safetensors"
+CAPTIONS_FILE = "captions.safetensors"
 
 
 @dataclass(frozen=True, eq=False)
@@ -76,7 +76,9 @@ def keep_captions(folder: Path, index: ShardIndex) -> None:
         return
     version = SEVERAL if ord(SEPARATOR) in captions.text else 1
     facts = {key: str(value) for key, value in formats.stamp(version).items()}
-    write_atomic(folder / FILE, partial(_save, captions, facts | {"source": index.captions_digest}))
+    write_atomic(
+        folder / CAPTIONS_FILE, partial(_save, captions, facts | {"source": index.captions_digest})
+    )
 
 
 def latent_captions(latents: LatentDataset) -> LatentCaptions:
@@ -85,7 +87,7 @@ def latent_captions(latents: LatentDataset) -> LatentCaptions:
     Raises:
         ConfigError: if there are none.
     """
-    path, index = latents.folder / FILE, clips_of(latents.folder)
+    path, index = latents.folder / CAPTIONS_FILE, clips_of(latents.folder)
     if path.is_file():
         with expected_form(path, SafetensorError), safe_open(path, framework="np") as file:
             facts = file.metadata()

@@ -16,7 +16,7 @@ from pvvae.files import write_json
 from pvvae.run.folder import is_run, read_config
 from pvvae.run.progress_bar import say
 
-FILE = "mirroring.json"
+MIRRORING_FILE = "mirroring.json"
 EXAMINED = 2000
 """Clips that are counted for the message."""
 REMEDY = "extract the latents again into a new run, which leaves those unmirrored"
@@ -24,7 +24,7 @@ REMEDY = "extract the latents again into a new run, which leaves those unmirrore
 
 def begin_mirroring(run: Path, index: ShardIndex) -> None:
     """Record by which captions a new extraction spares clips, and say how many it spares."""
-    write_json(run / FILE, {"captions": index.captions_digest} | formats.stamp())
+    write_json(run / MIRRORING_FILE, {"captions": index.captions_digest} | formats.stamp())
     examined = range(0, len(index), max(len(index) // EXAMINED, 1))
     if sided := sum(is_sided(index, index.sample(i)) for i in examined):
         say(
@@ -35,9 +35,9 @@ def begin_mirroring(run: Path, index: ShardIndex) -> None:
 
 def may_contradict_captions(run: Path) -> bool:
     """Whether clips were mirrored without regard to the captions that they have now."""
-    if not (run / FILE).is_file():
+    if not (run / MIRRORING_FILE).is_file():
         return _has_flips(run)
-    known = formats.check(read_object(run / FILE), run / FILE).get("captions")
+    known = formats.check(read_object(run / MIRRORING_FILE), run / MIRRORING_FILE).get("captions")
     index = clips_of(run / "train")
     return _has_flips(run) and index is not None and index.captions_digest not in ("", known)
 
@@ -45,7 +45,7 @@ def may_contradict_captions(run: Path) -> bool:
 def say_mirrored_classes(run: Path, classes: Iterable[str]) -> None:
     """Warn if an earlier release mirrored the clips of a class that names a side."""
     sided = next(filter(names_a_side, classes), None)
-    if sided and _has_flips(run) and not (run / FILE).is_file():
+    if sided and _has_flips(run) and not (run / MIRRORING_FILE).is_file():
         say(f"{run}: the class {sided!r} says left or right, but clips are mirrored; {REMEDY}")
 
 

@@ -15,7 +15,7 @@ from pvvae.errors import ConfigError, quoted, said_of
 from pvvae.metrics.cached_features import FeatureCache
 from pvvae.metrics.frechet import frechet_distance
 from pvvae.metrics.intervals import jackknife_interval
-from pvvae.metrics.motion_features import PROTOCOL, motion_features
+from pvvae.metrics.motion_features import FEATURES_PROTOCOL, motion_features
 from pvvae.metrics.results import Value
 from pvvae.vae.plugins import FrozenFeatures
 
@@ -100,7 +100,7 @@ def _key(metric: str, real: bool) -> str:
 
 def _open(name: str, device: torch.device) -> Judge:
     if name == MOTION:
-        return Judge(motion_features, PROTOCOL)
+        return Judge(motion_features, FEATURES_PROTOCOL)
     with said_of("judges"):
         model = FrozenFeatures(name, video=True)
     seen = "all frames" if model.tubelet else f"every {EVERY}th frame"

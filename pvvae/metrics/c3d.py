@@ -61,7 +61,7 @@ class C3D(nn.Module):
         self.register_buffer("shift", 128.0 - _square(_taken(averages, "mean", cube), cube))
         self.shift: Tensor
         digests = {"c3d_ucf101": file_digest(weights), "c3d_mean": file_digest(cube)}
-        self.classifier = replace(inception_score.C3D_UCF101, weights=digests)
+        self.classifier = replace(inception_score.C3D_CLASSIFIER, weights=digests)
         """For ``InceptionScore``; no digest is published to hold these against."""
         self.eval()
 

@@ -45,7 +45,7 @@ I3D_K400 = Classifier(
     logits="400 logits of I3D (tf.hub deepmind/i3d-kinetics-400/1), mean over time",
     weights={"i3d": I3D_KINETICS.sha256},
 )
-C3D_UCF101 = Classifier(
+C3D_CLASSIFIER = Classifier(
     metric="is_c3d_ucf101",
     classes=101,
     logits="101 logits of C3D (tgan2 v1.0), first 16 frames, BGR at 112x112 by bilinear "

@@ -18,7 +18,7 @@ from pvvae.metrics.power_sums import Floats, PowerSum
 HUBER = 1e-3
 """Residual of the logarithm beyond which the loss is linear, as in both papers."""
 LEVEL = 0.9
-GRID = np.geomspace(0.03, 2.0, 12)
+JOINT_GRID = np.geomspace(0.03, 2.0, 12)
 """Exponents that are tried for a start. Ours."""
 PARAMETERS = 5
 WEAKEST = 1e-7
@@ -61,7 +61,7 @@ def fit_joint_law(sizes: Floats, amounts: Floats, losses: Floats) -> JointLaw:
     powers = np.zeros((len(n), 3, 2))
     powers[:, 1, 0], powers[:, 2, 1] = -n, -d
     problem = PowerSum(logs=powers, losses=np.exp(target), penalty="huber", knee=HUBER)
-    p, kept = problem.fit([GRID, GRID])
+    p, kept = problem.fit([JOINT_GRID, JOINT_GRID])
     reach, unit = _reach(problem.jacobian(p)[kept], problem.residuals(p)[kept]), math.exp(units[2])
     named = {"floor": (0, unit), "alpha": (3, 1.0), "beta": (4, 1.0)}
     return JointLaw(

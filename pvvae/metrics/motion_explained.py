@@ -17,7 +17,7 @@ FIRST, LAST = 1, 6
 """The flow is measured between these generated frames, counted from 0."""
 MOVING = 1.0
 """Length, in pixels of the resized frames, above which the true flow counts as motion."""
-PROTOCOL = (
+EXPLAINED_PROTOCOL = (
     f"DIS flow (fast preset) at {SIDE}x{SIDE}, from generated frame {FIRST} to {LAST}, where the "
     f"true flow exceeds {MOVING:g} pixel"
 )

@@ -15,7 +15,7 @@ SIDE = 128
 """Frames are resized to this square, so that speeds are relative to the picture."""
 DIRECTIONS, CELLS = 8, 2
 """Bins of a histogram, and histograms along each side of the frame."""
-PROTOCOL = (
+FEATURES_PROTOCOL = (
     f"DIS flow (fast preset) at {SIDE}x{SIDE}; velocity and acceleration in {DIRECTIONS} "
     f"directions and {CELLS}x{CELLS} cells, weighted by 100 log2(1 + length)"
 )

@@ -18,7 +18,7 @@ from pvvae.metrics.results import Value
 STARTS, SPAN = (1, 10), 5
 """First frames of the two flows, counted from 0, and the frames that each spans."""
 LEAST_FRAMES = STARTS[-1] + SPAN + 1
-PROTOCOL = {
+STEADINESS_PROTOCOL = {
     "flow": f"median of DIS flow (fast preset) at {SIDE}x{SIDE}, in the clip's pixels a frame",
     "frames": [[start, start + SPAN] for start in STARTS],
 }

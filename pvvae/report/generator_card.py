@@ -11,7 +11,7 @@ from pvvae.report.model_card import typed_commands
 SHOWN = 20
 """Classes that the card lists; ours."""
 WARP = "a warp along classical optical flow, which follows a moving camera without training"
-CARD = """\
+GENERATOR_CARD = """\
 ---
 library_name: pvvae
 tags: [video, video-generation, diffusion, pv-vae]
@@ -49,12 +49,14 @@ def generator_card(
     argument, option = ('first="in.mp4"', " --first in.mp4") if only_continues else ("seed=0", "")
     if generator.facts.text is not None:
         argument, option = f'prompt="TEXT", {argument}', f" --prompt TEXT{option}"
-    text = CARD.format(
+    text = GENERATOR_CARD.format(
         title=repo.partition("/")[2],
         repo=repo,
         argument=argument,
         option=option,
-        facts="\n".join(f"| {name} | {value} |" for name, value in _facts(generator, vae).items()),
+        facts="\n".join(
+            f"| {name} | {value} |" for name, value in _generator_facts(generator, vae).items()
+        ),
     )
     if classes := generator.classes:
         listed = json.dumps(classes[:SHOWN], ensure_ascii=False, indent=1)
@@ -66,7 +68,7 @@ def generator_card(
     return text
 
 
-def _facts(generator: Generator, vae: AutoencoderConfig) -> dict[str, str]:
+def _generator_facts(generator: Generator, vae: AutoencoderConfig) -> dict[str, str]:
     facts, sampler = generator.facts, generator.sampler
     channels, groups, rows, columns = facts.shape
     frames, space = 1 + (groups - 1) * vae.scale_factor_temporal, vae.scale_factor_spatial

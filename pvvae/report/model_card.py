@@ -6,13 +6,13 @@ from pathlib import Path
 
 from pvvae.metrics.score_catalog import HELD_OUT, SCORES
 from pvvae.pretrained.vae_folder import AutoencoderConfig
-from pvvae.report.formats.markdown import code, code_block, escaped
+from pvvae.report.formats.markdown import code, code_block, markdown_escaped
 from pvvae.report.runs.provenance import commands_of
 from pvvae.report.runs.run_records import RunRecord
 from pvvae.run.folder import runs_below
 from pvvae.run.outdated import why_outdated
 
-CARD = """\
+VAE_CARD = """\
 ---
 library_name: pvvae
 tags: [video, autoencoder, vae, pv-vae]
@@ -73,12 +73,12 @@ def model_card(run: Path, config: AutoencoderConfig, *, repo: str, step: int) ->
         "title": repo.partition("/")[2],
         "repo": repo,
         "taught": ", taught to predict frames that were withheld from it" if dropped else "",
-        "facts": "\n".join(f"| {name} | {value} |" for name, value in _facts(config).items()),
+        "facts": "\n".join(f"| {name} | {value} |" for name, value in _vae_facts(config).items()),
         "stages": "\n".join(_row(r, step if r is records[-1] else r.steps) for r in records),
         "commands": code_block("\n".join(_commands(records)), "sh"),
         "figures": _figures(records[-1], step) or NOTHING,
     }
-    return re.sub(r"\{(\w+)\}", lambda found: parts[found[1]], CARD)
+    return re.sub(r"\{(\w+)\}", lambda found: parts[found[1]], VAE_CARD)
 
 
 def typed_commands(run: Path) -> list[str]:
@@ -95,7 +95,7 @@ def _trained(run: Path) -> list[RunRecord]:
     return [*_trained(Path(before)), record]
 
 
-def _facts(config: AutoencoderConfig) -> dict[str, str]:
+def _vae_facts(config: AutoencoderConfig) -> dict[str, str]:
     time, space = config.scale_factor_temporal, config.scale_factor_spatial
     return {
         "Frames": f"1 + n x {time}",
@@ -103,7 +103,7 @@ def _facts(config: AutoencoderConfig) -> dict[str, str]:
         "Training crops": ", ".join(f"{h} x {w}" for h, w in config.trained_sizes)
         or "not recorded",
         "Latents": f"{config.z_dim} channels; {time} frames of {space} x {space} pixels a cell",
-        "Statistics of latents": escaped(
+        "Statistics of latents": markdown_escaped(
             config.latents_measured_on or "not measured: mean 0, deviation 1"
         ),
     }
@@ -153,7 +153,7 @@ def _evaluated(record: RunRecord) -> str:
             interval = found.get("interval")
             sure = "" if interval is None else " [{:.4g}, {:.4g}]".format(*interval)
             entry = SCORES.get(name)
-            label = entry.study_label if entry else escaped(name)
+            label = entry.study_label if entry else markdown_escaped(name)
             unit = f" {entry.unscaled_unit}" if entry and entry.unscaled_unit else ""
             rows.append(f"| {label} | {found['value']:.4g}{sure}{unit} |")
     clips = code(str(record.config.get("clips")))

@@ -15,7 +15,7 @@ from typing import IO
 
 from pvvae.errors import ConfigError
 
-VARIABLE = "PVVAE_LIFELINE"
+LIFELINE_VARIABLE = "PVVAE_LIFELINE"
 PATIENCE = 15.0  # seconds; ours: longer than a killed run's processes take to notice
 
 
@@ -35,7 +35,7 @@ def hold_lifeline() -> Iterator[dict[str, str]]:
                 f"{Path(path).parent}: has no file locks ({error.strerror}), by which processes "
                 "end with the command that started them; set TMPDIR to a folder on a local disk"
             ) from None
-        yield {VARIABLE: path}
+        yield {LIFELINE_VARIABLE: path}
     finally:
         os.unlink(path)
         os.close(descriptor)
@@ -43,7 +43,7 @@ def hold_lifeline() -> Iterator[dict[str, str]]:
 
 def follow_lifeline() -> None:
     """Exit as soon as the lock of :func:`hold_lifeline` is released, if there is such a lock."""
-    path = os.environ.get(VARIABLE)
+    path = os.environ.get(LIFELINE_VARIABLE)
     if path is None:
         return
     try:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from pvvae import distributed
 
-VARIABLE = "PVVAE_STOP_FILE"
+STOP_FILE_VARIABLE = "PVVAE_STOP_FILE"
 STOPPED = 75
 """The exit status of a stage that saved and stopped on request: EX_TEMPFAIL of sysexits.h."""
 
@@ -25,7 +25,7 @@ def stop_asked() -> bool:
     Only the main process checks, because the file is created on its node, where a network file
     system cannot hide it. Without the variable, nothing is communicated.
     """
-    name = os.environ.get(VARIABLE)
+    name = os.environ.get(STOP_FILE_VARIABLE)
     if not name:
         return False
     return not distributed.agree(not (distributed.is_main() and Path(name).exists()))

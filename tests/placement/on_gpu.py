@@ -24,7 +24,7 @@ from pvvae.planning.synthetic_data import on_made_up_data
 from pvvae.planning.trial import for_trials, take_trial
 from pvvae.run.folder import is_finished
 from pvvae.run.fragments import FragmentReader
-from pvvae.run.stop_request import VARIABLE
+from pvvae.run.stop_request import STOP_FILE_VARIABLE
 from pvvae.training.monitoring.monitor import Monitor
 from pvvae.vae.objective import Objective
 from stages import program
@@ -130,7 +130,7 @@ def test_a_step_waits_for_finiteness_norms_and_stop_requests_only(
     stage, arch, words, shards, runs, tmp_path, monkeypatch
 ):
     marks = []
-    monkeypatch.setenv(VARIABLE, str(tmp_path / "stop"))
+    monkeypatch.setenv(STOP_FILE_VARIABLE, str(tmp_path / "stop"))
     monkeypatch.setattr(Monitor, "before", lambda *_: marks.append(len(WAITS)))
     run_stage(stage, shards, runs, *words, *FAST, "steps=3", f"run={tmp_path}/run", arch=arch)
     waits = WAITS[marks[1] : marks[2]]
@@ -148,7 +148,7 @@ def test_muon_iterates_on_the_gpu_in_bf16_and_adds_no_wait(words, shards, tmp_pa
         return iterate(matrices, eps=eps)
 
     monkeypatch.setattr(muon, "orthogonalised", watched)
-    monkeypatch.setenv(VARIABLE, str(tmp_path / "stop"))
+    monkeypatch.setenv(STOP_FILE_VARIABLE, str(tmp_path / "stop"))
     monkeypatch.setattr(Monitor, "before", lambda *_: marks.append(len(WAITS)))
     keys = [*VAE, *FAST, *words, "optimizer.name=muon", "steps=3"]
     run_stage("image_pretrain", shards, tmp_path, *keys)
@@ -165,7 +165,7 @@ def test_the_doctors_check_of_muon_passes(monkeypatch):
 
 def test_plugins_of_the_objective_add_no_wait(shards, tmp_path, monkeypatch):
     marks = []
-    monkeypatch.setenv(VARIABLE, str(tmp_path / "stop"))
+    monkeypatch.setenv(STOP_FILE_VARIABLE, str(tmp_path / "stop"))
     monkeypatch.setattr(Monitor, "before", lambda *_: marks.append(len(WAITS)))
     objective = all_terms(write_small_dino(tmp_path / "dino"))
     objective |= {"masking": {"name": "tubes"}, "weight_predicted": 0.5}

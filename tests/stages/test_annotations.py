@@ -8,7 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from pvvae.data.latent_mirroring import FILE
+from pvvae.data.latent_mirroring import MIRRORING_FILE
 from pvvae.data.mirroring import names_a_side
 from pvvae.data.video.video import write_video
 from pvvae.denoiser.latent_source import CachedLatents, Demand
@@ -66,7 +66,7 @@ def test_latents_that_an_earlier_release_mirrored_are_named(capsys):
     CachedLatents(Path("runs/latents"), demand(text=False))
     said = capsys.readouterr().err
     assert "flips: 2 of 3 clips" in said and "but clips are mirrored" not in said
-    Path("runs/latents", FILE).unlink()
+    Path("runs/latents", MIRRORING_FILE).unlink()
     CachedLatents(Path("runs/latents"), demand(text=False))
     assert "'move_left' says left or right, but clips are mirrored" in capsys.readouterr().err
 

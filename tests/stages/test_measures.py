@@ -10,7 +10,7 @@ from arch.interface import PeerConfig
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.pretrained.vae_source import fresh_vae, open_vae
-from pvvae.run.stop_request import VARIABLE, Stopped
+from pvvae.run.stop_request import STOP_FILE_VARIABLE, Stopped
 from stages import program
 from stages import show_clips as show_clips_module
 from tests.arch.checkout import write_checkout
@@ -121,7 +121,7 @@ def test_chosen_clips_and_a_page_are_shown_as_the_vae_rebuilds_them(
         with pytest.raises(BaseException):  # noqa: B017, PT011 - Killed, which nothing may catch
             run("show_clips", f"run={tmp_path}/cut", *words)
     with monkeypatch.context() as patch:
-        patch.setenv(VARIABLE, str(tmp_path))
+        patch.setenv(STOP_FILE_VARIABLE, str(tmp_path))
         with pytest.raises(Stopped):
             run("show_clips", f"run={tmp_path}/cut", *words)
     run("show_clips", f"run={tmp_path}/cut", *words, "workers=2")

@@ -20,7 +20,7 @@ from pvvae.pretrained.runs import load_vae
 from pvvae.run.fragments import FragmentReader
 from pvvae.run.item_results import ItemResults
 from pvvae.run.progress_file import ItemProgress
-from pvvae.run.stop_request import VARIABLE, Stopped
+from pvvae.run.stop_request import STOP_FILE_VARIABLE, Stopped
 from pvvae.vae.trainer import VAETrainer
 from stages import evaluate_reconstruction, extract_latents, generate
 from tests.stages.cuts import Killed, dying, metrics, results
@@ -206,7 +206,7 @@ def test_a_stage_without_steps_leaves_after_any_item_and_goes_on(
     run = tmp_path / stage
     left = []
     with monkeypatch.context() as patch:
-        patch.setenv(VARIABLE, str(tmp_path))  # it is there from the start
+        patch.setenv(STOP_FILE_VARIABLE, str(tmp_path))  # it is there from the start
         while not (run / "finished.json").exists():
             try:
                 run_stage(stage, shards, tmp_path)

@@ -18,7 +18,7 @@ from launchers import cli
 from launchers.studies.request import read
 from pvvae.config import read_overrides
 from pvvae.config.shipped import ROOT
-from pvvae.data.latent_captions import FILE, latent_captions
+from pvvae.data.latent_captions import CAPTIONS_FILE, latent_captions
 from pvvae.data.latent_shards import LatentDataset
 from pvvae.denoiser.generator import open_generator
 from pvvae.denoiser.prompts import read_prompts
@@ -161,7 +161,7 @@ def test_without_prompts_samples_take_training_captions_or_their_clips_own():
 
 
 def test_latents_from_before_the_captions_find_them_in_their_clips():
-    assert not Path("runs/latents/train", FILE).exists()
+    assert not Path("runs/latents/train", CAPTIONS_FILE).exists()
     latents = LatentDataset("runs/latents/train")
     expected = [f"a {latents.classes[latents[i][2]]} wall" for i in range(len(latents))]
     assert list(latent_captions(latents)) == expected

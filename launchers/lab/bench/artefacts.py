@@ -13,7 +13,7 @@ from pvvae.errors import ConfigError
 ARMS = {"with": [], "without": ["artefact_clips=0"]}
 
 
-def run(config: str, overrides: Sequence[str], *, rounds: int) -> dict[str, Any]:
+def measure_artefacts(config: str, overrides: Sequence[str], *, rounds: int) -> dict[str, Any]:
     """Run a whole evaluation with and without the measures, in turns, after one run to warm up.
 
     Raises:
@@ -53,7 +53,7 @@ def _ratio(seconds: Mapping[str, Sequence[float]]) -> float:
     )
 
 
-def table(result: Mapping[str, Any]) -> str:
+def artefacts_table(result: Mapping[str, Any]) -> str:
     """The result as lines for a terminal."""
     lines = [
         f"{arm:8}{statistics.median(result['seconds'][arm]):9.2f} s, "

@@ -21,8 +21,8 @@ from pvvae.data.shards.index import ShardIndex
 
 SIZES = {"base": (128, 256), "full": (256, 512)}
 """The sides of each size's video buckets. A pipeline stores its videos at the larger one."""
-FRAMES = 17
-BLOCK = 4
+CLIP_FRAMES = 17
+CLIPS_PER_SAMPLE = 4
 """Clips whose mean time is one sample. Ours: they start at different distances from a key frame."""
 
 
@@ -69,8 +69,8 @@ class _TimedReader:
             resize="pillow",
             planar=planar,
         )
-        self._bucket = Bucket(frames=FRAMES, height=side, width=side, batch=1)
-        self._out = np.empty((FRAMES, side, side, 3), np.uint8)
+        self._bucket = Bucket(frames=CLIP_FRAMES, height=side, width=side, batch=1)
+        self._out = np.empty((CLIP_FRAMES, side, side, 3), np.uint8)
         self.seconds: list[float] = []
 
     def read(self, position: int) -> None:
@@ -89,13 +89,13 @@ def _compared(
     before = {shards: _TimedReader(shards, side=side, planar=False) for shards in folders}
     now = {shards: _TimedReader(shards, side=side, planar=True) for shards in folders}
     readers, levels = [*before.values(), *now.values()], []
-    for position in range(1 + blocks * BLOCK):  # the first clip warms up
+    for position in range(1 + blocks * CLIPS_PER_SAMPLE):  # the first clip warms up
         for reader in readers[:: 1 if position % 2 else -1]:
             reader.read(position)
         levels.append([[now[one].levels_from(before[of]) for of in (one, old)] for one in folders])
     rows = []
     for shards, (same, across) in zip(folders, np.mean(levels, axis=0).tolist(), strict=True):
-        ratio = Ratio.of(before[old].seconds[1:], now[shards].seconds[1:], block=BLOCK)
+        ratio = Ratio.of(before[old].seconds[1:], now[shards].seconds[1:], block=CLIPS_PER_SAMPLE)
         rows.append(
             {
                 "before_ms": 1000 * ratio.first,

@@ -35,7 +35,7 @@ LATE = 10**6
 """Steps that a long run has taken when it goes on."""
 SLOTS, WARM, DRAWS = 16, 8, 408
 """Slots of a step, the paper's; steps that do not count, and all. Ours: a tenth of a second."""
-BLOCK = 8
+STEPS_PER_SAMPLE = 8
 """Steps whose mean is a sample. Ours: some draws compute what those after them find."""
 
 
@@ -123,7 +123,7 @@ def draw_costs(samples: int) -> Ratio:
         return time.process_time() - began
 
     laps = [[draw(plan, step) for plan in plans] for step in range(DRAWS)][WARM:]
-    return Ratio.of([lap[0] for lap in laps], [lap[1] for lap in laps], block=BLOCK)
+    return Ratio.of([lap[0] for lap in laps], [lap[1] for lap in laps], block=STEPS_PER_SAMPLE)
 
 
 def latent_costs(folder: Path, shards: int) -> dict[str, float]:

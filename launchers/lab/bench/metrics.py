@@ -82,7 +82,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     """
     if arguments.artefacts:
         config, *overrides = arguments.artefacts
-        return artefacts.run(config, overrides, rounds=arguments.rounds)
+        return artefacts.measure_artefacts(config, overrides, rounds=arguments.rounds)
 
     import torch
 
@@ -127,7 +127,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
 def table(result: Mapping[str, Any]) -> str:
     """The result as lines for a terminal."""
     if "artefacts" in result["protocol"]:
-        return artefacts.table(result)
+        return artefacts.artefacts_table(result)
     seconds, memory, protocol = result["seconds"], result["memory"], result["protocol"]
     low, _, high = result["quartiles"]
     sizes = {

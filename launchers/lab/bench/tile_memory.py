@@ -19,7 +19,7 @@ LOOP = 25
 """Frames of the given video that are scaled and repeated."""
 
 
-def run(arguments: argparse.Namespace) -> dict[str, Any]:
+def measure_memory(arguments: argparse.Namespace) -> dict[str, Any]:
     """Run the command in a process of its own for each length."""
     runs = {}
     with TemporaryDirectory() as folder:
@@ -40,7 +40,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     return {"ratios": ratios, "runs": runs, "protocol": protocol}
 
 
-def table(result: Mapping[str, Any]) -> list[str]:
+def memory_table(result: Mapping[str, Any]) -> list[str]:
     """The result as lines for a terminal."""
     return [f"budget: {result['protocol']['budget'] / GIB:.2f} GiB"] + [
         f"{name}: {of['peak_bytes'] / GIB:.2f} GiB, {of['cpu_seconds']:.0f} CPU seconds, "

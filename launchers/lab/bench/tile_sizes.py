@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 BATCH = 8
 
 
-def run(arguments: argparse.Namespace) -> dict[str, Any]:
+def measure_sizes(arguments: argparse.Namespace) -> dict[str, Any]:
     """Reconstruct the first clip of the video, or of each MP4 file in a folder."""
     import numpy as np
     import torch
@@ -82,7 +82,7 @@ def _in_python(run: Path, clips: "list[Frames]", frames: int) -> dict[str, list[
     return {name: [psnr(one, clip) for clip in clips] for name, one in encoders.items()}
 
 
-def table(result: Mapping[str, Any]) -> list[str]:
+def sizes_table(result: Mapping[str, Any]) -> list[str]:
     """The result as lines for a terminal."""
     lines = ["     mean  least gain over no tiles"]
     for name, of in result["psnr"].items():

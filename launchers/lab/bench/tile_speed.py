@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 GIB = 2**30
 
 
-def run(arguments: argparse.Namespace) -> dict[str, Any]:
+def measure_speed(arguments: argparse.Namespace) -> dict[str, Any]:
     """Decode random latents with fresh weights. The first pass measures memory, and warms up."""
     import torch
 
@@ -66,7 +66,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     return {"ratios": ratios, "models": facts, "protocol": protocol}
 
 
-def table(result: Mapping[str, Any]) -> list[str]:
+def speed_table(result: Mapping[str, Any]) -> list[str]:
     """The result as lines for a terminal."""
     return [
         f"{name}: {statistics.median(of['seconds']):.3g} s, {of['peak_bytes'] / GIB:.2f} GiB "

@@ -41,7 +41,16 @@ looped to each length.
 speed: Tiled decoding with fresh weights, each model beside the last one. Wan's VAEs use the tiling
 of diffusers. On a CPU the seconds are CPU time.
 """
-MEASURES = {"sizes": tile_sizes, "memory": tile_memory, "speed": tile_speed}
+MEASURES = {
+    "sizes": tile_sizes.measure_sizes,
+    "memory": tile_memory.measure_memory,
+    "speed": tile_speed.measure_speed,
+}
+TABLES = {
+    "sizes": tile_sizes.sizes_table,
+    "memory": tile_memory.memory_table,
+    "speed": tile_speed.speed_table,
+}
 NEAR = 16
 """Pixels to both sides of an edge. Ours: a latent cell, which is all of an overlap of 32."""
 
@@ -134,7 +143,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
         return _measure_seams(arguments)
     if arguments.measure == "memory":
         existing_file(arguments.video, "video")
-    found: dict[str, Any] = MEASURES[arguments.measure].run(arguments)
+    found: dict[str, Any] = MEASURES[arguments.measure](arguments)
     return found | {"measure": arguments.measure}
 
 
@@ -182,7 +191,7 @@ def table(result: Mapping[str, Any]) -> str:
     """The result as lines for a terminal."""
     ratios = [f"{name}: {value:.3f}" for name, value in result["ratios"].items()]
     if "measure" in result:
-        return "\n".join(MEASURES[result["measure"]].table(result) + ratios)
+        return "\n".join(TABLES[result["measure"]](result) + ratios)
     lines = [
         f"{'overlap':>8} {'seams':>8} {'elsewhere':>10} {'video, at seams':>16} {'whole there':>12}"
     ]

@@ -25,7 +25,7 @@ TINY = ("tiny/cnn", (1, 3, 5, 32, 32))
 """Backbone and clip whose numbers are compared."""
 TIMED = {"cuda": ("cnn", (1, 3, 17, 128, 128)), "cpu": TINY}
 """A quarter of the paper's pixels: with them all, plain order may not fit into a GPU."""
-MOST = {"cuda": 1.0, "cpu": None}
+MOST_CHANNELS_LAST_TIME = {"cuda": 1.0, "cpu": None}
 """Times the seconds of plain order. Ours: else ``arch/cnn.py`` should not ask for channels last. A
 CPU's convolutions give plain order whatever they get (torch 2.13), and are as fast with either."""
 
@@ -48,7 +48,9 @@ def channels_last() -> Iterator[Figure]:
     )
     ratio = seconds["last"] / seconds["plain"]
     yield Figure(name="forward and backward with channels last:", value=seconds["last"], unit="s")
-    yield Figure(name="times the seconds of plain order:", value=ratio, most=MOST[kind])
+    yield Figure(
+        name="times the seconds of plain order:", value=ratio, most=MOST_CHANNELS_LAST_TIME[kind]
+    )
 
 
 def _in_plain_order(network: Backbone) -> Backbone:

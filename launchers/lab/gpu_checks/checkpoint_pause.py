@@ -21,9 +21,9 @@ from pvvae.model import PredictiveVAE
 from pvvae.run import checkpoints
 from pvvae.training.loop import write_snapshot
 
-SIZES = {"cuda": ("cnn", (1, 3, 17, 128, 128)), "cpu": ("tiny/vit", (1, 3, 5, 64, 64))}
+CHECKPOINT_SIZES = {"cuda": ("cnn", (1, 3, 17, 128, 128)), "cpu": ("tiny/vit", (1, 3, 5, 64, 64))}
 """Backbone and clip of a step."""
-MOST = 0.5
+MOST_PAUSE = 0.5
 """Share of a checkpoint's time that a step may wait. Ours: copies in memory are faster than files
 and their checksums, and they alone keep a step waiting."""
 
@@ -31,7 +31,7 @@ and their checksums, and they alone keep a step waiting."""
 def background_checkpoints() -> Iterator[Figure]:
     """Time that a training step waits for a checkpoint, with the engine that stages use."""
     start()
-    name, shape = SIZES[distributed.device().type]
+    name, shape = CHECKPOINT_SIZES[distributed.device().type]
     vae = PredictiveVAE(fresh(shipped_backbone(name))).to(distributed.device())
     precision: Literal["fp32", "bf16"] = "bf16" if distributed.device().type == "cuda" else "fp32"
     config = EngineConfig(precision=precision, ema_decay=0.999)
@@ -61,7 +61,7 @@ def pause(engine: Engine, step: Callable[[], None], folder: Path) -> Iterator[Fi
     changed = sum(not torch.equal(weights, loaded[name]) for name, weights in saved.items())
     yield Figure(name="a step while a checkpoint is written:", value=beside, unit="s")
     yield Figure(name="a step waits for one:", value=waited, unit="s")
-    yield Figure(name="of the time until it is on disk:", value=share, most=MOST)
+    yield Figure(name="of the time until it is on disk:", value=share, most=MOST_PAUSE)
     yield Figure(name="weights that are not as they were saved:", value=changed, most=0)
 
 

@@ -12,18 +12,18 @@ from pvvae.data.loading.sending import SentClips, one_ahead
 from pvvae.data.video.pixels import to_pixels
 from pvvae.training.monitoring.throughput import ForwardTime
 
-SIZES = {"cuda": ((8, 17, 256, 256, 3), 8192), "cpu": ((1, 5, 32, 32, 3), 64)}
+COPY_SIZES = {"cuda": ((8, 17, 256, 256, 3), 8192), "cpu": ((1, 5, 32, 32, 3), 64)}
 """A batch, and the edge of the matrices that stand for a step. Ours: on a GPU these take some
 milliseconds, and the copy half of one."""
 STEPS = 8
-MOST = {"cuda": 0.5, "cpu": None}
+MOST_COPY_WAIT = {"cuda": 0.5, "cpu": None}
 """Share of a copy's time that a step may wait. Ours: nearly all of it should be hidden. On a CPU
 nothing is copied meanwhile."""
 
 
 def copied_ahead() -> Iterator[Figure]:
     """Batches that are sent when their step begins, then batches that are sent one ahead."""
-    most = MOST[distributed.device().type]
+    most = MOST_COPY_WAIT[distributed.device().type]
     late, _ = waits(iter)
     early, wrong = waits(one_ahead)
     yield Figure(name="a step waits for clips sent as it begins:", value=1000 * late, unit="ms")
@@ -38,7 +38,7 @@ def waits(order: Callable[[Iterable[SentClips]], Iterator[SentClips]]) -> tuple[
         order: hands over the batches; taking one from it sends it.
     """
     device = distributed.device()
-    shape, edge = SIZES[device.type]
+    shape, edge = COPY_SIZES[device.type]
     batches = np.random.default_rng(0).integers(0, 256, (STEPS, *shape), np.uint8)
     matrix = torch.ones(edge, edge, device=device)
     clock, waited, wrong = ForwardTime(), [], 0

@@ -15,7 +15,7 @@ from pvvae.denoiser.sampling import Generation, Labels
 from pvvae.evaluation.timing.speed import now
 from pvvae.run.item_results import BackgroundWorker
 
-SIZES = {"cuda": ("cnn", "latte", 16, 16, 100), "cpu": ("tiny/cnn", "tiny/latte", 2, 4, 2)}
+DECODING_SIZES = {"cuda": ("cnn", "latte", 16, 16, 100), "cpu": ("tiny/cnn", "tiny/latte", 2, 4, 2)}
 """Backbone, denoiser, samples at once, latent cells of an edge, steps: the paper's, or tiny."""
 GROUPS = 5
 """Latent frames of 17 frames at a stride of four."""
@@ -57,7 +57,7 @@ def hidden(denoising: float, decoding: float, both: float) -> float:
 def _generation() -> tuple[Generation, int]:
     """Fresh networks, which do not matter for speed, and how many samples are made at once."""
     device = distributed.device()
-    backbone_name, latte, batch, cells, steps = SIZES[device.type]
+    backbone_name, latte, batch, cells, steps = DECODING_SIZES[device.type]
     backbone, denoiser = shipped_backbone(backbone_name).build(), shipped_denoiser(latte).build()
     channels = backbone.latent_channels
     shape = (channels, GROUPS, cells, cells)

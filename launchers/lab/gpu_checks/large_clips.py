@@ -16,7 +16,7 @@ from pvvae.autoencoder.tiling import Tiling
 from pvvae.evaluation.timing.speed import now
 from pvvae.model import PredictiveVAE
 
-SIZES = {"cuda": ("cnn", 33, 17, 512, 256, 64), "cpu": ("tiny/cnn", 9, 5, 64, 32, 16)}
+LARGE_CLIP_SIZES = {"cuda": ("cnn", 33, 17, 512, 256, 64), "cpu": ("tiny/cnn", 9, 5, 64, 32, 16)}
 """Backbone, frames in all and of a chunk, edge of the picture and of a tile, overlap."""
 LEVEL = 1.0
 """Levels, of 255: another order of sums may round a value to its neighbour."""
@@ -30,7 +30,7 @@ def large_clips() -> Iterator[Figure]:
     What tiles cost in seams wants trained weights: `pvvae bench tiles`.
     """
     device = distributed.device()
-    name, frames, chunk, edge, tile, overlap = SIZES[device.type]
+    name, frames, chunk, edge, tile, overlap = LARGE_CLIP_SIZES[device.type]
     torch.manual_seed(0)
     vae = PredictiveVAE(shipped_backbone(name).build()).eval().to(device)
     clip = np.random.default_rng(0).integers(0, 256, (frames, edge, edge, 3), np.uint8)

@@ -30,7 +30,7 @@ PROVIDERS: dict[str, Any] = {
 }
 RunGraph = Callable[[Graph, Sequence[Tensor]], list[Tensor]]
 """One graph's outputs."""
-MOST = 1e-4
+MOST_ONNX_ERROR = 1e-4
 """Relative error in fp32: the tolerance of ``tests/pvvae/autoencoder/export``."""
 
 
@@ -50,7 +50,7 @@ def onnx() -> Iterator[Figure]:
             right = _results(graphs, _by_torch)
         for graph, results in found.items():
             far = error(results, right[graph])
-            yield Figure(name=f"{name}, {graph}:", value=far, most=MOST)
+            yield Figure(name=f"{name}, {graph}:", value=far, most=MOST_ONNX_ERROR)
 
 
 def _provider() -> Any:

@@ -8,7 +8,7 @@ from launchers.lab.gpu_checks.figure import Figure
 from launchers.lab.gpu_checks.paper_steps import steps_of
 from pvvae.planning.trial import TIMED
 
-STAGES = {"cuda": "vit/predictive", "cpu": "tiny/vit/predictive"}
+OPTION_STAGES = {"cuda": "vit/predictive", "cpu": "tiny/vit/predictive"}
 
 
 def masks_drop() -> Iterator[Figure]:
@@ -23,7 +23,7 @@ def offload() -> Iterator[Figure]:
 
 
 def _with_options(*overrides: str) -> Iterator[Figure]:
-    name = STAGES["cuda" if torch.cuda.is_available() else "cpu"]
+    name = OPTION_STAGES["cuda" if torch.cuda.is_available() else "cpu"]
     found = list(steps_of(name, *overrides))  # raises unless all losses were finite
     yield Figure(name="steps with finite losses:", value=TIMED.start)
     yield from found

@@ -22,7 +22,7 @@ SIZES = {
     "cpu": ("tiny/vit", ((9, 64, 64), (9, 96, 96), (1, 128, 128))),
 }
 """Backbone, and frames, height and width of each clip."""
-MOST = 1.0
+MOST_PACKED_TIME = 1.0
 """Times the seconds of the other way. Ours: packing is there to be faster."""
 
 
@@ -59,7 +59,7 @@ def _speed(kernel: str, network: ViT, clips: Sequence[Tensor]) -> Iterator[Figur
     )
     for other in ("one by one", "padded"):
         # Torch's own kernel takes packed clips one after the other, so nothing is promised of it.
-        most = None if kernel == REFERENCE and other == "one by one" else MOST
+        most = None if kernel == REFERENCE and other == "one by one" else MOST_PACKED_TIME
         ratio = seconds["packed"] / seconds[other]
         yield Figure(name=f"{kernel}, times the seconds of {other}:", value=ratio, most=most)
 

@@ -13,7 +13,7 @@ STAGES = {
     "cuda": ("cnn/predictive", "vit/predictive", "cnn/latte"),
     "cpu": ("tiny/cnn/predictive", "tiny/vit/predictive", "tiny/cnn/latte"),
 }
-MOST = 0.10
+MOST_MEMORY_ERROR = 0.10
 """Share of the plan by which memory may differ. Ours: less than what fragments take."""
 LATTE = 0.45
 """Share of a matrix product that Latte must reach on a GPU. Ours: what its FLOPs' kinds allow."""
@@ -61,7 +61,7 @@ def figures(name: str, divisor: int, found: StageSteps) -> Iterator[Figure]:
     if found.peak:
         yield Figure(name=f"{name}, peak:", value=found.peak / 2**30, unit="GiB")
         away = abs(found.peak / found.planned - 1.0)
-        yield Figure(name=f"{name}, away from the plan by", value=away, most=MOST)
+        yield Figure(name=f"{name}, away from the plan by", value=away, most=MOST_MEMORY_ERROR)
 
 
 def largest(attempt: TrySize) -> tuple[int, StageSteps]:

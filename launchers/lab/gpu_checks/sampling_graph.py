@@ -16,7 +16,7 @@ BATCHES = (1, 16)
 LATENTS = (5, 16, 16)
 """Groups, rows and columns of 17 x 256 x 256 pixels."""
 ROUNDS = 10
-MOST = 1e-3
+MOST_GRAPH_ERROR = 1e-3
 """Relative error in float32. Ours: fused kernels add in another order, layer by layer."""
 
 
@@ -33,7 +33,7 @@ def sampling_graph() -> Iterator[Figure]:
     for batch in BATCHES:
         (velocity, seconds), (exact, slower) = _pass(network, batch, channels), before[batch]
         far = float((velocity - exact).abs().max() / exact.abs().max())
-        yield Figure(name=f"batch {batch}, error:", value=far, most=MOST)
+        yield Figure(name=f"batch {batch}, error:", value=far, most=MOST_GRAPH_ERROR)
         yield Figure(name=f"batch {batch}, times as fast:", value=slower / seconds)
 
 

@@ -15,7 +15,7 @@ from pvvae.data.video.video import Frames
 
 FLAT = 8
 """Levels of luminance that a frame has to span to have a look. Ours: black frames are all alike."""
-NEAR = 6
+NEAR_BITS = 6
 """Bits that looks of one frame may differ in, on average. Ours: encoding three sample videos with
 120 rows at CRF 35 changes 2 of them, 6 at most; frames of different videos differ in 22 or more."""
 BANDS = 4
@@ -113,4 +113,4 @@ def _keys(looks: Looks) -> list[tuple[int, int, int]]:
 
 def _near(one: Looks, other: Looks) -> bool:
     differ = sum((a ^ b).bit_count() for a, b in zip(one, other, strict=False))
-    return len(one) == len(other) and differ <= NEAR * len(one)
+    return len(one) == len(other) and differ <= NEAR_BITS * len(one)

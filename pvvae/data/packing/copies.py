@@ -12,7 +12,7 @@ from pvvae.data.packing.excerpts import moves_alike, overlaps
 from pvvae.data.packing.folder import FolderPacker
 from pvvae.data.packing.records import Identity, SourceRecord
 
-MOST = 0.5
+MOST_COPIES = 0.5
 """Part of the videos to train on that may be copies. Ours: where more of them look like held-out
 ones, it is because one camera stood still for all, and nothing else would be left."""
 SHARED = 0.5
@@ -80,7 +80,7 @@ def leave_out_copies(train: FolderPacker, held_out: FolderPacker, *, is_given: b
     for record in _with_clips(train):
         total += 1
         clips += len(record.clips) if record.identity in copies else 0
-    stay = is_given or len(copies) > MOST * total
+    stay = is_given or len(copies) > MOST_COPIES * total
     train.leave_out({} if stay else copies)
     lines = []
     if copies and not stay:

@@ -19,7 +19,7 @@ from pvvae.data.video.video import Frames
 
 SIDE = 4
 """Rows and columns of a thumbnail."""
-NEAR = 3.0
+NEAR_LEVELS = 3.0
 """Root mean square of the levels by which matching windows may differ."""
 MOTION = 1.0
 """Root mean square of the changes within a window, below which it shows too little to be told."""
@@ -93,7 +93,7 @@ def overlaps(
                 continue
             both = np.concatenate([own, own[..., ::-1]])
             flat = both.reshape(len(both), -1)
-            _, nearest = tree.query(flat, distance_upper_bound=NEAR * flat.shape[1] ** 0.5)
+            _, nearest = tree.query(flat, distance_upper_bound=NEAR_LEVELS * flat.shape[1] ** 0.5)
             near = np.flatnonzero(nearest < len(known))
             residuals = _change(both[near] - known[nearest[near]]) / _change(both[near])
             alike, clear = residuals <= RESIDUAL, owners[nearest[near[residuals <= CLEAR]]]

@@ -12,7 +12,7 @@ from pvvae.errors import ConfigError
 
 USUAL = 0.1
 """Part that is held out if nothing else is said. Ours: enough of a small set to measure on."""
-MOST = 1000
+MOST_HELD_OUT = 1000
 """Videos that are held out then, at most. Ours: FVD's 2,048 clips, twice over."""
 
 ALONE = "one video alone: its end is held out, which is much like the rest"
@@ -101,7 +101,7 @@ def choose_sides(
             sides = _by_time(only, headers[only.name], notes)
             return replace(sides, train=[*sides.train, *(s for s in sources if s is not only)])
         else:
-            fraction = min(USUAL, MOST / max(len(usable), 1))
+            fraction = min(USUAL, MOST_HELD_OUT / max(len(usable), 1))
     stay: set[str] = set()
     if fraction:
         if not 0 < fraction < 1:

@@ -67,7 +67,7 @@ def factored_covariance(batches: LatentBatches) -> FactoredCovariance:
     Raises:
         ConfigError: with fewer than two clips.
     """
-    mean, count = _mean(batches)
+    mean, count = _mean_over_clips(batches)
     if count < 2:
         raise ConfigError(f"a covariance needs two clips or more, got {count}")
 
@@ -100,7 +100,7 @@ def _tensor3(z: Tensor) -> Tensor:
     return z.double().flatten(3).permute(0, 2, 3, 1)
 
 
-def _mean(batches: LatentBatches) -> tuple[Tensor, int]:
+def _mean_over_clips(batches: LatentBatches) -> tuple[Tensor, int]:
     """(t, h w, c) mean over clips, and how many there are."""
     total, count = torch.zeros((), dtype=torch.float64), 0
     for z in batches():

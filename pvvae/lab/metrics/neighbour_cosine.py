@@ -40,14 +40,16 @@ def neighbour_cosines(z: Tensor, *, stride: int, short_side: int) -> NeighbourCo
     cosines = (tokens @ tokens.mT).mean(dim=1)  # (N, h w, h w)
     apart = _distances(z.shape[3], z.shape[4]) * (stride * SHORT_SIDE / short_side)
     pairs = ~torch.eye(len(apart), dtype=torch.bool)
-    lds = _mean(cosines, (apart <= NEAR) & pairs) - _mean(cosines, apart >= FAR)
+    lds = _mean_over_pairs(cosines, (apart <= NEAR) & pairs) - _mean_over_pairs(
+        cosines, apart >= FAR
+    )
     edges = torch.arange(NEAR, FAR - RING + 1, RING)
     middles, means = [], []
     for edge in edges.tolist():
         inside = (apart >= edge) & (apart < edge + RING)
         if inside.any():
             middles.append(float(apart[inside].mean()))
-            means.append(_mean(cosines, inside))
+            means.append(_mean_over_pairs(cosines, inside))
     if len(means) < 2:
         return NeighbourCosines(lds, torch.full_like(lds, torch.nan))
     at = torch.tensor(middles, dtype=torch.float64)
@@ -63,6 +65,6 @@ def _distances(rows: int, columns: int) -> Tensor:
     return torch.cdist(places, places)
 
 
-def _mean(cosines: Tensor, chosen: Tensor) -> Tensor:
+def _mean_over_pairs(cosines: Tensor, chosen: Tensor) -> Tensor:
     """(N,) over the chosen pairs; NaN without any."""
     return (cosines * chosen).sum(dim=(1, 2)) / chosen.sum()

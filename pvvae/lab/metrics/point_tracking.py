@@ -21,7 +21,7 @@ SIDE = 256
 """Pixels of a frame's sides that errors are told in."""
 THRESHOLDS = (1, 2, 4, 8, 16)
 """Pixels of 256."""
-REACH = 10.0
+AUC_PIXELS = 10.0
 """Pixels over which the area is taken: the paper's AUC over 0 to 10 (section 4.3)."""
 QUERY_STRIDE = 5
 """Frames between queries in TAP-Vid's strided mode."""
@@ -125,7 +125,7 @@ def area_within(errors: NDArray[np.float64]) -> NDArray[np.float64]:
 
     A point that is e off counts at every threshold above e: max(0, 1 - e / 10).
     """
-    part: NDArray[np.float64] = np.maximum(0.0, 1.0 - errors / REACH)
+    part: NDArray[np.float64] = np.maximum(0.0, 1.0 - errors / AUC_PIXELS)
     return part
 
 

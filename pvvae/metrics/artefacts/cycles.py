@@ -7,7 +7,7 @@ from scipy.special import fdtrc
 
 from pvvae.metrics.artefacts.periods import Floats
 
-LONGEST = 16
+LONGEST_CYCLE = 16
 """Longest period in frames that is tried, unless the VAE's groups are longer."""
 CHANCE = 3e-4
 """Largest p-value of a cycle."""
@@ -56,7 +56,9 @@ def find_cycle(series: Floats, *, group: int, noise: float) -> Cycle | None:
     """
     changes = np.diff(series, axis=0)
     count = len(changes)
-    periods = [p for p in sorted({*range(2, LONGEST + 1), group}) if 2 <= p <= len(series) // 2]
+    periods = [
+        p for p in sorted({*range(2, LONGEST_CYCLE + 1), group}) if 2 <= p <= len(series) // 2
+    ]
     if not periods:
         return None
     total, between, rest = float(np.square(changes).sum()), {}, {}

@@ -6,7 +6,7 @@ from itertools import pairwise
 
 import numpy as np
 
-from pvvae.metrics.artefacts.periods import LONGEST, Floats, Frames
+from pvvae.metrics.artefacts.periods import LONGEST_PERIOD, Floats, Frames
 from pvvae.metrics.artefacts.residual import Residual, means_of_parts
 
 Span = tuple[int, int]
@@ -93,7 +93,7 @@ class EdgeSearch:
         excess = np.minimum(steps, np.sort(steps)[-2])
         excess -= excess.mean()
         best = (0.0, 0, 0)
-        for period in range(2, min(self.width // 2, LONGEST) + 1):
+        for period in range(2, min(self.width // 2, LONGEST_PERIOD) + 1):
             if like is None or period == like.period:
                 counts = np.bincount(columns % period)
                 sums = np.bincount(columns % period, excess) * (counts > 1)

@@ -12,7 +12,7 @@ from scipy.ndimage import uniform_filter
 
 from pvvae.metrics.artefacts.findings import CROP, window
 from pvvae.metrics.artefacts.periods import (
-    LONGEST,
+    LONGEST_PERIOD,
     MOST,
     Fit,
     Floats,
@@ -210,7 +210,7 @@ class PatternSearch:
         if self.direction != "both":
             return array if self.direction == "columns" else array.swapaxes(1, 2)
         _, height, width, _ = array.shape
-        rows, columns = window((height, width), (height // 2, width // 2), 2 * LONGEST)
+        rows, columns = window((height, width), (height // 2, width // 2), 2 * LONGEST_PERIOD)
         return array[:, rows, columns]
 
     def _bands(self, array: Floats) -> Floats:

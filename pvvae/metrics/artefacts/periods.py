@@ -12,7 +12,7 @@ Floats = NDArray[np.floating[Any]]
 Frames = NDArray[np.uint8]
 """(T, H, W, 3)."""
 
-LONGEST = 128
+LONGEST_PERIOD = 128
 """Longest whole period in pixels that is tried. A period must also fit twice into the frame."""
 CLEAR_SCORE = 6.0
 """Least score of a pattern in an image's steps."""
@@ -115,7 +115,7 @@ def _combs(length: int) -> tuple[Floats, Floats, Floats]:
     """The periods (P,), the lags that are their multiples (P, 2 * length), and pairs at those."""
     if length == 1:
         return np.zeros(1), np.ones((1, 1), np.float32), np.ones(1)
-    periods = np.arange(2, min(length // 2, LONGEST) + 1)
+    periods = np.arange(2, min(length // 2, LONGEST_PERIOD) + 1)
     lags = np.abs(np.r_[0:length, -length:0])
     combs = ((lags % periods[:, None] == 0) & (lags > 0)).astype(np.float32)
     return periods.astype(float), combs, combs @ (length - lags)

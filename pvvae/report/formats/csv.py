@@ -9,10 +9,10 @@ from pvvae.data.tables.formulas import guarded
 
 def csv_table(rows: Iterable[Iterable[object]]) -> str:
     """The rows, header included. Numbers are written as they are, negative ones too."""
-    return "".join(map(_line, rows))
+    return "".join(map(_csv_line, rows))
 
 
-def _line(row: Iterable[object]) -> str:
+def _csv_line(row: Iterable[object]) -> str:
     file = io.StringIO()
     # The writer only quotes line breaks that occur in its own line ending, so it keeps "\r\n".
     csv.writer(file).writerow(guarded(cell) if isinstance(cell, str) else cell for cell in row)

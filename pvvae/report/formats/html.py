@@ -15,24 +15,24 @@ def html_table(grid: Grid, *, look: Sequence[str] = ()) -> str:
         grid: what is written.
         look: classes of the table.
     """
-    body = [_line(line, grid) for line in grid.lines]
+    body = [_html_line(line, grid) for line in grid.lines]
     first = first_reference(grid.lines)
     if first is not None and grid.references:
         above = f'<th colspan="{len(grid.head.slots)}">{printed(grid.references)}</th>'
         body.insert(first, f'<tr class="reference above">{above}</tr>')
     head = "".join(
-        f"<th{_word(i, grid)}>{_slot(slot)}</th>" for i, slot in enumerate(grid.head.slots)
+        f"<th{_word(i, grid)}>{_html_cell(slot)}</th>" for i, slot in enumerate(grid.head.slots)
     )
     notes = "".join(f"<li><sup>{letter}</sup> {printed(note)}</li>" for letter, note in grid.notes)
     listed = f'<ul class="notes">{notes}</ul>' if notes else ""
     remarks = "".join(f'<p class="caption">{printed(remark)}</p>' for remark in grid.remarks)
     return (
-        f'<div class="wide"><table class="{" ".join(["measured", *look])}"><thead>{_groups(grid)}'
+        f'<div class="wide"><table class="{" ".join(["measured", *look])}"><thead>{_html_groups(grid)}'
         f"<tr>{head}</tr></thead><tbody>{''.join(body)}</tbody></table></div>{listed}{remarks}"
     )
 
 
-def _groups(grid: Grid) -> str:
+def _html_groups(grid: Grid) -> str:
     cells = "".join(
         f'<th class="group" colspan="{span}">{printed(text)}</th>' if text else "<td></td>" * span
         for text, span in grid.groups
@@ -40,13 +40,13 @@ def _groups(grid: Grid) -> str:
     return f"<tr>{cells}</tr>" if cells else ""
 
 
-def _line(line: Line, grid: Grid) -> str:
+def _html_line(line: Line, grid: Grid) -> str:
     cells = "".join(
-        f"<td{_looks(slot) or _word(i, grid)}>{_slot(slot)}</td>"
+        f"<td{_looks(slot) or _word(i, grid)}>{_html_cell(slot)}</td>"
         for i, slot in enumerate(line.slots[1:], start=1)
     )
     row = '<tr class="reference">' if line.grey else '<tr class="time">' if line.timed else "<tr>"
-    return f"{row}<th>{_slot(line.slots[0])}</th>{cells}</tr>"
+    return f"{row}<th>{_html_cell(line.slots[0])}</th>{cells}</tr>"
 
 
 def _looks(slot: Slot) -> str:
@@ -58,7 +58,7 @@ def _word(column: int, grid: Grid) -> str:
     return ' class="word"' if column < grid.num_labels else ""
 
 
-def _slot(slot: Slot) -> str:
+def _html_cell(slot: Slot) -> str:
     text = f"<span>{printed(slot.text)}</span>" if slot.text else ""
     if slot.colour is not None:
         text = f'<b class="name b{slot.colour}">{escape(slot.text)}</b>'

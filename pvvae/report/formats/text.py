@@ -25,8 +25,8 @@ def text_table(grid: Grid) -> str:
     ]
     rule = "-" * (sum(widths) + 2 * (len(widths) - 1))
     body = _with_references(grid, written[1:])
-    lines = [*([grid.title, ""] if grid.title else []), *_groups(grid, widths)]
-    lines += [written[0], rule, *body, *_below(grid)]
+    lines = [*([grid.title, ""] if grid.title else []), *_text_groups(grid, widths)]
+    lines += [written[0], rule, *body, *_text_below(grid)]
     return "\n".join(lines)
 
 
@@ -42,7 +42,7 @@ def _end(slot: Slot) -> str:
     return f"{MARKS[slot.rank]}{interval}{marks}"
 
 
-def _groups(grid: Grid, widths: list[int]) -> list[str]:
+def _text_groups(grid: Grid, widths: list[int]) -> list[str]:
     if not grid.groups:
         return []
     parts, column = [], 0
@@ -65,7 +65,7 @@ def first_reference(lines: tuple[Line, ...]) -> int | None:
     return next((i for i, line in enumerate(lines) if line.grey), None)
 
 
-def _below(grid: Grid) -> list[str]:
+def _text_below(grid: Grid) -> list[str]:
     ranks = {slot.rank for line in grid.lines for slot in line.slots} - {None}
     legend = ["* best, + second"] if ranks else []
     notes = [f"[{letter}] {note}" for letter, note in grid.notes]

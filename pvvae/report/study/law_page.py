@@ -9,7 +9,7 @@ from typing import Any
 from pvvae import formats
 from pvvae.files import write_json, write_text
 from pvvae.report.formats.html import html_table, printed
-from pvvae.report.formats.markdown import code_block, escaped, markdown_table, paragraph
+from pvvae.report.formats.markdown import code_block, markdown_escaped, markdown_table, paragraph
 from pvvae.report.html_shell import Section, shell
 from pvvae.report.study.data_files import without_nan
 from pvvae.report.study.law_plots import law_plots
@@ -99,10 +99,14 @@ def _markdown(
     advised: Sequence[str],
     command: str,
 ) -> str:
-    parts = [f"# {escaped(study.title)}", paragraph(study.note), *map(paragraph, notes)]
+    parts = [f"# {markdown_escaped(study.title)}", paragraph(study.note), *map(paragraph, notes)]
     for law in laws:
         answers = "\n".join(f"- {paragraph(sentence)}" for sentence in law_sentences(law))
-        parts += [f"## {escaped(law.design.name)}", answers, *map(markdown_table, law_grids(law))]
+        parts += [
+            f"## {markdown_escaped(law.design.name)}",
+            answers,
+            *map(markdown_table, law_grids(law)),
+        ]
     if advised:
         parts += [f"## {ADVISED}", code_block("\n".join(advised), "sh"), "## Make it again"]
     parts.append(code_block(command, "sh") if command else "")

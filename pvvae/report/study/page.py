@@ -11,7 +11,7 @@ from pvvae import formats
 from pvvae.files import write_json, write_text
 from pvvae.report.formats.grid import Grid
 from pvvae.report.formats.html import html_table, printed
-from pvvae.report.formats.markdown import code_block, escaped, markdown_table, paragraph
+from pvvae.report.formats.markdown import code_block, markdown_escaped, markdown_table, paragraph
 from pvvae.report.html_shell import Section, shell
 from pvvae.report.study.data_files import plain_analysis, runs_csv
 from pvvae.report.study.law_page import write_law_page
@@ -273,14 +273,14 @@ def _bullets(sentences: Sequence[str]) -> str:
 def markdown_page(analysis: Analysis) -> str:
     """Answer, tables, runs, and the command."""
     study = analysis.study
-    title = re.sub(r"#(?=#*$)", r"\\#", escaped(study.title))
+    title = re.sub(r"#(?=#*$)", r"\\#", markdown_escaped(study.title))
     note = "\n".join(map(paragraph, study.note.splitlines()))
     opening = _bullets(analysis.opening)
     answer_first = study.answer.summary or analysis.doubts
     parts = [f"# {title}", *((opening, note) if answer_first else (note, opening))]
     parts += map(paragraph, _warnings(analysis))
-    parts += [escaped(analysis.standing), "## Table", REMARKS["means"]]
-    parts += [markdown_table(means_grid(analysis)), *map(escaped, remarks(analysis))]
+    parts += [markdown_escaped(analysis.standing), "## Table", REMARKS["means"]]
+    parts += [markdown_table(means_grid(analysis)), *map(markdown_escaped, remarks(analysis))]
     if analysis.details:
         parts += ["## Details", _bullets(analysis.details)]
     if (sweeps := sweeps_grid(analysis)) is not None:

@@ -22,7 +22,7 @@ from pvvae.metrics.power_sums import Floats, PowerSum
 
 SCALES = ("E", "A", "B", "C")
 EXPONENTS = ("alpha", "beta", "gamma", "delta", "kappa")
-GRID = (*[(0.1, 0.3, 0.6, 1.2)] * 3, (0.05, 0.3, 0.8), (0.05, 0.4))
+TRAINING_GRID = (*[(0.1, 0.3, 0.6, 1.2)] * 3, (0.05, 0.3, 0.8), (0.05, 0.4))
 """Values of each exponent that are tried for a start. Ours."""
 OUTLIER = 0.03
 """Relative error beyond which a run's influence stops growing. Ours: twice that between seeds."""
@@ -136,7 +136,7 @@ def fit_training_law(points: Sequence[LawPoint]) -> FittedLaw:
         scaled = np.concatenate([unit * values[:4], values[4:]])
         return TrainingLaw(tuple(scaled.tolist()), (parameters, tokens, videos))
 
-    best, sound = _problem(logs, losses).fit(GRID)
+    best, sound = _problem(logs, losses).fit(TRAINING_GRID)
     problem = _problem(logs, losses).of(sound)
     diverged, points = tuple(compress(points, ~sound)), tuple(compress(points, sound))
 

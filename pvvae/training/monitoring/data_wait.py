@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 SHARE = 0.25
 """Share of the time above which waiting is worth a remedy. Ours."""
-SECONDS = 300.0
+WAITING_SECONDS = 300.0
 """How long it must last. Ours: longer than workers take to start and a page cache to fill."""
 
 
@@ -18,7 +18,7 @@ class DataWait:
         """A line for the user when waiting first has lasted; ``times`` covers ``steps`` steps."""
         share = times.get("data_wait_share", 0.0)
         self._lasted = self._lasted + steps * times["seconds_per_step"] if share > SHARE else 0.0
-        if self._said or self._lasted < SECONDS:
+        if self._said or self._lasted < WAITING_SECONDS:
             return None
         self._said = True
         return (

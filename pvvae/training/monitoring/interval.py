@@ -19,7 +19,7 @@ from pvvae.training.monitoring.flops import Work
 from pvvae.training.monitoring.ranks import RankTime
 from pvvae.training.monitoring.throughput import Wait, pace
 
-FILE = "spikes.json"
+SPIKES_FILE = "spikes.json"
 """In a checkpoint: the last values of each series; a resumed run would count others without."""
 UNLOGGED = "unlogged_steps.json"
 """In a checkpoint taken between two log lines: the steps since the last line."""
@@ -54,14 +54,14 @@ class Spikes:
         def write(folder: Path) -> list[Path]:
             if not distributed.is_main():
                 return []
-            write_json(folder / FILE, series)
-            return [folder / FILE]
+            write_json(folder / SPIKES_FILE, series)
+            return [folder / SPIKES_FILE]
 
         return write
 
     def load(self, folder: Path) -> None:
         """Take up a checkpoint's series, none if it has none."""
-        path = folder / FILE
+        path = folder / SPIKES_FILE
         series = read_object(path) if path.exists() else {}
         with expected_form(path):
             self._series = {

@@ -10,7 +10,7 @@ from typing import cast
 from pvvae import distributed
 from pvvae.files import raise_if_unwritable
 
-FILE = "ranks.jsonl"
+RANKS_FILE = "ranks.jsonl"
 """In the run folder: a line for each line of the log."""
 
 
@@ -48,7 +48,7 @@ def note_ranks(folder: Path, step: int, mine: RankTime) -> dict[str, float]:
         columns = {
             f"{name}_seconds": [asdict(time)[name] for time in times] for name in asdict(mine)
         }
-        path = folder / FILE
+        path = folder / RANKS_FILE
         try:
             with path.open("a") as file:
                 file.write(json.dumps({"step": step, **columns}) + "\n")

@@ -7,7 +7,7 @@ from pvvae.training.monitoring.data_wait import SHARE
 
 TIMES = 2.0
 """How many times as long as planned a step may take. Ours: more than a plan is expected to err."""
-SECONDS = 600.0
+SLOW_SECONDS = 600.0
 """How long it must last. Ours: longer than compiling and autotuning take."""
 STRAGGLER = 1.5
 """``slowest_ratio`` above which one process is the likely cause, if it is always the same."""
@@ -28,7 +28,7 @@ class SlowSteps:
         if self._said:
             return None
         self._recent.append((steps * times["seconds_per_step"], times))
-        if len(self._recent) < 3 or sum(seconds for seconds, _ in self._recent) < SECONDS:
+        if len(self._recent) < 3 or sum(seconds for seconds, _ in self._recent) < SLOW_SECONDS:
             return None
         lines, self._recent = [line for _, line in self._recent], []
         fastest, planned = min(line["seconds_per_step"] for line in lines), self._planned()

@@ -6,7 +6,7 @@ import torch
 
 from pvvae.errors import ConfigError
 from pvvae.metrics.inception_score import (
-    C3D_UCF101,
+    C3D_CLASSIFIER,
     I3D_K400,
     InceptionScore,
     inception_score,
@@ -21,7 +21,7 @@ def _perfect(labels: torch.Tensor) -> torch.Tensor:
 
 
 def _computed(logits: torch.Tensor) -> dict[str, float | None]:
-    score = InceptionScore(C3D_UCF101)
+    score = InceptionScore(C3D_CLASSIFIER)
     score.add(logits)
     return {name: value.value for name, value in score.compute().items()}
 
@@ -92,7 +92,7 @@ def test_each_score_has_an_interval_and_few_clips_a_note():
 
 
 def test_what_cannot_be_scored_is_refused():
-    score = InceptionScore(C3D_UCF101)
+    score = InceptionScore(C3D_CLASSIFIER)
     with pytest.raises(ConfigError, match=r"needs logits \(N, 101\), got \(2, 400\)"):
         score.add(torch.zeros(2, 400))
     with pytest.raises(ConfigError, match="must be finite"):

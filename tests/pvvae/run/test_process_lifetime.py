@@ -78,7 +78,7 @@ def test_the_children_of_a_process_that_ends_end(tmp_path: Path) -> None:
 
 
 def test_a_child_that_begins_after_the_holder_has_ended_ends_at_once(tmp_path: Path) -> None:
-    gone = os.environ | {process_lifetime.VARIABLE: str(tmp_path / "gone")}
+    gone = os.environ | {process_lifetime.LIFELINE_VARIABLE: str(tmp_path / "gone")}
     done = subprocess.run(
         [sys.executable, "-c", CHILD], cwd=ROOT, env=gone, timeout=60, check=False
     )
@@ -86,13 +86,13 @@ def test_a_child_that_begins_after_the_holder_has_ended_ends_at_once(tmp_path: P
 
 
 def test_without_a_lifeline_nothing_is_followed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delenv(process_lifetime.VARIABLE, raising=False)
+    monkeypatch.delenv(process_lifetime.LIFELINE_VARIABLE, raising=False)
     process_lifetime.follow_lifeline()
 
 
 def test_a_lifeline_leaves_nothing_behind() -> None:
     with process_lifetime.hold_lifeline() as variables:
-        path = Path(variables[process_lifetime.VARIABLE])
+        path = Path(variables[process_lifetime.LIFELINE_VARIABLE])
         with path.open() as file, pytest.raises(BlockingIOError):
             fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
     assert not path.exists()

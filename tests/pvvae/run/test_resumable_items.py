@@ -9,7 +9,7 @@ import pytest
 from pvvae.run.progress_file import ItemProgress
 from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run, RunConfig
-from pvvae.run.stop_request import VARIABLE, Stopped
+from pvvae.run.stop_request import STOP_FILE_VARIABLE, Stopped
 from tests.processes import run_group
 
 
@@ -52,7 +52,7 @@ def test_a_run_that_is_asked_leaves_after_the_item_it_is_at(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     stop = tmp_path / "stop"
-    monkeypatch.setenv(VARIABLE, str(stop))
+    monkeypatch.setenv(STOP_FILE_VARIABLE, str(stop))
     with pytest.raises(Stopped, match=r"run: stopped with 30 of 100 clips saved; run the same"):
         take(tmp_path / "run", [1, 2, 3, 4], stop=stop, at=2)
     assert kept(tmp_path / "run") == {1, 2}
@@ -68,7 +68,7 @@ def test_a_run_that_is_asked_at_its_last_item_ends_as_ever(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     stop = tmp_path / "stop"
-    monkeypatch.setenv(VARIABLE, str(stop))
+    monkeypatch.setenv(STOP_FILE_VARIABLE, str(stop))
     take(tmp_path / "run", [1, 2], stop=stop, at=2)
     assert kept(tmp_path / "run") == {1, 2}
 
@@ -83,7 +83,7 @@ def test_a_note_is_no_result(tmp_path: Path) -> None:
 def test_two_processes_take_turns_leave_together_and_one_goes_on(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv(VARIABLE, str(tmp_path / "stop"))
+    monkeypatch.setenv(STOP_FILE_VARIABLE, str(tmp_path / "stop"))
     outputs = run_group(["-m", "tests.pvvae.run.test_resumable_items", str(tmp_path)], processes=2)
     assert [output.count("stopped with 100 of 280 clips saved") for output in outputs] == [1, 1]
     assert kept(tmp_path / "run") == {1, 2, 3, 4}

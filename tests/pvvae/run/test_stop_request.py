@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import stages.__main__
-from pvvae.run.stop_request import STOPPED, VARIABLE, Stopped, stop_asked
+from pvvae.run.stop_request import STOP_FILE_VARIABLE, STOPPED, Stopped, stop_asked
 from tests.processes import run_group
 from tests.stages.short import CONFIGS, overrides, run_stage
 
@@ -35,7 +35,7 @@ def test_a_run_that_was_asked_to_leave_goes_on_to_the_same_end(
     shards: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     wish = tmp_path / "stop"
-    monkeypatch.setenv(VARIABLE, str(wish))
+    monkeypatch.setenv(STOP_FILE_VARIABLE, str(wish))
     run_stage("image_pretrain", shards, tmp_path / "whole")
 
     wish.touch()
@@ -58,7 +58,7 @@ def test_a_stage_that_was_asked_to_leave_says_so_and_has_a_status_of_its_own(
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    monkeypatch.setenv(VARIABLE, str(tmp_path))
+    monkeypatch.setenv(STOP_FILE_VARIABLE, str(tmp_path))
     words = overrides("image_pretrain", shards, tmp_path / "runs")
     config = CONFIGS / "tiny/cnn/image_pretrain.yaml"
     assert stages.__main__.main([str(config), *words]) == STOPPED
@@ -71,12 +71,12 @@ def test_all_processes_get_the_answer_of_the_main_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     wish = tmp_path / "stop"
-    monkeypatch.setenv(VARIABLE, str(wish))
+    monkeypatch.setenv(STOP_FILE_VARIABLE, str(wish))
     for output in run_group(["-c", PROGRAM, str(wish)], processes=2):
         said = [line for line in output.splitlines() if line.startswith("asked")]
         assert said == ["asked False", "asked True"]
 
 
 def test_nobody_asks_where_nothing_is_looked_for(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delenv(VARIABLE, raising=False)
+    monkeypatch.delenv(STOP_FILE_VARIABLE, raising=False)
     assert not stop_asked()

@@ -13,7 +13,7 @@ from pvvae.run import checkpoints
 from pvvae.run.folder import read_metrics
 from pvvae.run.quarantine import Quarantine
 from pvvae.run.run import Run, RunConfig
-from pvvae.run.stop_request import VARIABLE, Stopped
+from pvvae.run.stop_request import STOP_FILE_VARIABLE, Stopped
 from pvvae.training.loop import LoopConfig, run_loop
 from pvvae.training.monitoring.flops import Work
 from pvvae.training.monitoring.monitor import MonitorConfig
@@ -114,7 +114,7 @@ def test_evaluations_and_checkpoints_are_in_no_step_s_time(
 
 def test_no_process_leaves_before_the_trackers_are_closed(tmp_path, monkeypatch):
     run, order = Run(RunConfig(run=str(tmp_path / "run")), stage="predictive"), []
-    monkeypatch.setenv(VARIABLE, str(tmp_path))
+    monkeypatch.setenv(STOP_FILE_VARIABLE, str(tmp_path))
     monkeypatch.setattr(run._tracker, "close", lambda: order.append("close"))
     monkeypatch.setattr(distributed, "barrier", lambda: order.append("barrier"))
     with pytest.raises(Stopped):

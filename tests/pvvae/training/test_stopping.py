@@ -11,7 +11,7 @@ from deepspeed.utils import groups
 
 from pvvae import distributed
 from pvvae.engine import start, stop
-from pvvae.run.stop_request import VARIABLE, Stopped
+from pvvae.run.stop_request import STOP_FILE_VARIABLE, Stopped
 from tests.processes import run_group
 from tests.stages.cuts import metrics
 from tests.stages.short import run_stage
@@ -28,7 +28,7 @@ def main(shards: Path, folder: Path) -> None:
     print("reduced in", {call.kwargs["tensor"].dtype for call in reduce.mock_calls})
     backend = groups._get_data_parallel_group()._get_backend(distributed.device())
     print("timeout", backend.options._timeout.total_seconds())
-    with mock.patch.dict("os.environ", {VARIABLE: str(folder)}):
+    with mock.patch.dict("os.environ", {STOP_FILE_VARIABLE: str(folder)}):
         for step in (1, 2):
             with pytest.raises(Stopped, match=f"saved at step {step};"):
                 run_stage("image_pretrain", shards, folder / "cut", *WORDS)

@@ -26,7 +26,7 @@ def fitted_to_files(episodes: Sequence[Source]) -> tuple[list[Source], list[str]
     """
     files: dict[Path, list[tuple[float, float]]] = defaultdict(list)
     for episode in episodes:
-        files[episode.path].append(_times(episode))
+        files[episode.path].append(_episode_times(episode))
     shifts: dict[Path, float] = {}
     doubts = []
     for path, times in tracked(files.items(), "checking times of episodes", total=len(files)):
@@ -64,11 +64,11 @@ def fitted_to_files(episodes: Sequence[Source]) -> tuple[list[Source], list[str]
         )
     fitted = []
     for episode in episodes:
-        (start, stop), shift = _times(episode), shifts.get(episode.path, 0.0)
+        (start, stop), shift = _episode_times(episode), shifts.get(episode.path, 0.0)
         fitted.append(replace(episode, seconds=(start - shift, stop - shift)))
     return fitted, notes
 
 
-def _times(episode: Source) -> tuple[float, float]:
+def _episode_times(episode: Source) -> tuple[float, float]:
     assert episode.seconds is not None and episode.seconds[1] is not None
     return episode.seconds[0], episode.seconds[1]

@@ -9,7 +9,7 @@ from arch.interface import Stride
 
 TEMPERATURE = 0.1
 """What cosines are divided by: DIFT's for labels of video (arXiv 2306.03881, ``eval_davis.py``)."""
-REACH = 2
+MATCH_RADIUS = 2
 """Cells on every side of the most alike one that have a say in where the point is. Ours: places
 between cells are told by them, and what looks alike far away is not."""
 
@@ -66,7 +66,7 @@ def _soft_argmax(like: Tensor) -> Tensor:
     peak = like.flatten(2).argmax(dim=2)[..., None, None]
     y = torch.arange(height, device=like.device)[:, None]
     x = torch.arange(width, device=like.device)
-    far = ((x - peak % width).abs() > REACH) | ((y - peak // width).abs() > REACH)
+    far = ((x - peak % width).abs() > MATCH_RADIUS) | ((y - peak // width).abs() > MATCH_RADIUS)
     weight = (like / TEMPERATURE).masked_fill(far, -torch.inf).flatten(2).softmax(dim=2)
     weight = weight.reshape_as(like)
     return torch.stack([(weight * x).sum((2, 3)), (weight * y).sum((2, 3))], dim=2)

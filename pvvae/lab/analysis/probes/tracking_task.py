@@ -9,7 +9,7 @@ from torch import Tensor
 from arch.interface import Stride
 from pvvae.data.video.video import Frames
 from pvvae.lab.analysis.clips import AnalysedClips
-from pvvae.lab.analysis.probes.matching import REACH, TEMPERATURE, matched
+from pvvae.lab.analysis.probes.matching import MATCH_RADIUS, TEMPERATURE, matched
 from pvvae.lab.analysis.probes.points import about_queries, check_points, known_points
 from pvvae.lab.analysis.probes.tasks import ProbeTask
 from pvvae.lab.metrics.point_tracking import SIDE, Queries, tracking_scores
@@ -32,7 +32,7 @@ class TrackingTask(ProbeTask):
         "mean": "mean way of the points that heads are fitted on",
         "staying": "every point stays where it is, and is seen",
         "matched": "most alike features, soft-argmax of cosines over "
-        f"{TEMPERATURE}, {REACH} cells around; always seen",
+        f"{TEMPERATURE}, {MATCH_RADIUS} cells around; always seen",
     }
 
     def check(self, clips: AnalysedClips) -> None:

@@ -15,7 +15,7 @@ from pvvae.metrics.score_catalog import PROBES, ScoreEntry
 from pvvae.report.tables.scores import Score, declared, metric
 from pvvae.report.tables.table import ScoredSubject, Table, make_table
 
-SOURCE = "probe"
+PROBE_SOURCE = "probe"
 """Under what name a row's numbers stand."""
 WORDS = {
     "zero": "no motion",
@@ -34,14 +34,16 @@ def probe_table(found: Sequence[ProbedSource], *, title: str) -> Table:
     """A row a source with the best marked; rivals in grey, the floor of each VAE among them."""
     names = [_split(name)[1] for name in found[0].results.metrics if _split(name)[0] == OWN]
     subjects = [
-        ScoredSubject(name=f"{one.label} ({one.about})", found=_row(one, OWN), colour=place % 6)
+        ScoredSubject(
+            name=f"{one.label} ({one.about})", found=_probe_row(one, OWN), colour=place % 6
+        )
         for place, one in enumerate(found)
     ]
     for who, words in WORDS.items():
         if who in OF_EACH:
             each = [(one, f"{words}: {one.label}") for one in found]
-            subjects += [_rival(one, who, name) for one, name in each if _row(one, who)]
-        elif _row(found[0], who):
+            subjects += [_rival(one, who, name) for one, name in each if _probe_row(one, who)]
+        elif _probe_row(found[0], who):
             subjects.append(_rival(found[0], who, words))
     counts = found[0].results.counts
     heads = "one head each" if counts["heads"] == 1 else f"means of {counts['heads']} heads"
@@ -51,7 +53,7 @@ def probe_table(found: Sequence[ProbedSource], *, title: str) -> Table:
         *_heads_apart(found, PROBES[names[0]]),
         *_differences(found, PROBES[names[0]]),
     )
-    columns = [_column(name) for name in names]
+    columns = [_probe_column(name) for name in names]
     return make_table(
         columns, subjects, title=title, remarks=remarks, references="Without features"
     )
@@ -81,15 +83,15 @@ def _differences(found: Sequence[ProbedSource], entry: ScoreEntry) -> list[str]:
     return [f"{entry.label} on the same clips, {'; '.join(sentences)}."] if sentences else []
 
 
-def _column(name: str) -> Score:
-    return declared(PROBES[name], SOURCE, metric(SOURCE, name))
+def _probe_column(name: str) -> Score:
+    return declared(PROBES[name], PROBE_SOURCE, metric(PROBE_SOURCE, name))
 
 
 def _rival(one: ProbedSource, who: str, words: str) -> ScoredSubject:
-    return ScoredSubject(name=words, found=_row(one, who), reference=True)
+    return ScoredSubject(name=words, found=_probe_row(one, who), reference=True)
 
 
-def _row(one: ProbedSource, who: str) -> dict[str, dict[str, object]]:
+def _probe_row(one: ProbedSource, who: str) -> dict[str, dict[str, object]]:
     """What make_table reads of a row; nothing where there is no such rival."""
     values: dict[str, Value] = {
         _split(name)[1]: value
@@ -97,7 +99,7 @@ def _row(one: ProbedSource, who: str) -> dict[str, dict[str, object]]:
         if _split(name)[0] == who
     }
     plain = {name: value.plain() for name, value in values.items()}
-    return {SOURCE: {"metrics": plain}} if plain else {}
+    return {PROBE_SOURCE: {"metrics": plain}} if plain else {}
 
 
 def _split(name: str) -> tuple[str, str]:

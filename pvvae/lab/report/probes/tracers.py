@@ -27,13 +27,15 @@ from pvvae.report.html_shell import Section, shell
 from pvvae.report.tables.scores import Score, declared, metric
 from pvvae.report.tables.table import ScoredSubject, Table, make_table
 
-SOURCE = "tracer"
+TRACER_SOURCE = "tracer"
 """Under what name a row's numbers stand."""
 RIVALS = {STAYING: "points stay where they are", KEPT: "points keep their true velocity"}
 TITLE = "Points followed by the predictive decoder alone"
 
 
-def write_page(found: Sequence[TracedPoints], clips: AnalysedClips, out: Path) -> tuple[str, Path]:
+def write_tracer_page(
+    found: Sequence[TracedPoints], clips: AnalysedClips, out: Path
+) -> tuple[str, Path]:
     """Write OUT/index.html, OUT/table.md and OUT/table.tex; the table as text, and the page.
 
     Raises:
@@ -65,40 +67,40 @@ def write_page(found: Sequence[TracedPoints], clips: AnalysedClips, out: Path) -
 def tracer_table(found: Sequence[TracedPoints]) -> Table:
     """A row a VAE with the best marked; what needs none in grey."""
     subjects = [
-        ScoredSubject(name=one.label, found=_row(one, TRACED), colour=place % 6)
+        ScoredSubject(name=one.label, found=_tracer_row(one, TRACED), colour=place % 6)
         for place, one in enumerate(found)
     ]
     alike = len({one.results.protocol["observed"] for one in found}) == 1
     for who, words in RIVALS.items():
         for one in found[:1] if alike else found:
             name = words if alike else f"{words}, as {one.label} sees them"
-            subjects.append(ScoredSubject(name=name, found=_row(one, who), reference=True))
+            subjects.append(ScoredSubject(name=name, found=_tracer_row(one, who), reference=True))
     counts = found[0].results.counts
     seen = ", ".join(dict.fromkeys(str(one.results.protocol["observed"]) for one in found))
     remark = (
         f"{counts['clips']} clips, {counts['points']:,} points, {seen} frames seen; "
         "95% intervals over clips."
     )
-    columns = [_column(score, which) for which in (ALL, MOVING) for score in SCORES]
+    columns = [_tracer_column(score, which) for which in (ALL, MOVING) for score in SCORES]
     return make_table(
         columns, subjects, title=TITLE, remarks=[remark], references="Without a network"
     )
 
 
-def _column(score: str, which: str) -> Score:
+def _tracer_column(score: str, which: str) -> Score:
     name = f"{score}_{which}"
-    one = declared(PROBES[score], SOURCE, metric(SOURCE, name))
+    one = declared(PROBES[score], TRACER_SOURCE, metric(TRACER_SOURCE, name))
     return replace(one, title=f"{one.title}, moving") if which == MOVING else one
 
 
-def _row(one: TracedPoints, who: str) -> Mapping[str, Mapping[str, object]]:
+def _tracer_row(one: TracedPoints, who: str) -> Mapping[str, Mapping[str, object]]:
     """What make_table reads of a row."""
     own = {
         name.removeprefix(f"{who}_"): value.plain()
         for name, value in one.results.metrics.items()
         if name.startswith(f"{who}_")
     }
-    return {SOURCE: {"metrics": own}}
+    return {TRACER_SOURCE: {"metrics": own}}
 
 
 def _pictures(

@@ -10,7 +10,7 @@ from tests.launchers.squares import moving_squares
 
 def test_every_bucket_is_read_in_both_ways_from_every_kind_of_storage(tmp_path, monkeypatch):
     monkeypatch.setattr(clip_costs, "SIZES", {"full": (32, 64)})
-    monkeypatch.setattr(clip_costs, "BLOCK", 1)
+    monkeypatch.setattr(clip_costs, "CLIPS_PER_SAMPLE", 1)
     monkeypatch.setattr(accelerator, "keep_freed_memory", lambda: None)
     write_video(tmp_path / "a.mp4", moving_squares(20, 96, 128), fps=25)
     result = data.run(Namespace(video=tmp_path / "a.mp4", only_clips=True, blocks=2))

@@ -1,7 +1,7 @@
 import pytest
 
 from pvvae.report.formats.grid import Grid
-from pvvae.report.formats.latex import escaped, latex_table
+from pvvae.report.formats.latex import latex_escaped, latex_table
 
 
 def test_a_table_of_booktabs(grid: Grid) -> None:
@@ -43,4 +43,4 @@ def test_a_table_of_booktabs(grid: Grid) -> None:
     ],
 )
 def test_no_letter_of_a_text_is_a_command(text: str, written: str) -> None:
-    assert escaped(text) == written
+    assert latex_escaped(text) == written
