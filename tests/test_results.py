@@ -20,7 +20,8 @@ RECIPE = RESULTS / "latte-recipe"
 PREDICTION = RESULTS / "prediction-mini"
 """A study whose main measure fails its positive control."""
 STUDIES = sorted({path.parent for path in RESULTS.glob("*/outcomes")} - {RECIPE, PREDICTION})
-SECTIONS = re.split(r"\n#+ ", (ROOT / "docs/results.md").read_text())
+PAGES = [ROOT / "docs/results.md", *sorted(RESULTS.glob("*.md"))]
+SECTIONS = [text for page in PAGES for text in re.split(r"\n#+ ", page.read_text())]
 WARNINGS = {
     "backbones_muon": "its rows do not get equal compute",
     "forecast": "The test of the forecast is inconclusive",
@@ -38,7 +39,8 @@ def citing(name: str) -> str:
     if name == "fast-recipe":
         paragraphs = (ROOT / "docs/performance.md").read_text().split("\n\n")
         return "\n".join(text for text in paragraphs if "fast_recipe.yaml" in text)
-    return "\n".join(text for text in SECTIONS if f"(results/{name}/study.yaml)" in text)
+    link = re.compile(rf"\((results/)?{name}/study\.yaml\)")
+    return "\n".join(text for text in SECTIONS if link.search(text))
 
 
 @pytest.mark.parametrize("folder", STUDIES, ids=lambda path: path.name)
@@ -107,6 +109,12 @@ def test_the_table_of_the_prediction_study_has_the_stored_means():
 def test_the_index_lists_every_folder() -> None:
     index = (RESULTS / "README.md").read_text()
     assert [p.name for p in RESULTS.iterdir() if p.is_dir() and f"| `{p.name}" not in index] == []
+
+
+def test_the_results_page_links_to_every_page_beside_the_outcomes() -> None:
+    """The site's navigation does not list these pages."""
+    text = (ROOT / "docs/results.md").read_text()
+    assert [p.name for p in RESULTS.glob("*.md") if f"(results/{p.name}" not in text] == []
 
 
 def test_the_comparison_under_muon_follows_from_the_stored_curves(tmp_path: Path) -> None:
