@@ -23,24 +23,54 @@ def _table() -> dict[str, Any]:
     return tomllib.loads(Path(__file__).with_suffix(".toml").read_text(encoding="utf-8"))
 
 
+@functools.cache
+def _successors() -> dict[str, str]:
+    moved = _table()["moved"]
+    return {former: current for current in moved for former in moved[current].split()}
+
+
+@functools.cache
+def _former_packages() -> set[str]:
+    """The packages above all former modules. Python imports those first, so they must exist."""
+    table = _table()
+    paths = [name.split(".") for name in (*_successors(), *table["modules"], *table["renamed"])]
+    return {".".join(path[:end]) for path in paths for end in range(2, len(path))}
+
+
+def _last_name(module: str) -> str:
+    """The name under which the table lists a module that has moved more than once."""
+    for former, later in _table()["renamed"].items():
+        if module == former or module.startswith(f"{former}."):
+            return f"{later}{module.removeprefix(former)}"
+    return module
+
+
+def moved_module(name: str) -> str | None:
+    """The module that now holds the code of a former one."""
+    return _successors().get(name) or _successors().get(_last_name(name))
+
+
 def moved_names(module: str) -> dict[str, tuple[str, str]]:
-    """The current module and name of everything that has left ``module``."""
+    """The current module and name of everything that was renamed, or left ``module`` by itself."""
     return {
         entry.split("=")[0]: (target, entry.split("=")[-1])
-        for target, entries in _table()["modules"].get(module, {}).items()
+        for listed in (_last_name(module), module)
+        for target, entries in _table()["modules"].get(listed, {}).items()
         for entry in entries.split()
     }
 
 
 def _resolve(module: str, name: str) -> Any:
-    names = moved_names(module)
-    if name not in names:
+    target, current = moved_names(module).get(name, (moved_module(module), name))
+    found = importlib.import_module(target) if target else None
+    if name == "__all__" and found:  # for `from former import *`
+        return [*moved_names(module), *(one for one in vars(found) if not one.startswith("_"))]
+    is_submodule = moved_module(f"{module}.{name}") and name not in moved_names(module)
+    if found is None or name.startswith("__") or is_submodule or not hasattr(found, current):
         raise AttributeError(f"module {module!r} has no attribute {name!r}")
-    target, current = names[name]
     warnings.warn(
         f"{module}.{name} is deprecated; use {target}.{current}", DeprecationWarning, stacklevel=2
     )
-    found = importlib.import_module(target)
     for owner, members in _table()["members"].get(target, {}).items():
         for former, member in members.items():
             setattr(getattr(found, owner), former, property(attrgetter(member)))
@@ -53,34 +83,23 @@ class _KeptLoader(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
         super().exec_module(module)
         vars(module).setdefault("__getattr__", functools.partial(_resolve, module.__name__))
+        if self.name in _former_packages():  # a package whose files have become one module
+            vars(module).setdefault("__path__", [])
 
 
-class _RemovedLoader(SourceFileLoader):
-    """Creates a module that has nothing but former names."""
-
-    def exec_module(self, module: ModuleType) -> None:
-        name = module.__name__
-        vars(module).update(
-            __getattr__=functools.partial(_resolve, name), __all__=list(moved_names(name))
-        )
-
-
-def moved_module(name: str) -> str | None:
-    """The current name of a module that moved as a whole, alone or with its package."""
-    for former, current in _table()["moved"].items():
-        if name == former or name.startswith(f"{former}."):
-            return f"{current}{name.removeprefix(former)}"
-    return None
-
-
-class _MovedLoader(SourceFileLoader):
-    """Gives the current module under its former name. ``python -m`` runs the current file."""
+class _FormerLoader(SourceFileLoader):
+    """Serves a module that no longer exists. ``python -m`` runs the file of its successor."""
 
     def exec_module(self, module: ModuleType) -> None:
-        current = moved_module(self.name)
-        assert current is not None
-        warnings.warn(f"{self.name} is deprecated; use {current}", DeprecationWarning, stacklevel=2)
-        sys.modules[self.name] = importlib.import_module(current)
+        name, current = self.name, moved_module(self.name)
+        successor = importlib.import_module(current) if current else None
+        if successor and not moved_names(name) and not hasattr(module, "__path__"):
+            warnings.warn(f"{name} is deprecated; use {current}", DeprecationWarning, stacklevel=2)
+            sys.modules[name] = successor
+            return
+        vars(module)["__getattr__"] = functools.partial(_resolve, name)
+        if successor is None:
+            vars(module)["__all__"] = list(moved_names(name))
 
 
 class AliasFinder:
@@ -90,14 +109,17 @@ class AliasFinder:
         self, name: str, path: Sequence[str] | None = None, target: object = None
     ) -> ModuleSpec | None:
         """The spec of a module in the table; None for any other."""
-        if name not in _table()["modules"]:
-            current = moved_module(name)
-            spec = importlib.util.find_spec(current) if current else None
-            if spec is None or spec.origin is None:
-                return None
-            return ModuleSpec(name, _MovedLoader(name, spec.origin), origin=spec.origin)
+        if not name.startswith(("arch.", "pvvae.", "stages.", "launchers.")):
+            return None
+        current = moved_module(name)
+        is_package = not _former_packages().isdisjoint((name, _last_name(name)))
+        if not (current or is_package or moved_names(name)):
+            return None
         spec = PathFinder.find_spec(name, path)
-        if spec is None or spec.origin is None:  # no origin: a leftover folder of bytecode
-            return ModuleSpec(name, _RemovedLoader(name, __file__), is_package=True)
-        spec.loader = _KeptLoader(name, spec.origin)
-        return spec
+        if spec and spec.origin:  # without an origin, it is a leftover folder of bytecode
+            spec.loader = _KeptLoader(name, spec.origin)
+            return spec
+        successor = importlib.util.find_spec(current) if current else None
+        origin = successor.origin if successor else None
+        loader = _FormerLoader(name, origin or __file__)
+        return ModuleSpec(name, loader, origin=origin, is_package=is_package)

@@ -32,9 +32,8 @@ from arch.interface import (
 from arch.latents import INITIAL_LOGVAR
 from arch.layers.attention import attention
 from arch.layers.causal_conv import CausalConv3d, CausalUpsampleConv3d
-from arch.layers.fused import fused
-from arch.layers.norm import ChannelRMSNorm
-from arch.layers.onednn_linear import Linear
+from arch.layers.devices import ChannelRMSNorm, Linear
+from arch.layers.parameters import fused
 from arch.layers.resample import Downsample, Factor, Upsample, cells_of
 from arch.layers.streaming import Past, Stream, by_group, check_chunk, part, through
 from arch.ranges import Cells, Channels, Extra

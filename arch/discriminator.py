@@ -15,7 +15,7 @@ from einops import rearrange
 from torch import Tensor, nn
 
 from arch.interface import Discriminator, DiscriminatorConfig
-from arch.layers.normal_init import normal_
+from arch.layers.parameters import normal_
 from arch.ranges import Channels, Range
 from arch.registry import register
 

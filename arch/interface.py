@@ -10,8 +10,10 @@ group is the frames that one latent frame encodes. The paper (section 3) writes 
 
 import warnings
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, NamedTuple
 
@@ -26,7 +28,7 @@ from arch.interop import wan_file as wan_file
 from arch.interop.features import DEFAULT_MODEL as DEFAULT_MODEL
 from arch.interop.features import FrozenFeatures as FrozenFeatures
 from arch.interop.features import frozen_in as frozen_in
-from arch.interop.torchvision import import_torchvision as import_torchvision
+from arch.interop.packages import import_torchvision as import_torchvision
 from arch.interop.weights import MappedFile as MappedFile
 from arch.interop.weights import check_finite as check_finite
 from arch.interop.weights import check_fits as check_fits
@@ -39,15 +41,56 @@ from arch.latents import Stride as Stride
 from arch.layers.streaming import Past as Past
 from arch.layers.streaming import Stream as Stream
 from arch.layers.streaming import check_chunk as check_chunk
-from arch.layers.taps import Tap as Tap
-from arch.layers.taps import tapped as tapped
-from arch.layers.taps import widths_of as widths_of
 from arch.layers.token_group import TokenGroup as TokenGroup
 from arch.ranges import Channels, Range
 from arch.registry import family_in
 
 if TYPE_CHECKING:
     from arch.interop.diffusers_source import Source
+
+# --- Reading the outputs of a network's blocks, for losses on hidden features.
+
+
+class Tap(NamedTuple):
+    """A block whose output a loss may read."""
+
+    block: nn.Module
+    width: int
+    on_grid: Callable[[Tensor, Sequence[int]], Tensor] = lambda output, grid: output
+    """Arranges the output as (B, width, t, h, w), given the latents' (t, h, w)."""
+
+
+def widths_of(taps: Sequence[Tap], blocks: Iterable[int]) -> tuple[int, ...]:
+    """The channels of the chosen blocks; raises ValueError for one that does not exist."""
+    widths = []
+    for block in blocks:
+        if not taps:
+            raise ValueError(
+                "this network shows no hidden features; give it the method hidden_taps"
+            )
+        if not 0 <= block < len(taps):
+            raise ValueError(f"block: must be 0 to {len(taps) - 1} in this network, got {block}")
+        widths.append(taps[block].width)
+    return tuple(widths)
+
+
+@contextmanager
+def tapped(
+    taps: Sequence[Tap], blocks: Iterable[int], grid: Sequence[int]
+) -> Iterator[dict[int, Tensor]]:
+    """Collect the features (B, width, t, h, w) of ``blocks`` while the network runs once."""
+    features: dict[int, Tensor] = {}
+
+    def keep(block: int, module: nn.Module, inputs: object, output: Tensor) -> None:
+        features[block] = taps[block].on_grid(output, grid)
+
+    with ExitStack() as hooks:
+        for block in set(blocks):
+            hooks.enter_context(taps[block].block.register_forward_hook(partial(keep, block)))
+        yield features
+
+
+# --- The base classes of all networks, and the letters that docstrings use for shapes.
 
 
 class Network(nn.Module):

@@ -19,7 +19,14 @@ from torch import Tensor, nn
 from arch import ranges
 from arch.interface import Denoiser, DenoiserConfig, Tap, Text
 from arch.layers.attention import Backend, Call, explained
-from arch.layers.conditioning import LabelTable, Linear, TimeEmbedding
+from arch.layers.conditioning import (
+    LabelTable,
+    Linear,
+    TextEmbedding,
+    TimeEmbedding,
+    plane_positions,
+    sinusoids,
+)
 from arch.layers.latte_block import (
     SPACE,
     TIME,
@@ -30,8 +37,6 @@ from arch.layers.latte_block import (
     line_angles,
     plane_angles,
 )
-from arch.layers.sinusoids import plane_positions, sinusoids
-from arch.layers.text_attention import TextEmbedding
 from arch.layers.token_group import TokenGroup
 from arch.ranges import Channels, Depth, Range
 from arch.registry import register

@@ -4,8 +4,7 @@ import torch.nn.functional as F
 from einops import rearrange
 from torch import Tensor, nn
 
-from arch.layers.latte_block import GELU, Block
-from arch.layers.recomputing_ops import NORM_EPS
+from arch.layers.latte_block import GELU, NORM_EPS, Block
 
 
 def literal_block(block: Block, x: Tensor, condition: Tensor) -> Tensor:

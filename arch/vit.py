@@ -26,7 +26,7 @@ from arch.interface import (
 from arch.latents import INITIAL_LOGVAR, repeat_first
 from arch.layers import token_group as sharing
 from arch.layers.attention import Call, explained
-from arch.layers.patch_cosines import PatchCosines
+from arch.layers.patches import PatchCosines
 from arch.layers.streaming import Past, Stream, check_chunk
 from arch.layers.trunk import SelfAttention, TransformerStack, TrunkConfig, linear
 from arch.ranges import Cells, Depth

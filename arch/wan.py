@@ -21,10 +21,9 @@ from torch import Tensor, nn
 
 from arch import ranges
 from arch.interface import Backbone, BackboneConfig, Posterior, Stride
-from arch.interop.diffusers import class_of_diffusers, wan_parts
-from arch.interop.diffusers_folder import read_arguments, read_network, write_folder
+from arch.interop.packages import class_of_diffusers, wan_parts
 from arch.interop.wan_file import authors_name
-from arch.interop.weights import check_fits
+from arch.interop.weights import check_fits, read_arguments, read_network, write_folder
 from arch.ranges import Cells, Channels, Depth
 from arch.registry import register
 

@@ -10,7 +10,7 @@ if __name__ == "__main__":
     pin()
 
     from launchers.cli import main
-    from pvvae.run.process_lifetime import follow_lifeline
+    from pvvae.run.processes import follow_lifeline
 
     follow_lifeline()  # of a study, say, that gives this command
     sys.exit(main())

@@ -20,8 +20,8 @@ from launchers.redaction import HIDDEN, is_secret, redacted
 from launchers.run_status import Status, status_of
 from launchers.slurm_client import told
 from pvvae import __version__
+from pvvae.accelerator import ROOT, installed_cuda
 from pvvae.config.reading import read_json
-from pvvae.cuda_driver import ROOT, installed_cuda
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import find_below, write_text
 

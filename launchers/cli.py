@@ -72,7 +72,7 @@ def main(words: Sequence[str] | None = None) -> int:
 
 def _refuse(line: str) -> int:
     """Print a line about a mistake, and add it to the log if this is a pipeline's command."""
-    from pvvae.run.progress_bar import log_line
+    from pvvae.run.progress import log_line
 
     print(f"pvvae: {line}", file=sys.stderr)
     log_line(f"pvvae: {line}")
@@ -82,7 +82,7 @@ def _refuse(line: str) -> int:
 def _close(arguments: argparse.Namespace) -> None:
     """Say what was made and what one may want next, unless a pipeline goes on by itself."""
     from launchers.closing import closing
-    from pvvae.run.progress_bar import PLACE
+    from pvvae.run.progress import PLACE
 
     if PLACE in os.environ:
         return

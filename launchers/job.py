@@ -49,15 +49,14 @@ from launchers.slurm_client import (
 from launchers.studies.array_task import ArrayTask, read_array_task
 from launchers.studies.attempt import MISTAKE
 from launchers.tuning.group import Group
-from pvvae.accelerator import VISIBLE, settle_accelerator
+from pvvae.accelerator import VISIBLE, refusing_old_driver, settle_accelerator
 from pvvae.config import read_overrides
 from pvvae.config.overrides import write_override
-from pvvae.cuda_driver import refusing_old_driver
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
 from pvvae.run.folder import checkpoint_folders, is_finished
+from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED
 from pvvae.run.resume import check_same_config, is_done
-from pvvae.run.stop_request import STOP_FILE_VARIABLE, STOPPED
 
 RETRIES = 1
 """How often a try is repeated that brought nothing new. Ours, as a study's."""

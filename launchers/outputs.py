@@ -127,7 +127,7 @@ def discard_results(run: Path, *, stage: str) -> None:
     from pvvae.run.completeness import recorded_files
     from pvvae.run.declarations import interface_of
     from pvvae.run.folder import is_run, read_config
-    from pvvae.run.process_lifetime import lock_folder
+    from pvvae.run.processes import lock_folder
 
     if not is_run(run):
         return

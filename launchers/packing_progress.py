@@ -19,7 +19,7 @@ def shown(work: "Callable[[Callable[[int, int], None]], PackReport]", *, notice:
     """
     from contextlib import ExitStack
 
-    from pvvae.run.progress_bar import progress, say
+    from pvvae.run.progress import progress, say
 
     bars: list[tqdm[None]] = []
     with ExitStack() as stack:

@@ -19,10 +19,9 @@ from pvvae.errors import ConfigError, one_line
 from pvvae.files import find_below
 from pvvae.run.completeness import lost_file, lost_weights
 from pvvae.run.declarations import stage_order
-from pvvae.run.folder import is_finished, read_config, runs_below
-from pvvae.run.newest_metrics import NewestMetrics
+from pvvae.run.folder import NewestMetrics, is_finished, read_config, runs_below
 from pvvae.run.outdated import why_outdated
-from pvvae.run.progress_file import FILE, ItemProgress
+from pvvae.run.progress import FILE, ItemProgress
 from pvvae.study.outcomes import is_any_complete
 from pvvae.study.runs.journal import FILE as JOURNAL
 from pvvae.study.runs.journal import Attempt, Journal

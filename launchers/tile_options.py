@@ -58,10 +58,15 @@ def chosen_tiling(
         ConfigError: naming the option that does not fit.
     """
     from pvvae.autoencoder.long_video import helpful_tiling, windows
-    from pvvae.autoencoder.tiling import Tiling, size_in_words
-    from pvvae.autoencoder.trained_tiles import size_warning, trained_tiling, unknown_size
+    from pvvae.autoencoder.tiling import (
+        Tiling,
+        size_in_words,
+        size_warning,
+        trained_tiling,
+        unknown_size,
+    )
     from pvvae.data.video.video import iterate_video
-    from pvvae.run.progress_bar import say
+    from pvvae.run.progress import say
 
     backbone = vae.backbone
     stride, size, overlap = backbone.stride.space, arguments.tile, arguments.overlap

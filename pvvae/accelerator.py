@@ -1,11 +1,132 @@
-"""Choosing DeepSpeed's accelerator before DeepSpeed is imported."""
+"""Choosing DeepSpeed's accelerator before it is imported, and recognizing a driver that is too old."""
 
 import ctypes
+import importlib.metadata
+import importlib.util
 import os
 import re
+import shlex
 import shutil
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
 
-from pvvae.cuda_driver import driver_error_line
+from pvvae.errors import ConfigError
+
+# --- Recognizing an NVIDIA driver that is too old for the installed torch, and saying what to do.
+# Importing DeepSpeed makes torch count GPUs through NVML, which works with any driver. So
+# ``torch.cuda.is_available()`` proves nothing, and the first real use of a GPU raises an error.
+
+OLDEST_DRIVER = {11: 450, 12: 525, 13: 580}
+"""The oldest driver that runs programs of each major CUDA version (NVIDIA's release notes)."""
+FALLBACK_CUDA, FALLBACK_BUILD = 12, "cu126"
+"""The build of the locked torch that runs on the oldest drivers."""
+SOUND_CUDNN = "9.15.1"
+"""The oldest cuDNN that torch uses for attention and for all 3D convolutions in bf16."""
+TOO_OLD = ("driver on your system is too old", "driver version is insufficient")
+"""The words of torch and of the CUDA runtime for such a driver."""
+ROOT = Path(__file__).parents[1]
+
+
+def old_driver_line(driver: str, *, built: str | None = None) -> str | None:
+    """One line with a remedy if this driver cannot run the installed torch; otherwise None.
+
+    It does not import torch.
+
+    Args:
+        driver: the version as nvidia-smi prints it, such as "535.104.05". Other text gives None.
+        built: the CUDA version of torch, such as "13.0"; by default that of the installed one.
+    """
+    built = built or installed_cuda()
+    found = re.match(r"\s*(\d{3,4})(\.\d+)*\s*$", driver)
+    needed = _needed_driver(built)
+    if found is None or needed is None or max(int(found[1]), _compatibility_driver()) >= needed:
+        return None
+    return _line(driver.strip(), built, can_fall_back=int(found[1]) >= OLDEST_DRIVER[FALLBACK_CUDA])
+
+
+def driver_error_line(error: Exception) -> str | None:
+    """One line with a remedy for torch's error about an old driver; None for other errors."""
+    if not any(words in str(error) for words in TOO_OLD):
+        return None
+    # torch reports the newest CUDA that the driver supports, with 12020 for 12.2.
+    found = re.search(r"found version (\d+)", str(error))
+    if found is None:
+        return _line("of this machine", installed_cuda(), can_fall_back=True)
+    major, minor = int(found[1]) // 1000, int(found[1]) % 1000 // 10
+    driver = f"for CUDA {major}.{minor}"
+    return _line(driver, installed_cuda(), can_fall_back=major >= FALLBACK_CUDA)
+
+
+@contextmanager
+def refusing_old_driver() -> Iterator[None]:
+    """Turn torch's error about an old driver into a ConfigError, since no retry can succeed."""
+    try:
+        yield
+    except RuntimeError as error:
+        if (line := driver_error_line(error)) is None:
+            raise
+        raise ConfigError(line) from None
+
+
+def installed_cuda() -> str | None:
+    """The CUDA version that torch was built for, read without importing it; None for CPU builds."""
+    if (loaded := sys.modules.get("torch.version")) is not None:
+        return str(loaded.cuda) if loaded.cuda else None
+    spec = importlib.util.find_spec("torch")
+    try:
+        text = Path(spec.origin).with_name("version.py").read_text() if spec and spec.origin else ""
+    except OSError:
+        return None
+    found = re.search(r"^cuda\b[^=\n]*= *['\"]([\d.]+)", text, flags=re.MULTILINE)
+    return found[1] if found else None
+
+
+def _needed_driver(built: str | None) -> int | None:
+    return OLDEST_DRIVER.get(int(built.partition(".")[0])) if built else None
+
+
+def _compatibility_driver() -> int:
+    """The version of NVIDIA's forward-compatibility library, if one is loaded; otherwise 0.
+
+    With it, data-centre GPUs run a newer CUDA than their kernel driver supports.
+    """
+    folders = filter(None, os.environ.get("LD_LIBRARY_PATH", "").split(os.pathsep))
+    names = (path.name for folder in folders for path in Path(folder).glob("libcuda.so.*"))
+    return max((int(n[1]) for name in names if (n := re.search(r"so\.(\d{3,})", name))), default=0)
+
+
+def _line(driver: str, built: str | None, *, can_fall_back: bool) -> str:
+    needed, oldest = _needed_driver(built), OLDEST_DRIVER[FALLBACK_CUDA]
+    remedy = f"update the driver to {needed} or newer" if needed else "update the driver"
+    if can_fall_back and (needed is None or needed > oldest):
+        remedy += f", or install torch for CUDA 12.6 with {_install_commands()}"
+    return f"the NVIDIA driver {driver} is too old for torch with CUDA {built}; {remedy}"
+
+
+def _install_commands() -> str:
+    """The commands that replace torch and its cuDNN in this environment, from any folder."""
+    setup = ROOT / "tools/setup.sh"
+    if setup.is_file() and Path(sys.prefix).resolve() == (ROOT / ".venv").resolve():
+        return f"`UV_TORCH_BACKEND={FALLBACK_BUILD} bash {shlex.quote(str(setup))}`"
+    builds = [
+        f"{package.name}=={package.version.partition('+')[0]}+{FALLBACK_BUILD}"
+        for name in ("torch", "torchvision")
+        for package in list(importlib.metadata.distributions(name=name))[:1]
+    ]
+    index = f"https://download.pytorch.org/whl/{FALLBACK_BUILD}"
+    torch = pip_command(*builds, "--extra-index-url", index)
+    cudnn = pip_command(f"nvidia-cudnn-cu{FALLBACK_CUDA}>={SOUND_CUDNN}")
+    return f"`{torch}`, and then, on an A100, an RTX 30 or later, `{cudnn}`"
+
+
+def pip_command(*words: str) -> str:
+    """The command that installs packages into this environment."""
+    return shlex.join([sys.executable, "-m", "pip", "install", *words])
+
+
+# --- Choosing DeepSpeed's accelerator before DeepSpeed is imported.
 
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3
 """glibc's names (malloc.h) for mallopt."""

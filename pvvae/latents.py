@@ -10,17 +10,16 @@ from torch import Tensor
 from torch.utils.data import Dataset
 
 from arch.interface import PeerConfig, Posterior
-from pvvae.data import latent_captions as captions
-from pvvae.data.latent_format import STATISTICS
-from pvvae.data.latent_mirroring import say_mirrored_classes
-from pvvae.data.latent_scale import encoder_digest, vae_of_latents
-from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.latents import captions as captions_module
+from pvvae.data.latents.captions import say_mirrored_classes
+from pvvae.data.latents.metadata import STATISTICS, encoder_digest, vae_of_latents
+from pvvae.data.latents.shards import LatentDataset
 from pvvae.errors import ConfigError, quoted
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.scored_runs import latents_run
 from pvvae.pretrained.vae_source import open_vae
-from pvvae.run.places import path_in_run
-from pvvae.run.progress_bar import say
+from pvvae.run.fingerprints import path_in_run
+from pvvae.run.progress import say
 
 
 class LatentItem(TypedDict):
@@ -184,14 +183,14 @@ class StoredLatents(Dataset[LatentItem]):
         return replace(source, weights=str(path_in_run(self._run, source.weights or "")))
 
 
-def _captions_of(latents: LatentDataset) -> captions.LatentCaptions | None:
-    if (latents.folder / captions.CAPTIONS_FILE).is_file():
-        return captions.latent_captions(latents)
-    index = captions.clips_of(latents.folder)
+def _captions_of(latents: LatentDataset) -> captions_module.LatentCaptions | None:
+    if (latents.folder / captions_module.CAPTIONS_FILE).is_file():
+        return captions_module.latent_captions(latents)
+    index = captions_module.clips_of(latents.folder)
     if index is None or not index.captions_digest:
         return None
     try:
-        return captions.latent_captions(latents)
+        return captions_module.latent_captions(latents)
     except ConfigError as error:  # the first releases did not record which clip a latent is
         say(f"{latents.folder}: all captions are empty: {error}")
         return None

@@ -7,7 +7,7 @@ import torch
 from torch import Tensor, nn
 
 from arch.interface import Backbone, Network, Posterior
-from arch.layers.transfer import to_device
+from arch.layers.devices import to_device
 from pvvae import seeding
 
 Pad = Literal["learnable", "gaussian", "repeat"]

@@ -20,7 +20,7 @@ if __name__ == "__main__":
 
 from pvvae.accelerator import keep_freed_memory, kernel_line, on_cpu, settle_accelerator
 from pvvae.config import read_overrides
-from pvvae.config.shipped import find_config
+from pvvae.config.codec import find_config
 from pvvae.errors import ConfigError, memory_line, one_line, system_line
 
 HEAD_START = 4.0
@@ -49,8 +49,8 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
         keep_freed_memory()
 
     from pvvae import distributed
-    from pvvae.run.progress_bar import log_line
-    from pvvae.run.stop_request import STOPPED, Stopped
+    from pvvae.run.processes import STOPPED, Stopped
+    from pvvae.run.progress import log_line
 
     try:
         _run(arguments.config, arguments.overrides, check_first=check_first)
@@ -89,11 +89,11 @@ def main(words: Sequence[str] | None = None, *, check_first: bool = False) -> in
 def _run(path: Path, overrides: Sequence[str], *, check_first: bool) -> None:
     from pvvae import distributed
     from pvvae.engine import start, stop
-    from pvvae.engine.compile import compile_caches
+    from pvvae.engine.segments import compile_caches
     from pvvae.metrics.closing_line import closing_line
     from pvvae.run.group_hang import ended_if_hung
-    from pvvae.run.progress_bar import say
-    from pvvae.run.request import recording
+    from pvvae.run.progress import say
+    from pvvae.run.resume import recording
     from stages import program
 
     stage = program.resume(path, read_overrides(overrides))
@@ -120,7 +120,7 @@ def _run(path: Path, overrides: Sequence[str], *, check_first: bool) -> None:
 
 def run_as_process(*, check_first: bool = False) -> NoReturn:
     """Run :func:`main` as the whole work of this process, then exit."""
-    from pvvae.run.process_lifetime import follow_lifeline
+    from pvvae.run.processes import follow_lifeline
 
     follow_lifeline()
     # Imports create many long-lived objects and little garbage, and DeepSpeed triggers several full

@@ -11,9 +11,10 @@ from arch.interface import Backbone, PeerConfig
 from arch.ranges import Count, Pixels
 from pvvae import config as codec
 from pvvae import distributed
-from pvvae.autoencoder.tiled import say_if_too_large
+from pvvae.autoencoder.tiling import say_if_too_large
 from pvvae.data.clip_shape import latent_grid
-from pvvae.data.loading.ahead import read_all
+from pvvae.data.overlap import say_if_trained_on
+from pvvae.data.read_ahead import read_all
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import SAMPLE_FPS, write_video
 from pvvae.denoiser.generator import Generator, open_generator
@@ -27,18 +28,16 @@ from pvvae.evaluation.judges import Judges
 from pvvae.evaluation.moving_camera import MovingCameraConfig
 from pvvae.evaluation.stage import finish_with_results
 from pvvae.files import write_array
-from pvvae.metrics import motion_explained
+from pvvae.metrics import motion
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.i3d import SIDE, Side
 from pvvae.metrics.plugin_scorer import PluginScorer
 from pvvae.metrics.plugins.interface import Metrics, check_metrics
 from pvvae.metrics.results import Results
-from pvvae.pretrained.trained_clips import say_if_trained_on
 from pvvae.pretrained.vae_source import check_trained, open_vae
 from pvvae.run.interface import OPTIONAL_WEIGHTS, Input, Interface
-from pvvae.run.item_results import ItemResults
-from pvvae.run.progress_bar import say
-from pvvae.run.resumable_items import ResumableItems
+from pvvae.run.items import ItemResults, ResumableItems
+from pvvae.run.progress import say
 from pvvae.run.run import Run
 
 SHOWN = 8
@@ -149,7 +148,7 @@ def run(config: Config) -> None:
                 "observed": continuer.seen,
                 "fvd": videos.protocol() | {"num_real": config.num, "num_generated": config.num},
                 "sampling": {"sampler": codec.encode(config.sampler)},
-                "motion_explained": motion_explained.EXPLAINED_PROTOCOL,
+                "motion_explained": motion.EXPLAINED_PROTOCOL,
                 "untrained": STEP_ZERO,
                 **config.camera_protocol,
                 **judges.protocol,

@@ -8,28 +8,27 @@ from torch import Tensor
 
 from arch.ranges import Count
 from pvvae import distributed
-from pvvae.autoencoder.tiled import say_if_too_large
+from pvvae.autoencoder.tiling import say_if_too_large
 from pvvae.config import check_ranges
 from pvvae.data.clip_shape import ClipShape
-from pvvae.data.loading.ahead import read_all
+from pvvae.data.overlap import say_if_trained_on
+from pvvae.data.read_ahead import read_all
 from pvvae.data.video.pixels import in_8_bits, to_pixels
 from pvvae.denoiser.rollout import check_continued, frames_of
 from pvvae.evaluation.moving_camera import MovingCameraConfig
 from pvvae.evaluation.predicted_motion import predicted_flow_errors, predicted_motion
 from pvvae.evaluation.stage import finish_with_results
 from pvvae.metrics.intervals import mean_interval
-from pvvae.metrics.linear_share import linear_share, moment_matrices
+from pvvae.metrics.latent_statistics import linear_share, moment_matrices
+from pvvae.metrics.motion import pooled_ratio
 from pvvae.metrics.moving_error import moving_errors
 from pvvae.metrics.per_frame import to_unit
-from pvvae.metrics.pooled_ratio import pooled_ratio
-from pvvae.metrics.psnr import frame_psnr
+from pvvae.metrics.pixel_errors import frame_psnr
 from pvvae.metrics.results import Results, Value
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.trained_clips import say_if_trained_on
 from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.interface import Input, Interface
-from pvvae.run.item_results import ItemResults, ItemRow
-from pvvae.run.resumable_items import ResumableItems
+from pvvae.run.items import ItemResults, ItemRow, ResumableItems
 from pvvae.run.run import Run
 
 

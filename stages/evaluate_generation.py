@@ -13,7 +13,7 @@ from arch.ranges import Count, Positive
 from pvvae import distributed
 from pvvae.config.reading import read_object
 from pvvae.data.evaluation.clip_set import EvaluationClips
-from pvvae.data.loading.ahead import read_all
+from pvvae.data.read_ahead import read_all
 from pvvae.data.video.pixels import to_pixels
 from pvvae.denoiser.samples import find_samples, read_labels, read_sample
 from pvvae.errors import ConfigError
@@ -23,20 +23,17 @@ from pvvae.evaluation.judges import Judges, distance
 from pvvae.evaluation.learned_clips import LearnedClips, learned_clips
 from pvvae.evaluation.stage import EvaluationConfig, finish_with_results
 from pvvae.metrics import steadiness
-from pvvae.metrics.c3d import C3D
-from pvvae.metrics.cached_features import KnownFeatures
-from pvvae.metrics.fvd import FVD
-from pvvae.metrics.inception_score import I3D_K400, Classifier, InceptionScore
+from pvvae.metrics.fvd import FVD, KnownFeatures
+from pvvae.metrics.inception_score import C3D, I3D_K400, Classifier, InceptionScore
 from pvvae.metrics.plugin_scorer import PluginScorer
 from pvvae.metrics.plugins.interface import check_metrics
-from pvvae.metrics.released_weights import weights_digest
 from pvvae.metrics.results import FILE, Results, Value
 from pvvae.metrics.weight_catalog import I3D_KINETICS
+from pvvae.metrics.weight_loading import weights_digest
 from pvvae.run.folder import is_run, read_config, read_metrics
 from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, Input, Interface
-from pvvae.run.item_results import ItemResults, ItemRow
-from pvvae.run.progress_bar import say
-from pvvae.run.resumable_items import ResumableItems
+from pvvae.run.items import ItemResults, ItemRow, ResumableItems
+from pvvae.run.progress import say
 from pvvae.run.run import Run
 from pvvae.toy import tracking
 

@@ -11,13 +11,14 @@ import numpy as np
 from arch.interface import PeerConfig
 from arch.ranges import Number
 from pvvae import distributed
-from pvvae.autoencoder.tiled import TiledBackbone, TileKey, with_tile_key
+from pvvae.autoencoder.tiling import TiledBackbone, TileKey, with_tile_key
 from pvvae.config.reading import read_object
 from pvvae.data.clip_shape import ClipRate
 from pvvae.data.evaluation.clip_set import EvaluationClips
 from pvvae.data.held_out import HeldOutClips
-from pvvae.data.latent_scale import encoder_digest
-from pvvae.data.loading.ahead import read_all
+from pvvae.data.latents.metadata import encoder_digest
+from pvvae.data.overlap import say_if_trained_on
+from pvvae.data.read_ahead import read_all
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.errors import ConfigError
 from pvvae.evaluation.artefact_probes import ArtefactProber, default_clips
@@ -32,23 +33,20 @@ from pvvae.metrics.artefacts.summary import KEY as ARTEFACTS
 from pvvae.metrics.artefacts.summary import sentences, summarise_rows
 from pvvae.metrics.lpips import check_side
 from pvvae.metrics.per_frame import to_unit
+from pvvae.metrics.pixel_errors import frame_psnr
 from pvvae.metrics.plugin_scorer import PluginScorer
 from pvvae.metrics.plugins.interface import check_metrics
-from pvvae.metrics.psnr import frame_psnr
-from pvvae.metrics.released_weights import weights_digest
 from pvvae.metrics.results import FILE, Results, Value
 from pvvae.metrics.weight_catalog import I3D_KINETICS, LPIPS_ALEX
+from pvvae.metrics.weight_loading import weights_digest
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.baseline import FIT_CLIPS, fit_crops, read_baseline, write_baseline
-from pvvae.pretrained.encoded_clips import EncodedClips
 from pvvae.pretrained.runs import load_vae, vae_config
-from pvvae.pretrained.trained_clips import say_if_trained_on
-from pvvae.run.folder import is_run
+from pvvae.pretrained.vae_source import EncodedClips
+from pvvae.run.folder import is_in_overfitting_test, is_run
 from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, Input, Interface
-from pvvae.run.item_results import ItemResults, ItemRow
-from pvvae.run.overfitting import is_in_overfitting_test
-from pvvae.run.progress_bar import progress, say
-from pvvae.run.resumable_items import ResumableItems
+from pvvae.run.items import ItemResults, ItemRow, ResumableItems
+from pvvae.run.progress import progress, say
 from pvvae.run.run import Run
 from pvvae.vae.step_zero import untrained_vae
 

@@ -21,15 +21,13 @@ from pvvae.evaluation.futures import (
 from pvvae.evaluation.stage import finish_with_results
 from pvvae.lab.evaluation.known_motion import scene_clip
 from pvvae.lab.scenes import Pictures, SceneSettings, packaged_pictures
-from pvvae.metrics.frame_protocol import FRAME_PROTOCOL
 from pvvae.metrics.intervals import ConfidenceInterval, mean_interval
-from pvvae.metrics.psnr import frame_psnr
-from pvvae.metrics.results import Results, Value
+from pvvae.metrics.pixel_errors import frame_psnr
+from pvvae.metrics.results import FRAME_PROTOCOL, Results, Value
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.runs import load_vae
 from pvvae.run.interface import Input, Interface
-from pvvae.run.item_results import ItemResults, ItemRow
-from pvvae.run.resumable_items import ResumableItems
+from pvvae.run.items import ItemResults, ItemRow, ResumableItems
 from pvvae.run.run import Run, RunConfig
 
 PARTS = ("moving", "still")

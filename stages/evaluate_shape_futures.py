@@ -28,8 +28,7 @@ from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.results import Results, Value
 from pvvae.pretrained.runs import load_vae
 from pvvae.run.interface import Input, Interface
-from pvvae.run.item_results import ItemResults, ItemRow
-from pvvae.run.resumable_items import ResumableItems
+from pvvae.run.items import ItemResults, ItemRow, ResumableItems
 from pvvae.run.run import Run, RunConfig
 from pvvae.toy.shapes import CLASSES, FRAMES, GROUND, SIDE, draw
 from pvvae.toy.tracking import centres_of

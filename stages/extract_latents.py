@@ -10,33 +10,30 @@ import torch
 
 from arch.ranges import Count, Range, Share, Workers
 from pvvae import distributed
-from pvvae.autoencoder.tiled import TileKey, with_tile_key
+from pvvae.autoencoder.tiling import TileKey, with_tile_key
 from pvvae.data.clip_shape import ClipRate
-from pvvae.data.first_windows import first_windows_note
 from pvvae.data.held_out import HeldOutClip, HeldOutClips, held_out_clips
-from pvvae.data.latent_captions import keep_captions
-from pvvae.data.latent_format import open_shard
-from pvvae.data.latent_mirroring import begin_mirroring
-from pvvae.data.latent_scale import encoder_digest
-from pvvae.data.latent_shards import channel_statistics, shard_path, write_shard, write_statistics
-from pvvae.data.loading.ahead import read_ahead
+from pvvae.data.latents.captions import begin_mirroring, keep_captions
+from pvvae.data.latents.clip_timing import first_windows_note, keep_rate
+from pvvae.data.latents.metadata import encoder_digest, open_shard
+from pvvae.data.latents.shards import channel_statistics, shard_path, write_shard, write_statistics
 from pvvae.data.mirroring import is_sided
+from pvvae.data.overlap import say_if_validated_on_training
 from pvvae.data.random_crops import RandomCrops
+from pvvae.data.read_ahead import read_ahead
 from pvvae.data.shards.foreign_index import FOREIGN_INDEX
-from pvvae.data.validation_split import clip_id
+from pvvae.data.validation_clips import clip_id
 from pvvae.data.video.pixels import to_pixels
 from pvvae.data.windows import Windows
 from pvvae.denoiser.given_latents import encode_given_alone
 from pvvae.engine import KernelFlags
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.clip_rate import keep_rate
-from pvvae.pretrained.encoded_clips import EncodedClips
-from pvvae.pretrained.trained_clips import say_if_validated_on_training
+from pvvae.pretrained.vae_source import EncodedClips
 from pvvae.run.interface import HELD_OUT, TRAIN, Input, Interface
-from pvvae.run.progress_bar import say
+from pvvae.run.items import ResumableItems
+from pvvae.run.progress import say
 from pvvae.run.quarantine import MOST_UNUSABLE, Quarantine, Unusable
-from pvvae.run.resumable_items import ResumableItems
 from pvvae.run.run import Run
 
 

@@ -12,9 +12,10 @@ from torch import Tensor
 from arch.interface import Backbone, Denoiser, PeerConfig
 from arch.ranges import Count, Length, Number, Pixels
 from pvvae import distributed
-from pvvae.autoencoder.tiled import TileKey, with_tile_key
+from pvvae.autoencoder.tiling import TileKey, with_tile_key
 from pvvae.config import check_ranges
 from pvvae.data.held_out import HeldOutClips, held_out_clips
+from pvvae.data.latents.clip_timing import stored_rate
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.denoiser.beginnings import (
     Beginnings,
@@ -23,9 +24,7 @@ from pvvae.denoiser.beginnings import (
     is_same_rate,
     media_files,
 )
-from pvvae.denoiser.classes import class_choices, continued_label
-from pvvae.denoiser.generator import Generator, open_generator
-from pvvae.denoiser.prompts import Prompts, training_prompts
+from pvvae.denoiser.generator import Generator, class_choices, continued_label, open_generator
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.rollout import check_frame, check_room, frames_of, window_shape
 from pvvae.denoiser.samples import (
@@ -37,20 +36,18 @@ from pvvae.denoiser.samples import (
     read_sample,
     show_samples,
 )
-from pvvae.denoiser.sampling import Done, Generation, Labels
-from pvvae.distributed.slots import check_sharing, check_teams
+from pvvae.denoiser.sampling import Done, Generation, Labels, Prompts, training_prompts
+from pvvae.distributed.micro_batches import check_sharing, check_teams
 from pvvae.engine import KernelFlags, compile_whole, share_clips
 from pvvae.errors import ConfigError, said_of
 from pvvae.evaluation import nearest_clips
 from pvvae.evaluation.learned_clips import LearnedClips
 from pvvae.files import write_array, write_json
-from pvvae.pretrained.clip_rate import stored_rate
 from pvvae.pretrained.vae_source import check_trained
 from pvvae.run.fingerprints import digest_of
 from pvvae.run.interface import Input, Interface
-from pvvae.run.item_results import BackgroundWorker
-from pvvae.run.progress_bar import say
-from pvvae.run.resumable_items import ResumableItems
+from pvvae.run.items import BackgroundWorker, ResumableItems
+from pvvae.run.progress import say
 from pvvae.run.run import Run, RunConfig
 
 

@@ -5,17 +5,17 @@ from pathlib import Path
 
 from arch.ranges import Count, Share, Steps
 from pvvae import distributed
-from pvvae.autoencoder.tiled import say_if_too_large
-from pvvae.data.first_windows import first_windows_note
+from pvvae.autoencoder.tiling import say_if_too_large
+from pvvae.data.latents.clip_timing import first_windows_note
+from pvvae.data.overlap import say_if_validated_on_training
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.trainer import train_denoiser
 from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.planning.flops import slot_counter, step_planner
-from pvvae.pretrained.trained_clips import say_if_validated_on_training
 from pvvae.pretrained.vae_source import bare_backbone
 from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, UNRECORDED, Input, Interface
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 
 @Interface(

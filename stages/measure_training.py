@@ -29,7 +29,7 @@ from pvvae.evaluation.timing.load import Load, spread
 from pvvae.evaluation.timing.protocol import SPEED_INPUTS, SpeedConfig
 from pvvae.evaluation.timing.speed import Rounds, now
 from pvvae.run.interface import Interface
-from pvvae.run.progress_bar import progress
+from pvvae.run.progress import progress
 from pvvae.run.run import Run
 
 FIRST_STEPS = 2

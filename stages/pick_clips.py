@@ -19,11 +19,11 @@ from pvvae.data.packing.sources import FoundSources, Source
 from pvvae.data.picked_clips import PickedClips
 from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.toy_shards import BALLS_FPS
-from pvvae.data.video.frames import crop_resize
+from pvvae.data.video.crops import crop_resize
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.run.interface import Input, Interface
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 from pvvae.run.run import Run, RunConfig
 from pvvae.toy.shapes import BALLS, ball_clips
 

@@ -4,9 +4,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from arch.ranges import Steps
+from pvvae.data.overlap import say_if_validated_on_training
 from pvvae.planning.flops import slot_counter, step_planner
 from pvvae.pretrained.inherited import inherited_from
-from pvvae.pretrained.trained_clips import say_if_validated_on_training
 from pvvae.run.interface import Interface
 from pvvae.vae.config import VAE_INPUTS, VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig

@@ -12,7 +12,7 @@ from typing import Any
 import stages
 from arch.registry import file_name, load_plugin
 from pvvae import config as codec
-from pvvae.config.defaults import with_defaults
+from pvvae.config.codec import with_defaults
 from pvvae.errors import ConfigError, one_line
 from pvvae.run.completeness import FINISHED, lost_weights
 from pvvae.run.data_seen import value_at
@@ -20,10 +20,15 @@ from pvvae.run.declarations import interface_of
 from pvvae.run.folder import is_begun, is_run, read_config
 from pvvae.run.inputs import notes_on_inputs
 from pvvae.run.interface import Interface
-from pvvae.run.migrations import former_folders, migrate
-from pvvae.run.request import Request, request_of
-from pvvae.run.resume import check_same_config, is_done
-from pvvae.run.stored_settings import stored_settings
+from pvvae.run.resume import (
+    Request,
+    check_same_config,
+    former_folders,
+    is_done,
+    migrate,
+    request_of,
+    stored_settings,
+)
 
 _NOT_STAGES = ("program", "__main__")
 _RUN_KEYS = ("vae", "predictor", "control", "teacher", "init", "latents", "latte", "samples")
@@ -152,7 +157,10 @@ def _config(cls: type[Any], data: dict[str, Any]) -> Any:
     named = [one.get(key) for one in sections for key in ("vae", "teacher")]
     if not (sources := [source for source in named if isinstance(source, str)]):
         return config
-    from pvvae.pretrained.peer_names import plugins_of, with_peers  # imports torch
+    from pvvae.pretrained.vae_source import (
+        plugins_of,
+        with_peers,  # imports torch
+    )
 
     if (changed := with_peers(config)) is config:
         return config

@@ -13,7 +13,7 @@ import pytest
 import torch
 
 from pvvae import addresses
-from pvvae.run.process_lifetime import follow_lifeline
+from pvvae.run.processes import follow_lifeline
 from tests.processes import ROOT, forget_power_loss
 from tests.toy_clips import pack_toy_clips
 from tests.web_server import Server

@@ -5,7 +5,7 @@ import functools
 from launchers.commands.configs import runnable_configs
 from launchers.studies.request import read
 from pvvae import config as codec
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.vae.config import VAETrainingConfig
 from stages import program

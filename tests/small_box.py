@@ -6,7 +6,7 @@ import torch
 
 from arch.interface import BackboneConfig, DenoiserConfig
 from pvvae import config as codec
-from pvvae.data.latent_scale import LatentScale
+from pvvae.data.latents.metadata import LatentScale
 from pvvae.pretrained.box import BoxedLatte, BoxedVAE
 from pvvae.pretrained.box_writing import PackedLatte, PackedVAE, write_box
 from pvvae.pretrained.vae_folder import describe

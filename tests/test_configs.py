@@ -14,7 +14,7 @@ from launchers.recipe.overfit import JUDGED
 from launchers.tables.generation import GenerationTable
 from launchers.tables.reconstruction import ReconstructionTable
 from pvvae import config as codec
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.pretrained import box as box_module
 from pvvae.report.tables.paper import ROWS, Kind
 from stages import program

@@ -67,10 +67,10 @@ def test_nothing_is_there_for_tests_alone() -> None:
 
 
 NAME_STAGES = {
-    "pvvae/run/undeclared.py": "runs of earlier releases",
-    "pvvae/run/migrations.py": "runs of earlier releases",
+    "pvvae/run/declarations.py": "runs of earlier releases",
+    "pvvae/run/resume.py": "runs of earlier releases",
     "pvvae/run/completeness.py": "runs of earlier releases",
-    "pvvae/data/first_windows.py": "runs of earlier releases",
+    "pvvae/data/latents/clip_timing.py": "runs of earlier releases",
     "pvvae/study/spec/expansion.py": "addresses of earlier releases",
     "pvvae/planning/real_steps.py": "`pvvae bench step` runs it against earlier releases",
 }

@@ -2,7 +2,7 @@
 
 import json
 
-from arch.peers.image_vae import ImageVAEConfig
+from arch.peers.diffusers import ImageVAEConfig
 from pvvae.files import in_units
 from tests.hub_files import client_of, files_in, vae_files
 from tests.processes import run_python
@@ -34,7 +34,7 @@ if sys.argv[1:]:
 CHECK_THEN_RUN = """
 import os, urllib.request
 from contextlib import suppress
-from arch.peers.image_vae import ImageVAEConfig
+from arch.peers.diffusers import ImageVAEConfig
 from launchers.machines.hub_models import hub_problems
 from pvvae.pretrained.box import located
 from pvvae.pretrained.text_encoder import TextConfig, TextEncoder, encoder_size

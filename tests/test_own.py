@@ -10,7 +10,7 @@ from pvvae.planning.measure import memory_of
 from pvvae.planning.plan import Machines, make_plan
 from pvvae.planning.stage import stage_of
 from pvvae.planning.states import FP32, states
-from pvvae.training.monitoring.flops import DEVICES, device_named, usable
+from pvvae.training.monitoring.throughput import DEVICES, device_named, usable
 from stages import decoder_finetune, program
 from tests.tiny import CONFIGS
 

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 import torch
 
-from arch.interop.torchvision import import_torchvision
+from arch.interop.packages import import_torchvision
 from launchers import cli
 from launchers.cli import parse
 from launchers.machines import local

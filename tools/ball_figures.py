@@ -17,8 +17,7 @@ import torch
 from numpy.typing import NDArray
 
 from pvvae.autoencoder.long_video import through
-from pvvae.data.shards.clip import read_clip
-from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.index import ShardIndex, read_clip
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import Frames
 from pvvae.denoiser.config import fresh_denoiser
@@ -33,7 +32,7 @@ from pvvae.pretrained.runs import load_vae, vae_config
 from pvvae.report.runs.film import clip_psnr
 from pvvae.toy.shapes import FRAMES, ball_clips
 from pvvae.toy.tracking import OBSERVED, ball_scores, summarise_scores
-from pvvae.vae.held_out_motion import position_errors
+from pvvae.vae.held_out_scores import position_errors
 
 SEED = 2027
 """The seed of the clips and the noise. No setting was chosen on them."""

@@ -18,7 +18,7 @@ from pvvae.data.packing.copies import find_copies
 from pvvae.data.packing.encoding import ShotFile
 from pvvae.data.packing.excerpts import SIDE, Thumbnails, window_step
 from pvvae.data.packing.records import SourceRecord
-from pvvae.data.video.frames import resize_short_side
+from pvvae.data.video.crops import resize_short_side
 from pvvae.data.video.video import Frames, iterate_video
 
 FPS, CLIP, FOLDS, CRF = 30, 17, 10, 28

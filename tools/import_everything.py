@@ -9,7 +9,7 @@ import arch
 import launchers
 import pvvae
 import stages
-from arch.interop.torchvision import import_torchvision
+from arch.interop.packages import import_torchvision
 
 OTHERS = (
     "lpips",

@@ -21,7 +21,7 @@ import copy
 from collections.abc import Mapping
 from pathlib import Path
 
-from pvvae.data.latent_scale import encoder_digest
+from pvvae.data.latents.metadata import encoder_digest
 from pvvae.denoiser.generator import open_generator
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE

@@ -18,12 +18,12 @@ import cv2
 import numpy as np
 
 from pvvae.data.packing.sample_videos import sample_videos
-from pvvae.data.video.frames import resize_to_cover
+from pvvae.data.video.crops import resize_to_cover
 from pvvae.data.video.video import Frames, iterate_video
 from pvvae.metrics.artefacts.findings import ClipArtefacts
-from pvvae.metrics.artefacts.periods import Floats
 from pvvae.metrics.artefacts.stills import drift
 from pvvae.metrics.artefacts.watcher import watched
+from pvvae.metrics.periodicity import Floats
 
 LEVELS, FRAMES = 2.0, 17
 Draws = np.random.Generator

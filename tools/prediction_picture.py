@@ -13,8 +13,7 @@ import numpy as np
 import torch
 
 from pvvae.data.packing.sample_videos import BUNNY, CITY
-from pvvae.data.video.camera_motion import MIN_SCALE, write_between
-from pvvae.data.video.crops import Crop
+from pvvae.data.video.crops import MIN_SCALE, Crop, write_between
 from pvvae.data.video.video import Frames, read_video
 from pvvae.evaluation.futures import predicted, repeated
 from pvvae.lab.demo.clips import FRAMES, OBSERVED

@@ -18,8 +18,7 @@ from arch.interface import Denoiser
 from launchers import cli
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.denoiser.generator import Generator, open_generator
-from pvvae.denoiser.prompts import Prompts
-from pvvae.denoiser.sampling import Generation, Labels
+from pvvae.denoiser.sampling import Generation, Labels, Prompts
 from pvvae.denoiser.step_zero import untrained_denoiser
 from pvvae.files import write_array, write_text
 from pvvae.metrics.intervals import mean_interval

@@ -1,7 +1,7 @@
 """Makes ``import torchvision`` work beside a CPU build of torch; for tools/setup.sh.
 
 torchvision's usual wheel is a CUDA build, whose operators do not load there, and its import fails
-on two of them. The project's own imports handle that (arch/interop/torchvision.py), but a user's
+on two of them. The project's own imports handle that (arch/interop/packages.py), but a user's
 ``from diffusers import AutoencoderKLWan`` does not. So the environment's copy declares the two.
 """
 

@@ -14,8 +14,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from arch.interop.diffusers_folder import CONFIG
-from arch.interop.weights import SAFE, check_finite
+from arch.interop.weights import CONFIG, SAFE, check_finite
 from arch.offline import cache_first, is_offline
 
 HUB = "hub:"

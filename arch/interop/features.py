@@ -18,7 +18,7 @@ from einops import rearrange
 from safetensors import SafetensorError
 from torch import Tensor, nn
 
-from arch.interop.torchvision import import_torchvision
+from arch.interop.packages import import_torchvision
 from arch.offline import cache_first, is_offline
 
 DEFAULT_MODEL = "facebook/dinov2-small"

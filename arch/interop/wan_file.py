@@ -9,8 +9,8 @@ from math import isqrt
 from pathlib import Path
 from typing import Any
 
-from arch.interop.diffusers import class_of_diffusers
-from arch.interop.diffusers_folder import read_arguments
+from arch.interop.packages import class_of_diffusers
+from arch.interop.weights import read_arguments
 
 CLASS = "AutoencoderKLWan"
 # fmt: off

@@ -13,8 +13,7 @@ from torch import Tensor, nn
 from arch import ranges
 from arch.interface import Backbone, BackboneConfig, Posterior
 from arch.lapped.blocks import ConvBlock, TransformerBranch, zero_linear
-from arch.lapped.motion import HISTORY
-from arch.lapped.predictor import Predictor
+from arch.lapped.predictor import HISTORY, Predictor
 from arch.lapped.transform import (
     AXES,
     PATCH,

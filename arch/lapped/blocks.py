@@ -7,9 +7,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from arch.lapped.transform import constant
-from arch.layers.eager_cpu import eager_on_cpu
-from arch.layers.norm import RMSNorm
-from arch.layers.onednn_linear import Linear
+from arch.layers.devices import Linear, RMSNorm, eager_on_cpu
 from arch.layers.streaming import Past, Stream
 from arch.layers.trunk import TransformerStack, TrunkConfig
 

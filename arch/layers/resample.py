@@ -9,8 +9,7 @@ from einops import rearrange, repeat
 from torch import Tensor, nn
 
 from arch.layers.causal_conv import CausalConv3d, CausalUpsampleConv3d, without_first
-from arch.layers.eager_cpu import eager_on_cpu
-from arch.layers.onednn_linear import faster_linear
+from arch.layers.devices import eager_on_cpu, faster_linear
 from arch.layers.streaming import Past, Stream
 
 Factor = tuple[int, int, int]

@@ -1,4 +1,4 @@
-"""Transformer blocks over the tokens of a clip: the trunk of both halves of ``vit``."""
+"""Transformer blocks with rotary positions, which make up both halves of ``vit``."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -11,15 +11,67 @@ from einops import rearrange
 from torch import Tensor, nn
 
 from arch import ranges
-from arch.layers import rope
 from arch.layers import token_group as sharing
 from arch.layers.attention import Backend, Interval, IntervalMask, Mask, PrefixMask, attention
-from arch.layers.fused import fused
-from arch.layers.norm import EPS, RMSNorm
-from arch.layers.normal_init import normal_
-from arch.layers.onednn_linear import Linear
+from arch.layers.devices import EPS, Linear, RMSNorm
+from arch.layers.parameters import fused, normal_
 from arch.layers.streaming import Past, Stream
 from arch.ranges import Channels, Count, Depth, Range
+
+# --- Rotary positions along time, height and width.
+
+
+def split_head(head_dim: int) -> tuple[int, int, int]:
+    """How many of a head's ``head_dim / 2`` pairs turn with time, height and width.
+
+    A quarter goes to time and the rest to space in equal parts: 16, 24, 24 of a 128-wide head.
+
+    Raises:
+        ValueError: if the head is too narrow or of odd width.
+    """
+    if head_dim % 2 or head_dim < 8:
+        raise ValueError(f"a head must be an even number of channels, at least 8, got {head_dim}")
+    space = head_dim * 3 // 16
+    return head_dim // 2 - 2 * space, space, space
+
+
+def angles(
+    grid: tuple[int, int, int],
+    *,
+    head_dim: int,
+    base: float,
+    device: torch.device,
+    start: int | Tensor = 0,
+) -> Tensor:
+    """Angle of every pair at every position of a (t, h, w) grid: (t * h * w, head_dim / 2).
+
+    ``start`` is the index in time at which the grid begins, a tensor in graphs that hold for any.
+
+    Positions are absolute indices: normalising them by the grid would make a network wrong at
+    every size but the one it was trained on, and a prefix different from the whole.
+    """
+    parts = []
+    for axis, (length, pairs) in enumerate(zip(grid, split_head(head_dim), strict=True)):
+        frequencies = base ** -(torch.arange(pairs, device=device, dtype=torch.float32) / pairs)
+        index = torch.arange(length, device=device, dtype=torch.float32)
+        index = index + start if axis == 0 else index
+        shape = [length if i == axis else 1 for i in range(3)]
+        part = torch.outer(index, frequencies).view(*shape, pairs)
+        parts.append(part.expand(*grid, pairs))
+    return torch.cat(parts, dim=-1).flatten(0, 2)
+
+
+def rotate(x: Tensor, angle: Tensor) -> Tensor:
+    """Turn the pairs of ``x`` (B, heads, N, D) by ``angle`` (N, D / 2), in the dtype of ``x``.
+
+    Channel i is paired with channel i + D / 2.
+    """
+    cos, sin = angle.cos().to(x.dtype), angle.sin().to(x.dtype)
+    one, two = x.chunk(2, dim=-1)
+    return torch.cat([one * cos - two * sin, two * cos + one * sin], dim=-1)
+
+
+# --- Transformer blocks over the tokens of a clip: the trunk of both halves of ``vit``.
 
 
 def pack(batches: Sequence[Tensor]) -> Tensor:
@@ -75,7 +127,7 @@ class TrunkConfig:
         ranges.check(self)
         if self.width % self.heads:
             raise ValueError(f"heads: must divide width ({self.width}), got {self.heads}")
-        rope.split_head(self.width // self.heads)
+        split_head(self.width // self.heads)
         if self.window is not None and self.attention == "full":
             raise ValueError(f"window: needs attention: block_causal, got {self.window}")
 
@@ -165,9 +217,7 @@ class TransformerStack(Stream, nn.Module):
         return self.sequence.gather(self.norm(tokens), dim=1, length=length)
 
     def _angle(self, grid: tuple[int, int, int], device: torch.device, *, start: int = 0) -> Tensor:
-        return rope.angles(
-            grid, head_dim=self.head_dim, base=self.rope_base, device=device, start=start
-        )
+        return angles(grid, head_dim=self.head_dim, base=self.rope_base, device=device, start=start)
 
 
 class TransformerBlock(nn.Module):
@@ -245,7 +295,7 @@ class SelfAttention(nn.Module):
         qkv = self.sequence.exchange(qkv, whole=1, length=len(angle), split=3)
         # Split before transposing: the gradients are then joined in the order of the product.
         q, k, v = (part.transpose(1, 2) for part in qkv.unbind(2))
-        return rope.rotate(self.norm_q(q), angle), rope.rotate(self.norm_k(k), angle), v
+        return rotate(self.norm_q(q), angle), rotate(self.norm_k(k), angle), v
 
     def _merge(self, mixed: Tensor) -> Tensor:
         out: Tensor = self.out(rearrange(mixed, "b k n d -> b n (k d)"))

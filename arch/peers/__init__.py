@@ -2,5 +2,4 @@
 
 from arch.peers import diffusers as diffusers
 from arch.peers import external as external
-from arch.peers import image_vae as image_vae
 from arch.peers import latte as latte

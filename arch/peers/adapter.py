@@ -15,8 +15,8 @@ import torch
 from torch import Tensor, nn
 
 from arch.interface import Backbone
-from arch.interop.diffusers import class_of_diffusers
 from arch.interop.diffusers_source import one_line
+from arch.interop.packages import class_of_diffusers
 from arch.latents import CERTAIN, Posterior, Stride, repeat_first
 
 CLASS = "_class_name"

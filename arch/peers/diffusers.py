@@ -14,8 +14,8 @@ from typing import Any, ClassVar, Self
 import torch
 
 from arch.interface import PeerConfig
-from arch.interop.diffusers import class_of_diffusers
 from arch.interop.diffusers_source import find_vae, has_local_config, load_pretrained
+from arch.interop.packages import class_of_diffusers
 from arch.latents import LatentFacts, Stride
 from arch.peers.adapter import CLASS, Geometry, arguments_of, autoencoder_class, geometry_of
 from arch.peers.adapter import Peer as Peer
@@ -263,3 +263,32 @@ def _prefixed(where: str) -> Iterator[None]:
         yield
     except ValueError as error:
         raise ValueError(f"{where}: {error}") from None
+
+
+# --- Stable Diffusion's image VAE as a peer, applied frame by frame, as in Latte's own paper.
+
+LEVELS = "block_out_channels"
+"""The key of the class's config that has a width for each resolution."""
+
+
+@register(PeerConfig, "sd-vae")
+@dataclass(frozen=True, kw_only=True)
+class ImageVAEConfig(DiffusersConfig):
+    """83.7M, t1 s8 c4; MIT. Stable Diffusion's VAE, or any other ``AutoencoderKL`` with weights."""
+
+    autoencoder = "AutoencoderKL"
+    published = "stabilityai/sd-vae-ft-mse"
+    # The class's defaults are a network of one level.
+    arguments: ClassVar[dict[str, Any]] = {
+        LEVELS: [128, 256, 512, 512],
+        "down_block_types": ["DownEncoderBlock2D"] * 4,
+        "up_block_types": ["UpDecoderBlock2D"] * 4,
+        "layers_per_block": 2,
+    }
+    channels = 4
+    stride = Stride(time=1, space=8)
+    causal = True
+
+    def latents_of(self, config: dict[str, Any]) -> LatentFacts:
+        space = 2 ** (len((self.arguments | config)[LEVELS]) - 1)
+        return super().latents_of(config)._replace(stride=Stride(time=1, space=space))

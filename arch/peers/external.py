@@ -18,7 +18,7 @@ from torch import Tensor, nn
 
 from arch import ranges
 from arch.interface import Backbone, PeerConfig
-from arch.interop.torchvision import import_torchvision
+from arch.interop.packages import import_torchvision
 from arch.interop.weights import check_finite, check_fits, read_weights
 from arch.latents import CERTAIN as CERTAIN
 from arch.latents import LatentFacts, Posterior, Stride

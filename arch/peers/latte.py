@@ -2,7 +2,7 @@
 
 from torch import Tensor, nn
 
-from arch.interop.diffusers import class_of_diffusers
+from arch.interop.packages import class_of_diffusers
 
 CAPTION = 8
 """Width of the captions that it insists on and, without cross-attention, does not look at."""

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from launchers.arguments import add_command
 from launchers.closing import BOLD, fitted
 from launchers.machines.shipped_configs import short_name, successor
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import stage_order
 

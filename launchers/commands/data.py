@@ -139,7 +139,7 @@ def _samples(arguments: argparse.Namespace) -> int:
 
 def _join(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out, sources=arguments.shards)
-    from pvvae.data.shards.join import join_shards
+    from pvvae.data.shards.subset import join_shards
 
     total = join_shards(arguments.shards, arguments.out)
     print(f"{arguments.out}: {total} samples of {len(arguments.shards)} folders")

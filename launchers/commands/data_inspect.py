@@ -14,7 +14,7 @@ from pvvae.addresses import is_remote
 if TYPE_CHECKING:
     from launchers.arguments import Commands
     from pvvae.data.clips import DataConfig
-    from pvvae.data.mixture import MoreData
+    from pvvae.data.schedule import MoreData
     from pvvae.data.shards.index import ShardIndex
     from pvvae.planning.compute import SlotFlops
     from pvvae.planning.stage import Stage
@@ -157,7 +157,7 @@ def _mixed(data: "DataConfig", shown: "ShardIndex") -> "list[tuple[MoreData, Sha
     Raises:
         ConfigError: if one of the others has no shards.
     """
-    from pvvae.data.mixture import MoreData
+    from pvvae.data.schedule import MoreData
     from pvvae.data.shards.index import ShardIndex
 
     own, here = (

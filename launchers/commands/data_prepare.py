@@ -162,7 +162,7 @@ def _run(arguments: argparse.Namespace) -> int:
     from launchers.recipe.listing import list_sources
     from pvvae.data.packing.pack import pack
     from pvvae.distributed import visible_cores
-    from pvvae.run.progress_bar import PLACE, say
+    from pvvae.run.progress import PLACE, say
 
     if arguments.check == "headers":
         arguments.usual = {}  # cuts are only seen in frames; the report says so

@@ -116,7 +116,7 @@ def _draw_scenes(arguments: argparse.Namespace) -> int:
     from pvvae.lab.scenes.pictures import packaged_pictures, pictures_in
     from pvvae.lab.scenes.settings import KINDS, SceneSettings
     from pvvae.lab.scenes.shards import SceneSet, write_scenes
-    from pvvae.run.progress_bar import progress
+    from pvvae.run.progress import progress
 
     a = arguments
     height, width = rows_and_columns("--size", a.size)

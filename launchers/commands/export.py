@@ -179,7 +179,7 @@ def _asks_for_generator(a: argparse.Namespace) -> bool:
 
 def _is_unfinished(out: Path, *, generates: bool) -> bool:
     """Whether ``out`` is an export that was killed or has lost a file, and so may be replaced."""
-    from pvvae.pretrained.pipeline_folder import lost_part
+    from pvvae.pretrained.generator_files import lost_part
 
     names = names_in(out)
     if UNFINISHED in names:
@@ -216,15 +216,18 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
     """One file, put together from the parts of a checkpoint."""
     from safetensors.torch import save_file
 
-    from pvvae.denoiser.export import generator_metadata
+    from pvvae.denoiser.generator import generator_metadata
     from pvvae.files import write_atomic
-    from pvvae.pretrained.averages import say_if_young
-    from pvvae.pretrained.checkpoint_weights import NEVER_AVERAGED, networks_in, read_network
+    from pvvae.pretrained.checkpoint_weights import (
+        NEVER_AVERAGED,
+        networks_in,
+        read_network,
+        say_if_young,
+    )
     from pvvae.pretrained.inherited import file_metadata, weight_facts
     from pvvae.pretrained.runs import checkpoint_of, vae_config
     from pvvae.pretrained.scored_runs import holds_runs, scored_generator
-    from pvvae.pretrained.single_file import network_metadata
-    from pvvae.pretrained.stored_facts import WeightFacts, prediction_metadata
+    from pvvae.pretrained.stored_facts import WeightFacts, network_metadata, prediction_metadata
     from pvvae.run.folder import is_run
     from pvvae.vae.predictor import prediction_facts
 
@@ -258,8 +261,7 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
 
 def _pipeline(arguments: argparse.Namespace) -> int:
     """A generator and its VAE, as a pipeline of diffusers."""
-    from pvvae.denoiser.export import export_generator
-    from pvvae.denoiser.generator import open_as_scored
+    from pvvae.denoiser.generator import export_generator, open_as_scored
 
     a = arguments
     generator = open_as_scored(a.run, vae=a.vae)
@@ -277,7 +279,7 @@ def _wan(arguments: argparse.Namespace) -> int:
     from pvvae.errors import said_of
     from pvvae.files import write_atomic
     from pvvae.pretrained.inherited import file_metadata, weight_facts
-    from pvvae.pretrained.single_file import ENDINGS
+    from pvvae.pretrained.stored_facts import ENDINGS
 
     run, out = arguments.run, arguments.out
     if out.suffix not in ENDINGS or out.is_dir():

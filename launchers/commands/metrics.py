@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from arch.ranges import Count, Length, Seed
 from launchers.arguments import GOES_ON, add_command, in_range, number, rows_and_columns
 from launchers.outputs import add_overwrite, check_ending, check_output
-from pvvae.cuda_driver import driver_error_line
+from pvvae.accelerator import driver_error_line
 from pvvae.errors import ConfigError
 from pvvae.evaluation.folder_comparison.settings import FIRST16, METRICS, OF_PAIRS, Question
 

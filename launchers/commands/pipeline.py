@@ -122,7 +122,7 @@ def add(commands: "Commands") -> None:
 def _pipeline(arguments: argparse.Namespace) -> int:
     from launchers.machines.pipeline import read_pipeline, run_pipeline
     from pvvae.config import read_yaml
-    from pvvae.run.process_lifetime import end_with_parent
+    from pvvae.run.processes import end_with_parent
 
     _check_overrides(arguments, read_yaml(arguments.file))
     announce_successor(arguments.file)

@@ -250,7 +250,7 @@ def _machines(arguments: argparse.Namespace, config: object) -> "Machines":
     from pvvae.planning.plan import Machines
     from pvvae.planning.stage import usual_machines
     from pvvae.planning.synthetic_data import Training
-    from pvvae.training.monitoring.flops import device_named
+    from pvvae.training.monitoring.throughput import device_named
 
     device = device_named(arguments.device or "h800")
     nodes, gpus = usual_machines(config)

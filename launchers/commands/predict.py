@@ -86,8 +86,8 @@ def _predict(arguments: argparse.Namespace) -> int:
     from pvvae.autoencoder import Autoencoder
     from pvvae.data.video.timeline import read_timeline
     from pvvae.data.video.video import write_video
-    from pvvae.pretrained.peer_names import peer_of
     from pvvae.pretrained.scored_runs import scored_vae
+    from pvvae.pretrained.vae_source import peer_of
 
     if peer_of(arguments.run) is not None:
         raise ConfigError(
@@ -200,6 +200,6 @@ def _repeated(clip: "Frames", observed: int) -> "Frames":
 def _error(other: "Frames", clip: "Frames", observed: int) -> float:
     """Mean squared error, on [0, 1], of the frames that were not observed."""
     from pvvae.autoencoder.long_video import unit
-    from pvvae.metrics.prediction_error import prediction_error
+    from pvvae.metrics.pixel_errors import prediction_error
 
     return float(prediction_error(unit(other), unit(clip), observed))

@@ -116,8 +116,7 @@ def _write_vae(arguments: argparse.Namespace, folder: Path) -> tuple[str, str]:
 
 def _write_generator(arguments: argparse.Namespace, folder: Path) -> tuple[str, str]:
     """Fill ``folder`` with a generator's pipeline; its card, and the commit message."""
-    from pvvae.denoiser.export import export_generator
-    from pvvae.denoiser.generator import open_as_scored
+    from pvvae.denoiser.generator import export_generator, open_as_scored
     from pvvae.pretrained.runs import checkpoint_of
     from pvvae.report.generator_card import generator_card
     from pvvae.run.folder import is_run

@@ -136,11 +136,10 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
 def _opened(source: Path) -> "tuple[PredictiveVAE, WeightFacts]":
     """The VAE on this process's device, and the clips that it was trained on, if it is ours."""
     from pvvae import distributed
-    from pvvae.pretrained.peer_names import peer_of
     from pvvae.pretrained.runs import load_vae, trained_frames, trained_sizes
     from pvvae.pretrained.scored_runs import scored_vae
     from pvvae.pretrained.stored_facts import WeightFacts
-    from pvvae.pretrained.vae_source import open_vae
+    from pvvae.pretrained.vae_source import open_vae, peer_of
 
     if (peer := peer_of(source)) is not None:
         return open_vae(peer).to(distributed.device()), WeightFacts()
@@ -171,7 +170,7 @@ def _within_memory(
     timeline: "Timeline",
 ) -> "tuple[list[float], str | None, ArtefactWatcher]":
     """Write the result with cuts that fit, and start again with smaller ones if they do not."""
-    from pvvae.run.progress_bar import say
+    from pvvae.run.progress import say
 
     def fitted(room: int) -> "Cuts":
         tile = arguments.tile is None and not arguments.no_tiles
@@ -202,7 +201,7 @@ def _within_memory(
 
 def _say_too_little(arguments: argparse.Namespace, *, needed: int, room: int) -> None:
     """Refuse a budget that cannot be kept. Without one, warn and try, since this is an estimate."""
-    from pvvae.run.progress_bar import say
+    from pvvae.run.progress import say
 
     total, remedy = needed + memory_budget.held(), _remedy(arguments)
     if arguments.memory is not None and total > arguments.memory:
@@ -238,8 +237,8 @@ def _write(
     from pvvae.autoencoder.long_video import psnr_of_levels
     from pvvae.data.video.video import iterate_video, write_video
     from pvvae.metrics.artefacts.watcher import ArtefactWatcher
-    from pvvae.metrics.psnr import flat_frames, inflation
-    from pvvae.run.progress_bar import progress
+    from pvvae.metrics.pixel_errors import flat_frames, inflation
+    from pvvae.run.progress import progress
 
     psnrs: list[float] = []
     flat: list[bool] = []

@@ -11,7 +11,7 @@ from launchers.arguments import GOES_ON, add_command, number
 from launchers.outputs import NOTE, add_overwrite, check_claim
 from pvvae.errors import ConfigError
 from pvvae.files import can_write, write_text
-from pvvae.run.places import NAMED
+from pvvae.run.fingerprints import NAMED
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
@@ -213,9 +213,8 @@ def _sample(arguments: argparse.Namespace) -> int:
         check_claim(arguments.out, made_by, names=NAMES, overwrite=overwrite, ours=ours)
 
     from pvvae.config import load_plugins
-    from pvvae.data.video.writers import CONTACT_SHEET
-    from pvvae.denoiser.classes import class_choices
-    from pvvae.denoiser.generator import open_as_scored
+    from pvvae.data.video.clip_files import CONTACT_SHEET
+    from pvvae.denoiser.generator import class_choices, open_as_scored
     from pvvae.denoiser.samples import show_samples
     from stages import generate
 
@@ -251,7 +250,7 @@ def _make_room(config: "Config", *, overwrite: bool) -> "Config":
     from pvvae.denoiser.samples import FORMERLY_UNSAFE, sample_stems
     from pvvae.run.fingerprints import recorded
     from pvvae.run.folder import is_begun, read_config
-    from pvvae.run.progress_bar import say
+    from pvvae.run.progress import say
     from stages import program
 
     work = Path(config.run)
@@ -321,12 +320,12 @@ def _formats(text: str) -> "tuple[Shown, ...]":
 
 
 def _config(a: argparse.Namespace, generator: "Generator") -> "Config":
-    from pvvae.data.tables.captions import tidied
+    from pvvae.data.tables.text import tidied
     from pvvae.denoiser.beginnings import media_files
-    from pvvae.denoiser.classes import split_classes
-    from pvvae.denoiser.prompts import read_prompts
+    from pvvae.denoiser.generator import split_classes
     from pvvae.denoiser.rectified_flow import SamplerConfig
     from pvvae.denoiser.rollout import default_known
+    from pvvae.denoiser.sampling import read_prompts
     from stages.generate import Config
 
     if a.method is not None:

@@ -63,8 +63,8 @@ def _weights(arguments: argparse.Namespace) -> int:
 
 def _fetch_all(folder: Path) -> None:
     """Put every network into ``folder``; one failure does not keep the others from it."""
-    from pvvae.metrics.released_weights import store
     from pvvae.metrics.weight_catalog import ALL
+    from pvvae.metrics.weight_loading import store
 
     failed = {}
     for source in ALL:
@@ -91,7 +91,7 @@ def _facts(source: "WeightFile | Download", cache: Path) -> dict[str, Any]:
     elif (cache / source.copy_name).is_file():
         copy = cache / source.copy_name
     elif files:
-        from pvvae.metrics.released_weights import holds
+        from pvvae.metrics.weight_loading import holds
 
         copy = next((file for file in files if holds(file, source)), None)
     digest = None if path is None else file_digest(path)

@@ -13,14 +13,17 @@ from typing import cast
 import torch
 from packaging.version import Version
 
-from arch.interop import cuda_runtime
+from arch.interop import packages
 from arch.layers.attention import Backend
-from arch.layers.attention.call import capability
-from arch.layers.attention.flash import FLASH2, FLASH4
-from arch.layers.attention.kernels import KERNELS
-from arch.layers.attention.optional import is_older
-from arch.layers.attention.unverified import mark_of
-from arch.layers.attention.xformers import installation_fault
+from arch.layers.attention.kernels import (
+    FLASH2,
+    FLASH4,
+    KERNELS,
+    capability,
+    installation_fault,
+    is_older,
+    mark_of,
+)
 from launchers.doctor.gpu_names import major_named, major_of_cluster
 from launchers.doctor.machine.attention import OTHER_GPU, computes, is_installed
 from launchers.doctor.machine.devices import has_usable_gpu
@@ -34,7 +37,7 @@ VERSIONS = {"flash-attn-4": "4.0.0b43", "flash-attn": "2.8.3.post2", "xformers":
 COMPANIONS = {
     "flash-attn-4": {"nvidia-cutlass-dsl": "4.9.0", "quack-kernels": "0.6.5"},
     "flash-attn": {},
-    "xformers": {cuda_runtime.DISTRIBUTION: "12.9.79"},
+    "xformers": {packages.DISTRIBUTION: "12.9.79"},
 }
 """What is pinned with each: version 4's compiler, and the CUDA runtime that xformers links to."""
 NO_CXX17_FROM = "2.14"

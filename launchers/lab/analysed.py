@@ -186,7 +186,7 @@ def sources_of(runs: Sequence[Path]) -> dict[str, "str | PeerConfig"]:
         ConfigError: if one is named twice, or a YAML has no ``vae:``.
     """
     from pvvae import config as codec
-    from pvvae.pretrained.peer_names import peer_of
+    from pvvae.pretrained.vae_source import peer_of
 
     found: dict[str, str | PeerConfig] = {}
     for label, run in zip(labels_of(runs), runs, strict=True):

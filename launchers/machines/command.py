@@ -20,11 +20,11 @@ from launchers.machines.local import check_machines, explain, run_to_end
 from launchers.machines.shipped_configs import as_typed
 from launchers.machines.single import is_single, run_single
 from pvvae import config as codec
+from pvvae.config.codec import ROOT
 from pvvae.config.overrides import write_override
-from pvvae.config.shipped import ROOT
 from pvvae.errors import ConfigError
 from pvvae.launch import python_module
-from pvvae.run.progress_bar import log_line
+from pvvae.run.progress import log_line
 from pvvae.run.resume import is_done
 from stages import program
 

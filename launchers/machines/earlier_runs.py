@@ -14,12 +14,11 @@ from launchers.machines.job_graph import Job, stage_job
 from pvvae.errors import ConfigError
 from pvvae.run.completeness import lost_weights
 from pvvae.run.declarations import NamedInput
-from pvvae.run.fingerprints import fingerprint, recorded
+from pvvae.run.discarding import RETRAINED
+from pvvae.run.fingerprints import fingerprint, recorded, replaced_versions
 from pvvae.run.folder import is_begun, read_config
 from pvvae.run.inputs import changed_captions, inputs_of
 from pvvae.run.outdated import matters
-from pvvae.run.places import replaced_versions
-from pvvae.run.replaced import RETRAINED
 from pvvae.run.resume import forbidden_changes, is_done
 
 

@@ -33,7 +33,7 @@ from pvvae.planning.measured import device_in, measured_step
 from pvvae.planning.plan import Machines
 from pvvae.planning.stage import check_shares
 from pvvae.run.declarations import interface_of
-from pvvae.training.monitoring.flops import DEVICES, Device
+from pvvae.training.monitoring.throughput import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
 from stages import program
 

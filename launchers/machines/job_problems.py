@@ -24,19 +24,19 @@ from launchers.machines.job_graph import Graph, Job
 from launchers.machines.job_table import gib
 from launchers.recipe.passes import memorising_warning
 from pvvae.addresses import is_remote
-from pvvae.data.first_windows import first_windows_note
+from pvvae.data.latents.clip_timing import first_windows_note
 from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import in_units
 from pvvae.metrics import weight_catalog
-from pvvae.metrics.released_weights import load
+from pvvae.metrics.weight_loading import load
 from pvvae.pretrained.box import HUB, located
 from pvvae.run.data_seen import LATENTS, data_named, value_at
 from pvvae.run.folder import checkpoint_folders
 from pvvae.run.inputs import inputs_of
 from pvvae.run.outdated import NEEDLESS_LATER
 from pvvae.run.resume import check_latents_current
-from pvvae.training.monitoring.flops import DEVICES, usable
+from pvvae.training.monitoring.throughput import DEVICES, usable
 from pvvae.vae.config import VAETrainingConfig
 
 Missing = dict[tuple[str, bool], list[str]]

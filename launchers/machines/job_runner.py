@@ -8,7 +8,7 @@ from typing import Generic, TypeVar
 
 from launchers.machines.job_graph import Job
 from pvvae.accelerator import VISIBLE
-from pvvae.run.process_lifetime import hold_lifeline
+from pvvae.run.processes import hold_lifeline
 
 THREADS = "OMP_NUM_THREADS"
 T = TypeVar("T")

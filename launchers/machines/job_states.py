@@ -20,11 +20,11 @@ from launchers.outputs import discard_results
 from pvvae.errors import ConfigError
 from pvvae.run.completeness import lost_file, lost_weights
 from pvvae.run.data_seen import DIGITS, data_named, index_digest
+from pvvae.run.discarding import bring_back, set_aside
 from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, newest_step, read_config
 from pvvae.run.inputs import OutOfDateError, changed_captions, in_words
 from pvvae.run.interface import Input
 from pvvae.run.outdated import matters, outdating
-from pvvae.run.replaced import bring_back, set_aside
 from pvvae.run.resume import (
     WEIGHTS_ONLY,
     check_inputs,
@@ -293,7 +293,7 @@ def _digests(job: Job) -> Iterator[str | None]:
         yield error.digest
     yield from (change.now.digest for change in changed_captions(run, job.plain))
     if job.plain.get("text") and isinstance(latents, str) and is_finished(Path(latents)):
-        from pvvae.data.latent_captions import latent_captions  # these import torch
-        from pvvae.data.latent_shards import LatentDataset
+        from pvvae.data.latents.captions import latent_captions  # these import torch
+        from pvvae.data.latents.shards import LatentDataset
 
         yield latent_captions(LatentDataset(Path(latents, "train"))).digest

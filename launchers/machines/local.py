@@ -20,9 +20,8 @@ from pvvae.accelerator import given_devices
 from pvvae.errors import ConfigError
 from pvvae.launch import python_module
 from pvvae.run.folder import is_finished
-from pvvae.run.process_lifetime import hold_lifeline
-from pvvae.run.progress_bar import log_line
-from pvvae.run.stop_request import STOPPED
+from pvvae.run.processes import STOPPED, hold_lifeline
+from pvvae.run.progress import log_line
 
 LAUNCHER = "deepspeed.launcher.runner"
 """The module behind the ``deepspeed`` program. The program itself may not be next to Python, as in

@@ -44,8 +44,8 @@ from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_json
 from pvvae.run.folder import is_finished
 from pvvae.run.outdated import why_outdated
-from pvvae.run.progress_bar import LOG, PLACE, log_line
-from pvvae.run.stop_request import STOPPED
+from pvvae.run.processes import STOPPED
+from pvvae.run.progress import LOG, PLACE, log_line
 from pvvae.study.runs.journal import FILE as JOURNAL
 from pvvae.study.runs.journal import Attempt, Journal
 from stages import program

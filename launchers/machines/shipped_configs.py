@@ -5,7 +5,7 @@ import re
 import sys
 from pathlib import Path
 
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 
 SUPERSEDED = re.compile(r"# Superseded by (configs/\S+\.yaml)\.")
 """How the first line of a superseded config begins."""

@@ -24,9 +24,9 @@ from launchers.machines.site import Site
 from launchers.machines.site_fit import barred, misfit, over_limit, partitions_to_try, smaller
 from launchers.machines.slurm import Batch, options
 from launchers.slurm_client import gpus_by_type, told
+from pvvae.accelerator import old_driver_line
 from pvvae.config import apply_values
 from pvvae.config.overrides import write_override
-from pvvae.cuda_driver import old_driver_line
 from pvvae.errors import ConfigError
 
 WAIT = 10

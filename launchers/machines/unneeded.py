@@ -19,15 +19,21 @@ from pvvae.config.reading import read_text
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import find_below
 from pvvae.run import checkpoints
+from pvvae.run.checkpoints import damage, read_manifest
 from pvvae.run.completeness import CHECKPOINT, FILES, MANIFEST, lost_weights, recorded_files
 from pvvae.run.data_seen import value_at
-from pvvae.run.fingerprints import digest_of, fingerprint, recorded
+from pvvae.run.discarding import PARTS, optimizer_bytes, remove_optimizer
+from pvvae.run.fingerprints import (
+    REPLACED,
+    digest_of,
+    fingerprint,
+    peek_config,
+    recorded,
+    replaced_versions,
+)
 from pvvae.run.folder import checkpoint_folders, is_finished, is_run, runs_below, step_of_folder
 from pvvae.run.inputs import inputs_of
-from pvvae.run.manifest import damage, read_manifest
-from pvvae.run.optimizer_states import PARTS, optimizer_bytes, remove_optimizer
-from pvvae.run.places import REPLACED, peek_config, replaced_versions
-from pvvae.run.process_lifetime import lock_folder
+from pvvae.run.processes import lock_folder
 from pvvae.study.runs.staleness import A_RUN
 
 LOSSES = {

@@ -11,8 +11,8 @@ from launchers.recipe.resolutions import buckets
 from pvvae import formats
 from pvvae.errors import ConfigError
 from pvvae.run.data_seen import value_at
+from pvvae.run.declarations import read_provenance
 from pvvae.run.folder import is_begun, read_config
-from pvvae.run.provenance_file import read_provenance
 
 RATES = ("fps", "frame_stride")
 EARLIER_RELEASES = ("0.1.", "0.2.", "0.3.", "0.4.")

@@ -12,8 +12,8 @@ from launchers.recipe.optimizer import PAPERS
 from launchers.recipe.recipe import PREPARE, Recipe, apply_recipe
 from launchers.recipe.sizes import read_size
 from pvvae.config import read_overrides
+from pvvae.config.codec import ROOT
 from pvvae.config.overrides import dotted
-from pvvae.config.shipped import ROOT
 from pvvae.errors import ConfigError
 from pvvae.run.interface import Output
 from pvvae.toy.shapes import BALLS

@@ -8,7 +8,7 @@ from typing import Any
 
 from pvvae.addresses import is_remote
 from pvvae.data.clips import DataConfig
-from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.latents.shards import LatentDataset
 from pvvae.data.schedule import Schedule
 from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
 from pvvae.data.windows import Windows, count_clips

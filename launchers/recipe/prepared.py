@@ -21,9 +21,8 @@ from pvvae.data.packing.headers import read_headers
 from pvvae.data.packing.records import plain_key
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import FoundSources, Source
-from pvvae.data.shards.captions import has_captions
 from pvvae.data.shards.index import PACKED_INDEX, RECORDS
-from pvvae.data.shards.samples import load_contents, read_index
+from pvvae.data.shards.samples import has_captions, load_contents, read_index
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 

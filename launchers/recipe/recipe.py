@@ -31,9 +31,9 @@ from launchers.recipe.resolutions import (
 )
 from launchers.recipe.sizes import LADDER, MOST_GPUS, Size, read_size, size_label
 from pvvae import config as codec
+from pvvae.config.codec import ROOT, find_config
 from pvvae.config.overrides import dotted
-from pvvae.config.shipped import ROOT, find_config
-from pvvae.data.video.camera_motion import ENLARGEMENT
+from pvvae.data.video.crops import ENLARGEMENT
 from pvvae.errors import ConfigError, quoted, said_of
 from pvvae.toy.shapes import BALLS
 from stages import program

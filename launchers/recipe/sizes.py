@@ -6,8 +6,8 @@ from typing import Any, Literal
 
 from arch.ranges import Count, Share
 from pvvae import config as codec
+from pvvae.config.codec import ROOT, find_config
 from pvvae.config.overrides import dotted
-from pvvae.config.shipped import ROOT, find_config
 from pvvae.errors import ConfigError, quoted
 
 LADDER = ("tiny", "small", "base", "full")

@@ -16,7 +16,7 @@ from launchers.studies.request import StudyRequest
 from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError
 from pvvae.run.folder import is_finished
-from pvvae.run.stop_request import STOPPED
+from pvvae.run.processes import STOPPED
 from pvvae.study.outcomes import mark_complete
 from pvvae.study.runs.rate_choice import DIVERGED
 from pvvae.study.spec.expansion import Task

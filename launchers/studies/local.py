@@ -10,7 +10,7 @@ from launchers.studies.jobs import StudyGraph
 from launchers.studies.request import StudyRequest
 from launchers.studies.show import estimate
 from pvvae.errors import ConfigError
-from pvvae.run.process_lifetime import lock_folder
+from pvvae.run.processes import lock_folder
 from pvvae.study.runs.gathering import settle
 from pvvae.study.runs.journal import Attempt
 from pvvae.study.runs.rate_choice import DIVERGED, choose, stored_choice

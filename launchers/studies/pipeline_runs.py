@@ -10,11 +10,10 @@ from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.planning.measured import is_option
 from pvvae.run.completeness import lost_weights
+from pvvae.run.declarations import read_provenance
 from pvvae.run.folder import is_finished, read_config
-from pvvae.run.migrations import MIGRATED
 from pvvae.run.outdated import changes_under
-from pvvae.run.provenance_file import read_provenance
-from pvvae.run.resume import bound
+from pvvae.run.resume import MIGRATED, bound
 
 
 class PipelineRuns:

@@ -15,7 +15,7 @@ from launchers.studies.resolver import Resolver, command_words, config_path
 from launchers.studies.words import has_variables
 from pvvae import config as codec
 from pvvae import formats
-from pvvae.data.first_windows import comparable_sets
+from pvvae.data.latents.clip_timing import comparable_sets
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.metrics.score_catalog import PLUGIN_PREFIX

@@ -25,7 +25,7 @@ from launchers.studies.words import is_own
 from pvvae import config as codec
 from pvvae.addresses import is_remote
 from pvvae.data.shards.index import ShardIndex
-from pvvae.data.video.camera_motion import ENLARGEMENT
+from pvvae.data.video.crops import ENLARGEMENT
 from pvvae.errors import ConfigError, quoted
 from pvvae.study.outcomes import MARK, Arm, arm_name
 from pvvae.study.spec.entries import CONFIG, FLOPS, RATE_OF, Sets, StageEntry

@@ -15,7 +15,7 @@ from launchers.machines.shipped_configs import config_named
 from launchers.tables.subjects import Opened, Vae
 from launchers.tables.substitutes import Clips
 from pvvae import config as codec
-from pvvae.data.first_windows import comparable_sets
+from pvvae.data.latents.clip_timing import comparable_sets
 from pvvae.errors import ConfigError
 from pvvae.run.folder import is_run, read_config
 

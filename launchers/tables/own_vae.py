@@ -11,9 +11,9 @@ from pvvae.addresses import is_remote
 from pvvae.errors import ConfigError, quoted
 from pvvae.pretrained.box import vae_path
 from pvvae.pretrained.inherited import weight_facts
-from pvvae.pretrained.peer_names import peer_of
 from pvvae.pretrained.runs import vae_config
 from pvvae.pretrained.scored_runs import holds_runs, scored_vae, stored_evaluation
+from pvvae.pretrained.vae_source import peer_of
 from pvvae.run.data_seen import value_at
 from pvvae.run.folder import checkpoint_folders, is_run, read_config, run_of, step_of_folder
 

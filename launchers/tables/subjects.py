@@ -9,8 +9,8 @@ from arch.registry import lookup, names
 from launchers.machines.shipped_configs import config_named
 from pvvae import config as codec
 from pvvae.errors import ConfigError
+from pvvae.run.fingerprints import NAMED
 from pvvae.run.folder import is_run
-from pvvae.run.places import NAMED
 
 Vae = str | dict[str, Any]
 """A run folder of a VAE stage (or one that ``pvvae export --format pretrained`` wrote), or a peer:
@@ -88,8 +88,8 @@ def open_subject(subject: SubjectEntry, *, made: bool = False, whole: bool = Fal
         ConfigError: if it is ours and not there, or not said, or said twice.
     """
     from pvvae.pretrained.box import vae_path  # these import torch
-    from pvvae.pretrained.peer_names import peer_of, plugins_of
     from pvvae.pretrained.vae_folder import is_published
+    from pvvae.pretrained.vae_source import peer_of, plugins_of
     from pvvae.run.folder import run_of
 
     vae, plugins = _vae(subject)

@@ -15,9 +15,9 @@ from launchers.tuning.budget import choice_name, pays
 from launchers.tuning.group import Group
 from launchers.tuning.search import measure, table
 from pvvae import config as codec
+from pvvae.accelerator import refusing_old_driver
 from pvvae.config.overrides import dotted
-from pvvae.cuda_driver import refusing_old_driver
-from pvvae.engine.compile import compile_caches
+from pvvae.engine.segments import compile_caches
 from pvvae.errors import ConfigError
 from pvvae.evaluation.timing.speed import processor_name
 from pvvae.files import names_in, write_json
@@ -35,8 +35,8 @@ from pvvae.planning.measured import (
 from pvvae.planning.plan import Machines, configured_memory
 from pvvae.planning.stage import stage_of
 from pvvae.planning.synthetic_data import Training
-from pvvae.run.process_lifetime import lock_folder
-from pvvae.training.monitoring.flops import RESERVED
+from pvvae.run.processes import lock_folder
+from pvvae.training.monitoring.throughput import RESERVED
 from stages import decoder_finetune, program
 
 FOLDER = "tuning"

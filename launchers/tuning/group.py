@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import IO
 
 from pvvae.launch import python_module
-from pvvae.run.process_lifetime import LIFELINE_VARIABLE, hold_lifeline
+from pvvae.run.processes import LIFELINE_VARIABLE, hold_lifeline
 
 GRACE_SECONDS = 2.0
 """How long the other processes get to end after one has failed. Ours: an exit takes far less."""

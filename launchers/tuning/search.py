@@ -20,7 +20,7 @@ from pvvae.planning.measured import Measurement, Row, options_of, remember, work
 from pvvae.planning.synthetic_data import Training
 from pvvae.planning.table import GIB, columns
 from pvvae.planning.trial import Trial, beyond_rounding
-from pvvae.training.monitoring.flops import RESERVED
+from pvvae.training.monitoring.throughput import RESERVED
 
 TOO_SHORT = "The stage is too short for a search to pay, so no option was tried."
 GAIN = 0.02

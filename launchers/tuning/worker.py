@@ -13,7 +13,7 @@ from typing import Any
 
 from pvvae.accelerator import keep_freed_memory, on_cpu, settle_accelerator
 from pvvae.errors import memory_line, one_line
-from pvvae.run.process_lifetime import follow_lifeline
+from pvvae.run.processes import follow_lifeline
 
 REQUEST, RESULT, FAILURE = "request.json", "result.json", "failure.txt"
 NO_MEMORY = "runs out of memory"

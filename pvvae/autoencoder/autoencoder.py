@@ -21,15 +21,17 @@ from torch import Tensor, nn
 from arch.interface import Bottleneck, bottleneck_of
 from arch.ranges import Length
 from pvvae.autoencoder.outputs import Decoded, Encoded, EncodedVideo, LatentDistribution
-from pvvae.autoencoder.tiled import (
+from pvvae.autoencoder.tiling import (
     CLEAR_GAIN,
+    Tiling,
     decode_tiles,
     encode_tiles,
     gain_of_tiles,
+    size_warning,
+    trained_tiling,
     trial_pattern,
+    unknown_size,
 )
-from pvvae.autoencoder.tiling import Tiling
-from pvvae.autoencoder.trained_tiles import size_warning, trained_tiling, unknown_size
 from pvvae.errors import said_of
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.stored_facts import PredictionFacts
@@ -233,7 +235,7 @@ class Autoencoder(nn.Module):
         Raises:
             ConfigError: if the video cannot be read, or the statistics are unknown.
         """
-        from pvvae.autoencoder.video_latents import VideoCoder
+        from pvvae.autoencoder.long_video import VideoCoder
 
         return VideoCoder(self.vae, self._config, self._video_tiling).encode(
             video, frames, normalized
@@ -241,7 +243,7 @@ class Autoencoder(nn.Module):
 
     def decode_video(self, encoded: EncodedVideo) -> NDArray[np.uint8]:
         """The frames (T, H, W, 3) of :meth:`encode_video`'s result, at the video's own size."""
-        from pvvae.autoencoder.video_latents import VideoCoder
+        from pvvae.autoencoder.long_video import VideoCoder
 
         return VideoCoder(self.vae, self._config, self._video_tiling).decode(encoded)
 

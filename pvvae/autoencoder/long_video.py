@@ -1,11 +1,17 @@
 """Videos of any length and size through a VAE that takes clips of 1 + n * stride frames."""
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
+import pickle
+import tempfile
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from functools import partial
 from itertools import chain, islice
-from typing import NamedTuple
+from os import PathLike
+from pathlib import Path
+from typing import IO, Any, NamedTuple
 
 import numpy as np
 import torch
@@ -14,16 +20,109 @@ from torch import Tensor
 from torch.nn import functional as F
 
 from arch.interface import Backbone, Past, Posterior, Stream
+from arch.ranges import Length
 from arch.registry import SHIPPED
 from pvvae import distributed
-from pvvae.autoencoder.tile_pasts import TilePasts
-from pvvae.autoencoder.tiled import gain_of_tiles
-from pvvae.autoencoder.tiling import Tiles, Tiling, in_batches, tile_count
-from pvvae.autoencoder.trained_tiles import trained_tiling
+from pvvae.autoencoder.outputs import EncodedVideo
+from pvvae.autoencoder.tiling import (
+    Tiles,
+    Tiling,
+    decode_tiles,
+    encode_tiles,
+    gain_of_tiles,
+    in_batches,
+    tile_count,
+    trained_tiling,
+)
 from pvvae.data.video.pixels import to_pixels, to_uint8
+from pvvae.data.video.video import iterate_video, probe
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.stored_facts import Sizes
+from pvvae.pretrained.vae_folder import AutoencoderConfig
+from pvvae.user_values import as_uint8, whole_number
+
+# --- What each tile's layers remember from one chunk of a video to the next.
+
+IN_MEMORY = 2**27
+"""Bytes of pasts that a CPU keeps in memory. Ours: a small network needs no file at 720p."""
+
+
+class TilePasts:
+    """A queue of pasts that overflows into a temporary file.
+
+    Together, the pasts of all tiles are larger than that of the whole picture, since tiles overlap.
+    """
+
+    def __init__(self, device: torch.device, *, is_single: bool, gpu_bytes: int | None) -> None:
+        """Make an empty queue.
+
+        Args:
+            device: where the tensors are.
+            is_single: whether there will be only one past, which a file could not make smaller.
+            gpu_bytes: how much may stay on a GPU; None is what fits into half of its memory.
+        """
+        self._is_single, self._gpu_bytes = is_single, gpu_bytes
+        self._device, self._bytes = device, 0
+        self._kept: deque[Past] = deque()
+        self._file: IO[bytes] | None = None
+        self._read = 0
+
+    def put(self, past: Past) -> None:
+        """Add the next tile's past. All are added before the first is taken.
+
+        Raises:
+            ConfigError: if the temporary folder is full.
+        """
+        self._bytes += past_bytes(past)
+        if self._file is None and (self._is_single or self._has_room()):
+            self._kept.append(past)
+            return
+        try:
+            # Without a name, the file disappears with the process, however that ends.
+            self._file = self._file or tempfile.TemporaryFile()  # noqa: SIM115
+            pickle.dump(past, self._file, pickle.HIGHEST_PROTOCOL)
+            self._file.flush()
+        except OSError as error:
+            raise ConfigError(
+                f"{tempfile.gettempdir()}: cannot keep the tiles' earlier frames there "
+                f"({error.strerror}); set TMPDIR to a folder with more room"
+            ) from None
+
+    def take(self) -> Past:
+        """Remove and return the oldest past."""
+        if self._kept:
+            return self._kept.popleft()
+        assert self._file is not None
+        self._file.seek(self._read)
+        past: Past = pickle.load(self._file)
+        self._read = self._file.tell()
+        return past
+
+    def close(self) -> None:
+        """Free the memory and the file."""
+        self._kept.clear()
+        if self._file is not None:
+            self._file.close()
+
+    def _has_room(self) -> bool:
+        if self._device.type != "cuda":
+            return self._bytes <= IN_MEMORY
+        if self._gpu_bytes is not None:
+            return self._bytes <= self._gpu_bytes
+        # A GPU would wait for the disk, so it keeps what fits into half of its memory.
+        _, total = torch.cuda.mem_get_info(self._device)
+        return torch.cuda.memory_allocated(self._device) <= total / 2
+
+
+def past_bytes(past: Any) -> int:
+    """The size of all tensors in a past."""
+    if isinstance(past, Tensor):
+        return past.nbytes
+    return sum(map(past_bytes, past)) if isinstance(past, tuple | list) else 0
+
+
+# --- Videos of any length and size through a VAE that takes clips of 1 + n * stride frames.
 
 Frames = NDArray[np.uint8]
 """(T, H, W, 3)."""
@@ -306,3 +405,71 @@ def valid_length(vae: PredictiveVAE, frames: int, where: str) -> int:
         return vae.backbone.latent_frames(frames)
     except ValueError as error:
         raise ConfigError(f"{where}: {error}") from None
+
+
+# --- Whole videos of any length and size to latents, in the form that a denoiser learns, and back.
+
+
+@dataclass(frozen=True)
+class VideoCoder:
+    """Does the work of ``Autoencoder.encode_video`` and ``decode_video``, one clip at a time."""
+
+    vae: PredictiveVAE
+    config: AutoencoderConfig
+    tiling_for: Callable[[tuple[int, int]], Tiling | None]
+
+    @torch.no_grad()
+    def encode(self, video: Any, frames: int | None, normalized: bool) -> EncodedVideo:
+        """Pad the video by repeating its last frame, row and column, and encode each clip."""
+        if getattr(video, "requires_grad", False):
+            raise ConfigError("encode_video: passes no gradient; use encode, or detach the frames")
+        length = whole_number(
+            "frames", self.config.trained_frames if frames is None else frames, Length
+        )
+        valid_length(self.vae, length, "frames")
+        mean, std = self._statistics(normalized)
+        if isinstance(video, str | PathLike):
+            fps, video = probe(Path(video)).fps, iterate_video(Path(video))
+        else:
+            fps, video = None, as_uint8(video, "THW", where="encode_video: frames")
+        latents, shape = [], (0, 0, 0)
+        for clip in windows(video, length, length):
+            shape = shape[0] + len(clip), clip.shape[1], clip.shape[2]
+            x = fill(self.vae, to_pixels(clip.take(range(length), axis=0, mode="clip")))
+            tiling = self.tiling_for((x.shape[3], x.shape[4]))
+            z = encode_tiles(self.vae.backbone, x.to(next(self.vae.parameters())), tiling).mean
+            latents.append((z.float().cpu() - mean) / std)
+        if not latents:
+            raise ConfigError("encode_video: the video has no frames")
+        return EncodedVideo(torch.cat(latents), shape, fps, normalized)
+
+    @torch.no_grad()
+    def decode(self, encoded: EncodedVideo) -> Frames:
+        """Decode each clip, and cut the padding off."""
+        z, channels = getattr(encoded, "latents", None), self.config.z_dim
+        if z is None or z.ndim != 5 or z.shape[1] != channels:
+            raise ConfigError(
+                "decode_video: takes the result of encode_video; set its attribute latents to "
+                f"decode other latents (N, {channels}, t, h, w)"
+            )
+        mean, std = self._statistics(encoded.normalized)
+        (frames, height, width), cell = encoded.shape, self.config.scale_factor_spatial
+        tiling, clips = self.tiling_for((z.shape[3] * cell, z.shape[4] * cell)), []
+        for one in z.split(1):
+            own = (one.cpu() * std + mean).to(next(self.vae.parameters()))
+            x = decode_tiles(self.vae.backbone, own, tiling)
+            clips.append(to_uint8(x[..., :height, :width])[0])
+        return np.concatenate(clips)[:frames]
+
+    def _statistics(self, normalized: bool) -> tuple[Tensor, Tensor]:
+        mean, std = torch.tensor([self.config.latents_mean, self.config.latents_std])[
+            ..., None, None, None
+        ]
+        if not normalized:
+            return torch.zeros_like(mean), torch.ones_like(std)
+        if not mean.any() and (std == 1).all():
+            raise ConfigError(
+                "normalized: this VAE has no latent statistics; open its pipeline's folder, use "
+                "from_run(RUN, latents=LATENTS), or pass normalized=False"
+            )
+        return mean, std

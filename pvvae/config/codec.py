@@ -20,8 +20,29 @@ from typing import Annotated, Any, TypeVar, Union, get_args, get_origin
 from arch import ranges, registry
 from pvvae.config.overrides import merge
 from pvvae.config.reading import list_of_texts, read_config_file
-from pvvae.config.shipped import find_config
 from pvvae.errors import ConfigError, one_line, quoted, shown
+from pvvae.packages import HOME
+
+# --- Where the shipped configs are, in a wheel and in a checkout.
+
+PACKAGED = HOME.resolve() / "launchers" / "configs"
+"""Where setup.py puts them: a top-level ``configs`` in site-packages is another project's."""
+ROOT = PACKAGED if PACKAGED.is_dir() else HOME.resolve() / "configs"
+
+
+def find_config(name: str | Path, folder: Path = Path()) -> Path:
+    """The file ``name`` relative to ``folder`` or, failing that, the shipped ``configs/...``."""
+    path, shipped = folder / name, ROOT.parent / name
+    return shipped if not path.exists() and shipped_name(shipped) and shipped.is_file() else path
+
+
+def shipped_name(path: Path) -> str | None:
+    """``configs/...`` for a shipped config, wherever it is installed; None for any other file."""
+    whole = path.resolve()
+    return whole.relative_to(ROOT.parent).as_posix() if whole.is_relative_to(ROOT) else None
+
+
+# --- YAML to frozen dataclasses and back.
 
 ConfigT = TypeVar("ConfigT")
 
@@ -268,3 +289,43 @@ def _scalar(target: Any, data: Any, where: str) -> Any:
 def _article(target: Any) -> str:
     words = {int: "a whole number", float: "a number", bool: "true or false", str: "a text"}
     return words.get(target, f"a {getattr(target, '__name__', target)}")
+
+
+# --- Comparing configs across releases: a key that a stored config lacks has its default.
+
+
+def defaults_of(config: Any) -> dict[str, Any]:
+    """The default of each field of a dataclass that has one, as plain data."""
+    found = {}
+    for field in dataclasses.fields(config):
+        if field.default is not dataclasses.MISSING:
+            found[field.name] = encode(field.default)
+        elif field.default_factory is not dataclasses.MISSING:
+            found[field.name] = encode(field.default_factory())
+    return found
+
+
+def with_defaults(stored: Any, config: Any) -> Any:
+    """``stored`` plus the defaults of the keys that only ``config`` has, at any depth."""
+    if isinstance(stored, list) and isinstance(config, tuple) and len(stored) == len(config):
+        return [with_defaults(*pair) for pair in zip(stored, config, strict=True)]
+    if isinstance(stored, Mapping) and isinstance(config, Mapping):
+        return {key: with_defaults(item, config.get(key)) for key, item in stored.items()}
+    if not (isinstance(stored, Mapping) and dataclasses.is_dataclass(config)):
+        return stored
+    filled = {key: with_defaults(item, getattr(config, key, None)) for key, item in stored.items()}
+    # Where `encode` leaves a default out, it must stay out here, or the two would differ.
+    omitted = {f.name for f in dataclasses.fields(config) if omits_default(f)} - encode(
+        config
+    ).keys()
+    defaults = defaults_of(config).items()
+    return filled | {key: item for key, item in defaults if key not in {*stored, *omitted}}
+
+
+def restricted(plain: Any, other: Any) -> Any:
+    """``plain`` without the keys that ``other`` lacks, at any depth."""
+    if isinstance(plain, list) and isinstance(other, list) and len(plain) == len(other):
+        return [restricted(*pair) for pair in zip(plain, other, strict=True)]
+    if isinstance(plain, Mapping) and isinstance(other, Mapping):
+        return {key: restricted(item, other[key]) for key, item in plain.items() if key in other}
+    return plain

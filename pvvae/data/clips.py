@@ -1,11 +1,13 @@
 """Clips for training: the batch of any slot of any step, from shards to pixels in [-1, 1]."""
 
-from collections.abc import Iterator, Sequence
+from collections import deque
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing
 from copy import copy
 from dataclasses import dataclass, field
+from functools import lru_cache
 from itertools import islice
-from typing import Annotated
+from typing import Annotated, TypeVar
 
 import numpy as np
 import torch
@@ -15,19 +17,84 @@ from torch import Tensor
 from arch.ranges import Count, Positive, Range, Share, Workers
 from pvvae import distributed, seeding
 from pvvae.config import check_ranges
-from pvvae.data.fitting import FittingSamples
 from pvvae.data.held_out import HeldOutClips
-from pvvae.data.loading.batches import Batches, StoredBatch
-from pvvae.data.loading.clip_reader import ClipReader
-from pvvae.data.loading.sending import SentClips, one_ahead
-from pvvae.data.mixture import Mixture, MoreData, Samples, serving
+from pvvae.data.loader import Batches, ClipReader, StoredBatch
 from pvvae.data.random_crops import RandomCrops
-from pvvae.data.schedule import MOST_BUCKETS, Bucket, BucketPer, Schedule, SlotDraw
+from pvvae.data.schedule import (
+    MOST_BUCKETS,
+    Bucket,
+    BucketPer,
+    FittingSamples,
+    Mixture,
+    MoreData,
+    Samples,
+    Schedule,
+    SlotDraw,
+    serving,
+)
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.crops import Resize
 from pvvae.data.video.pixels import to_pixels
+from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 from pvvae.run.quarantine import Quarantine, Unusable
+
+# --- Batches on their way to the device: one ahead, as bytes, which become floats there.
+
+T = TypeVar("T")
+
+
+class SentClips:
+    """Clips that are copied to a device; if it is a GPU, out of pinned memory while it computes."""
+
+    def __init__(self, clips: Frames, device: torch.device) -> None:
+        """Send (B, T, H, W, 3), uint8, whose memory may be written to again at once."""
+        stored, self._arrival = torch.from_numpy(clips), None
+        if device.type != "cuda":
+            self._bytes = stored.clone()
+            return
+        copying = _copying(device)
+        with torch.cuda.stream(copying):
+            self._bytes = stored.pin_memory().to(device, non_blocking=True)
+            self._arrival = copying.record_event()
+
+    def arrived(self) -> Tensor:
+        """The clips on the device: what is computed from now on waits for them."""
+        if self._arrival is not None:
+            computing = torch.cuda.current_stream(self._bytes.device)
+            computing.wait_event(self._arrival)  # not for the stream: the next are on it already
+            self._bytes.record_stream(computing)  # until then no other copy gets their memory
+        return self._bytes
+
+    def pixels(self) -> Tensor:
+        """The clips as float32 (B, 3, T, H, W) in [-1, 1], made on the device."""
+        return to_pixels(self.arrived())
+
+
+@lru_cache
+def _copying(device: torch.device) -> torch.cuda.Stream:
+    """One for all copies: each stream keeps memory of its own."""
+    return torch.cuda.Stream(device)  # type: ignore[no-untyped-call]
+
+
+def one_ahead(items: Iterable[T]) -> Iterator[T]:
+    """Hand over each of ``items`` when the next has been taken.
+
+    What goes wrong with an item is raised in its turn, after those before it.
+    """
+    waiting: deque[T] = deque()
+    try:
+        for item in items:
+            waiting.append(item)
+            if len(waiting) > 1:
+                yield waiting.popleft()
+    except Exception:
+        yield from waiting
+        raise
+    yield from waiting
+
+
+# --- Clips for training: the batch of any slot of any step, from shards to pixels in [-1, 1].
 
 
 @dataclass(frozen=True, kw_only=True)

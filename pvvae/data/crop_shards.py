@@ -11,11 +11,11 @@ import numpy as np
 
 from pvvae.config.reading import file_digest
 from pvvae.data.held_out import HeldOutClips
-from pvvae.data.loading.ahead import read_all
+from pvvae.data.read_ahead import read_all
 from pvvae.data.shards import tars
 from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.shards.samples import Contents, Shard, columns_of, save_contents
-from pvvae.distributed.life import alive
+from pvvae.distributed.collectives import alive
 from pvvae.files import write_text
 
 CLIPS_PER_SHARD = 256

@@ -9,15 +9,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pvvae import seeding
-from pvvae.data.shards.clip import read_clip
-from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.index import ShardIndex, read_clip
 from pvvae.data.shards.samples import Sample
 from pvvae.data.shards.sizes import fitting, require_size
 from pvvae.data.video.crops import Crop
 from pvvae.data.video.video import Frames
 from pvvae.data.windows import SURELY, Windows, numbered, window_counts, window_lengths
 from pvvae.errors import ConfigError
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 from pvvae.run.quarantine import SAID
 
 

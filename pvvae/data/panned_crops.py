@@ -6,8 +6,7 @@ import numpy as np
 
 from pvvae import seeding
 from pvvae.data.held_out import CroppedClips, HeldOutClips
-from pvvae.data.video.camera_motion import write_between
-from pvvae.data.video.crops import Crop
+from pvvae.data.video.crops import Crop, write_between
 from pvvae.data.video.video import Frames
 
 SCALE = 0.75

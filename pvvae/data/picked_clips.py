@@ -10,7 +10,7 @@ from pvvae.config.reading import read_object
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 from pvvae.files import write_array, write_json
-from pvvae.run.overfitting import ORIGINS
+from pvvae.run.folder import ORIGINS
 
 FRAMES = "clips/source.npy"
 

@@ -5,8 +5,7 @@ import numpy as np
 from pvvae import seeding
 from pvvae.data.held_out import CroppedClips, HeldOutClips
 from pvvae.data.mirroring import is_sided
-from pvvae.data.video.camera_motion import write_moving
-from pvvae.data.video.crops import Crop
+from pvvae.data.video.crops import Crop, write_moving
 from pvvae.data.video.video import Frames
 
 

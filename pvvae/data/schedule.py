@@ -1,25 +1,184 @@
-"""Which clips, at which resolution, each slot of each step gets: a pure function of seed and place.
-
-In the paper "each process randomly samples a varying number of images or videos based on the
-resolution" (section 3.2). Here the unit is a slot, of which a process holds one or several: the
-number of processes appears nowhere, so any number of them trains on the same batches, and a run
-taken up at step k repeats no step before it.
-"""
+"""Which samples each micro-batch of each step gets, as a pure function of the seed and the step."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import Literal
+from itertools import accumulate
+from typing import Literal, NamedTuple
 
 import numpy as np
+from numpy.random import Generator
 from numpy.typing import NDArray
 
 from arch.ranges import Count, Length, Pixels, Positive
 from pvvae import seeding
 from pvvae.config import check_ranges
-from pvvae.data.dealing import Hand, SlotSize, deal
-from pvvae.data.permutation import hashed, permuted
+from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.sizes import Selection, fitting
 from pvvae.errors import ConfigError
+
+# --- Random permutations in constant memory, each place computed by itself.
+
+ROUNDS = 6
+"""Ours: four make a Feistel network a random permutation if its rounds are random functions (Luby
+and Rackoff, 1988); two more for rounds that are only good hashes."""
+FEW = 16
+"""Numbers up to which Python's own arithmetic takes less time than numpy's. Ours, measured."""
+_WORD = 2**64 - 1
+
+
+def hashed(numbers: NDArray[np.uint64]) -> NDArray[np.uint64]:
+    """SplitMix64's output function (Steele, Lea and Flood, OOPSLA 2014): one number for each."""
+    with np.errstate(over="ignore"):
+        z = (numbers ^ (numbers >> np.uint64(30))) * np.uint64(0xBF58476D1CE4E5B9)
+        z = (z ^ (z >> np.uint64(27))) * np.uint64(0x94D049BB133111EB)
+        return z ^ (z >> np.uint64(31))
+
+
+def permuted(places: NDArray[np.int64], count: int, *, seed: int, epoch: int) -> NDArray[np.int64]:
+    """Where the permutation of ``count`` numbers that belongs to seed and epoch has ``places``.
+
+    A Feistel network permutes the least power of four that is large enough; what lands outside is
+    sent through it again until it lies inside, which takes four passes at most on average.
+    """
+    half = np.uint64(max((count - 1).bit_length() + 1, 2) // 2)
+    mask = (np.uint64(1) << half) - np.uint64(1)
+    keys = [seeding.key(seed, "permutation", epoch, i) for i in range(ROUNDS)]
+    found = places.astype(np.uint64)
+    outside = np.arange(len(found))
+    while len(outside) > FEW:
+        left, right = found[outside] >> half, found[outside] & mask
+        for key in keys:
+            left, right = right, left ^ (hashed(right ^ np.uint64(key)) & mask)
+        found[outside] = (left << half) | right
+        outside = outside[found[outside] >= count]
+    for i in outside.tolist():
+        found[i] = _sent_through(int(found[i]), count, half=int(half), keys=keys)
+    return found.astype(np.int64)
+
+
+def _sent_through(number: int, count: int, *, half: int, keys: list[int]) -> int:
+    """One number, through the network until it lies below ``count``."""
+    mask = (1 << half) - 1
+    while True:
+        left, right = number >> half, number & mask
+        for key in keys:
+            z = right ^ key
+            z = ((z ^ (z >> 30)) * 0xBF58476D1CE4E5B9) & _WORD
+            z = ((z ^ (z >> 27)) * 0x94D049BB133111EB) & _WORD
+            left, right = right, left ^ ((z ^ (z >> 31)) & mask)
+        number = (left << half) | right
+        if number < count:
+            return number
+
+
+# --- Dealing the clips of a step to teams of processes, whatever their number.
+# Under ZeRO each process waits for the others at every pass through a network, so all teams get
+# equally many batches. A batch has clips of one shape.
+
+
+class SlotSize(NamedTuple):
+    """What is known of a slot before it is dealt."""
+
+    bucket: int
+    """Number of its clips' shape."""
+    clips: int
+    pixels: int
+    """Pixels of one clip, which stand for what it costs."""
+
+
+class Hand(NamedTuple):
+    """One batch."""
+
+    bucket: int
+    """Number of its clips' shape."""
+    places: NDArray[np.int64]
+    """(clips,) places of its clips in the step."""
+    first: int
+    """Place of the first clip of their slot; where slots are mixed, of the batch."""
+    pixels: int
+    """Pixels of one clip."""
+    counted: bool = True
+    """False of a copy that a team gets where there are fewer clips than batches."""
+
+    @property
+    def cost(self) -> int:
+        """Pixels of all its clips."""
+        return len(self.places) * self.pixels
+
+
+@lru_cache(maxsize=256)
+def deal(slots: tuple[SlotSize, ...], *, teams: int, mixed: bool) -> tuple[Hand, ...]:
+    """All batches of a step: the first of each team, then the second of each, and so on.
+
+    Slots that can be shared evenly are the batches. Otherwise the costliest batch is made as small
+    as it can be. A team with a costly batch gets cheap ones beside it, and all teams have clips of
+    one size at a time, as far as there are enough.
+
+    Args:
+        slots: of the step.
+        teams: that share it.
+        mixed: whether a batch may have clips of several slots.
+    """
+    firsts = accumulate((slot.clips for slot in slots[:-1]), initial=0)
+    whole = [
+        Hand(slot.bucket, np.arange(first, first + slot.clips), first, slot.pixels)
+        for slot, first in zip(slots, firsts, strict=True)
+    ]
+    if teams in (1, len(slots)):
+        return tuple(whole)
+    hands = whole if len(slots) % teams == 0 else _recut(whole, teams, mixed=mixed)
+    # Of as many pixels larger clips cost more, for attention sees more of them at once.
+    hands.sort(key=lambda hand: (hand.cost, hand.pixels), reverse=True)
+    hands += [hands[-1]._replace(counted=False)] * (-len(hands) % teams)
+    return _balanced(hands, teams)
+
+
+def _recut(whole: list[Hand], teams: int, *, mixed: bool) -> list[Hand]:
+    """Cut the clips into batches that teams can share evenly, or fewer if each has one clip."""
+    piles: dict[int, list[Hand]] = {}
+    for number, hand in enumerate(whole):
+        piles.setdefault(hand.bucket if mixed else number, []).append(hand)
+    return _cut(list(piles.values()), -(-len(whole) // teams) * teams)
+
+
+def _cut(piles: list[list[Hand]], batches: int) -> list[Hand]:
+    """The clips of all piles in as many batches, or in fewer where each has one clip."""
+    clips = [np.concatenate([hand.places for hand in pile]) for pile in piles]
+    cuts = [len(pile) for pile in piles]
+
+    def largest(i: int) -> int:
+        return -(-len(clips[i]) // cuts[i]) * piles[i][0].pixels
+
+    for _ in range(batches - sum(cuts)):
+        divisible = [i for i, places in enumerate(clips) if cuts[i] < len(places)]
+        if divisible:
+            cuts[max(divisible, key=largest)] += 1
+    return [
+        pile[0]._replace(places=part, first=pile[0].first if len(pile) == 1 else int(part[0]))
+        for pile, places, parts in zip(piles, clips, cuts, strict=True)
+        for part in np.array_split(places, parts)
+    ]
+
+
+def _balanced(hands: list[Hand], teams: int) -> tuple[Hand, ...]:
+    """Batches in falling order of cost, round by round to the team that has the least so far."""
+    dealt: list[Hand] = []
+    costs = [0] * teams
+    for start in range(0, len(hands), teams):
+        poorest_first = sorted(range(teams), key=costs.__getitem__)
+        given = dict(zip(poorest_first, hands[start : start + teams], strict=True))
+        dealt += [given[team] for team in range(teams)]
+        costs = [cost + given[team].cost for team, cost in enumerate(costs)]
+    return tuple(dealt)
+
+
+# --- Which clips, at which resolution, each slot of each step gets: a pure function of seed and
+# place.
+# In the paper "each process randomly samples a varying number of images or videos based on the
+# resolution" (section 3.2). Here the unit is a slot, of which a process holds one or several: the
+# number of processes appears nowhere, so any number of them trains on the same batches, and a run
+# taken up at step k repeats no step before it.
 
 _FAR = 1 << 40
 """Positions between the data of a run and its data after a rollback: more than any run uses."""
@@ -278,3 +437,167 @@ def _check(buckets: Sequence[Bucket], *, num_samples: int, image_ratio: float) -
             f"data.image_ratio: at {image_ratio:g} no {never} bucket is ever used; choose a value "
             f"between 0 and 1, or remove the {never} buckets"
         )
+
+
+# --- Mixtures of data sets: which sample stands at which place, by the sets' weights.
+
+BLOCK = 1024
+"""Places among which every folder has its share exactly. Ours: weights are met to a thousandth."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class MoreData:
+    """A folder of shards beside ``train``."""
+
+    train: str
+    """Folder of shards."""
+    weight: Positive = 1.0
+    """Sampling weight of this data set, regardless of its size; ``data.weight`` is that of
+    ``data.train``."""
+    buckets: Literal["all", "image", "video"] = "all"
+    """Which buckets draw from this data set: all, only image buckets, or only video buckets. Where
+    a folder is for one kind alone, that kind takes from such folders alone: images and videos each
+    have their own."""
+
+    def __post_init__(self) -> None:
+        check_ranges(self)
+
+
+def serving(folders: Sequence[MoreData], bucket: Bucket) -> list[int]:
+    """Numbers of the folders that a bucket takes from: those for its kind alone, if there are."""
+    kind = "image" if bucket.is_image else "video"
+    own = [i for i, folder in enumerate(folders) if folder.buckets == kind]
+    return own or [i for i, folder in enumerate(folders) if folder.buckets == "all"]
+
+
+class Samples:
+    """The samples of one or several folders under one numbering."""
+
+    def __init__(self, indexes: Sequence[ShardIndex]) -> None:
+        """In the order of the folders."""
+        self.indexes = tuple(indexes)
+        self._ends = np.cumsum([len(index) for index in indexes])
+
+    def __len__(self) -> int:
+        return int(self._ends[-1])
+
+    def numbers(self, folder: int) -> range:
+        """The samples of a folder."""
+        end = int(self._ends[folder])
+        return range(end - len(self.indexes[folder]), end)
+
+    def folder_of(self, i: int) -> int:
+        """The folder that sample ``i`` lies in."""
+        return int(np.searchsorted(self._ends, i, side="right"))
+
+    def at(self, i: int) -> tuple[ShardIndex, int]:
+        """The index of sample ``i``, and its number there."""
+        folder = self.folder_of(i)
+        return self.indexes[folder], i - self.numbers(folder).start
+
+    def name(self, i: int) -> str:
+        """Shard and key of a sample, for messages."""
+        index, number = self.at(i)
+        return index.name(number)
+
+
+class Mixture:
+    """An endless sequence over folders of which each has its share; each epoch of one is shuffled.
+
+    Any place is found without the ones before it: among ``BLOCK`` places each folder has as many as
+    its weight says, in an order that belongs to the block.
+    """
+
+    def __init__(self, numbers: Sequence[range], weights: Sequence[float], *, seed: int) -> None:
+        """Samples of each folder, and how often they are drawn.
+
+        Raises:
+            ConfigError: for a folder that would never be drawn.
+        """
+        self._numbers, self._seed = tuple(numbers), seed
+        shares = BLOCK * np.array(weights) / sum(weights)
+        counts = np.floor(shares).astype(np.int64)
+        missing = BLOCK - int(counts.sum())
+        counts[np.argsort(counts - shares, kind="stable")[:missing]] += 1
+        if not counts.all():
+            raise ConfigError(
+                f"data.more: a weight is below 1/{BLOCK} of all weights, so its folder would never "
+                "be drawn; raise it or leave the folder out"
+            )
+        self._ends = np.cumsum(counts)
+
+    def sample_ids(self, places: NDArray[np.int64]) -> NDArray[np.int64]:
+        """The samples at ``places`` of the sequence."""
+        found = np.empty(len(places), np.int64)
+        blocks, within = np.divmod(places, BLOCK)
+        for block in np.unique(blocks).tolist():
+            here = np.flatnonzero(blocks == block)
+            turns = permuted(within[here], BLOCK, seed=self._seed, epoch=block)
+            folders = np.searchsorted(self._ends, turns, side="right")
+            for folder in np.unique(folders).tolist():
+                mine = folders == folder
+                found[here[mine]] = self._samples_of(folder, block, turns[mine])
+        return found
+
+    def _samples_of(self, folder: int, block: int, turns: NDArray[np.int64]) -> NDArray[np.int64]:
+        """The folder's samples at places of a block that are its own."""
+        begin = int(self._ends[folder - 1]) if folder else 0
+        each, numbers = int(self._ends[folder]) - begin, self._numbers[folder]
+        epochs, places = np.divmod(block * each + turns - begin, len(numbers))
+        chosen = np.empty(len(turns), np.int64)
+        for epoch in np.unique(epochs).tolist():
+            mine = epochs == epoch
+            key = epoch * len(self._numbers) + folder
+            chosen[mine] = permuted(places[mine], len(numbers), seed=self._seed + 1, epoch=key)
+        return numbers.start + chosen
+
+
+# --- Data sets of mixed sizes and lengths: every bucket gets clips that it can take.
+
+
+class FittingSamples:
+    """Which samples a bucket can take, as far as the indexes know their sizes and rates."""
+
+    def __init__(self, samples: Samples, *, seed: int) -> None:
+        """All of them, until :meth:`look` has found others."""
+        self.samples, self._seed = samples, seed
+        self._some: dict[tuple[Bucket, int], Selection] = {}
+
+    def look(self, bucket: Bucket, folder: int, *, stride: int, fps: float | None) -> None:
+        """Find those of a folder that have clips of the bucket, by ``stride`` or by ``fps``.
+
+        Says how many have none, and why.
+
+        Raises:
+            ConfigError: if none has.
+        """
+        index = self.samples.indexes[folder]
+        frames = bucket.span(stride) if fps is None else bucket.frames
+        found = fitting(index, frames=frames, height=bucket.height, width=bucket.width, fps=fps)
+        if found is not None:
+            self._some[bucket, folder] = found
+
+    def draw(self, bucket: Bucket, folder: int, generator: Generator, count: int) -> list[int]:
+        """``count`` samples of a folder that the bucket can take, each drawn by itself."""
+        numbers = self.samples.numbers(folder)
+        some = self._some.get((bucket, folder))
+        if some is None:
+            return [numbers[i] for i in generator.integers(len(numbers), size=count).tolist()]
+        return [numbers[some[i]] for i in generator.integers(len(some), size=count).tolist()]
+
+    def replaced(self, ids: NDArray[np.int64], draw: SlotDraw) -> NDArray[np.int64]:
+        """``ids``, in which others of the same folder stand for samples that do not fit.
+
+        Which ones follows from seed and position alone.
+        """
+        ids = ids.copy()
+        for (bucket, folder), some in self._some.items():
+            if bucket != draw.bucket:
+                continue
+            numbers = self.samples.numbers(folder)
+            own = np.flatnonzero((ids >= numbers.start) & (ids < numbers.stop))
+            for row in own[~some.has(ids[own] - numbers.start)].tolist():
+                place = int(draw.positions[row])
+                generator = seeding.numpy_generator(self._seed, "fitting", place)
+                (ids[row],) = self.draw(bucket, folder, generator, 1)
+        return ids

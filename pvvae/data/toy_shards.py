@@ -16,9 +16,9 @@ import numpy as np
 from pvvae import formats
 from pvvae.config.reading import read_object
 from pvvae.data.shards import tars
-from pvvae.data.shards.digests import stored_digest
 from pvvae.data.shards.index import BALL, PACKED_INDEX, ShardIndex
 from pvvae.data.shards.samples import Contents, Sample, Shard, columns_of, read_index, save_contents
+from pvvae.data.shards.tars import stored_digest
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.toy.shapes import CLASSES, SIDE, draw

@@ -1,18 +1,63 @@
-"""The clips that a training run is measured on: read once, when it starts."""
+"""The held-out clips that validate a run: which of them guide choices, and reading them once."""
 
 from collections.abc import Callable, Generator, Sequence
 from contextlib import closing
+from statistics import fmean
 from typing import Generic, TypeVar, cast
 
-from pvvae import distributed
+from pvvae import distributed, seeding
 from pvvae.data.held_out import HeldOutClips, say_left_out
-from pvvae.data.loading.ahead import read_ahead
+from pvvae.data.read_ahead import read_ahead
+from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.video import Frames
-from pvvae.distributed.life import alive
-from pvvae.distributed.slots import numbers_of_team
+from pvvae.distributed.collectives import alive
+from pvvae.distributed.micro_batches import numbers_of_team
 from pvvae.errors import ConfigError
 
+# --- Dividing a run's held-out clips into those that guide choices and those that are reported.
+
 T = TypeVar("T")
+TEST = "test_"
+"""Prefix of the metrics of the held-out clips that are no validation clips."""
+
+
+class ValidationSplit:
+    """Which of the measured clips are validation clips; the others are test clips."""
+
+    def __init__(self, shards: str, clips: Sequence[int]) -> None:
+        """``shards`` is a subset of the held-out folder, and ``clips`` has the measured clips' ids.
+
+        Raises:
+            ConfigError: if one side would be empty.
+        """
+        index = ShardIndex.open(shards, cut=True)
+        names = zip(index.column("key").tolist(), index.column("source").tolist(), strict=True)
+        inside = {clip_id(key.decode(), source.decode()) for key, source in names}
+        self._validates = [clip in inside for clip in clips]
+        if len(set(self._validates)) < 2:
+            raise ConfigError(
+                f"validation: {shards} has {sum(self._validates)} of the {len(clips)} held-out "
+                "clips that are measured, but needs some and not all; measure more clips, or make "
+                "it with `pvvae data subset HELD_OUT --videos --fraction 1/2`"
+            )
+
+    def mean(self, values: Sequence[float], *, test: bool) -> float:
+        """The mean over one side of a value for each measured clip."""
+        return fmean(self.side(values, test=test))
+
+    def side(self, values: Sequence[T], *, test: bool) -> list[T]:
+        """The values of one side's clips, given one for each measured clip."""
+        pairs = zip(values, self._validates, strict=True)
+        return [value for value, validates in pairs if validates != test]
+
+
+def clip_id(key: str, source: str) -> int:
+    """The number by which a latent names its clip, from the clip's key and source video."""
+    return seeding.key(0, "clip", key, source)
+
+
+# --- The clips that a training run is measured on: read once, when it starts.
+
 ReadInOrder = Callable[[Sequence[int]], Generator[T | ConfigError, None, None]]
 """Gives the clips of some numbers one by one, or says why one cannot be read."""
 

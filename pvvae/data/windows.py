@@ -6,7 +6,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pvvae.data.shards.index import ShardIndex
-from pvvae.data.shards.rates import unfit
+from pvvae.data.shards.sizes import unfit
 
 Windows = Literal["all", "first"]
 SURELY = 0.25

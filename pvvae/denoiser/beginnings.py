@@ -18,8 +18,8 @@ from pvvae.data.video.images import IMAGE_SUFFIXES, is_animation, read_image
 from pvvae.data.video.video import VIDEO_SUFFIXES, Frames, iterate_video, probe
 from pvvae.denoiser.samples import read_sample
 from pvvae.errors import ConfigError
-from pvvae.pretrained.generator_facts import GeneratorFacts
-from pvvae.run.progress_bar import say
+from pvvae.pretrained.generator_files import GeneratorFacts
+from pvvae.run.progress import say
 
 SUFFIXES = VIDEO_SUFFIXES | IMAGE_SUFFIXES | {".npy"}
 BLENDED_BELOW = 0.8

@@ -12,14 +12,14 @@ from arch.interface import Denoiser, DenoiserConfig
 from arch.ranges import Count, Range, Share, Steps
 from pvvae import seeding
 from pvvae.config import check_ranges
-from pvvae.data.latent_captions import latent_captions
-from pvvae.data.latent_shards import LatentDataset
-from pvvae.denoiser.latent_source import CachedLatents, Demand, LatentSource
+from pvvae.data.latents.batches import CachedLatents, Demand, LatentSource
+from pvvae.data.latents.captions import latent_captions
+from pvvae.data.latents.shards import LatentDataset
 from pvvae.denoiser.loss import PLAIN, LossConfig, with_terms
 from pvvae.denoiser.online_latents import OnlineConfig, OnlineLatents
 from pvvae.denoiser.rectified_flow import SamplerConfig
-from pvvae.denoiser.validation_fvd import SampleFVDConfig
-from pvvae.distributed.slots import check_clips, check_sharing
+from pvvae.denoiser.validation import SampleFVDConfig
+from pvvae.distributed.micro_batches import check_clips, check_sharing
 from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import ConfigError
@@ -29,7 +29,7 @@ from pvvae.run.run import RunConfig
 from pvvae.training.branch import branch_point
 from pvvae.training.loop import LoopConfig
 from pvvae.training.monitoring.monitor import MonitorConfig
-from pvvae.training.tuning import TuningConfig
+from pvvae.training.trainer import TuningConfig
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -10,10 +10,10 @@ from torch import Tensor
 
 from arch.interface import Backbone, Denoiser
 from pvvae import distributed, seeding
-from pvvae.data.latent_scale import LatentScale
-from pvvae.denoiser.latent_source import LatentSource
+from pvvae.data.latents.batches import LatentSource
+from pvvae.data.latents.metadata import LatentScale
 from pvvae.denoiser.latte_latents import check_decoder
-from pvvae.pretrained.generator_facts import latents_of
+from pvvae.pretrained.generator_files import latents_of
 from pvvae.pretrained.learned_latents import latent_record
 from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.folder import checkpoint_folders

@@ -1,6 +1,6 @@
-"""A generator: a trained denoiser with its metadata and VAE, from a run, export or the box."""
+"""A generator is a trained denoiser with its metadata and its VAE. This loads and exports one."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
@@ -10,7 +10,7 @@ import torch
 from arch import registry
 from arch.interface import Backbone, Denoiser, PeerConfig
 from pvvae import config as codec
-from pvvae.data.latent_scale import LatentScale, encoder_digest
+from pvvae.data.latents.metadata import LatentScale, encoder_digest
 from pvvae.data.video.video import SAMPLE_FPS
 from pvvae.denoiser.latte_latents import check_decoder, check_guided, latte_vaes
 from pvvae.denoiser.plugins import SolverConfig
@@ -20,14 +20,18 @@ from pvvae.errors import ConfigError, quoted
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import located
 from pvvae.pretrained.denoisers import generator_facts, load_denoiser
-from pvvae.pretrained.generator_facts import GeneratorFacts
-from pvvae.pretrained.pipeline_folder import is_pipeline
-from pvvae.pretrained.runs import load_vae
+from pvvae.pretrained.generator_files import FileRecord, GeneratorFacts, is_pipeline, write_pipeline
+from pvvae.pretrained.runs import load_vae, trained_frames, trained_sizes, vae_config
 from pvvae.pretrained.scored_runs import scored_generator
 from pvvae.pretrained.text_encoder import TextConfig, TextEncoder
+from pvvae.pretrained.vae_folder import AutoencoderConfig, describe
 from pvvae.pretrained.vae_source import open_vae
+from pvvae.run.fingerprints import places_of
 from pvvae.run.folder import checkpoint_folders, is_run, step_of_folder
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
+from pvvae.vae.predictor import prediction_facts
+
+# --- A generator: a trained denoiser with its metadata and VAE, from a run, export or the box.
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -250,3 +254,140 @@ def _versions(source: str | PeerConfig) -> Iterator[tuple[int | None, Predictive
     if isinstance(source, str):
         for folder in checkpoint_folders(Path(source) / "checkpoints")[-2::-1]:
             yield step_of_folder(folder), load_vae(Path(source), step=step_of_folder(folder))
+
+
+# --- The class of each sample, chosen by name.
+
+
+def class_choices(generator: Sampleable, asked: Sequence[str]) -> list[int]:
+    """Labels to draw from: those of ``asked`` in its order, or all that were learned.
+
+    Raises:
+        ConfigError: for a class that the generator did not learn.
+    """
+    classes = generator.classes
+    names = [classes[i] for i in generator.scale.learned] if classes else []
+    unknown = [name for name in asked if name not in names]
+    if unknown:
+        known = ", ".join(names) or f"none, for {generator.name} learned without classes"
+        what = "no clip was learned of" if unknown[0] in classes else "no class is called"
+        raise ConfigError(f"classes: {what} {unknown[0]!r}; known: {known}")
+    return [classes.index(name) for name in asked or names]
+
+
+def continued_label(
+    generator: Sampleable, own: str | None, *, asked: Sequence[str], where: str
+) -> int:
+    """The label under which a clip is continued. It is never drawn at random.
+
+    Args:
+        generator: continues the clip.
+        own: the clip's class, which is taken if it was learned; otherwise "no class" is.
+        asked: a single class overrides the clip's own; of several, the clip's must be one.
+        where: the clip, for messages.
+
+    Raises:
+        ConfigError: if that leaves no label.
+    """
+    if not generator.classes:
+        return 0
+    if len(asked) == 1:
+        return generator.classes.index(asked[0])
+    if own in (asked or generator.classes) and own not in generator.facts.empty_classes:
+        return generator.classes.index(own)
+    if asked:
+        raise ConfigError(f"classes: {where} is of none of them; name one class for all, or none")
+    if not generator.facts.null_label:
+        raise ConfigError(
+            f"classes: {generator.name} was trained with label_dropout: 0, so it needs a class, "
+            f"and {where} has none that it knows; name one"
+        )
+    return len(generator.classes)
+
+
+def split_classes(text: str, known: Sequence[str]) -> tuple[str, ...]:
+    """The names in a comma-separated list, where ``known`` names may contain commas."""
+    pieces, names = text.split(","), []
+    while pieces:
+        joined = (n for n in range(len(pieces), 0, -1) if ",".join(pieces[:n]) in known)
+        count = next(joined, 1)
+        names.append(",".join(pieces[:count]))
+        pieces = pieces[count:]
+    return tuple(name for name in names if name)
+
+
+# --- Exporting a generator: as a pipeline with its VAE, or as the metadata of a single file.
+
+
+def export_generator(
+    generator: Generator,
+    folder: Path,
+    *,
+    vae: Path | None = None,
+    step: int | None = None,
+    average: bool = True,
+) -> AutoencoderConfig:
+    """Write a generator as a pipeline of diffusers; the config of the VAE in it.
+
+    Args:
+        generator: is exported.
+        folder: is filled.
+        vae: replaces the generator's own, and must have the same encoder.
+        step: of a run's checkpoint; None means the newest.
+        average: whether to take a run's averaged weights.
+
+    Raises:
+        ConfigError: if the VAE is gone, has another encoder, or is another project's.
+    """
+    if folder.is_file():
+        raise ConfigError(f"{folder}: is a file; name a folder")
+    if vae is None:
+        source, network = generator.own_vae(key="--vae")
+    else:
+        source, network = str(vae), generator.vae(str(vae), key="--vae")
+    if not isinstance(source, str):
+        raise ConfigError(
+            f"{generator.name}: its VAE is {source.name}, whose code is another project's; export "
+            "the denoiser alone, to a .safetensors file"
+        )
+    facts = generator.facts
+    if not facts.data_std:
+        say(
+            f"{generator.name}: the deviations of its latents are unknown, so the exported VAE has "
+            "latents_mean 0 and latents_std 1; the pipeline does not use them"
+        )
+    config = describe(
+        network,
+        vae_config(Path(source))[0],
+        mean=facts.mean if facts.data_std else None,
+        std=facts.data_std,
+        measured_on="the generator's training clips" if facts.data_std else None,
+        trained_frames=trained_frames(Path(source)),
+        trained_sizes=trained_sizes(Path(source)),
+    ).with_prediction(prediction_facts(Path(source)))
+    if facts.text is not None and Path(facts.text.model).is_absolute():  # the export has a copy
+        facts = replace(facts, text=replace(facts.text, model=Path(facts.text.model).name))
+    write_pipeline(
+        folder,
+        # No digest: the pipeline may be saved again in another precision.
+        facts=replace(facts, encoder="", denoiser=facts.denoiser.portable()),
+        weights=generator.denoiser(step=step, average=average).state_dict(),
+        vae=network,
+        vae_config=config,
+        text_encoder=None if facts.text is None else generator.text_encoder(),
+    )
+    return config
+
+
+def generator_metadata(run: Path, *, out: Path) -> dict[str, str]:
+    """Metadata with which the denoiser of ``run`` can sample from the file ``out``."""
+    try:
+        generator = open_as_scored(run)
+        own = next(iter(latte_vaes(Path(generator.name))), None)
+        facts, vae = generator.facts, own if generator.decoder is None else str(generator.decoder)
+    except ConfigError as error:
+        say(f"{out}: has only the weights, and cannot sample: {error}")
+        return {}
+    if isinstance(vae, str):
+        vae = places_of(vae, run=out.parent)[0]
+    return FileRecord(facts=facts, vae=vae).metadata()

@@ -12,11 +12,11 @@ from torch import Tensor
 
 from arch.interface import Backbone, Posterior
 from pvvae import distributed
-from pvvae.denoiser.latent_source import LatentSource
+from pvvae.data.latents.batches import LatentSource
 from pvvae.denoiser.rollout import frames_of
 from pvvae.errors import ConfigError
 from pvvae.pretrained.vae_source import bare_backbone, open_vae
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 
 def encode_given_alone(backbone: Backbone, x: Tensor, *, known: int) -> Posterior:

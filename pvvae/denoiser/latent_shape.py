@@ -9,7 +9,7 @@ from typing import Any
 from arch.interface import DenoiserConfig
 from arch.registry import lookup
 from pvvae import config as codec
-from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.latents.shards import LatentDataset
 from pvvae.data.shards.index import ShardIndex
 from pvvae.denoiser.online_latents import OnlineConfig
 from pvvae.errors import ConfigError

@@ -6,15 +6,19 @@
 from pathlib import Path
 
 from arch.interface import PeerConfig
-from pvvae.data.latent_scale import LatentScale, encoder_digest
+from pvvae.data.latents.metadata import LatentScale, encoder_digest
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.box import is_boxed_latte, listed_latte, located
-from pvvae.pretrained.denoiser_file import file_record, is_denoiser_file
 from pvvae.pretrained.denoisers import denoiser_config, generator_facts
-from pvvae.pretrained.generator_facts import GeneratorFacts
+from pvvae.pretrained.generator_files import (
+    VAE,
+    GeneratorFacts,
+    file_record,
+    is_denoiser_file,
+    is_pipeline,
+)
 from pvvae.pretrained.learned_latents import latent_record
-from pvvae.pretrained.pipeline_folder import VAE, is_pipeline
 from pvvae.pretrained.stored_facts import MANIFEST
 from pvvae.run.folder import run_of
 

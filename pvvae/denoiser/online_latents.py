@@ -17,18 +17,10 @@ from arch.ranges import Count, Positive, Range, Share, Workers
 from pvvae import distributed
 from pvvae.config import check_ranges
 from pvvae.config.reading import expected_form, read_object
-from pvvae.data.channel_statistics import ChannelStatistics
 from pvvae.data.clip_shape import ClipShape
 from pvvae.data.clips import DataConfig, TrainingClips
 from pvvae.data.held_out import HeldOutClips, say_left_out
-from pvvae.data.latent_scale import LatentScale, encoder_digest
-from pvvae.data.loading.ahead import read_ahead
-from pvvae.data.schedule import Bucket
-from pvvae.data.validation_clips import ValidationClips, frames_of
-from pvvae.data.validation_split import clip_id
-from pvvae.data.video.pixels import to_pixels
-from pvvae.data.video.video import Frames
-from pvvae.denoiser.latent_source import (
+from pvvae.data.latents.batches import (
     EXAMINED,
     Demand,
     LatentBatch,
@@ -36,7 +28,13 @@ from pvvae.denoiser.latent_source import (
     SourceCaptions,
     spread,
 )
-from pvvae.distributed.slots import map_over_teams, numbers_of_team
+from pvvae.data.latents.metadata import ChannelStatistics, LatentScale, encoder_digest
+from pvvae.data.read_ahead import read_ahead
+from pvvae.data.schedule import Bucket
+from pvvae.data.validation_clips import ValidationClips, clip_id, frames_of
+from pvvae.data.video.pixels import to_pixels
+from pvvae.data.video.video import Frames
+from pvvae.distributed.micro_batches import map_over_teams, numbers_of_team
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.pretrained.learned_latents import MEASURED

@@ -13,10 +13,10 @@ from torch import Tensor
 
 from arch.interface import Backbone
 from pvvae.data.clip_shape import latent_grid
-from pvvae.data.latent_scale import LatentScale
+from pvvae.data.latents.metadata import LatentScale
 from pvvae.errors import ConfigError
 from pvvae.metrics.i3d import MIN_FRAMES
-from pvvae.pretrained.generator_facts import GeneratorFacts
+from pvvae.pretrained.generator_files import GeneratorFacts
 
 MOST_PIXELS = 4096 * 4096
 """Of a sample's frame. Ours: twice a frame of 4K video, and 256 times one of the paper."""

@@ -9,14 +9,14 @@ from typing import Literal
 import numpy as np
 
 from pvvae.config.reading import expected_form, read_json
-from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
-from pvvae.data.video.writers import (
+from pvvae.data.video.clip_files import (
     CONTACT_SHEET,
     contact_sheet,
     write_frames,
     write_gif,
     write_mp4,
 )
+from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
 from pvvae.errors import ConfigError
 
 Shown = Literal["mp4", "gif", "frames", "sheet"]

@@ -8,17 +8,16 @@ import torch
 from torch import Tensor
 
 from arch.interface import Denoiser
-from pvvae.data.latent_shards import LatentDataset
-from pvvae.data.latent_subset import latent_subset
+from pvvae.data.latents.batches import spread
+from pvvae.data.latents.shards import LatentDataset, latent_subset
 from pvvae.denoiser.config import fresh_denoiser
 from pvvae.denoiser.data_fit import FIT_CELLS, clips_with, fitted_start
 from pvvae.denoiser.generator import Generator
-from pvvae.denoiser.latent_source import spread
 from pvvae.errors import ConfigError
 from pvvae.pretrained.denoisers import start_denoiser
+from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import is_run, read_config
-from pvvae.run.places import path_in_run
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 
 def untrained_denoiser(generator: Generator) -> Denoiser:

@@ -11,35 +11,92 @@ import torch
 from torch import Tensor
 
 from arch.interface import Text
-from arch.layers.transfer import to_device
+from arch.layers.devices import to_device
 from pvvae import distributed, seeding
-from pvvae.data.data_facts import record_data
-from pvvae.data.idle_teams import say_idle
-from pvvae.data.validation_split import TEST, ValidationSplit
+from pvvae.data.latents.batches import LatentBatch, SourceCaptions
+from pvvae.data.latents.captions import REMEDY
+from pvvae.data.mirroring import names_a_side
+from pvvae.data.usage import record_data, say_idle
+from pvvae.data.validation_clips import TEST, ValidationSplit
 from pvvae.denoiser.config import DenoiserTrainingConfig, build_denoiser, open_latents
 from pvvae.denoiser.data_fit import DenoiserFit
 from pvvae.denoiser.given_latents import leaking_backbone, with_encoded_prefixes
-from pvvae.denoiser.latent_source import LatentBatch
 from pvvae.denoiser.loss import FLOW, Noised, denoising_losses, with_terms
-from pvvae.denoiser.rectified_flow import drop_labels
-from pvvae.denoiser.steps_to_fvd import steps_to_fvd
-from pvvae.denoiser.text_training import check_captions, say_captions, shuffled, text_gain
-from pvvae.denoiser.times import TIME_LAWS, shift_of, shifted
-from pvvae.denoiser.validation_fvd import SampleFVD
+from pvvae.denoiser.rectified_flow import TIME_LAWS, drop_labels, shift_of, shifted
+from pvvae.denoiser.validation import SampleFVD, steps_to_fvd
 from pvvae.distributed.collectives import once
-from pvvae.distributed.slots import map_over_teams, numbers_of_team, process_slots, teams_of
+from pvvae.distributed.micro_batches import map_over_teams, numbers_of_team, process_slots, teams_of
 from pvvae.engine import Engine, KernelFlags, share_clips, step_all_or_none
-from pvvae.pretrained.generator_facts import latents_of
+from pvvae.errors import ConfigError
+from pvvae.metrics.intervals import mean_interval
+from pvvae.pretrained.generator_files import latents_of
 from pvvae.pretrained.learned_latents import check_same_captions, keep_latents
 from pvvae.pretrained.text_encoder import TextEncoder
 from pvvae.run import checkpoints
 from pvvae.run.folder import read_metrics
+from pvvae.run.progress import say
 from pvvae.run.run import Run
 from pvvae.training.branch import start_branch
 from pvvae.training.loop import run_loop, write_snapshot
-from pvvae.training.monitoring.flops import CountFlops, SlotWork, Work, peak_flops, say_attention
-from pvvae.training.monitoring.slow_steps import Planned
-from pvvae.training.monitoring.throughput import Wait
+from pvvae.training.monitoring.alerts import Planned
+from pvvae.training.monitoring.throughput import (
+    CountFlops,
+    SlotWork,
+    Wait,
+    Work,
+    peak_flops,
+    say_attention,
+)
+
+# --- Text in a denoiser's training: checking the captions, and measuring whether they are used.
+
+
+def check_captions(captions: SourceCaptions) -> None:
+    """Raise ConfigError if no training clip has a caption."""
+    if not any(captions.train):
+        raise ConfigError(
+            "text: none of the training clips has a caption; extract the latents again from clips "
+            "that have, or set text=null"
+        )
+
+
+def say_captions(captions: SourceCaptions, encoder: TextEncoder) -> None:
+    """Count the captions that are missing, cut, unreadable, or made wrong by mirroring."""
+    present = [caption for caption in captions.train if caption]
+    lines = [encoder.losses(list(dict.fromkeys(present)), what="different captions examined")]
+    if empty := len(captions.train) - len(present):
+        lines.append(f"{empty:,} of {len(captions.train):,} clips examined have no caption")
+    if captions.mirrored and (sided := sum(map(names_a_side, present))):
+        lines.append(
+            f"{sided:,} of {len(present):,} captions examined say left or right, but clips are "
+            f"mirrored; {REMEDY}"
+        )
+    for line in filter(None, lines):
+        say(f"text: {line}")
+
+
+def shuffled(captions: Sequence[str]) -> list[str | None]:
+    """For each clip, another clip's different caption; None if it has none, or all are the same."""
+    found: list[str | None] = []
+    for index, own in enumerate(captions):
+        others = [caption for caption in captions if own and caption not in ("", own)]
+        generator = seeding.numpy_generator(0, "shuffled caption", index)
+        found.append(others[generator.integers(len(others))] if others else None)
+    return found
+
+
+def text_gain(differences: Sequence[float]) -> dict[str, float]:
+    """The mean of each clip's loss with a wrong caption minus that with its own, and its 95%
+    interval over clips. It is 0 for a denoiser that ignores text."""
+    if not differences:
+        return {}
+    values = {"text_gain": sum(differences) / len(differences)}
+    if (interval := mean_interval(differences, seed=0)) is not None:
+        values |= {"text_gain_low": interval[0], "text_gain_high": interval[1]}
+    return values
+
+
+# --- The training step of the denoiser: rectified flow on normalised latents (section 4.1).
 
 VALIDATION_TIMES = (0.1, 0.3, 0.5, 0.7, 0.9)
 """Times at which the validation loss is measured: evenly spaced, without the two ends."""

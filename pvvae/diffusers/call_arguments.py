@@ -1,19 +1,141 @@
 """The arguments of a call of ``PVPipeline``, turned into one value for each video."""
 
+import io
+import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Any
 
+import numpy as np
 import torch
+from PIL import Image
+from torch import Tensor
 
+from pvvae.data.video.images import ORIENTATION, read_image
+from pvvae.data.video.video import Frames
 from pvvae.denoiser.beginnings import (
     Beginnings,
+    media_files,
 )
-from pvvae.denoiser.classes import class_choices, continued_label
-from pvvae.denoiser.generator import Sampleable
+from pvvae.denoiser.generator import Sampleable, class_choices, continued_label
 from pvvae.denoiser.sampling import Labels
-from pvvae.diffusers.given_frames import Given, given_first, given_images, given_videos
 from pvvae.errors import ConfigError
+
+# --- The images and videos that ``PVPipeline`` continues, in every form that diffusers takes.
+
+Given = Path | Frames
+"""What one video begins with: a file, or frames (T, H, W, 3)."""
+
+
+def given_images(images: Any) -> list[Given]:
+    """A beginning for each of ``images``: one image, or a batch of them."""
+    if _is_list(images) or (isinstance(images, np.ndarray | Tensor) and images.ndim == 4):
+        return [given for image in images for given in _one(image, key="image")]
+    return _one(images, key="image")
+
+
+def given_videos(videos: Any, *, key: str = "video") -> list[Given]:
+    """A beginning for each of ``videos``: one video, which may be a list of frames, or a batch."""
+    if _is_list(videos) and len(videos) and all(map(_is_frame, videos)):
+        return _one(videos, key=key)
+    if _is_list(videos) or (isinstance(videos, np.ndarray | Tensor) and videos.ndim == 5):
+        return [given for video in videos for given in _one(video, key=key)]
+    return _one(videos, key=key)
+
+
+def given_first(first: Any, *, group: int, from_end: bool) -> list[Given]:
+    """Like :func:`given_videos`, but images that cannot be a video's first groups are a batch."""
+    if not (_is_list(first) and len(first) > 1 and all(map(_is_frame, first))):
+        return given_videos(first, key="first")
+    frames = [_frames(image, key="first") for image in first]
+    if len({frame.shape for frame in frames}) > 1 or (len(frames) <= group and not from_end):
+        return [*frames]
+    warnings.warn(
+        f"first: these {len(frames)} images are taken as the frames of one video, and those that "
+        "it does not need are left out; pass image= for a video of each, or video= for this",
+        stacklevel=5,
+    )
+    return [np.concatenate(frames)]
+
+
+def _is_list(value: Any) -> bool:
+    return isinstance(value, Sequence) and not isinstance(value, str | bytes)
+
+
+def _is_frame(value: Any) -> bool:
+    if isinstance(value, Image.Image):
+        return _animation(value) is None
+    return isinstance(value, np.ndarray | Tensor) and value.ndim == 3
+
+
+def _animation(image: Image.Image) -> Path | None:
+    """The file of an opened animation, unless the caller has chosen a later frame of it."""
+    name = getattr(image, "filename", "")
+    moves = getattr(image, "is_animated", False) and image.format != "MPO" and not image.tell()
+    return Path(name) if name and moves else None
+
+
+def _one(value: Any, *, key: str) -> list[Given]:
+    """One beginning, or all the files of a folder."""
+    if isinstance(value, Image.Image):
+        value = _animation(value) or value
+    if isinstance(value, str | Path):
+        if (found := media_files(str(value))) is None:
+            raise ConfigError(f"{key}: {value} has shards; name a video, an image or their folder")
+        return [*found[0]]
+    parts = [_frames(frame, key=key) for frame in (value if _is_list(value) else [value])]
+    if len({part.shape[1:] for part in parts}) != 1:
+        raise ConfigError(f"{key}: a video needs one or more frames, all of the same size")
+    return [np.concatenate(parts)]
+
+
+def _frames(value: Any, *, key: str) -> Frames:
+    """Frames (T, H, W, 3) of an image, an array (..., H, W, 3) or a tensor (..., 3, H, W)."""
+    if isinstance(value, Image.Image):
+        return _as_its_file(value, key=key)[None]
+    if not isinstance(value, np.ndarray | Tensor):
+        raise ConfigError(
+            f"{key}: must be a path, a PIL image, an array, a tensor or a list of them, got "
+            f"{type(value).__name__}"
+        )
+    clip = value
+    if isinstance(clip, Tensor):
+        clip = clip.detach().cpu().movedim(-3, -1) if clip.ndim > 2 else clip
+        clip = (clip.float() if clip.is_floating_point() else clip).numpy()
+    if clip.dtype.kind == "f" and clip.size and clip.min() >= 0 and clip.max() <= 1:
+        clip = (clip * 255).round().astype(np.uint8)
+    frames: Frames = clip[None] if clip.ndim == 3 else clip
+    if frames.dtype != np.uint8 or frames.ndim != 4 or frames.shape[3] != 3 or not frames.size:
+        raise ConfigError(
+            f"{key}: must be uint8 or in [0, 1], as an array (T, H, W, 3) or a tensor "
+            f"(T, 3, H, W); got {value.dtype} {tuple(value.shape)}"
+        )
+    return frames
+
+
+def _as_its_file(image: Image.Image, *, key: str) -> Frames:
+    """The pixels (H, W, 3) that its file would give: upright, in sRGB, and on white."""
+    image.load()
+    if image.mode == "F":
+        raise ConfigError(f"{key}: an image of floats has no levels; convert it to RGB")
+    if image.mode.startswith("I"):
+        image = _with_info(Image.fromarray(np.asarray(image).clip(0, 65535).astype("u2")), image)
+    elif image.mode not in ("1", "L", "LA", "P", "RGB", "RGBA", "CMYK"):
+        image = image.convert("RGBA" if image.has_transparency_data else "RGB")
+    turn = Image.Exif()
+    turn[ORIENTATION] = image.getexif().get(ORIENTATION, 1)
+    file, kind = io.BytesIO(), "TIFF" if image.mode == "CMYK" else "PNG"
+    image.save(file, kind, exif=turn, icc_profile=image.info.get("icc_profile"), compress_level=0)
+    return read_image(file.getvalue(), name=key)
+
+
+def _with_info(image: Image.Image, source: Image.Image) -> Image.Image:
+    image.info = dict(source.info)
+    return image
+
+
+# --- The arguments of a call of ``PVPipeline``, turned into one value for each video.
 
 
 @dataclass(frozen=True)

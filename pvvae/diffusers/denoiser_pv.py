@@ -15,7 +15,7 @@ from arch.interface import Text
 from pvvae import config as codec
 from pvvae.diffusers.autoencoder_pv import recomputed
 from pvvae.files import apply_umask
-from pvvae.pretrained.generator_facts import GeneratorFacts
+from pvvae.pretrained.generator_files import GeneratorFacts
 
 
 class DenoiserPV(ModelMixin, ConfigMixin):  # type: ignore[misc]

@@ -18,9 +18,8 @@ from pvvae.autoencoder import Autoencoder
 from pvvae.diffusers.config import KEYS
 from pvvae.errors import ConfigError, one_line, shown
 from pvvae.pretrained import weight_files
-from pvvae.pretrained.tensor_files import check_finite, fill
 from pvvae.pretrained.vae_folder import STAMP, hub_errors, is_other_format, read_published_config
-from pvvae.pretrained.weight_files import placing
+from pvvae.pretrained.weight_files import check_finite, fill, placing
 
 HUB = frozenset({"cache_dir", "force_download", "local_files_only", "token"})
 """How the hub is asked."""

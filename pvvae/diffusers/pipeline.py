@@ -28,20 +28,17 @@ from pvvae.denoiser.beginnings import (
     fitted,
     whole_groups,
 )
-from pvvae.denoiser.export import export_generator
-from pvvae.denoiser.generator import Sampleable, open_as_scored
-from pvvae.denoiser.prompts import Prompts
+from pvvae.denoiser.generator import Sampleable, export_generator, open_as_scored
+from pvvae.denoiser.rectified_flow import grid, shift_of
 from pvvae.denoiser.rollout import check_room, default_known, frames_of, window_shape
-from pvvae.denoiser.sampling import Done, Generation
-from pvvae.denoiser.times import grid, shift_of
+from pvvae.denoiser.sampling import Done, Generation, Prompts
 from pvvae.diffusers.autoencoder_pv import AutoencoderPV
-from pvvae.diffusers.call_arguments import Batch, given_of, labels_of, seeds_of, texts_of
+from pvvae.diffusers.call_arguments import Batch, Given, given_of, labels_of, seeds_of, texts_of
 from pvvae.diffusers.denoiser_pv import DenoiserPV
-from pvvae.diffusers.given_frames import Given
 from pvvae.errors import ConfigError
 from pvvae.files import apply_umask
 from pvvae.pretrained.box import located
-from pvvae.pretrained.pipeline_folder import check_complete, is_pipeline
+from pvvae.pretrained.generator_files import check_complete, is_pipeline
 from pvvae.pretrained.text_encoder import TextEncoder
 from pvvae.user_values import whole_number
 

@@ -1,12 +1,9 @@
-"""Rank, world size, and the few collectives that the engine does not cover.
-
-Works the same with one process and no process group at all. Commands that need no network ask who
-they are too, so torch, which takes seconds to import, is only looked for where it is used.
-"""
+"""A process's rank and signs of life, and the few collectives that the engine does not cover."""
 
 import os
 import sys
 from collections.abc import Callable, Mapping
+from itertools import count
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 from pvvae.errors import ConfigError
@@ -14,6 +11,10 @@ from pvvae.errors import ConfigError
 if TYPE_CHECKING:
     import torch
     from torch import Tensor
+
+# --- Rank, world size, and the few collectives that the engine does not cover.
+# Works the same with one process and no process group at all. Commands that need no network ask who
+# they are too, so torch, which takes seconds to import, is only looked for where it is used.
 
 T = TypeVar("T")
 
@@ -139,3 +140,20 @@ def share_cores() -> None:
 
     local = int(os.environ.get("LOCAL_SIZE", os.environ.get("LOCAL_WORLD_SIZE", 1)))
     torch.set_num_threads(max(1, visible_cores() // max(1, local)))
+
+
+# --- Signs of life of this process: something has just been done, whatever it was.
+
+_next = count()
+_signs = 0
+
+
+def alive() -> None:
+    """Say that a piece of work has ended: after each, where there are many or long ones."""
+    global _signs
+    _signs = next(_next) + 1
+
+
+def signs() -> int:
+    """How many there have been."""
+    return _signs

@@ -1,13 +1,10 @@
 """The wrapper around DeepSpeed. No other package imports DeepSpeed."""
 
-from pvvae.engine.activation_checkpointing import LEVELS, Recomputed, recompute
-from pvvae.engine.compile import compile_static, compile_whole
 from pvvae.engine.engine import Engine, step_all_or_none
-from pvvae.engine.kernel_flags import KernelFlags
-from pvvae.engine.precision import check_precision
 from pvvae.engine.processes import pretend, start, stop
+from pvvae.engine.segments import LEVELS, Recomputed, compile_static, compile_whole, recompute
 from pvvae.engine.sequence_parallel import share_clips
-from pvvae.engine.settings import EngineConfig
+from pvvae.engine.settings import EngineConfig, KernelFlags, check_precision
 
 __all__ = [
     "LEVELS",

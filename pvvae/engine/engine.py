@@ -11,15 +11,16 @@ from deepspeed.utils import safe_get_full_fp32_param
 from torch import Tensor, nn
 
 from pvvae import distributed
-from pvvae.engine.activation_checkpointing import recompute
-from pvvae.engine.compile import compile_segments, leave_hooks_out
-from pvvae.engine.gradient_order import OrderedReduction
-from pvvae.engine.gradients import Gradients
-from pvvae.engine.memory_format import channels_first
-from pvvae.engine.overriding import overridden
-from pvvae.engine.precision import check_precision
-from pvvae.engine.reduction import deepspeed_engine
-from pvvae.engine.settings import EngineConfig, OptimizerConfig, deepspeed_settings
+from pvvae.engine.gradients import Gradients, OrderedReduction
+from pvvae.engine.processes import deepspeed_engine
+from pvvae.engine.segments import channels_first, compile_segments, leave_hooks_out, recompute
+from pvvae.engine.settings import (
+    EngineConfig,
+    OptimizerConfig,
+    check_precision,
+    deepspeed_settings,
+    overridden,
+)
 from pvvae.engine.sharding import Sharding
 from pvvae.engine.update import pending_update
 from pvvae.run.fragments import AVERAGE, WEIGHT, Fragment, FragmentReader, write_fragments

@@ -1,18 +1,38 @@
-"""Optimizer and ZeRO settings, all explicit because DeepSpeed's defaults change."""
+"""The settings of the optimizer, of ZeRO and of torch's kernels."""
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Annotated, Any, ClassVar, Literal, Self
 
+import torch
+import torch.utils.deterministic
 from torch import nn
 
 from arch.ranges import Decay, Range, Share, Step, Weight
 from arch.registry import family_in, register
 from pvvae.config import check_ranges
-from pvvae.engine.activation_checkpointing import Recomputed
+from pvvae.engine.segments import Recomputed
 from pvvae.engine.sharding import MOMENTS, Sharding
 from pvvae.engine.update import Update, UpdateCost
+from pvvae.errors import ConfigError
+
+# --- Temporary changes to attributes of torch and DeepSpeed.
+
+
+@contextmanager
+def overridden(owner: object, **values: object) -> Iterator[None]:
+    """Set those of the attributes that ``owner`` has, and restore them afterwards."""
+    with ExitStack() as stack:
+        for name, value in values.items():
+            if hasattr(owner, name):
+                stack.callback(setattr, owner, name, getattr(owner, name))
+                setattr(owner, name, value)
+        yield
+
+
+# --- Optimizer and ZeRO settings, all explicit because DeepSpeed's defaults change.
 
 
 @family_in("pvvae.engine.optimizers")
@@ -243,3 +263,78 @@ def deepspeed_settings(
         },
         "zero_force_ds_cpu_optimizer": False,  # allows offloading with torch's AdamW
     }
+
+
+# --- torch's process-wide switches for cuDNN autotuning, TF32 and deterministic kernels.
+
+
+@dataclass(frozen=True, kw_only=True)
+class KernelFlags:
+    """Which GPU kernels torch may choose."""
+
+    autotune: bool = False
+    tf32: bool = False
+    deterministic: bool = False
+
+    @classmethod
+    def of(cls, *configs: EngineConfig) -> "KernelFlags":
+        """The flags of a training step. Its engines share them, so the stricter setting wins."""
+        deterministic = any(config.deterministic for config in configs)
+        tf32 = [config.tf32 for config in configs if config.tf32 is not None]
+        return cls(
+            autotune=not deterministic and all(config.autotune is not False for config in configs),
+            tf32=all(tf32) if tf32 else not deterministic,
+            deterministic=deterministic,
+        )
+
+    def for_metrics(self) -> "KernelFlags":
+        """Full float32, with kernels that are not chosen by timing them."""
+        return replace(self, autotune=False, tf32=False)
+
+    @contextmanager
+    def applied(self) -> Iterator[None]:
+        """Set the flags, and restore the previous ones afterwards. Does nothing without a GPU."""
+        with ExitStack() as stack:
+            if torch.cuda.is_available():
+                cudnn, matmul = torch.backends.cudnn, torch.backends.cuda.matmul
+                stack.enter_context(overridden(cudnn, benchmark=self.autotune))
+                stack.enter_context(overridden(cudnn, allow_tf32=self.tf32))
+                stack.enter_context(overridden(matmul, allow_tf32=self.tf32))
+                if self.deterministic:
+                    stack.enter_context(_deterministic())
+            yield
+
+
+@contextmanager
+def _deterministic() -> Iterator[None]:
+    enabled = torch.are_deterministic_algorithms_enabled()
+    warn_only = torch.is_deterministic_algorithms_warn_only_enabled()
+    torch.use_deterministic_algorithms(True)
+    try:
+        # By default this mode fills every new buffer with NaN, ZeRO's padding included.
+        with overridden(torch.utils.deterministic, fill_uninitialized_memory=False):
+            yield
+    finally:
+        torch.use_deterministic_algorithms(enabled, warn_only=warn_only)
+
+
+# --- Checking that the GPU supports the chosen precision.
+
+
+def check_precision(config: EngineConfig) -> None:
+    """Reject bf16 on a GPU that only emulates it.
+
+    GPUs before Ampere can store bf16, but cuDNN has no bf16 convolutions for them. torch's fallback
+    is many times slower and needs more memory.
+
+    Raises:
+        ConfigError: with the settings for training in fp32.
+    """
+    if config.precision != "bf16" or not torch.cuda.is_available():
+        return
+    if not torch.cuda.is_bf16_supported(including_emulation=False):
+        raise ConfigError(
+            f"engine.precision: {torch.cuda.get_device_name()} does not compute in bf16; use "
+            "engine.precision=fp32, and discriminator_engine.precision=fp32 too if there is a "
+            "discriminator (configs/own/8gb_fp32.yaml does)"
+        )

@@ -7,14 +7,13 @@ import torch
 from torch import Tensor
 
 from pvvae.autoencoder.long_video import Rebuilder, is_streamed, through
-from pvvae.autoencoder.tiled import TiledBackbone
-from pvvae.autoencoder.tiling import Tiles, Tiling, even_tiling
+from pvvae.autoencoder.tiling import TiledBackbone, Tiles, Tiling, even_tiling
 from pvvae.metrics.artefacts.findings import SOURCE, ClipArtefacts
-from pvvae.metrics.artefacts.periods import Frames
 from pvvae.metrics.artefacts.spatial import spatial_artefacts
 from pvvae.metrics.artefacts.stills import drift, flat_pattern, shimmer
 from pvvae.metrics.artefacts.summary import PROBES, artefact_row
 from pvvae.metrics.artefacts.watcher import ArtefactWatcher
+from pvvae.metrics.periodicity import Frames
 from pvvae.model import PredictiveVAE
 
 ROUND_TRIPS = 5

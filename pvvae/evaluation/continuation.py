@@ -19,19 +19,16 @@ from pvvae.denoiser.sampling import Generation
 from pvvae.evaluation.generation_controls import without_idle_steps
 from pvvae.evaluation.judges import Judges, distance
 from pvvae.evaluation.predicted_motion import predicted_flow_errors, predicted_motion
-from pvvae.metrics.cached_features import KnownFeatures
-from pvvae.metrics.fvd import FVD
+from pvvae.metrics.fvd import FVD, KnownFeatures
 from pvvae.metrics.intervals import mean_interval
-from pvvae.metrics.motion_explained import flow_errors, future_flow, motion_explained
+from pvvae.metrics.motion import flow_errors, future_flow, motion_explained, pooled_ratio
 from pvvae.metrics.moving_error import moving_errors
 from pvvae.metrics.per_frame import to_unit
+from pvvae.metrics.pixel_errors import frame_psnr, prediction_error
 from pvvae.metrics.plugin_scorer import REAL, PluginScorer
-from pvvae.metrics.pooled_ratio import pooled_ratio
-from pvvae.metrics.prediction_error import prediction_error
-from pvvae.metrics.psnr import frame_psnr
 from pvvae.metrics.results import Value
 from pvvae.model import PredictiveVAE
-from pvvae.run.item_results import ItemRow
+from pvvae.run.items import ItemRow
 
 PREFIXES = {
     "generated": "",

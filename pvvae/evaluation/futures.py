@@ -12,7 +12,7 @@ from pvvae.autoencoder.long_video import through, unit, valid_length
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 from pvvae.metrics.intervals import ConfidenceInterval, jackknife_interval
-from pvvae.metrics.marked_pixels import marked_errors, marked_share
+from pvvae.metrics.pixel_errors import marked_errors, marked_share
 from pvvae.model import PredictiveVAE
 
 REPEATED, EXTRAPOLATED = "last frame repeated", "true velocities kept"

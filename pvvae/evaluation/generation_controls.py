@@ -12,11 +12,10 @@ from pvvae import distributed
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.denoiser.generator import open_generator
-from pvvae.denoiser.prompts import Prompts
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.rollout import frames_of
 from pvvae.denoiser.samples import PROMPTS, read_labels
-from pvvae.denoiser.sampling import Generation, Labels
+from pvvae.denoiser.sampling import Generation, Labels, Prompts
 from pvvae.denoiser.step_zero import untrained_denoiser
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import interface_of

@@ -12,10 +12,9 @@ from torch import Tensor
 
 from pvvae.data.video.pixels import to_pixels
 from pvvae.errors import ConfigError, quoted, said_of
-from pvvae.metrics.cached_features import FeatureCache
-from pvvae.metrics.frechet import frechet_distance
+from pvvae.metrics.fvd import FeatureCache, frechet_distance
 from pvvae.metrics.intervals import jackknife_interval
-from pvvae.metrics.motion_features import FEATURES_PROTOCOL, motion_features
+from pvvae.metrics.motion import FEATURES_PROTOCOL, motion_features
 from pvvae.metrics.results import Value
 from pvvae.vae.plugins import FrozenFeatures
 

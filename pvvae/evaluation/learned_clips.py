@@ -13,8 +13,8 @@ from pvvae.data.windows import Windows
 from pvvae.errors import ConfigError
 from pvvae.evaluation.nearest_clips import SEARCHED
 from pvvae.pretrained.denoisers import generator_facts
+from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import read_config
-from pvvae.run.places import path_in_run
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -10,7 +10,7 @@ from pvvae.data.panned_crops import PannedCrops
 from pvvae.data.random_crops import RandomCrops
 from pvvae.data.shards.samples import Sample
 from pvvae.errors import ConfigError
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 from pvvae.run.run import RunConfig
 
 ROOM = 1.1

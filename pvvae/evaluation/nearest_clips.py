@@ -11,9 +11,9 @@ import torch
 from pvvae import distributed
 from pvvae.config.reading import expected_form, read_object
 from pvvae.data.held_out import HeldOutClips, say_left_out
-from pvvae.data.loading.ahead import read_ahead
+from pvvae.data.read_ahead import read_ahead
 from pvvae.data.video.video import Frames
-from pvvae.distributed.life import alive
+from pvvae.distributed.collectives import alive
 from pvvae.errors import ConfigError
 from pvvae.files import write_array, write_json
 

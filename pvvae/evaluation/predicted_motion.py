@@ -7,10 +7,10 @@ import torch
 from torch import Tensor
 
 from pvvae.data.video.pixels import to_uint8
-from pvvae.metrics.motion_explained import future_flow_errors, motion_explained
+from pvvae.metrics.closing_line import LEAST_MOTION
+from pvvae.metrics.motion import future_flow_errors, motion_explained
 from pvvae.metrics.results import Value
-from pvvae.metrics.verdict import LEAST_MOTION
-from pvvae.run.item_results import ItemRow
+from pvvae.run.items import ItemRow
 
 KEY = "predicted_flow_errors"
 

@@ -14,27 +14,28 @@ from pvvae.evaluation.judges import distance as judged_distance
 from pvvae.evaluation.predicted_motion import predicted_flow_errors, predicted_motion
 from pvvae.evaluation.temporal_fvd import PROTOCOL as TFVD_PROTOCOL
 from pvvae.evaluation.temporal_fvd import inner_frames, interpolated
-from pvvae.metrics.cached_features import KnownFeatures
-from pvvae.metrics.curve import Curve
-from pvvae.metrics.frame_protocol import FRAME_PROTOCOL, PREDICTION_PROTOCOL
-from pvvae.metrics.fvd import FVD, VideoDistance
+from pvvae.metrics.fvd import FVD, KnownFeatures, VideoDistance
 from pvvae.metrics.i3d import SIDE
-from pvvae.metrics.latent_distance import LatentDistance
+from pvvae.metrics.latent_statistics import LatentDistance
 from pvvae.metrics.lpips import LPIPS
+from pvvae.metrics.motion import pooled_ratio
 from pvvae.metrics.moving_error import moving_errors
-from pvvae.metrics.per_frame import PerFrame, to_unit
+from pvvae.metrics.per_frame import Curve, PerFrame, to_unit
+from pvvae.metrics.pixel_errors import (
+    flat_frames,
+    frame_psnr,
+    frame_ssim,
+    prediction_error,
+    with_inflation,
+)
 from pvvae.metrics.plugin_scorer import REAL, PluginScorer
-from pvvae.metrics.pooled_ratio import pooled_ratio
-from pvvae.metrics.prediction_error import prediction_error
-from pvvae.metrics.psnr import flat_frames, frame_psnr, with_inflation
-from pvvae.metrics.results import Value
+from pvvae.metrics.results import FRAME_PROTOCOL, PREDICTION_PROTOCOL, Value
 from pvvae.metrics.score_catalog import SCORES
 from pvvae.metrics.seams import column_steps
-from pvvae.metrics.ssim import frame_ssim
 from pvvae.model import PredictiveVAE
-from pvvae.run.item_results import ItemRow
+from pvvae.run.items import ItemRow
 from pvvae.toy import tracking
-from pvvae.vae.held_out_motion import POSITION, position_errors
+from pvvae.vae.held_out_scores import POSITION, position_errors
 
 FRAMES = ("psnr", "ssim", "lpips")
 JUDGE = "alex"

@@ -10,7 +10,7 @@ from pvvae import distributed
 from pvvae.data.clip_shape import FrameSize
 from pvvae.data.evaluation.clip_set import FILE as MANIFEST
 from pvvae.data.evaluation.clip_set import EvaluationClips, evaluation_clips
-from pvvae.data.video.camera_motion import ENLARGEMENT
+from pvvae.data.video.crops import ENLARGEMENT
 from pvvae.data.windows import Windows
 from pvvae.errors import ConfigError
 from pvvae.evaluation.moving_camera import with_room
@@ -18,7 +18,7 @@ from pvvae.metrics.fvd import FRAMES
 from pvvae.metrics.i3d import MIN_FRAMES, SIDE, Side
 from pvvae.metrics.plugins.interface import Metrics
 from pvvae.metrics.results import FILE, Results
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 from pvvae.run.run import Run, RunConfig
 
 

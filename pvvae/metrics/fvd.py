@@ -1,24 +1,74 @@
-"""Frechet and Kernel Video Distance.
+"""Fréchet and Kernel Video Distance, and the cache of real clips' features."""
 
-Unterthiner et al., "Towards Accurate Generative Models of Video" (2018), sections 3 and 4. The
-distance alone does not say what was measured: resizing, clip length, number of clips and even the
-matrix root move it by more than methods differ. So a result carries its protocol and its counts.
-"""
-
+import hashlib
+from collections.abc import Callable
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 
 import torch
+from safetensors import SafetensorError
+from safetensors.torch import load_file, save_file
 from torch import Tensor
 
+from pvvae import seeding
 from pvvae.errors import ConfigError
-from pvvae.metrics.frechet import frechet_distance, noise_floor
+from pvvae.files import can_write, write_atomic
 from pvvae.metrics.i3d import I3D, NUM_FEATURES, SIDE, check_clips
 from pvvae.metrics.intervals import ConfidenceInterval, jackknife_interval, order_of
-from pvvae.metrics.released_weights import weights_digest
 from pvvae.metrics.results import Value
 from pvvae.metrics.weight_catalog import I3D_KINETICS
+from pvvae.metrics.weight_loading import weights_digest
+
+# --- Frechet distance between two sets of features.
+
+
+def frechet_distance(a: Tensor, b: Tensor) -> float:
+    """Squared Frechet distance of the Gaussians fitted to features (N, d) and (M, d).
+
+    |mean difference|^2 + tr(A) + tr(B) - 2 tr((A B)^(1/2)) with covariances over N - 1. With
+    A = R^T R from a QR of the centred features, the last trace is the nuclear norm of
+    R_a R_b^T. That needs no matrix root and no added epsilon, and holds for N < d. All in float64:
+    in float32 two identical sets come out apart by as much as reconstruction FVD is.
+
+    Raises:
+        ConfigError: if a set has fewer than two clips, or the widths differ.
+    """
+    if min(len(a), len(b)) < 2:
+        raise ConfigError(f"FVD needs at least 2 clips in each set, got {len(a)} and {len(b)}")
+    if a.shape[1] != b.shape[1]:
+        raise ConfigError(f"features must be equally wide, got {a.shape[1]} and {b.shape[1]}")
+    (mean_a, root_a), (mean_b, root_b) = _gaussian(a), _gaussian(b)
+    overlap = torch.linalg.svdvals(root_a @ root_b.T).sum()
+    spread = root_a.square().sum() + root_b.square().sum() - 2.0 * overlap
+    return float((mean_a - mean_b).square().sum() + spread)
+
+
+def _gaussian(features: Tensor) -> tuple[Tensor, Tensor]:
+    """Mean (d,) and R (min(N, d), d) with R^T R the covariance."""
+    features = features.double().cpu()
+    mean = features.mean(dim=0)
+    return mean, torch.linalg.qr((features - mean) / (len(features) - 1) ** 0.5, mode="r").R
+
+
+def noise_floor(features: Tensor, *, seed: int) -> float:
+    """FVD between two random halves of one set: what no model can be told to beat.
+
+    Halves have half the clips, and FVD between equal distributions falls as 1 / N: read it beside
+    their number.
+
+    Raises:
+        ConfigError: with fewer than four clips.
+    """
+    order = torch.randperm(len(features), generator=seeding.torch_generator(seed, "noise floor"))
+    half = len(features) // 2
+    return frechet_distance(features[order[:half]], features[order[half : 2 * half]])
+
+
+# --- Frechet and Kernel Video Distance.
+# Unterthiner et al., "Towards Accurate Generative Models of Video" (2018), sections 3 and 4. The
+# distance alone does not say what was measured: resizing, clip length, number of clips and even the
+# matrix root move it by more than methods differ. So a result carries its protocol and its counts.
 
 FRAMES: dict[str, int | None] = {"all": None, "first16": 16}
 """Leading frames of a clip that I3D sees, by rule. ``all`` is ours, the whole 17; 16 is what most
@@ -283,3 +333,65 @@ def _within(x: Tensor) -> Tensor:
     """Sum of the kernel over pairs of different clips."""
     kernel = _kernel(x, x)
     return kernel.sum() - torch.trace(kernel)
+
+
+# --- A cache of I3D features of real clips, shared by runs.
+# Methods are compared against the same real clips, and I3D is most of an evaluation's time. A file
+# is found by the clip's pixels and by what moves a feature in its last bits: weights, frames seen,
+# and the kernels of this machine.
+
+KEY = "features"
+VERSION = 2
+"""Version of what I3D and its preprocessing compute here; raised when any bit of it changes."""
+
+
+class FeatureCache:
+    """A folder with a file for each clip, whole or absent; any number of runs may share it."""
+
+    def __init__(
+        self, features: Callable[[Tensor], Tensor], *, how: str, folder: Path | None
+    ) -> None:
+        """Args:
+        features: measures what is not there.
+        how: names all that its results depend on.
+        folder: made with its first file; None keeps nothing.
+        """
+        self._features, self._how, self._folder = features, how, folder
+
+    def of(self, clip: Tensor) -> Tensor:
+        """Features (1, d) of a clip (1, T, H, W, 3), uint8, on the CPU.
+
+        Raises:
+            ConfigError: for clips that cannot be measured, or if the disk is full.
+        """
+        if self._folder is None:
+            return self._features(clip)
+        path = self._folder / f"{self._digest(clip)}.safetensors"
+        try:
+            return load_file(path)[KEY]
+        except (OSError, SafetensorError):  # absent or damaged: made anew
+            features = self._features(clip)
+            if can_write(self._folder):  # another user's cache is only read
+                write_atomic(path, partial(save_file, {KEY: features.contiguous()}), shared=True)
+            return features
+
+    def _digest(self, clip: Tensor) -> str:
+        what = f"{self._how} {tuple(clip.shape)}".encode()
+        return hashlib.sha256(what + clip.numpy().tobytes()).hexdigest()
+
+
+class KnownFeatures(FeatureCache):
+    """The cache of I3D's features."""
+
+    def __init__(self, videos: FVD, *, folder: Path | None, device: torch.device) -> None:
+        """``videos`` measures what is not in ``folder``, on ``device``."""
+        how = (VERSION, videos.weights_digest(), videos.rule, torch.__version__, *_kernels(device))
+        words = " ".join(map(str, how if videos.side == SIDE else (*how, videos.side)))
+        super().__init__(videos.features_of, how=words, folder=folder)
+
+
+def _kernels(device: torch.device) -> tuple[object, ...]:
+    """What decides in which order a device adds."""
+    if device.type == "cuda":
+        return torch.cuda.get_device_name(), torch.backends.cudnn.version()  # type: ignore[no-untyped-call]
+    return device.type, torch.backends.cpu.get_cpu_capability(), torch.get_num_threads()

@@ -95,11 +95,11 @@ def lpips_network(
     Raises:
         ConfigError: for an unknown net, a missing package, or other weights than the released ones.
     """
-    from pvvae.metrics import released_weights  # a run without LPIPS never needs it
+    from pvvae.metrics import weight_loading  # a run without LPIPS never needs it
 
     if net not in TRUNKS:
         raise ConfigError(f"LPIPS has no net {net!r}; known nets: {', '.join(sorted(TRUNKS))}")
-    tree = {} if empty else released_weights.load(TRUNKS[net].source, file=file)
+    tree = {} if empty else weight_loading.load(TRUNKS[net].source, file=file)
     try:
         import_torchvision()
         lpips = importlib.import_module("lpips")

@@ -17,11 +17,10 @@ from pvvae import distributed
 from pvvae.errors import ConfigError, shown
 from pvvae.files import write_json
 from pvvae.metrics.intervals import jackknife_interval, mean_interval
-from pvvae.metrics.plugin_labels import ENDS, LABELS, VALIDATION_FILE
 from pvvae.metrics.plugins.interface import MetricConfig, Metrics, ScoredClip, check_metrics
 from pvvae.metrics.results import Results, Value
-from pvvae.metrics.score_catalog import PLUGIN_PREFIX, SCORES
-from pvvae.run.progress_bar import say
+from pvvae.metrics.score_catalog import ENDS, LABELS, PLUGIN_PREFIX, SCORES, VALIDATION_FILE
+from pvvae.run.progress import say
 
 REAL = "real_"
 """The prefix of the real clips' scores."""

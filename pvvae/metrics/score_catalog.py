@@ -4,9 +4,15 @@ Columns of tables, rows of run pages and measures of studies take their words fr
 where results.json has the number: a metric's name, or with dots a path (times.ispeed).
 """
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Literal
+from pathlib import Path
+from typing import Any, Literal
+
+from pvvae.config.reading import read_object
+from pvvae.errors import ConfigError
+from pvvae.metrics.results import FILE
 
 Better = Literal["higher", "lower"]
 GIB = 2.0**-30
@@ -300,3 +306,34 @@ def formatted(value: float, form: str) -> str:
     """``format``, but a value that rounds to zero gets no minus sign."""
     text = format(value, form)
     return format(0.0, form) if text == format(-0.0, form) else text
+
+
+# --- The label, unit and direction that a run stores of each metric plugin.
+# Reports and studies read them here, so they need neither the plugin's file nor torch.
+
+LABELS = "plugin_metrics"
+"""The key that holds ``label``, ``unit``, ``better`` and ``source``, by the name of each score."""
+VALIDATION_FILE = "plugin_metrics.json"
+"""The file in which a training run, which has no results.json, keeps that key and ``protocol``."""
+ENDS = ("low_", "high_")
+"""The prefixes of an interval's ends in metrics.jsonl. A suffix could be part of a user's key."""
+
+
+def are_labels(data: Any) -> bool:
+    """Whether ``data`` has the form that a run stores under ``LABELS``."""
+    return isinstance(data, Mapping) and all(
+        re.fullmatch(rf"{PLUGIN_PREFIX}\w+", name, re.ASCII)
+        and isinstance(one, Mapping)
+        and all(isinstance(one.get(key), str) for key in ("label", "unit", "source"))
+        and one.get("better") in ("higher", "lower")
+        for name, one in data.items()
+    )
+
+
+def plugin_labels(run: Path, *, validation: bool) -> dict[str, dict[str, str]]:
+    """The labels of a run's validation or of its results; ConfigError if they are damaged."""
+    path = run / (VALIDATION_FILE if validation else FILE)
+    labels = read_object(path).get(LABELS, {}) if path.is_file() else {}
+    if not are_labels(labels):
+        raise ConfigError(f"{path}: damaged: each metric needs a label, a unit and a direction")
+    return dict(labels)

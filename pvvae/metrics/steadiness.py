@@ -11,8 +11,7 @@ import torch
 from torch import Tensor
 
 from pvvae.metrics.intervals import mean_interval
-from pvvae.metrics.motion_features import SIDE, flow_search, grey_frames
-from pvvae.metrics.pooled_ratio import pooled_ratio
+from pvvae.metrics.motion import SIDE, flow_search, grey_frames, pooled_ratio
 from pvvae.metrics.results import Value
 
 STARTS, SPAN = (1, 10), 5

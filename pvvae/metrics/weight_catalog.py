@@ -1,6 +1,6 @@
 """Catalogue of pretrained weight files: purpose, source, checksum, licence.
 
-Networks are neither imported nor loaded here: see ``pvvae.metrics.released_weights``.
+Networks are neither imported nor loaded here: see ``pvvae.metrics.weight_loading``.
 """
 
 import importlib.util

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from pvvae.distributed.slots import turns
+from pvvae.distributed.micro_batches import turns
 from pvvae.planning.stage import Stage
 from pvvae.planning.states import FP32, Sizes, weight_bytes
 

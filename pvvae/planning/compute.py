@@ -8,7 +8,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pvvae.data.schedule import Bucket, Schedule
-from pvvae.distributed.slots import turns
+from pvvae.distributed.micro_batches import turns
 from pvvae.planning.floors import Limits, Operator, kernel_seconds
 from pvvae.planning.loader import PIXELS_A_SECOND
 from pvvae.planning.measure import flops_in, operators_of

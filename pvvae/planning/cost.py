@@ -31,7 +31,7 @@ from pvvae.planning.plan import (
 )
 from pvvae.planning.stage import stage_of
 from pvvae.planning.training_configs import Training
-from pvvae.training.monitoring.flops import DEVICES, peak_flops
+from pvvae.training.monitoring.throughput import DEVICES, peak_flops
 from pvvae.vae.config import VAETrainingConfig
 
 NO_WORK = ("run", "init", "tracking", "seed", "tuning")

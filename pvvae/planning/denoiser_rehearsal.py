@@ -9,13 +9,13 @@ import torch
 from torch import nn
 
 from arch.interface import Backbone, Network, Text, frozen_in
-from pvvae.data.latent_format import STATISTICS
-from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.latents.metadata import STATISTICS
+from pvvae.data.latents.shards import LatentDataset
 from pvvae.data.schedule import Bucket
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.loss import Noised, denoising_loss, with_terms
 from pvvae.denoiser.online_latents import OnlineConfig
-from pvvae.distributed.slots import check_sharing
+from pvvae.distributed.micro_batches import check_sharing
 from pvvae.engine import share_clips
 from pvvae.errors import ConfigError
 from pvvae.planning import ENCODING

@@ -11,7 +11,7 @@ from pathlib import Path
 import torch
 
 from pvvae.data.schedule import Bucket, Schedule
-from pvvae.distributed.slots import process_slots, teams_of
+from pvvae.distributed.micro_batches import process_slots, teams_of
 from pvvae.engine import Engine
 from pvvae.errors import ConfigError
 from pvvae.planning.measure import flops_of
@@ -19,7 +19,7 @@ from pvvae.planning.real_steps import engines_of, schedule_in, timed_steps, trai
 from pvvae.planning.stage import Stage
 from pvvae.planning.states import FP32
 from pvvae.planning.synthetic_data import from_scratch, on_made_up_data
-from pvvae.training.monitoring.flops import GB
+from pvvae.training.monitoring.throughput import GB
 
 STEPS = 2
 """The first makes the optimizer's state, the second uses it."""

@@ -16,7 +16,7 @@ from pvvae.planning.plan import Machines
 from pvvae.planning.table import columns
 from pvvae.planning.vae_rehearsal import META
 from pvvae.pretrained.text_encoder import TextConfig, encoder_size
-from pvvae.training.monitoring.flops import usable
+from pvvae.training.monitoring.throughput import usable
 
 ASSUMPTIONS = """\
 What this rests on

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 from pvvae.data.schedule import Bucket
 from pvvae.planning.training_configs import Training
-from pvvae.training.monitoring.flops import CountFlops, SlotWork
-from pvvae.training.monitoring.slow_steps import Planned
+from pvvae.training.monitoring.alerts import Planned
+from pvvae.training.monitoring.throughput import CountFlops, SlotWork
 
 if TYPE_CHECKING:
     from pvvae.planning.stage import Rehearsal

@@ -8,10 +8,9 @@ import numpy as np
 from pvvae.addresses import is_remote
 from pvvae.data.clips import DataConfig
 from pvvae.data.schedule import Bucket
-from pvvae.data.shards.digests import SEAL, SEAL_SIZE
 from pvvae.data.shards.index import ShardIndex
-from pvvae.data.shards.tars import Extent, read_extent
-from pvvae.data.video.colours import is_even
+from pvvae.data.shards.tars import SEAL, SEAL_SIZE, Extent, read_extent
+from pvvae.data.video.conversion import is_even
 from pvvae.errors import ConfigError
 
 PIXELS_A_SECOND = 40e6

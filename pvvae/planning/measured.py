@@ -18,7 +18,7 @@ from pvvae.files import write_json
 from pvvae.metrics.weight_catalog import default_cache
 from pvvae.planning.training_configs import Training
 from pvvae.planning.vae_rehearsal import shortens_clips
-from pvvae.training.monitoring.flops import DEVICES, Device
+from pvvae.training.monitoring.throughput import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
 
 OPTIONS = (

@@ -4,8 +4,8 @@ import dataclasses
 import functools
 from dataclasses import dataclass
 
-from pvvae.data.idle_teams import enough_teams
 from pvvae.data.schedule import Bucket
+from pvvae.data.usage import enough_teams
 from pvvae.engine import Recomputed
 from pvvae.planning import ENCODING
 from pvvae.planning.beside import Sent, sent_bytes, updated_bytes
@@ -16,7 +16,7 @@ from pvvae.planning.largest_batch import BatchBytes
 from pvvae.planning.measure import MemoryPlan, memory_of
 from pvvae.planning.stage import Rehearsal, Stage
 from pvvae.planning.states import FP32, Sizes, States, states
-from pvvae.training.monitoring.flops import Device, usable
+from pvvae.training.monitoring.throughput import Device, usable
 
 
 def checkpoint_bytes(stage: Stage) -> int:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from itertools import product
 
 from pvvae import distributed
-from pvvae.autoencoder import tile_pasts
+from pvvae.autoencoder import long_video
 from pvvae.autoencoder.long_video import Rebuilder, is_streamed, next_length
 from pvvae.autoencoder.tiling import Tiling, even_tiling, tile_count
 from pvvae.metrics.artefacts.watcher import LARGEST
@@ -110,7 +110,7 @@ class ReconstructionMemory:
         if count > 1:  # a row of tiles in float32: its parts, joined, and faded into the last row
             tensors += 3 * 12 * cuts.frames * height * self._frame[1]
         if count > cuts.batch and is_streamed(self._vae, cuts.frames):
-            others += 2 * (GPU_PASTS * room if self._device == "cuda" else tile_pasts.IN_MEMORY)
+            others += 2 * (GPU_PASTS * room if self._device == "cuda" else long_video.IN_MEMORY)
         if self._device == "cuda":
             return int(MARGIN * tensors + others)
         others += (3 * 3 * cuts.frames + CODEC_BYTES) * pixels  # uint8: read, padded, reconstructed

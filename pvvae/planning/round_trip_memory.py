@@ -15,8 +15,7 @@ from torch.utils._pytree import tree_leaves
 
 from arch.interface import frozen_in
 from pvvae import distributed
-from pvvae.autoencoder.long_video import is_streamed, round_trip
-from pvvae.autoencoder.tile_pasts import past_bytes
+from pvvae.autoencoder.long_video import is_streamed, past_bytes, round_trip
 from pvvae.model import PredictiveVAE
 
 

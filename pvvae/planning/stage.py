@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Protocol
 from torch import nn
 
 from arch.interface import Backbone, Network, frozen_in
-from pvvae.data.data_facts import crops_planes
 from pvvae.data.schedule import Bucket, BucketPer, SlotDraw
+from pvvae.data.usage import crops_planes
 from pvvae.engine import LEVELS, EngineConfig, Recomputed
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import ConfigError

@@ -9,17 +9,12 @@ import numpy as np
 import torch
 
 from arch.interface import PeerConfig
-from pvvae.data.latent_shards import (
-    channel_statistics,
-    shard_path,
-    write_shard,
-    write_statistics,
-)
+from pvvae.data.latents.shards import channel_statistics, shard_path, write_shard, write_statistics
 from pvvae.data.packing.pack import pack
 from pvvae.data.schedule import Bucket
 from pvvae.data.video.video import write_video
 from pvvae.denoiser.config import DenoiserTrainingConfig
-from pvvae.denoiser.validation_fvd import SampleFVDConfig
+from pvvae.denoiser.validation import SampleFVDConfig
 from pvvae.planning.denoiser_rehearsal import latent_bucket
 from pvvae.run.tracking import TrackingConfig
 from pvvae.vae.config import VAETrainingConfig

@@ -4,8 +4,8 @@ import dataclasses
 from collections.abc import Sequence
 from typing import Any
 
-from pvvae.data.idle_teams import idle_line
 from pvvae.data.schedule import Bucket
+from pvvae.data.usage import idle_line
 from pvvae.engine import Recomputed
 from pvvae.planning.cpus import SECOND_THREAD, TOLERATED, waiting_share
 from pvvae.planning.dry_run import DryRun
@@ -19,7 +19,7 @@ from pvvae.planning.loader import (
     SHRUNK_A_SECOND,
 )
 from pvvae.planning.plan import ZERO_STAGES, Machines, Plan
-from pvvae.training.monitoring.flops import RESERVED
+from pvvae.training.monitoring.throughput import RESERVED
 
 GIB = 2**30
 PARTS = ("weights", "gradients", "optimizer", "average", "buckets")

@@ -13,7 +13,7 @@ from pvvae.model import PredictiveVAE
 from pvvae.planning.meta_attention import FusedAttention
 from pvvae.planning.mixed_precision import cast_parameters
 from pvvae.vae.config import VAETrainingConfig
-from pvvae.vae.losses.adversarial import discriminator_loss
+from pvvae.vae.losses import discriminator_loss
 from pvvae.vae.objective import Objective, draw_mask, draw_slot, reconstruct
 from pvvae.vae.plugins import Draws, Grid
 from pvvae.vae.regularized import regularized

@@ -9,7 +9,7 @@ from torch import Tensor
 from arch import registry
 from arch.interface import Backbone, BackboneConfig
 from pvvae import seeding
-from pvvae.distributed.life import alive
+from pvvae.distributed.collectives import alive
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.vae_folder import describe, is_published, read_folder, write_folder
 from pvvae.run.folder import run_of

@@ -26,17 +26,16 @@ from arch.ranges import Count
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import file_digest, read_object
-from pvvae.data.latent_scale import LatentScale
+from pvvae.data.latents.metadata import LatentScale
 from pvvae.errors import ConfigError, shown
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.stored_facts import MANIFEST, Sizes
-from pvvae.pretrained.tensor_files import fill, read_tensors
 from pvvae.pretrained.vae_folder import find_folder, is_published, read_folder
-from pvvae.pretrained.weight_files import model_folder
+from pvvae.pretrained.weight_files import fill, model_folder, read_tensors
 from pvvae.run.folder import is_run
 
 if TYPE_CHECKING:  # a VAE's training locates its weights here, and needs no generator's code
-    from pvvae.pretrained.generator_facts import GeneratorFacts
+    from pvvae.pretrained.generator_files import GeneratorFacts
 
 FORMAT = "pvvae-box-1"
 """Changes when a box of before cannot be read any more."""
@@ -174,7 +173,7 @@ def _from_hub(source: str | Path) -> Path:
     folder = find_folder(name, subfolder=None, revision=revision or None)
     if is_published(folder) or name.count("/") != 1:
         return folder
-    from pvvae.pretrained.pipeline_folder import fetch_pipeline
+    from pvvae.pretrained.generator_files import fetch_pipeline
 
     return fetch_pipeline(name, revision=revision or None)
 
@@ -241,7 +240,7 @@ def latte_facts(folder: Path) -> "GeneratorFacts":
     Raises:
         ConfigError: if they cannot be read.
     """
-    from pvvae.pretrained.generator_facts import GeneratorFacts
+    from pvvae.pretrained.generator_files import GeneratorFacts
 
     plain = read_object(folder / LATTE)
     if "data_std" not in plain and (about := listed_latte(folder)) is not None:

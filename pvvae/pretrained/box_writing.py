@@ -12,7 +12,7 @@ from safetensors.torch import save_file
 from arch.interface import Denoiser, DenoiserConfig
 from pvvae import config as codec
 from pvvae import formats
-from pvvae.data.latent_scale import LatentScale
+from pvvae.data.latents.metadata import LatentScale
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic, write_json, write_text
 from pvvae.model import PredictiveVAE
@@ -27,10 +27,10 @@ from pvvae.pretrained.box import (
     open_box,
     read_manifest,
 )
-from pvvae.pretrained.generator_facts import GeneratorFacts, latents_of
+from pvvae.pretrained.generator_files import GeneratorFacts, latents_of
 from pvvae.pretrained.stored_facts import MANIFEST
-from pvvae.pretrained.tensor_files import check_finite
 from pvvae.pretrained.vae_folder import AutoencoderConfig, write_folder
+from pvvae.pretrained.weight_files import check_finite
 
 MOST_BYTES = 24 * 2**20
 """Ours: a box lies in the project's history, which everybody copies whole."""

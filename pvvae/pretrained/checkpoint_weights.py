@@ -9,8 +9,11 @@ from torch import Tensor
 
 from pvvae.config.reading import expected_form
 from pvvae.errors import ConfigError
-from pvvae.pretrained.tensor_files import LazyTensors, check_finite, open_tensors
+from pvvae.pretrained.weight_files import LazyTensors, check_finite, open_tensors
+from pvvae.run.data_seen import value_at
+from pvvae.run.folder import read_config
 from pvvae.run.fragments import FragmentReader
+from pvvae.run.progress import say
 
 PARTS: Mapping[str, str] = {
     "vae": "generator",
@@ -70,3 +73,22 @@ def open_network(checkpoint: Path, network: str, *, average: bool = True) -> Laz
 def _file(checkpoint: Path, network: str) -> Path:
     """Where checkpoints had whole weights until every process wrote its part of them."""
     return checkpoint / f"{network}.safetensors"
+
+
+# --- Warning of a moving average that still consists largely of the weights that a run began with.
+
+MOST_INITIAL = 0.05
+"""Share of initial weights that goes unmentioned. Ours: three time constants of the average."""
+
+
+def say_if_young(run: Path, step: int, *, remedy: str) -> None:
+    """Say so if the average of ``run`` has not forgotten its start after ``step`` steps."""
+    plain = read_config(run)
+    decay = value_at(plain, "engine.ema_decay")
+    if not isinstance(decay, float) or not step or value_at(plain, "engine.ema_warmup"):
+        return
+    if (share := decay**step) > MOST_INITIAL:
+        say(
+            f"{run}: its averaged weights are still {decay:g}^{step} = {share:.1%} the initial "
+            f"ones (engine.ema_decay); {remedy}"
+        )

@@ -11,25 +11,25 @@ from torch import Tensor
 from arch.interface import Denoiser, DenoiserConfig
 from pvvae import config as codec
 from pvvae.errors import ConfigError
-from pvvae.pretrained.averages import say_if_young
 from pvvae.pretrained.box import WEIGHTS, is_boxed_latte, latte_facts, located
-from pvvae.pretrained.checkpoint_weights import open_network
-from pvvae.pretrained.denoiser_file import file_record, is_denoiser_file
-from pvvae.pretrained.generator_facts import GeneratorFacts
-from pvvae.pretrained.learned_latents import latent_record
-from pvvae.pretrained.pipeline_folder import (
+from pvvae.pretrained.checkpoint_weights import open_network, say_if_young
+from pvvae.pretrained.generator_files import (
+    GeneratorFacts,
     check_complete,
+    file_record,
+    is_denoiser_file,
     is_pipeline,
     pipeline_facts,
     pipeline_weights,
 )
+from pvvae.pretrained.learned_latents import latent_record
 from pvvae.pretrained.runs import checkpoint_of, load_run_plugins, require_same
-from pvvae.pretrained.tensor_files import fill, open_tensors
 from pvvae.pretrained.text_encoder import TextConfig
 from pvvae.pretrained.vae_folder import is_published
+from pvvae.pretrained.weight_files import fill, open_tensors
+from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import is_run, read_config, run_of
-from pvvae.run.places import path_in_run
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 WITHOUT_AVERAGE = "to do without the average, give --no-average, or average=false in a config"
 

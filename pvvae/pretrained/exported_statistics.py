@@ -6,8 +6,7 @@ import torch
 
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
-from pvvae.data.latent_format import STATISTICS
-from pvvae.data.latent_scale import encoder_digest
+from pvvae.data.latents.metadata import STATISTICS, encoder_digest
 from pvvae.errors import ConfigError, said_of, shown
 from pvvae.files import apply_umask, write_json
 from pvvae.model import PredictiveVAE
@@ -21,11 +20,11 @@ from pvvae.pretrained.runs import (
 from pvvae.pretrained.scored_runs import latents_run
 from pvvae.pretrained.stored_facts import ChannelFacts
 from pvvae.run.declarations import interface_of
+from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import read_config
 from pvvae.run.inputs import in_words
 from pvvae.run.outdated import changes_under
-from pvvae.run.places import path_in_run
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 CONFIG = "config.json"
 LATENTS = ("latents_mean", "latents_std")

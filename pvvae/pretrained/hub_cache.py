@@ -12,7 +12,7 @@ from arch.offline import hub_follows_offline, is_offline
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.files import in_units
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 FILES = ("*.json", "*.model", "*.txt", "model*.safetensors")
 """What a model of ``transformers`` and its tokenizer need of a repository."""

@@ -26,8 +26,8 @@ from pvvae.pretrained.stored_facts import (
 from pvvae.pretrained.vae_folder import is_published
 from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import interface_of
+from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import INHERITED, is_run, read_config, run_of
-from pvvae.run.places import path_in_run
 
 
 def inherited_from(init: str | None, *, frozen_encoder: bool) -> dict[str, Any] | None:

@@ -13,17 +13,17 @@ from arch.interface import PeerConfig
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
-from pvvae.data.latent_scale import LatentScale
-from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.latents.clip_timing import rate_of_latents, rate_of_shards
+from pvvae.data.latents.metadata import LatentScale
+from pvvae.data.latents.shards import LatentDataset
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
-from pvvae.pretrained.clip_rate import rate_of_latents, rate_of_shards
-from pvvae.pretrained.generator_facts import LearnedLatents, latents_of
+from pvvae.pretrained.generator_files import LearnedLatents, latents_of
 from pvvae.pretrained.runs import load_run_plugins
 from pvvae.run.data_seen import DIGITS, LATENTS, data_seen, index_digest
+from pvvae.run.fingerprints import found_at, path_in_run, places_of
 from pvvae.run.folder import checkpoint_folders, is_run, read_config
 from pvvae.run.inputs import GENERATOR
-from pvvae.run.places import found_at, path_in_run, places_of
 from pvvae.run.resume import is_accepted
 
 MEASURED = "latents.json"
@@ -36,7 +36,7 @@ class LatentRecord:
 
     latents: LearnedLatents
     vae: tuple[str, ...] = ()
-    """Places of the VAE (:func:`pvvae.run.places.places_of`); none for a peer, or if unknown."""
+    """Places of the VAE (:func:`pvvae.run.fingerprints.places_of`); none for a peer, or if unknown."""
     peer: PeerConfig | None = None
     captions: str = ""
     """Digest of the captions, in a run with text."""

@@ -11,23 +11,22 @@ from arch.interface import BackboneConfig, DiscriminatorConfig
 from pvvae import config as codec
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import Pad, PredictiveVAE
-from pvvae.pretrained.averages import say_if_young
 from pvvae.pretrained.box import vae_path
-from pvvae.pretrained.checkpoint_weights import open_network, read_network
+from pvvae.pretrained.checkpoint_weights import open_network, read_network, say_if_young
 from pvvae.pretrained.inherited import weight_facts
 from pvvae.pretrained.stored_facts import Sizes
-from pvvae.pretrained.tensor_files import LazyTensors, fill, inflate, open_tensors, read_tensors
 from pvvae.pretrained.vae_folder import (
     WEIGHTS,
     is_published,
     read_folder,
     read_published_config,
 )
+from pvvae.pretrained.weight_files import LazyTensors, fill, inflate, open_tensors, read_tensors
 from pvvae.run import checkpoints
 from pvvae.run.checkpoints import Checkpoint
 from pvvae.run.completeness import FINISHED, lost_file, lost_weights
 from pvvae.run.folder import read_config, run_of, step_of_folder
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 
 def checkpoint_of(run: Path, step: int | None = None) -> Checkpoint:

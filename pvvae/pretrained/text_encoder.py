@@ -20,7 +20,7 @@ from pvvae.config import check_ranges
 from pvvae.errors import ConfigError, quoted, shown
 from pvvae.files import apply_umask
 from pvvae.pretrained import hub_cache
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 ENCODER, TOKENIZER = "text_encoder", "tokenizer"
 """Their folders in a pipeline, as in diffusers."""

@@ -25,19 +25,21 @@ from pvvae.errors import ConfigError, quoted, said_of
 from pvvae.files import write_atomic, write_json
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.pretrained import weight_files
-from pvvae.pretrained.single_file import ENDINGS, file_network, is_single_file, vae_tensors
 from pvvae.pretrained.stored_facts import (
     CLASS,
+    ENDINGS,
     TRAINED_FRAMES,
     PredictionFacts,
     Sizes,
     bundled_sizes,
     file_facts,
+    file_network,
     file_prediction,
     folder_facts,
+    is_single_file,
+    vae_tensors,
 )
-from pvvae.pretrained.tensor_files import check_finite, fill
-from pvvae.pretrained.weight_files import CONFIG
+from pvvae.pretrained.weight_files import CONFIG, check_finite, fill
 
 WEIGHTS = weight_files.name_of(None)
 """The file of weights where there is one, and no variant of it."""

@@ -4,16 +4,17 @@ import json
 import re
 from collections.abc import Mapping
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from pvvae.config.reading import parse_json, read_text, read_yaml_text
+from pvvae.config.reading import expected_form, parse_json, read_object, read_text, read_yaml_text
 from pvvae.errors import ConfigError, quoted
 from pvvae.files import find_below
 from pvvae.run.completeness import CHECKPOINT, FINISHED, lost_file
+from pvvae.run.declarations import read_provenance
 from pvvae.run.fingerprints import INPUTS
 from pvvae.run.inputs import GENERATOR
-from pvvae.run.provenance_file import read_provenance
 
 READ_BY_OTHERS: Mapping[str, tuple[type, str]] = {
     "stage": (str, "a text"),
@@ -206,3 +207,100 @@ def _may_be_run(folder: Path) -> bool:
         return "stage" in read_config(folder)
     except ConfigError:
         return True
+
+
+# --- The last lines of a run's metrics, without parsing the thousands before them.
+
+KIND = re.compile(r'^\{.*?"kind": "(\w+)".*\}$')
+"""A whole line, as runs write them."""
+COUNTED = ("skipped", "spikes")
+
+
+@dataclass(frozen=True)
+class NewestMetrics:
+    """The latest state of a run, from its metrics.jsonl."""
+
+    lines: dict[str, dict[str, Any]]
+    """The last line of each kind, by kind, in the order in which these stand in the file."""
+    trouble: dict[str, int]
+    """The numbers of skipped steps, rollbacks and spikes in the whole run."""
+
+    @property
+    def step(self) -> int:
+        """Step of the last line; 0 if there is none."""
+        return int([*self.lines.values()][-1]["step"]) if self.lines else 0
+
+    @classmethod
+    def read(cls, folder: Path) -> "NewestMetrics":
+        """Read a run folder, which may have no metrics yet.
+
+        Raises:
+            ConfigError: for a line that no run writes.
+        """
+        path = folder / "metrics.jsonl"
+        if not path.exists():
+            return cls({}, {})
+        text = read_text(path)
+        *whole, _ = text.split("\n")
+        rows = [(KIND.match(row), number) for number, row in enumerate(whole) if row]
+        if not all(match for match, _ in rows):
+            read_metrics(folder)  # says which line is damaged
+        last = {match[1]: number for match, number in rows if match}
+        newest = sorted(last.items(), key=lambda item: item[1])
+        lines = {kind: parse_metrics(whole[n], f"{path}:{n + 1}") for kind, n in newest}
+        counts = {name: sum(map(int, re.findall(rf'"{name}": (\d+)', text))) for name in COUNTED}
+        rollbacks = sum(match[1] == "rollback" for match, _ in rows if match)
+        trouble = {
+            "skipped": counts["skipped"],
+            "rolled back": rollbacks,
+            "spikes": counts["spikes"],
+        }
+        return cls(lines, {name: count for name, count in trouble.items() if count})
+
+
+# --- The GPU-hours that a run has spent in its training steps.
+
+
+def device_hours(folder: Path) -> dict[int, float]:
+    """For each logged step, the hours that all processes together have trained up to it.
+
+    Evaluations, checkpoints and interruptions are left out.
+
+    Args:
+        folder: the run. A line of its log that gives no number of processes gets the number it
+            was begun with.
+
+    Raises:
+        ConfigError: if its files are damaged.
+    """
+    path, begun_with = folder / "provenance.json", 1
+    if path.exists():
+        with expected_form(path):
+            begun_with = int(read_object(path).get("processes") or 1)
+    hours, before = {0: 0.0}, 0
+    for line in read_metrics(folder):
+        times = line.get("times", {})
+        if (pace := times.get("seconds_per_step")) is not None:
+            spent = pace * (line["step"] - before) * (times.get("processes") or begun_with)
+            hours[line["step"]] = hours[before] + spent / 3600
+            before = line["step"]
+    return hours
+
+
+# --- Recognizing the runs of an overfitting test.
+
+ORIGINS = "clips/source.json"
+"""In the run that picks the test's clips: where each of them is from."""
+
+
+def is_in_overfitting_test(run: Path) -> bool:
+    """Whether a run is a stage of an overfitting test, whose picked clips lie beside it.
+
+    The test names their folder after its stage. Clips that a user picked into another do not count.
+    """
+    for origins in run.parent.glob(f"*/{ORIGINS}"):
+        picked = origins.parents[1]
+        with suppress(ConfigError):
+            if read_config(picked).get("stage") == picked.name:
+                return True
+    return False

@@ -15,7 +15,7 @@ import torch
 from tqdm import tqdm
 
 from pvvae import distributed
-from pvvae.distributed import life
+from pvvae.distributed import collectives
 
 HUNG = 1
 """Exit status of a process that hung."""
@@ -46,7 +46,7 @@ class Movement:
         """Look at the thread once."""
         before, self._place = self._place, self._stack()
         if self._place != before:
-            life.alive()
+            collectives.alive()
 
     def _stack(self) -> list[tuple[int, int]]:
         """Function and instruction of each frame. Frames are not kept: they hold tensors."""
@@ -84,7 +84,11 @@ class GroupHang:
         """
         self.path, self._pulse = run / "stalls" / f"stacks_{rank:05d}.txt", run / PULSE
         self._rank, self._seconds, self._clock, self._leave = rank, seconds, clock, leave
-        self._last, self._signs, self._touched = clock(), life.signs(), self._last_heartbeat()
+        self._last, self._signs, self._touched = (
+            clock(),
+            collectives.signs(),
+            self._last_heartbeat(),
+        )
         self._written = False
         self._end = threading.Event()
 
@@ -94,7 +98,7 @@ class GroupHang:
         The delay lets the other processes write theirs, since the launcher kills all when one
         exits.
         """
-        signs, touched = life.signs(), self._last_heartbeat()
+        signs, touched = collectives.signs(), self._last_heartbeat()
         if signs != self._signs:
             with suppress(OSError):  # before the run has its folder there is nothing to tell
                 self._pulse.touch()

@@ -19,8 +19,15 @@ from pvvae.files import write_json
 from pvvae.run.completeness import lost_file
 from pvvae.run.data_seen import INDEXES, LATENTS, data_seen, index_digest
 from pvvae.run.declarations import NamedInput, declared_inputs
-from pvvae.run.fingerprints import INPUTS, Fingerprint, fingerprint, recorded
-from pvvae.run.places import found_at, path_in_run, peek_config
+from pvvae.run.fingerprints import (
+    INPUTS,
+    Fingerprint,
+    fingerprint,
+    found_at,
+    path_in_run,
+    peek_config,
+    recorded,
+)
 
 GENERATOR = "generator.json"
 """In a run of stage latte: the latents that it learns, and where their VAE is."""

@@ -12,7 +12,7 @@ from typing import Any
 
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import INDEXED, interface_of
-from pvvae.run.fingerprints import INPUTS
+from pvvae.run.fingerprints import INPUTS, peek_config
 from pvvae.run.folder import is_begun, is_finished
 from pvvae.run.inputs import (
     CAPTIONS,
@@ -24,7 +24,6 @@ from pvvae.run.inputs import (
     inputs_of,
 )
 from pvvae.run.interface import Input
-from pvvae.run.places import peek_config
 
 NEEDLESS_LATER = ("start", "monitoring")
 """Uses of inputs that do not affect the remaining steps of a training run."""

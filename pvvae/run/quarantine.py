@@ -13,7 +13,7 @@ from pvvae import distributed
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import raise_if_unwritable
 from pvvae.run.folder import QUARANTINE, step_of
-from pvvae.run.progress_bar import say_here
+from pvvae.run.progress import say_here
 
 MOST_UNUSABLE = 0.01
 """The default share of clips that may be unusable. Ours: with more, it is a different data set."""

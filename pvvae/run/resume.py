@@ -1,25 +1,204 @@
-"""Whether a run may continue: which keys, data and inputs may differ from those it began with.
+"""Whether a run may continue, and with which of the settings that it began with."""
 
-``outdated.py`` says which changes of inputs matter, and ``migrations.py`` what an earlier release
-meant. This module refuses or accepts them. It imports nothing heavy.
-"""
-
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from pvvae import config as codec
-from pvvae.config.defaults import restricted, with_defaults
+from pvvae.config import apply_values
+from pvvae.config.codec import find_config, restricted, shipped_name, with_defaults
+from pvvae.config.reading import read_config_file, read_object
 from pvvae.errors import ConfigError
+from pvvae.files import write_json
 from pvvae.run.completeness import lost_file
 from pvvae.run.data_seen import DIGITS, LATENTS, data_named, data_seen, index_digest, value_at
-from pvvae.run.declarations import declared_inputs, interface_of
+from pvvae.run.declarations import PROVENANCE, declared_inputs, interface_of, read_provenance
 from pvvae.run.fingerprints import digest_of
 from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_config
 from pvvae.run.inputs import Change, OutOfDateError, has_moved, in_words
-from pvvae.run.migrations import migrated_settings
 from pvvae.run.outdated import blocking, outdating
+
+# --- What the user asked for when starting a run, as opposed to what the release supplied.
+
+
+@dataclass(frozen=True, kw_only=True)
+class Request:
+    """The sources of a run's settings."""
+
+    shipped: tuple[str, ...]
+    """The shipped configs that the user named or extended."""
+    stated: tuple[str, ...]
+    """Paths of the keys that the user's own files and overrides set."""
+
+
+CURRENT: ContextVar[Request | None] = ContextVar("request", default=None)
+
+
+@contextmanager
+def recording(request: Request) -> Iterator[None]:
+    """Store ``request`` in the provenance of a run that begins inside this block."""
+    token = CURRENT.set(request)
+    try:
+        yield
+    finally:
+        CURRENT.reset(token)
+
+
+def request_of(path: Path, sets: Mapping[str, Any]) -> Request:
+    """The request of a config file that ``read_yaml`` has accepted, with its overrides."""
+    shipped, stated = [], set(_paths(sets))
+    files = [path]
+    for file in files:
+        if name := shipped_name(file):
+            shipped.append(name)
+            continue
+        data = read_config_file(file)
+        bases = data.pop("extends", None) or []
+        bases = [bases] if isinstance(bases, str) else bases
+        files += [find_config(base, file.parent) for base in bases]
+        stated.update(_paths(data))
+    return Request(shipped=tuple(shipped), stated=tuple(sorted(stated)))
+
+
+def stated_before(
+    provenance: Mapping[str, Any], path: Path, request: Request
+) -> tuple[str, ...] | None:
+    """The keys that the user set when a run began; None if it began from other configs."""
+    if "request" in provenance:
+        before = codec.decode(Request, provenance["request"], "provenance.json: request")
+        return before.stated if before.shipped == request.shipped else None
+    # pvvae 0.1.0 recorded only the command line.
+    name = re.escape(shipped_name(path) or path.name)
+    found = re.search(rf"[ /]{name}( .*)?$", str(provenance.get("command")))
+    return tuple(re.findall(r" ([\w.]+)=", found[1] or "")) if found else None
+
+
+def _paths(data: Mapping[str, Any], prefix: str = "") -> Iterator[str]:
+    for key, value in data.items():
+        if isinstance(value, Mapping) and value:
+            yield from _paths(value, f"{prefix}{key}.")
+        else:
+            yield f"{prefix}{key}".removesuffix(".like")  # which states a whole network
+
+
+# --- Settings that let a run of an earlier release continue as it began.
+
+MIGRATED = "migrated"
+"""Key in provenance.json: the settings that were migrated, by path."""
+RESTARTED = "rollouts_restarted"
+"""Key in provenance.json that says that all samples were made by the current method."""
+RESHUFFLED_ABOVE = 2**20
+TINY_RUNS, FORMER_TINY_RUNS = "runs/quickstart_scratch/", "runs/quickstart/"
+
+
+def _is_first_release(stored: Mapping[str, Any]) -> bool:
+    """Whether the first release wrote a run's config. It had no stamp; later ones have this key."""
+    return "accept_data" not in stored
+
+
+def migrated_settings(folder: Path, stored: Mapping[str, Any]) -> dict[str, Any]:
+    """The values, by path, under which this release trains a run as it was begun."""
+    if stored.get("stage") == "generate" and "class_shares" not in stored:  # before 0.4.0
+        return _equivalents(stored)
+    if stored.get("stage") == "extract_latents" and "windows" not in stored:  # before 0.5.0
+        return _equivalents(stored)
+    if not _is_first_release(stored):
+        recorded = read_provenance(folder).get(MIGRATED)
+        return recorded if isinstance(recorded, dict) else {}
+    return _equivalents(stored)
+
+
+def migrate(folder: Path, stored: Mapping[str, Any], plain: Mapping[str, Any]) -> dict[str, Any]:
+    """``plain`` with the meaning that it had when the run began."""
+    needed = migrated_settings(folder, stored)
+    return apply_values(plain, {k: v for k, v in _equivalents(plain).items() if k in needed})
+
+
+def _equivalents(plain: Mapping[str, Any]) -> dict[str, Any]:
+    """The values that now give what ``plain`` gave in the first release."""
+    found = {}
+    if value_at(plain, "objective.drop") == "batch" and value_at(plain, "data.slots") != 1:
+        found["objective.drop"] = "slot"
+    if value_at(plain, "backbone.name") == "cnn":
+        found["backbone.single_frame_taps"] = "all"
+    if plain.get("stage") == "generate":
+        found["class_shares"] = "equal"
+    if plain.get("stage") == "extract_latents":
+        found["windows"] = "first"
+    return found
+
+
+def set_aside_old_rollouts(folder: Path, stored: Mapping[str, Any]) -> str | None:
+    """Move away the samples of an unfinished rollout from before 0.4.0; a line if there were any.
+
+    That release changed how given frames are picked and encoded, so the rest would not match them.
+    """
+    if stored.get("stage") != "generate" or not stored.get("known"):
+        return None
+    known = read_provenance(folder)
+    if "class_shares" not in migrated_settings(folder, stored) or known.get(RESTARTED):
+        return None
+    clips, aside = folder / "clips", folder / "clips_before_0.4"
+    if count := len(list(clips.glob("[!.]*.npy"))):
+        clips.rename(aside)
+    write_json(folder / PROVENANCE, known | {RESTARTED: True})
+    if not count:
+        return None
+    return (
+        f"{folder}: videos are continued by another method since 0.4.0, so all samples are made "
+        f"again; the {count} earlier ones are in {aside}"
+    )
+
+
+def numeric_changes(
+    folder: Path, stored: Mapping[str, Any], plain: Mapping[str, Any]
+) -> Iterator[str]:
+    """Why a run that continues with ``plain`` will differ from an uninterrupted one."""
+    if not _is_first_release(stored):
+        return
+    for key, value in migrated_settings(folder, stored).items():
+        if value_at(plain, key) != value:
+            yield f"it began with what is now {key}={value}"
+    if stored.get("discriminator"):
+        objective = plain["objective"]
+        if 0 < objective["gan_start"] - objective["discriminator_warmup"] < plain["steps"]:
+            yield "the discriminator's learning rate schedule now starts at its own first step"
+    facts = folder / "data.json"
+    if facts.is_file() and read_object(facts).get("samples", 0) > RESHUFFLED_ABOVE:
+        yield f"more than {RESHUFFLED_ABOVE:,} samples are now shuffled in another order"
+    if any(_is_decoded(Path(shards)) for shards in data_named(plain).values()):
+        yield "frames decoded from video files are now about one level of 255 brighter"
+    if any(value_at(stored, f"{key}.frame_stride") not in (None, 1) for key in ("data", "latents")):
+        yield "held-out clips now use frame_stride too"
+
+
+def _is_decoded(shards: Path) -> bool:
+    """Whether a folder of shards holds media files instead of arrays of frames."""
+    index = shards / "index.json"
+    if (shards / "index.pvvae.json").is_file():
+        return True
+    return index.is_file() and value_at(read_object(index), "settings.store") == "file"
+
+
+def former_folders(data: Mapping[str, Any], stated: tuple[str, ...]) -> dict[str, str]:
+    """By key, the runs of configs/tiny that exist only where the first release put them."""
+    found = {}
+    for key, value in data.items():
+        if key not in stated and isinstance(value, str) and value.startswith(TINY_RUNS):
+            former = value.replace(TINY_RUNS, FORMER_TINY_RUNS, 1)
+            command = str(read_provenance(Path(former)).get("command"))
+            if "configs/tiny/" in command and not Path(value).exists():
+                found[key] = former
+    return found
+
+
+# --- Whether a run may continue: which keys, data and inputs may differ from those it began with.
+# ``outdated.py`` says which changes of inputs matter, and ``migrations.py`` what an earlier release
+# meant. This module refuses or accepts them. It imports nothing heavy.
 
 FREE_KEYS = (
     *("run", "tracking", "plugins", "watch", "sequence_parallel", "real_features"),
@@ -293,3 +472,46 @@ def _refuse(found: list[Change], plain: Mapping[str, Any], what: str, remedy: st
 
 def _redo(folder: Path) -> str:
     return f"redo it with `pvvae train {folder / 'config.yaml'} --overwrite`"
+
+
+# --- Continuing a run with its stored settings after shipped configs or defaults have changed.
+
+FREE = (
+    *FREE_KEYS,
+    *FREE_GOING_ON,
+    *(f"{section}.{key}" for section, keys in FREE_WITHIN.items() for key in keys),
+)
+
+
+def stored_settings(
+    folder: Path, current: Mapping[str, Any], path: Path, request: Request
+) -> dict[str, Any]:
+    """The settings that the begun run in ``folder`` continues with.
+
+    Keys that the user sets, now or when the run began, keep their ``current`` values, so a change
+    by the user is still applied or refused. So do keys that affect no result. The others come from
+    the run. If it began from other configs, nothing does.
+    """
+    settings = read_config(folder)
+    before = stated_before(read_provenance(folder), path, request)
+    if before is None or settings.get("stage") != current.get("stage"):
+        return dict(current)
+    for key in FREE:
+        settings = _replaced(settings, current, key.split("."), stated=False)
+    for key in (*before, *request.stated):
+        settings = _replaced(settings, current, key.split("."), stated=True)
+    return settings
+
+
+def _replaced(stored: Any, current: Any, path: list[str], *, stated: bool) -> Any:
+    """``stored`` with the value that ``current`` has at ``path``."""
+    if not path:
+        return current
+    if not (isinstance(stored, Mapping) and isinstance(current, Mapping)):
+        return current if stated else stored
+    key, *rest = path
+    if key == "name" and stored.get(key) != current.get(key):
+        return current  # another network has other keys
+    if key not in current or (rest and key not in stored and not stated):
+        return stored
+    return {**stored, key: _replaced(stored.get(key), current[key], rest, stated=stated)}

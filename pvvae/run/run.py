@@ -5,19 +5,25 @@ finished.json. Some also have checkpoints/, samples/, data.json, progress.json, 
 measured/, stalls/ or profile/.
 """
 
+import dataclasses
+import inspect
 import json
 import platform
 import subprocess
 import sys
 import time
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import asdict, dataclass
 from functools import cache
 from importlib.metadata import version
 from pathlib import Path
+from types import ModuleType
 from typing import IO, Any
 
 import yaml
 
+from arch import registry
 from arch.ranges import Seed
 from arch.registry import file_name
 from pvvae import config as codec
@@ -25,7 +31,15 @@ from pvvae import distributed, formats
 from pvvae.files import raise_if_unwritable, write_json, write_text
 from pvvae.run.completeness import FINISHED, lost_file, record_results
 from pvvae.run.data_seen import DATA_SEEN, data_named, data_seen, index_digest, value_at
-from pvvae.run.declarations import INTERFACE
+from pvvae.run.declarations import (
+    INTERFACE,
+    NEW_DATA_STEP,
+    PROVENANCE,
+    STOPS_COLLAPSE,
+    declared_inputs,
+    interface_of,
+    read_provenance,
+)
 from pvvae.run.fingerprints import INPUTS
 from pvvae.run.folder import (
     INHERITED,
@@ -38,26 +52,66 @@ from pvvae.run.folder import (
 )
 from pvvae.run.inputs import GENERATOR, keep_inputs, notes_on_inputs
 from pvvae.run.interface import DECLARED
-from pvvae.run.migrations import (
-    MIGRATED,
-    migrated_settings,
-    numeric_changes,
-    set_aside_old_rollouts,
-)
-from pvvae.run.plugin_use import unused_plugins
-from pvvae.run.process_lifetime import lock_folder, unlock_folder
-from pvvae.run.progress_bar import say
-from pvvae.run.provenance_file import NEW_DATA_STEP, PROVENANCE, STOPS_COLLAPSE, read_provenance
-from pvvae.run.request import CURRENT
+from pvvae.run.processes import lock_folder, unlock_folder
+from pvvae.run.progress import say
 from pvvae.run.resume import (
+    CURRENT,
+    MIGRATED,
     changes,
     check_same_config,
     check_samples_whole,
     is_done,
     is_longer,
+    migrated_settings,
+    numeric_changes,
     other_data,
+    set_aside_old_rollouts,
 )
 from pvvae.run.tracking import Tracker, TrackingConfig
+
+# --- Which of a config's plugin files its run uses, so that editing another one outdates nothing.
+
+NETWORK_INPUTS = ("weights", "encoder", "generator")
+
+
+def unused_plugins(config: Any, plain: Mapping[str, Any]) -> set[str]:
+    """The plugins that only define networks, losses or stages which ``config`` does not choose.
+
+    A stage that evaluates a trained network may need any plugin but a metric to rebuild it.
+    """
+    reads_network = any(one.holds in NETWORK_INPUTS for one in declared_inputs(plain).values())
+    rebuilds = reads_network and not interface_of(plain).trains
+    if interface_of(plain).output == "denoiser" and plain.get("sampler"):
+        config = dataclasses.replace(config, sampler=None)  # training only recommends that one
+    used, unused = set(_modules_of(config)), set()
+    for name in config.plugins:
+        with suppress(FileNotFoundError):
+            module = registry.load_plugin(Path(name))
+            choices = _choices(module)
+            may_need = rebuilds and not all(hasattr(one, "only_measures") for one in choices)
+            if module.__name__ not in used and choices and not may_need:
+                unused.add(name)
+    return unused
+
+
+def _modules_of(value: Any) -> Iterator[str]:
+    """The modules that define the classes of a config and of all its sections."""
+    if dataclasses.is_dataclass(value):
+        yield from (base.__module__ for base in inspect.getmro(type(value)))
+        value = [getattr(value, field.name) for field in dataclasses.fields(value)]
+    if isinstance(value, Mapping | list | tuple):
+        for part in value.values() if isinstance(value, Mapping) else value:
+            yield from _modules_of(part)
+
+
+def _choices(module: ModuleType) -> list[type]:
+    """The stages and registered configs that it defines. A file with none may affect every run."""
+    classes = (one for one in vars(module).values() if isinstance(one, type))
+    own = (one for one in classes if one.__module__ == module.__name__)
+    return [one for one in own if one.__name__ == "Config" or "name" in vars(one)]
+
+
+# --- The run folder: config, metrics and checkpoints; the same command resumes the run.
 
 HANG_SECONDS = 600.0
 """Seconds that a step of training may take on several GPUs. Ours: the slowest step compiles kernels

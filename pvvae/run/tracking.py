@@ -18,7 +18,7 @@ from typing import Any, Literal, Protocol
 
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_text
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 FILE = "wandb_id"
 """In the run folder: the id by which wandb and trackio know the run."""

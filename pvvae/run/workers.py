@@ -9,7 +9,7 @@ from multiprocessing import connection, get_context
 from typing import Any, TypeVar
 
 from pvvae.errors import ConfigError
-from pvvae.run.process_lifetime import end_with_parent
+from pvvae.run.processes import end_with_parent
 
 J = TypeVar("J")
 R = TypeVar("R")

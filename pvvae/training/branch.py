@@ -19,6 +19,7 @@ from pvvae.files import raise_if_unwritable, write_bytes, write_json, write_text
 from pvvae.run import checkpoints
 from pvvae.run.completeness import missing_part
 from pvvae.run.data_seen import DATA_SEEN
+from pvvae.run.declarations import NEW_DATA_STEP, PROVENANCE, read_provenance
 from pvvae.run.fingerprints import INPUTS
 from pvvae.run.folder import (
     INHERITED,
@@ -30,8 +31,7 @@ from pvvae.run.folder import (
     step_of_folder,
 )
 from pvvae.run.inputs import GENERATOR
-from pvvae.run.progress_bar import say
-from pvvae.run.provenance_file import NEW_DATA_STEP, PROVENANCE, read_provenance
+from pvvae.run.progress import say
 from pvvae.run.resume import (
     EXTENSIBLE,
     WEIGHTS_ONLY,

@@ -10,17 +10,14 @@ from tqdm import tqdm
 
 from pvvae import distributed
 from pvvae.run import checkpoints
+from pvvae.run.declarations import NEW_DATA_STEP, read_provenance
 from pvvae.run.folder import read_metrics
-from pvvae.run.progress_bar import say, say_step
-from pvvae.run.provenance_file import NEW_DATA_STEP, read_provenance
+from pvvae.run.progress import say, say_step
 from pvvae.run.run import Run
 from pvvae.training.collapse import CollapseDetector
-from pvvae.training.monitoring.data_wait import DataWait
-from pvvae.training.monitoring.dead_networks import DeadNetworks, end_if
-from pvvae.training.monitoring.interval import first, summary
+from pvvae.training.monitoring.alerts import DataWait, DeadNetworks, Planned, SlowSteps, end_if
+from pvvae.training.monitoring.interval import first, note_ranks, summary
 from pvvae.training.monitoring.monitor import Monitor, MonitorConfig
-from pvvae.training.monitoring.ranks import note_ranks
-from pvvae.training.monitoring.slow_steps import Planned, SlowSteps
 from pvvae.training.monitoring.throughput import memory
 from pvvae.training.trainer import Trainer
 

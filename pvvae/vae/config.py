@@ -11,10 +11,10 @@ from pvvae import seeding
 from pvvae.config import check_ranges
 from pvvae.data.clip_shape import latent_grid
 from pvvae.data.clips import DataConfig, TrainingClips
-from pvvae.data.data_facts import crops_planes
 from pvvae.data.held_out import HeldOutClips
 from pvvae.data.schedule import Bucket
-from pvvae.distributed.slots import check_clips, check_sharing
+from pvvae.data.usage import crops_planes
+from pvvae.distributed.micro_batches import check_clips, check_sharing
 from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import ConfigError, said_of
@@ -26,7 +26,7 @@ from pvvae.pretrained.runs import (
     load_vae,
     load_vae_weights,
 )
-from pvvae.pretrained.single_file import ENDINGS
+from pvvae.pretrained.stored_facts import ENDINGS
 from pvvae.pretrained.vae_source import check_foreign, is_foreign, load_foreign
 from pvvae.pretrained.widening import is_narrower, widen
 from pvvae.run.folder import is_run, run_of
@@ -34,7 +34,7 @@ from pvvae.run.interface import HELD_OUT, OPTIONAL_CLIPS, TRAIN, UNRECORDED, Inp
 from pvvae.run.run import RunConfig
 from pvvae.training.loop import LoopConfig
 from pvvae.training.monitoring.monitor import MonitorConfig
-from pvvae.training.tuning import TuningConfig
+from pvvae.training.trainer import TuningConfig
 from pvvae.vae.objective import ObjectiveConfig, build_pixel_losses
 from pvvae.vae.plugins import Grid
 from pvvae.vae.regularized import regularized

@@ -14,7 +14,7 @@ import torch
 from torch import Tensor, nn
 
 from arch.interface import Backbone, Posterior, Stride, frozen_in
-from arch.layers.transfer import to_device
+from arch.layers.devices import to_device
 from arch.ranges import Decay, Length, Positive, Share, Step, Weight
 from pvvae import seeding
 from pvvae.config import check_ranges
@@ -23,10 +23,12 @@ from pvvae.errors import ConfigError, quoted, said_of
 from pvvae.metrics.lpips import check_side
 from pvvae.model import LatentMask, cells_to_pixels
 from pvvae.vae import TERM_PREFIX
-from pvvae.vae.losses.adversarial import AdaptiveWeight, GanLoss, generator_loss
-from pvvae.vae.losses.perceptual import Perceptual
-from pvvae.vae.losses.reconstruction import (
+from pvvae.vae.losses import (
+    AdaptiveWeight,
+    GanLoss,
+    Perceptual,
     errors_and_gradient,
+    generator_loss,
     kl_divergence,
     squared_error,
     temporal_difference,

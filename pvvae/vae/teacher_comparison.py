@@ -13,7 +13,7 @@ from pvvae import distributed
 from pvvae.data.video.pixels import in_8_bits, to_pixels, to_uint8
 from pvvae.files import write_array, write_json
 from pvvae.metrics.per_frame import to_unit
-from pvvae.metrics.psnr import frame_psnr
+from pvvae.metrics.pixel_errors import frame_psnr
 from pvvae.pretrained.runs import checkpoint_of, load_vae
 from pvvae.vae import TEACHER_COMPARISON
 from pvvae.vae.config import VAETrainingConfig

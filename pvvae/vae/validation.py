@@ -14,24 +14,22 @@ from pvvae.config import check_ranges
 from pvvae.data.clip_shape import ClipShape
 from pvvae.data.clips import DataConfig
 from pvvae.data.held_out import HeldOutClips
-from pvvae.data.validation_clips import ValidationClips, frames_of
-from pvvae.data.validation_split import TEST, ValidationSplit, clip_id
+from pvvae.data.validation_clips import TEST, ValidationClips, ValidationSplit, clip_id, frames_of
 from pvvae.data.video.pixels import in_8_bits, to_pixels, to_uint8
 from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
-from pvvae.distributed.slots import map_over_teams
+from pvvae.distributed.micro_batches import map_over_teams
 from pvvae.engine import Engine
 from pvvae.files import write_array, write_json
-from pvvae.metrics.artefacts.cheap import as_logged, cheap_measures
 from pvvae.metrics.per_frame import to_unit
+from pvvae.metrics.periodicity import as_logged, cheap_measures
+from pvvae.metrics.pixel_errors import flat_frames, frame_psnr, inflation, prediction_error
 from pvvae.metrics.plugins.interface import Metrics, check_metrics
-from pvvae.metrics.prediction_error import prediction_error
-from pvvae.metrics.psnr import flat_frames, frame_psnr, inflation
 from pvvae.metrics.results import LOOKED_AT
 from pvvae.model import PredictiveVAE
-from pvvae.run.overfitting import is_in_overfitting_test
-from pvvae.run.progress_bar import say
-from pvvae.vae.held_out_latents import HeldOutLatents
-from pvvae.vae.held_out_motion import (
+from pvvae.run.folder import is_in_overfitting_test
+from pvvae.run.progress import say
+from pvvae.vae.held_out_scores import (
+    HeldOutLatents,
     motion_line,
     motion_sums,
     position_errors,

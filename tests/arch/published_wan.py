@@ -4,7 +4,7 @@ from typing import Any
 
 import torch
 
-from arch.interop.diffusers import class_of_diffusers
+from arch.interop.packages import class_of_diffusers
 from arch.wan import WanConfig
 
 TINY: dict[str, Any] = {

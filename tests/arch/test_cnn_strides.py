@@ -7,7 +7,7 @@ import torch
 
 from arch.interface import BackboneConfig
 from pvvae import config as codec
-from pvvae.config.defaults import with_defaults
+from pvvae.config.codec import with_defaults
 from tests.arch import contract
 from tests.arch.strided_cnn import STRIDES, strided
 from tests.tiny import CONFIGS

@@ -7,7 +7,7 @@ import pytest
 import torch
 
 from arch.lapped.backbone import LappedCNNConfig
-from arch.lapped.motion import measured_flows, warp
+from arch.lapped.predictor import measured_flows, warp
 from arch.lapped.transform import deblock
 from arch.pca import PCAConfig
 from pvvae.data.video.pixels import to_pixels

@@ -9,7 +9,7 @@ import torch.nn.functional as F
 from arch.interface import Text
 from arch.layers.attention import PrefixMask
 from arch.layers.attention.kernels import KERNELS, TorchKernel
-from arch.layers.text_attention import TextAttention
+from arch.layers.conditioning import TextAttention
 from tests.tiny import denoiser_config
 
 CONFIG = replace(denoiser_config(), num_classes=0, width=16, text_width=6)

@@ -7,10 +7,8 @@ import torch
 import torch.nn.functional as F
 from einops import rearrange
 
-from arch.tube.blocks import cosines
-from arch.tube.flow_cues import flow_cues
-from arch.tube.network import TubeConfig, gaussian_velocity
-from arch.tube.transport import Transport, fitted_maps
+from arch.tube.network import TubeConfig, cosines, gaussian_velocity
+from arch.tube.transport import Transport, fitted_maps, flow_cues
 
 FULL = TubeConfig(
     latent_channels=6,

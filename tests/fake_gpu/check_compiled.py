@@ -4,7 +4,7 @@ import pytest
 import torch
 from torch.utils._pytree import tree_leaves, tree_map_only
 
-from arch.layers.attention import PrefixMask, attention, flex
+from arch.layers.attention import PrefixMask, attention, kernels
 from launchers.doctor.machine.attention import TOKENS
 from launchers.lab.gpu_checks.attention_kernels import CHUNK, GROUP, masks
 from tests.fake_gpu.device import FAKE, is_installed, move, on_device
@@ -50,8 +50,8 @@ def tokens_and_mask(name):
 
 def flex_through(backend, name, monkeypatch):
     """Uncompiled attention by flex, which compiles its own kernel."""
-    kernel = torch.compile(flex.flex_attention, backend=backend, dynamic=False)
-    monkeypatch.setattr(flex, "_compiled", lambda: kernel)
+    kernel = torch.compile(kernels.flex_attention, backend=backend, dynamic=False)
+    monkeypatch.setattr(kernels, "_compiled", lambda: kernel)
     x, mask = tokens_and_mask(name)
     with FAKE:
         q = x[:, :, :GROUP] if name == CHUNK else x

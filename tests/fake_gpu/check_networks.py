@@ -12,7 +12,7 @@ from launchers.machines.nodes import gpus_per_node
 from launchers.machines.pipeline import read_pipeline
 from launchers.planned_items import coming_latents
 from launchers.recipe.sizes import LADDER
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.engine import EngineConfig
 from pvvae.engine.optimizers.muon import MuonConfig
 from pvvae.engine.sharding import Sharding
@@ -20,7 +20,7 @@ from pvvae.engine.update import pending_update
 from pvvae.planning.plan import Machines
 from pvvae.planning.stage import stage_of
 from pvvae.planning.vae_rehearsal import dtype_of
-from pvvae.training.monitoring.flops import DEVICES, usable
+from pvvae.training.monitoring.throughput import DEVICES, usable
 from tests.fake_gpu.device import CUDA, Device, move
 from tests.fake_gpu.full_size import moved_rehearsal, moved_stage, one_for_each_network, planned
 

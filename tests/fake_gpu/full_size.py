@@ -6,7 +6,7 @@ import sys
 
 import torch
 
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.planning.stage import stage_of
 from stages import program
 from tests.fake_gpu.device import CUDA, move

@@ -16,7 +16,7 @@ from launchers import cli
 from launchers.machines.nodes import PROCESSES
 from pvvae.accelerator import GIVEN
 from pvvae.config import decode, load_plugins
-from pvvae.data.latent_shards import channel_statistics, shard_path, write_shard, write_statistics
+from pvvae.data.latents.shards import channel_statistics, shard_path, write_shard, write_statistics
 from pvvae.data.packing.pack import pack
 from pvvae.data.video.video import write_video
 from pvvae.model import Pad, PredictiveVAE

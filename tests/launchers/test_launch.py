@@ -18,7 +18,7 @@ from launchers.machines.local import explain, module_command, run_command, stage
 from pvvae.data.shards.index import ShardIndex
 from pvvae.run import checkpoints
 from pvvae.run.folder import read_metrics
-from pvvae.run.process_lifetime import lock_folder
+from pvvae.run.processes import lock_folder
 
 ROOT = Path(cli.__file__).resolve().parents[1]
 PROGRESS = re.compile(r"\d+/\d+ \[.*\]|^step \d+ of \d+, ")

@@ -12,8 +12,8 @@ import torch._dynamo  # it inspects the functions that the fixture replaces
 
 from launchers import cli
 from launchers.studies.attempt import machine
-from pvvae import cuda_driver
-from pvvae.cuda_driver import driver_error_line, old_driver_line
+from pvvae import accelerator
+from pvvae.accelerator import driver_error_line, old_driver_line
 from pvvae.engine import processes
 from pvvae.errors import ConfigError
 from stages import __main__ as stages
@@ -110,7 +110,7 @@ def test_the_remedy_is_for_the_environment_in_use(monkeypatch, tmp_path):
     root = tmp_path / "my project"
     (root / "tools").mkdir(parents=True)
     (root / "tools/setup.sh").touch()
-    monkeypatch.setattr(cuda_driver, "ROOT", root)
+    monkeypatch.setattr(accelerator, "ROOT", root)
     release = torch.__version__.partition("+")[0]
     assert remedy()[:5] == [sys.executable, "-m", "pip", "install", f"torch=={release}+cu126"]
     assert "nvidia-cudnn-cu12>=9.15.1" in old_driver_line("535.1", built="13.0").split("`")[3]
@@ -122,7 +122,7 @@ def test_the_build_of_torch_is_read_without_importing_it(tmp_path):
     (tmp_path / "torch").mkdir()
     (tmp_path / "torch/__init__.py").write_text("raise SystemExit('imported')")
     (tmp_path / "torch/version.py").write_text("debug = False\ncuda: Optional[str] = '13.0'\n")
-    program = "from pvvae.cuda_driver import old_driver_line as line; print(line('535.1'))"
+    program = "from pvvae.accelerator import old_driver_line as line; print(line('535.1'))"
     done = subprocess.run(
         [sys.executable, "-c", program], cwd=tmp_path, capture_output=True, text=True, check=True
     )

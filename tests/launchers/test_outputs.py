@@ -10,7 +10,7 @@ from pvvae.errors import ConfigError
 from pvvae.run.data_seen import DATA_SEEN
 from pvvae.run.folder import BEGUN, QUARANTINE
 from pvvae.study.outcomes import mark_complete
-from pvvae.training.monitoring.ranks import RANKS_FILE as RANKS
+from pvvae.training.monitoring.interval import RANKS_FILE as RANKS
 from stages import program
 
 

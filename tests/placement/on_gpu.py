@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 import torch
 
-from arch.layers.attention import attention, kernels, splitting
+from arch.layers.attention import attention, kernels
 from launchers import cli
 from launchers.lab.gpu_checks import attention_kernels, checkpoint_pause, large_clips
 from launchers.lab.gpu_checks import muon as muon_check
@@ -24,7 +24,7 @@ from pvvae.planning.synthetic_data import on_made_up_data
 from pvvae.planning.trial import for_trials, take_trial
 from pvvae.run.folder import is_finished
 from pvvae.run.fragments import FragmentReader
-from pvvae.run.stop_request import STOP_FILE_VARIABLE
+from pvvae.run.processes import STOP_FILE_VARIABLE
 from pvvae.training.monitoring.monitor import Monitor
 from pvvae.vae.objective import Objective
 from stages import program
@@ -225,7 +225,7 @@ def test_short_sequences_avoid_fused_kernels_and_large_batches_are_split(
     tokens, calls, monkeypatch
 ):
     batches = []
-    monkeypatch.setattr(splitting, "SEQUENCES", 2)
+    monkeypatch.setattr(kernels, "SEQUENCES", 2)
     monkeypatch.setattr(kernels, "_unmasked", lambda q, k, v: batches.append(len(q)) or q)
     attention(*torch.randn(3, 5, 1, tokens, 8, device=GPU))
     assert batches == calls

@@ -9,8 +9,8 @@ import pytest
 import torch
 from torch.utils.data import DataLoader, DistributedSampler
 
-from pvvae.data.latent_shards import channel_statistics, write_statistics
-from pvvae.denoiser.latent_source import CachedLatents, Demand
+from pvvae.data.latents.batches import CachedLatents, Demand
+from pvvae.data.latents.shards import channel_statistics, write_statistics
 from pvvae.errors import ConfigError
 from pvvae.latents import StoredLatents
 from pvvae.pretrained.vae_source import open_vae

@@ -8,9 +8,8 @@ from pathlib import Path
 import pytest
 
 from launchers import cli
-from pvvae.data.latent_captions import LatentCaptions, latent_captions
-from pvvae.data.latent_mirroring import may_contradict_captions
-from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.latents.captions import LatentCaptions, latent_captions, may_contradict_captions
+from pvvae.data.latents.shards import LatentDataset
 from pvvae.data.shards.index import ShardIndex
 from pvvae.latents import StoredLatents
 from pvvae.run.data_seen import index_digest

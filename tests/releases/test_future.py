@@ -6,10 +6,10 @@ import pytest
 import yaml
 
 from pvvae import __version__
-from pvvae.config import read_yaml, shipped
+from pvvae.config import codec, read_yaml
 from pvvae.errors import ConfigError
-from pvvae.run.provenance_file import read_provenance
-from pvvae.run.request import recording
+from pvvae.run.declarations import read_provenance
+from pvvae.run.resume import recording
 from pvvae.run.run import Run
 from stages import program
 from tests.releases.record import HERE
@@ -21,7 +21,7 @@ MINE, BASE = Path("mine.yaml"), Path("package/configs/base.yaml")
 def begun(tmp_path, monkeypatch):
     base = read_yaml(HERE / "project/vit.yaml")
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(shipped, "ROOT", BASE.parent.resolve())
+    monkeypatch.setattr(codec, "ROOT", BASE.parent.resolve())
     BASE.parent.mkdir(parents=True)
     BASE.write_text(yaml.safe_dump(base))
     MINE.write_text("extends: configs/base.yaml\nseed: 3\n")

@@ -13,7 +13,7 @@ from launchers import cli
 from pvvae import __version__, formats
 from pvvae.autoencoder import Autoencoder
 from pvvae.run.folder import read_config
-from pvvae.run.migrations import numeric_changes
+from pvvae.run.resume import numeric_changes
 from stages import program
 from tests.releases.logs import assert_same_training
 from tests.releases.record import FINISHED, INTERRUPTED, interrupt

@@ -8,10 +8,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from pvvae.data.latent_mirroring import MIRRORING_FILE
+from pvvae.data.latents.batches import CachedLatents, Demand
+from pvvae.data.latents.captions import MIRRORING_FILE
 from pvvae.data.mirroring import names_a_side
 from pvvae.data.video.video import write_video
-from pvvae.denoiser.latent_source import CachedLatents, Demand
 from pvvae.denoiser.online_latents import OnlineConfig, OnlineLatents
 from pvvae.pretrained.vae_source import open_vae
 from tests.stages.flat_project import CONFIGS, pack, train

@@ -7,8 +7,8 @@ import pytest
 
 from launchers import cli
 from launchers.machines.pipeline import read_pipeline, run_pipeline
+from pvvae.config.codec import ROOT
 from pvvae.config.reading import read_object
-from pvvae.config.shipped import ROOT
 from pvvae.diffusers import PVPipeline
 from pvvae.metrics.score_catalog import BALL_SCORES
 from pvvae.run.folder import read_metrics

@@ -2,7 +2,7 @@
 
 import json
 
-from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.latents.shards import LatentDataset
 from pvvae.data.shards.index import ShardIndex
 from tests.stages.short import run_stage
 

@@ -8,7 +8,7 @@ import pytest
 import torch
 
 from launchers import cli
-from pvvae.data.latent_scale import encoder_digest
+from pvvae.data.latents.metadata import encoder_digest
 from pvvae.diffusers import AutoencoderPV
 from pvvae.errors import ConfigError
 from pvvae.pretrained.inherited import weight_facts

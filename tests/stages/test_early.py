@@ -7,8 +7,8 @@ import torch
 from safetensors.torch import save_file
 
 from pvvae import distributed
-from pvvae.denoiser.latent_source import CachedLatents, Demand
-from pvvae.denoiser.validation_fvd import SampleFVD, SampleFVDConfig
+from pvvae.data.latents.batches import CachedLatents, Demand
+from pvvae.denoiser.validation import SampleFVD, SampleFVDConfig
 from pvvae.run.folder import read_metrics
 from tests.stages.damage import damage
 from tests.stages.short import run_stage

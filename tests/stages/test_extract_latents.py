@@ -6,7 +6,7 @@ import pytest
 import torch
 
 from pvvae.data.held_out import held_out_clips
-from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.latents.shards import LatentDataset
 from pvvae.data.video.pixels import to_pixels
 from pvvae.errors import ConfigError
 from pvvae.pretrained.vae_source import open_vae

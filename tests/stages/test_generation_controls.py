@@ -16,7 +16,7 @@ from pvvae.evaluation.learned_clips import learned_clips
 from pvvae.evaluation.nearest_clips import nearest_path, read_nearest, write_nearest
 from pvvae.pretrained.denoisers import denoiser_config
 from pvvae.pretrained.vae_source import open_vae
-from pvvae.run.item_results import ItemResults
+from pvvae.run.items import ItemResults
 from stages import program
 from tests.stages.short import run_stage
 from tests.stages.toy_runs import SMALL, cache, vae_run

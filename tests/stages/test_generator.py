@@ -11,8 +11,7 @@ from PIL import Image
 
 from launchers import cli
 from pvvae.data.video.video import probe, read_video, write_video
-from pvvae.denoiser.classes import split_classes
-from pvvae.denoiser.generator import open_generator
+from pvvae.denoiser.generator import open_generator, split_classes
 from pvvae.errors import ConfigError
 from pvvae.pretrained.box import open_box
 from pvvae.pretrained.denoisers import load_denoiser

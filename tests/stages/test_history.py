@@ -8,7 +8,7 @@ import torch
 from arch import registry
 from arch.interface import DenoiserConfig
 from pvvae import config as codec
-from pvvae.data.latent_shards import (
+from pvvae.data.latents.shards import (
     LatentDataset,
     channel_statistics,
     shard_path,

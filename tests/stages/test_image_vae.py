@@ -10,7 +10,7 @@ from diffusers import AutoencoderKL
 
 from launchers import cli
 from pvvae.data.held_out import held_out_clips
-from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.latents.shards import LatentDataset
 from pvvae.data.video.pixels import to_pixels
 from pvvae.data.video.video import read_video
 from pvvae.report import comparison

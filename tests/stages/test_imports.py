@@ -29,7 +29,7 @@ assert main([path, *overrides], check_first=True) == 0
 trained = loaded()
 
 from pvvae.planning import cost, flops
-from pvvae.training.monitoring.flops import DEVICES, SlotWork
+from pvvae.training.monitoring.throughput import DEVICES, SlotWork
 from stages import program
 
 import stages.decoder_finetune, stages.image_pretrain

@@ -12,7 +12,7 @@ from launchers import cli
 from launchers.machines.command import StageCommand
 from launchers.machines.job_graph import jobs_of
 from launchers.machines.job_states import clear_outdated, with_states
-from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.latents.shards import LatentDataset
 from pvvae.errors import ConfigError
 from pvvae.run.folder import is_finished
 from pvvae.run.inputs import OutOfDateError

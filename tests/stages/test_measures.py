@@ -10,7 +10,7 @@ from arch.interface import PeerConfig
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.pretrained.vae_source import fresh_vae, open_vae
-from pvvae.run.stop_request import STOP_FILE_VARIABLE, Stopped
+from pvvae.run.processes import STOP_FILE_VARIABLE, Stopped
 from stages import program
 from stages import show_clips as show_clips_module
 from tests.arch.checkout import write_checkout

@@ -18,10 +18,10 @@ from pvvae.errors import ConfigError
 from pvvae.report.runs.comparison import comparison
 from pvvae.report.runs.page import report_page
 from pvvae.report.study.page import write_study_page
-from pvvae.run import resumable_items
+from pvvae.run import items
 from pvvae.run.fingerprints import recorded
 from pvvae.run.folder import read_metrics
-from pvvae.run.stop_request import Stopped
+from pvvae.run.processes import Stopped
 from pvvae.study.outcomes import read_outcomes
 from pvvae.study.runs.gathering import settle
 from stages import program
@@ -146,7 +146,7 @@ def test_the_scores_are_those_of_the_clips():
 
 
 def test_an_interrupted_evaluation_gives_the_same_scores(monkeypatch):
-    monkeypatch.setattr(resumable_items, "stop_asked", lambda: True)
+    monkeypatch.setattr(items, "stop_asked", lambda: True)
     with pytest.raises(Stopped):
         train("generated", "run=cut")
     monkeypatch.undo()

@@ -20,7 +20,7 @@ from pvvae.errors import ConfigError
 from pvvae.metrics.closing_line import closing_line
 from pvvae.model import LatentMask, PredictiveVAE
 from pvvae.run.folder import read_metrics
-from pvvae.vae.held_out_motion import motion_line
+from pvvae.vae.held_out_scores import motion_line
 from pvvae.vae.plugins.masking import FutureConfig
 from tests.launchers.recipe.conftest import paper
 from tests.stages.flat_project import train

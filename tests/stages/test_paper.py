@@ -14,8 +14,8 @@ import torch
 
 from launchers.machines.command import StageCommand
 from launchers.machines.pipeline import read_pipeline, run_pipeline
-from pvvae.config.shipped import ROOT
-from pvvae.data.latent_scale import encoder_digest
+from pvvae.config.codec import ROOT
+from pvvae.data.latents.metadata import encoder_digest
 from pvvae.denoiser.latte_latents import latte_scale
 from pvvae.pretrained.runs import load_vae
 from pvvae.run.folder import read_config, read_metrics

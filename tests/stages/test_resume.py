@@ -10,7 +10,7 @@ import yaml
 from safetensors.torch import load_file
 
 from launchers import cli
-from pvvae.data.latent_shards import shard_path
+from pvvae.data.latents.shards import shard_path
 from pvvae.denoiser.trainer import DenoiserTrainer
 from pvvae.errors import ConfigError
 from pvvae.files import write_array
@@ -18,9 +18,9 @@ from pvvae.metrics import results as results_module
 from pvvae.pretrained.checkpoint_weights import read_network
 from pvvae.pretrained.runs import load_vae
 from pvvae.run.fragments import FragmentReader
-from pvvae.run.item_results import ItemResults
-from pvvae.run.progress_file import ItemProgress
-from pvvae.run.stop_request import STOP_FILE_VARIABLE, Stopped
+from pvvae.run.items import ItemResults
+from pvvae.run.processes import STOP_FILE_VARIABLE, Stopped
+from pvvae.run.progress import ItemProgress
 from pvvae.vae.trainer import VAETrainer
 from stages import evaluate_reconstruction, extract_latents, generate
 from tests.stages.cuts import Killed, dying, metrics, results

@@ -11,7 +11,7 @@ import yaml
 
 from launchers import cli
 from launchers.commands import sample as command
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.data.video.video import write_video
 from pvvae.denoiser import trainer
 from pvvae.denoiser.beginnings import FileBeginnings
@@ -19,7 +19,7 @@ from pvvae.denoiser.generator import open_generator
 from pvvae.denoiser.samples import read_labels
 from pvvae.denoiser.sampling import Labels
 from pvvae.denoiser.step_zero import untrained_denoiser
-from pvvae.pretrained import pipeline_folder
+from pvvae.pretrained import generator_files
 from pvvae.run.folder import read_config
 from stages.evaluate_generation import _sampling
 from tests.stages.flat_project import clips, flat, pack, sample, train
@@ -165,7 +165,7 @@ def test_a_killed_export_is_repeated_and_a_complete_one_is_kept(monkeypatch):
 
     line = ["export", "runs/latte", "out"]
     with monkeypatch.context() as patch:
-        patch.setattr(pipeline_folder, "write_atomic", killed)
+        patch.setattr(generator_files, "write_atomic", killed)
         assert cli.main(line) != 0
     assert Path("out/vae").is_dir()
     assert [cli.main(line), cli.main(line)] == [0, 2]

@@ -6,8 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pvvae.denoiser.classes import class_choices
-from pvvae.denoiser.generator import open_generator
+from pvvae.denoiser.generator import class_choices, open_generator
 from pvvae.errors import ConfigError
 from pvvae.pretrained.runs import load_vae
 from tests.stages.short import run_stage

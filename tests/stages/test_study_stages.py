@@ -9,9 +9,9 @@ import torch
 from safetensors.torch import load_file, save_file
 
 from pvvae.data.held_out import held_out_clips
+from pvvae.data.latents.batches import CachedLatents, Demand
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.subset import make_subset
-from pvvae.denoiser.latent_source import CachedLatents, Demand
 from pvvae.errors import ConfigError
 from pvvae.pretrained.runs import checkpoint_of
 from pvvae.run.folder import read_metrics

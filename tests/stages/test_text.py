@@ -17,12 +17,12 @@ from safetensors.torch import load_file, save_file
 from launchers import cli
 from launchers.studies.request import read
 from pvvae.config import read_overrides
-from pvvae.config.shipped import ROOT
-from pvvae.data.latent_captions import CAPTIONS_FILE, latent_captions
-from pvvae.data.latent_shards import LatentDataset
+from pvvae.config.codec import ROOT
+from pvvae.data.latents.captions import CAPTIONS_FILE, latent_captions
+from pvvae.data.latents.shards import LatentDataset
 from pvvae.denoiser.generator import open_generator
-from pvvae.denoiser.prompts import read_prompts
-from pvvae.denoiser.text_training import shuffled
+from pvvae.denoiser.sampling import read_prompts
+from pvvae.denoiser.trainer import shuffled
 from pvvae.errors import ConfigError
 from pvvae.evaluation.generation_controls import Controls
 from pvvae.files import write_json
@@ -32,7 +32,7 @@ from pvvae.planning.stage import stage_of
 from pvvae.pretrained.text_encoder import TextConfig, TextEncoder
 from pvvae.report.runs.page import report_page
 from pvvae.run.folder import read_metrics
-from pvvae.training.monitoring.flops import SlotWork
+from pvvae.training.monitoring.throughput import SlotWork
 from stages import program
 from tests.launchers.machines.pipelines import run_stages_here
 from tests.processes import run_group

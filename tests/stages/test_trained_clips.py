@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from pvvae.pretrained.trained_clips import say_if_trained_on
+from pvvae.data.overlap import say_if_trained_on
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.stages.flat_project import SIZE, pack, train
 

@@ -8,7 +8,7 @@ import pytest
 import torch
 from safetensors.torch import load_file
 
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.data.video.video import write_video
 from pvvae.denoiser.generator import open_generator
 from pvvae.errors import ConfigError

@@ -6,13 +6,13 @@ from pathlib import Path
 import pytest
 import torch
 
-from arch.interop.diffusers import class_of_diffusers
+from arch.interop.packages import class_of_diffusers
 from arch.wan import _ours
 from launchers import cli
 from pvvae.data.held_out import held_out_clips
 from pvvae.data.video.pixels import in_8_bits, to_pixels
 from pvvae.metrics.per_frame import to_unit
-from pvvae.metrics.psnr import frame_psnr
+from pvvae.metrics.pixel_errors import frame_psnr
 from pvvae.pretrained.runs import load_vae
 from pvvae.run.folder import read_config, read_metrics
 from stages import program

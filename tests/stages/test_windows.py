@@ -8,10 +8,9 @@ import pytest
 import yaml
 
 from launchers import cli
-from pvvae.data.first_windows import comparable_sets
 from pvvae.data.held_out import held_out_clips
-from pvvae.data.latent_shards import LatentDataset
-from pvvae.data.latent_subset import latent_subset
+from pvvae.data.latents.clip_timing import comparable_sets
+from pvvae.data.latents.shards import LatentDataset, latent_subset
 from pvvae.data.random_crops import RandomCrops
 from tests.numbered import numbers_in, write_numbered
 from tests.stages.flat_project import CONFIGS, train

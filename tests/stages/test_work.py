@@ -4,7 +4,7 @@ import pytest
 
 from pvvae.planning.flops import slot_counter
 from pvvae.run.folder import read_metrics
-from pvvae.training.monitoring.flops import SlotWork
+from pvvae.training.monitoring.throughput import SlotWork
 from tests.stages.short import run_stage
 
 pytestmark = pytest.mark.usefixtures("group")

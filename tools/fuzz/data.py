@@ -12,7 +12,7 @@ import torch
 from safetensors.torch import save_file
 
 from pvvae.data.evaluation.clip_lists import read_clip_list
-from pvvae.data.latent_shards import (
+from pvvae.data.latents.shards import (
     LatentDataset,
     channel_statistics,
     shard_path,

@@ -1,20 +1,508 @@
-"""The kernels by name, and which of them takes a call."""
+"""The attention kernels, and the choice of one for each call."""
 
-from typing import Literal, Protocol
+import importlib
+import importlib.metadata
+import os
+import sys
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import cache, lru_cache
+from pathlib import Path
+from types import ModuleType
+from typing import Any, Literal, Protocol, TypeVar
 
 import torch
 import torch.nn.functional as F
+from einops import rearrange
 from torch import Tensor
+from torch.autograd.function import once_differentiable
 from torch.nn.attention import SDPBackend, sdpa_kernel
+from torch.nn.attention.flex_attention import BlockMask, create_block_mask, flex_attention
 
-from arch.layers.attention.call import Call, call_of
-from arch.layers.attention.flash import FLASH2, FLASH3, FLASH4, WRONG
-from arch.layers.attention.flex import FlexKernel
+from arch.interop.packages import load_for_xformers
 from arch.layers.attention.mask import IntervalMask, Mask, PrefixMask
-from arch.layers.attention.short import is_short, short_attention
-from arch.layers.attention.splitting import in_batches
-from arch.layers.attention.unverified import UNVERIFIED, is_unverified
-from arch.layers.attention.xformers import EfficientKernel
+
+# --- The facts about an attention call by which a kernel is chosen.
+
+
+@dataclass(frozen=True)
+class Call:
+    """Where attention runs, on what, and whether gradients are wanted."""
+
+    device: str
+    """Kind of device: "cpu", "cuda" …"""
+
+    capability: tuple[int, int] | None
+    """Compute capability of an NVIDIA GPU."""
+
+    dtype: torch.dtype
+    head_dim: int
+    learns: bool
+
+    @classmethod
+    def on(cls, device: torch.device, dtype: torch.dtype, head_dim: int, *, learns: bool) -> "Call":
+        return cls(device.type, capability(device), dtype, head_dim, learns)
+
+
+def call_of(q: Tensor, k: Tensor, v: Tensor) -> Call:
+    """The call for queries, keys and values (B, heads, ., D)."""
+    learns = torch.is_grad_enabled() and (q.requires_grad or k.requires_grad or v.requires_grad)
+    return Call.on(q.device, q.dtype, q.shape[-1], learns=learns)
+
+
+def capability(device: torch.device) -> tuple[int, int] | None:
+    """Compute capability (major, minor) of an NVIDIA GPU; None on any other device."""
+    if device.type != "cuda" or torch.version.hip is not None:
+        return None
+    return torch.cuda.get_device_capability(device)
+
+
+# --- Importing optional packages, only when they are needed.
+
+Function = TypeVar("Function", bound=Callable[..., Any])
+
+
+def constant(function: Function) -> Function:
+    """Let torch.compile call ``function`` once and keep its result, instead of tracing it.
+
+    This is all that ``torch.compiler.assume_constant_result`` does, but that imports the compiler:
+    seconds for every command.
+    """
+    function._dynamo_marked_constant = True  # type: ignore[attr-defined]
+    return function
+
+
+@constant
+def importable(module: str) -> bool:
+    """Whether a package is installed and fits this torch."""
+    return module_or_none(module) is not None
+
+
+def loaded(module: str) -> Any:
+    """An importable module, found in a way that does not break a compiled graph."""
+    assert importable(module)  # else the kernel has an obstacle
+    return sys.modules[module]
+
+
+@cache
+def module_or_none(name: str) -> ModuleType | None:
+    """The module, or None where it is missing, broken or built for another torch."""
+    try:
+        module = importlib.import_module(name)
+    except Exception:  # built for another torch, a package may raise anything
+        return None
+    # flash-attn 4 creates an empty namespace package under the name of version 2.
+    return None if module.__spec__ is not None and module.__spec__.origin is None else module
+
+
+@constant
+def is_older(distribution: str, than: str) -> bool:
+    """Whether the installed release precedes ``than``; a copy without a version counts as older."""
+    return _is_older(distribution, than)
+
+
+@cache
+def _is_older(distribution: str, than: str) -> bool:
+    from packaging.version import Version
+
+    try:
+        return Version(importlib.metadata.version(distribution)) < Version(than)
+    except importlib.metadata.PackageNotFoundError:
+        return True
+
+
+# --- Marks on kernels that were installed without a GPU. No network uses one until it is verified.
+
+UNVERIFIED = "has not been verified on a GPU; `pvvae doctor` on a GPU node does that"
+
+
+def mark_of(name: str) -> Path:
+    """The file that exists while a package is unverified. It is deleted with the environment."""
+    return Path(sys.prefix, f"pvvae-unverified-{name}")
+
+
+@constant
+def is_unverified(name: str) -> bool:
+    """Whether a package had its mark when this process first asked."""
+    return _has_mark(name)
+
+
+@cache
+def _has_mark(name: str) -> bool:
+    return os.path.exists(mark_of(name))
+
+
+# --- Kernels whose only mask is the lengths of sequences that are packed one after the other.
+
+
+class PackedKernel(ABC):
+    """Tokens before heads: q (B, N, heads, D), k and v (B, M, heads, D)."""
+
+    @abstractmethod
+    def obstacle(self, call: Call) -> str | None:
+        """Why it cannot take a call, or None."""
+
+    @abstractmethod
+    def plain(self, q: Tensor, k: Tensor, v: Tensor) -> Tensor:
+        """Every query sees every key of its clip."""
+
+    @abstractmethod
+    def packed(
+        self, q: Tensor, k: Tensor, v: Tensor, *, queries: list[int], keys: list[int]
+    ) -> Tensor:
+        """Attend within sequences that lie in one row, of the given lengths.
+
+        Args:
+            q: queries of all sequences (N, heads, D).
+            k, v: their keys and values (M, heads, D).
+            queries, keys: lengths of the sequences.
+        """
+
+    def __call__(self, q: Tensor, k: Tensor, v: Tensor, mask: Mask) -> Tensor:
+        """(B, heads, N, D) and (B, heads, M, D) -> (B, heads, N, D)."""
+        q, k, v = (rearrange(part, "b heads n d -> b n heads d") for part in (q, k, v))
+        if isinstance(mask, PrefixMask):
+            out = self._in_a_row(q, k, v, mask.in_a_row(q.shape[1]))
+        elif isinstance(mask, IntervalMask) and mask.apart:
+            out = self._in_a_row(q, k, v, IntervalMask.packed([mask] * len(q)))
+        elif isinstance(mask, IntervalMask):
+            out = self._by_run(q, k, v, mask)
+        else:
+            out = self.plain(q, k, v)
+        return rearrange(out, "b n heads d -> b heads n d")
+
+    def _in_a_row(self, q: Tensor, k: Tensor, v: Tensor, mask: IntervalMask) -> Tensor:
+        """One call for the runs of all clips; keys that no query sees are left out."""
+        k, v = (
+            torch.cat([part.flatten(0, 1)[run.begin : run.end] for run in mask.runs])
+            for part in (k, v)
+        )
+        seen = [run.end - run.begin for run in mask.runs]
+        return self.packed(q.flatten(0, 1), k, v, queries=mask.queries, keys=seen).view(q.shape)
+
+    def _by_run(self, q: Tensor, k: Tensor, v: Tensor, mask: IntervalMask) -> Tensor:
+        """A call for each run: in a row, the keys that several see would have to be copied."""
+        parts = []
+        asking = torch.split(q, mask.queries, dim=1)
+        for part, (_, begin, end) in zip(asking, mask.runs, strict=True):
+            parts.append(self.plain(part, k[:, begin:end], v[:, begin:end]))
+        return torch.cat(parts, dim=1)
+
+
+# --- The flash-attn packages: version 2, version 3 for Hopper, and version 4 in CuTe.
+
+WRONG = "gives wrong gradients"
+
+
+@dataclass(frozen=True, kw_only=True)
+class FlashKernel(PackedKernel):
+    """One version. All compute in half precision."""
+
+    module: str
+    install: str
+    """What a user installs."""
+
+    forward_on: tuple[int, ...]
+    """Major compute capabilities."""
+
+    backward_on: tuple[int, ...]
+    largest_head: int
+    names_longest: bool
+    """Whether packed sequences need the longest length besides all of them."""
+
+    traceable: bool = True
+    """Whether it registers operators, so that torch.compile keeps it inside a graph."""
+
+    sound_from: str | None = None
+    """The first release with right gradients for heads that are no multiple of 32 channels."""
+
+    def obstacle(self, call: Call) -> str | None:
+        majors = self.backward_on if call.learns else self.forward_on
+        if call.capability is None or call.capability[0] not in majors:
+            needed = " or ".join(f"{major}.x" for major in majors)
+            found = call.device
+            if call.capability is not None:
+                found = "{}.{}".format(*call.capability)
+            return f"needs a GPU of compute capability {needed}, this is {found}"
+        if call.dtype not in (torch.float16, torch.bfloat16):
+            return f"needs bfloat16 or float16, got {call.dtype}".replace("torch.", "")
+        if call.head_dim % 8 or call.head_dim > self.largest_head:
+            limits = f"a multiple of 8 up to {self.largest_head}"
+            return f"needs heads of {limits} channels, got {call.head_dim}"
+        if not importable(self.module):
+            return f"cannot be imported; install {self.install}"
+        return self.known_fault(call)
+
+    def known_fault(self, call: Call) -> str | None:
+        """Why the installed release would silently compute this call wrongly, or None."""
+        if self.sound_from is None or not call.learns or call.head_dim % 32 == 0:
+            return None
+        if not is_older(self.install, self.sound_from):
+            return None
+        return (
+            f"before {self.sound_from} {WRONG} for heads of {call.head_dim} channels; "
+            "`pvvae doctor --install-kernels` upgrades it"
+        )
+
+    def plain(self, q: Tensor, k: Tensor, v: Tensor) -> Tensor:
+        return _output(self._call(self._functions().flash_attn_func, q, k, v, _determinism()))
+
+    def packed(
+        self, q: Tensor, k: Tensor, v: Tensor, *, queries: list[int], keys: list[int]
+    ) -> Tensor:
+        ends = {"cu_seqlens_q": _ends(queries, q), "cu_seqlens_k": _ends(keys, q)}
+        longest = {"max_seqlen_q": max(queries), "max_seqlen_k": max(keys)}
+        more = (longest if self.names_longest else {}) | _determinism()
+        return _output(self._call(self._functions().flash_attn_varlen_func, q, k, v, ends | more))
+
+    def _functions(self) -> Any:
+        return loaded(self.module)
+
+    def _call(self, function: Any, q: Tensor, k: Tensor, v: Tensor, options: dict[str, Any]) -> Any:
+        if torch.compiler.is_compiling() and not self.traceable:
+            # One clean break: torch.compile would otherwise trace into NVIDIA's own compiler.
+            function = torch.compiler.disable(function)  # type: ignore[no-untyped-call]
+        return function(q, k, v, **options)
+
+
+FLASH2 = FlashKernel(
+    module="flash_attn",
+    install="flash-attn",
+    forward_on=(8, 9, 10, 11, 12),  # its README: Ampere and newer
+    backward_on=(8, 9, 10, 11, 12),
+    largest_head=256,
+    names_longest=True,
+)
+FLASH3 = FlashKernel(
+    module="flash_attn_interface",
+    install="flash-attn-3",
+    forward_on=(9,),  # its README: "H100 / H800 GPU"
+    backward_on=(9,),
+    largest_head=256,
+    names_longest=True,
+)
+FLASH4 = FlashKernel(
+    module="flash_attn.cute",
+    install="flash-attn-4",
+    forward_on=(8, 9, 10, 11, 12),
+    backward_on=(9, 10, 11, 12),
+    largest_head=128,  # "hdim 64, 96, 128"; later betas take 256 on some GPUs
+    names_longest=False,  # it finds it itself (transformers#42404)
+    traceable=False,  # flash-attention#2013
+    sound_from="4.0.0b43",  # flash-attention#2896: in b36, two backward kernels disagree on a tile
+)
+
+
+def _determinism() -> dict[str, bool]:
+    """These packages do not read torch's switch themselves."""
+    return {"deterministic": True} if torch.are_deterministic_algorithms_enabled() else {}
+
+
+def _output(result: Any) -> Tensor:
+    """Versions 3 and 4 return the output alone or before other things, as they were built."""
+    out: Tensor = result[0] if isinstance(result, tuple) else result
+    return out
+
+
+def _ends(lengths: list[int], like: Tensor) -> Tensor:
+    """Where packed sequences begin and end, as these kernels want it: (sequences + 1,) int32."""
+    return torch.tensor([0, *lengths]).cumsum(0).to(like.device, torch.int32, non_blocking=True)
+
+
+# --- xformers' memory-efficient attention, whose masks are objects of its own.
+
+OPERATORS = "xformers.ops"
+LIBRARY = "xformers._cpp_lib"
+BIASES = "xformers.ops.fmha.attn_bias"
+
+
+class EfficientKernel(PackedKernel):
+    """Takes every precision, on GPUs alone.
+
+    Of its masks only ``BlockDiagonalMask`` has gradients in every operator (0.0.35; the one for
+    padded keys has none in CUTLASS), so that is the one we use.
+    """
+
+    def obstacle(self, call: Call) -> str | None:
+        if call.device != "cuda":
+            return f"needs a GPU, this is {call.device}"
+        if call.dtype not in (torch.float16, torch.bfloat16, torch.float32):
+            return f"needs float32, bfloat16 or float16, got {call.dtype}".replace("torch.", "")
+        if call.head_dim % 8:
+            return f"needs heads of a multiple of 8 channels, got {call.head_dim}"
+        return installation_fault()
+
+    def plain(self, q: Tensor, k: Tensor, v: Tensor) -> Tensor:
+        out: Tensor = loaded(OPERATORS).memory_efficient_attention(q, k, v)
+        return out
+
+    def packed(
+        self, q: Tensor, k: Tensor, v: Tensor, *, queries: list[int], keys: list[int]
+    ) -> Tensor:
+        bias = loaded(BIASES).BlockDiagonalMask.from_seqlens(queries, keys)
+        attend = loaded(OPERATORS).memory_efficient_attention
+        out: Tensor = attend(q[None], k[None], v[None], attn_bias=bias)
+        return out[0]
+
+
+@constant
+def installation_fault() -> str | None:
+    """Why the installed xformers can take no call at all, or None."""
+    load_for_xformers()
+    if not importable(OPERATORS):
+        return "cannot be imported; install xformers"
+    library = module_or_none(LIBRARY)
+    if library is not None and not vars(library).get("_built_with_cuda", True):
+        return "cannot load its CUDA library; run `pvvae doctor --install-kernels xformers`"
+    return None
+
+
+# --- torch's flex attention: any mask in one kernel, which skips blocks that no query sees.
+# torch.compile makes the kernel for each size; without it flex writes every logit. So it is
+# compiled on GPUs, and left as it is on CPUs, where it serves to check the others.
+
+SMALLEST_HEAD = 16
+"""Smallest head of the compiled kernel: Triton's matrix products have no smaller side."""
+
+MASKS = 64
+"""Kept for sizes that come again; ours: more than buckets x observed groups."""
+
+GRAPHS = 1024
+"""Shapes that may be compiled. Beyond torch's own limit of 8, flex would write every logit."""
+
+
+class FlexKernel:
+    """One call whatever is seen; gradients on GPUs alone (torch 2.13)."""
+
+    def obstacle(self, call: Call) -> str | None:
+        """Why it cannot take a call, or None."""
+        if call.learns and call.device != "cuda":
+            return f"has no gradients on this device ({call.device})"
+        if call.device == "cuda" and call.head_dim < SMALLEST_HEAD:
+            return f"needs heads of at least {SMALLEST_HEAD} channels, got {call.head_dim}"
+        return None
+
+    def __call__(self, q: Tensor, k: Tensor, v: Tensor, mask: Mask) -> Tensor:
+        """(B, heads, N, D) and (B, heads, M, D) -> (B, heads, N, D)."""
+        blocks = None if mask is None else block_mask(mask, q.shape[2], q.device)
+        kernel: Any = flex_attention
+        if q.is_cuda and not torch.compiler.is_compiling():
+            kernel = _compiled()
+        out: Tensor = kernel(q, k, v, block_mask=blocks)
+        return out
+
+
+@lru_cache(maxsize=MASKS)
+def block_mask(mask: IntervalMask | PrefixMask, queries: int, device: torch.device) -> BlockMask:
+    """Each query's interval of keys, and the blocks in which it lies; once for all layers."""
+    begin, end = mask.bounds(queries) if isinstance(mask, PrefixMask) else mask.bounds(device)
+
+    def sees(clip: Tensor, head: Tensor, query: Tensor, key: Tensor) -> Tensor:
+        row = clip if len(begin) > 1 else 0
+        return (begin[row, query] <= key) & (key < end[row, query])
+
+    clips = len(begin) if len(begin) > 1 else None
+    return create_block_mask(sees, clips, None, queries, mask.keys, device=str(device))
+
+
+@cache
+def _compiled() -> Callable[..., Any]:
+    limits = torch._dynamo.config
+    limits.recompile_limit = max(limits.recompile_limit, GRAPHS)
+    limits.accumulated_recompile_limit = max(limits.accumulated_recompile_limit, GRAPHS)
+    return torch.compile(flex_attention, dynamic=False)
+
+
+# --- Attention over a few tokens, such as Latte's five latent frames, by plain matrix products.
+# Fused kernels pad each sequence to a tile of up to 128 tokens, in time and in scratch memory.
+
+SHORT = 16
+"""Sequences below this length are short. Ours: less than one tile of a tensor core."""
+
+
+def is_short(q: Tensor, k: Tensor) -> bool:
+    """Whether queries and keys (B, heads, N, D) are short; a length left open by export is not."""
+    return all(isinstance(n, int) and n < SHORT for n in (q.shape[2], k.shape[2]))
+
+
+def short_attention(q: Tensor, k: Tensor, v: Tensor) -> Tensor:
+    """Unmasked attention, computed in float32 or better.
+
+    Like a fused kernel it keeps only its inputs for the backward pass, so memory plans still hold.
+    """
+    out: Tensor = _ShortAttention.apply(q, k, v)  # type: ignore[no-untyped-call]
+    return out
+
+
+class _ShortAttention(torch.autograd.Function):
+    @staticmethod
+    def forward(ctx: Any, q: Tensor, k: Tensor, v: Tensor) -> Tensor:
+        ctx.save_for_backward(q, k, v)
+        return (_weights(_wide(q), _wide(k)) @ _wide(v)).to(v.dtype)
+
+    @staticmethod
+    @once_differentiable  # type: ignore[untyped-decorator]
+    def backward(ctx: Any, *grads: Tensor) -> tuple[Tensor, Tensor, Tensor]:
+        q, k, v, grad = (_wide(part) for part in (*ctx.saved_tensors, *grads))
+        weights = _weights(q, k)
+        of_weights = grad @ v.mT
+        centred = of_weights - (weights * of_weights).sum(-1, keepdim=True)
+        of_products = weights * centred * q.shape[-1] ** -0.5
+        return of_products @ k, of_products.mT @ q, weights.mT @ grad
+
+
+def _weights(q: Tensor, k: Tensor) -> Tensor:
+    return torch.softmax(q @ k.mT * q.shape[-1] ** -0.5, dim=-1)
+
+
+def _wide(x: Tensor) -> Tensor:
+    # On a GPU the cast also orders the values for the products, each of which would copy them.
+    order = torch.contiguous_format if x.is_cuda else torch.preserve_format
+    return x.to(torch.promote_types(x.dtype, torch.float32), memory_format=order)
+
+
+# --- Splitting batches that are too large for one launch of a GPU kernel.
+
+SEQUENCES = 65_535
+"""Flash kernels put the batch on an axis of the CUDA grid that ends here."""
+ELEMENTS = 2**31 - 1
+"""Largest scratch buffer that 32-bit indices reach."""
+TILE_TOKENS, TILE_CHANNELS = 128, 32
+"""flash-attn's backward pass pads its scratch buffer to multiples of these."""
+
+
+def batch_limit(q: Tensor, mask: Mask) -> int:
+    """The largest batch of queries like ``q`` (B, heads, N, D) for one call."""
+    _, heads, tokens, channels = q.shape
+    lengths = mask.queries if isinstance(mask, IntervalMask) else [tokens]
+    padded = sum(n + -n % TILE_TOKENS for n in lengths) * (channels + -channels % TILE_CHANNELS)
+    return max(1, min(SEQUENCES // len(lengths), ELEMENTS // max(1, heads * padded)))
+
+
+def in_batches(
+    kernel: Callable[[Tensor, Tensor, Tensor, Mask], Tensor],
+    q: Tensor,
+    k: Tensor,
+    v: Tensor,
+    mask: Mask,
+) -> Tensor:
+    """``kernel(q, k, v, mask)``, in as many calls as the batch needs."""
+    # Export leaves sizes open, and a comparison would restrict them.
+    if not all(isinstance(size, int) for size in q.shape):
+        return kernel(q, k, v, mask)
+    limit = batch_limit(q, mask)
+    if len(q) <= limit:
+        return kernel(q, k, v, mask)
+    parts = (slice(start, start + limit) for start in range(0, len(q), limit))
+    return torch.cat([kernel(q[part], k[part], v[part], _rows(mask, part)) for part in parts])
+
+
+def _rows(mask: Mask, part: slice) -> Mask:
+    return PrefixMask(mask.seen[part], mask.dense[part]) if isinstance(mask, PrefixMask) else mask
+
+
+# --- The kernels by name, and which of them takes a call.
 
 Backend = Literal["auto", "flash-attn-4", "flash-attn-3", "flash-attn", "xformers", "flex", "sdpa"]
 

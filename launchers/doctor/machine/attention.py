@@ -11,12 +11,9 @@ from typing import Final
 import torch
 from torch import Tensor
 
-from arch.interop.cuda_runtime import load_for_xformers
+from arch.interop.packages import load_for_xformers
 from arch.layers.attention import IntervalMask, Mask
-from arch.layers.attention.call import call_of
-from arch.layers.attention.flash import FlashKernel
-from arch.layers.attention.kernels import KERNELS, Kernel
-from arch.layers.attention.unverified import mark_of
+from arch.layers.attention.kernels import KERNELS, FlashKernel, Kernel, call_of, mark_of
 from launchers.doctor.machine.devices import has_usable_gpu
 from launchers.doctor.machine.finding import Finding, register_check
 from launchers.doctor.machine.wanted import Wanted

@@ -21,9 +21,9 @@ from pvvae.evaluation.stage import EvaluationConfig
 from pvvae.metrics.weight_catalog import I3D_KINETICS, LPIPS_ALEX, LPIPS_VGG
 from pvvae.planning.cost import training_cost
 from pvvae.planning.plan import Machines
-from pvvae.pretrained.encoded_clips import EncodedClips
+from pvvae.pretrained.vae_source import EncodedClips
 from pvvae.run.run import RunConfig
-from pvvae.training.monitoring.flops import DEVICES, Device
+from pvvae.training.monitoring.throughput import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
 
 JOB_ENDS = "SLURM_JOB_END_TIME"

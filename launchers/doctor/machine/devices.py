@@ -8,8 +8,7 @@ from collections.abc import Iterator, Mapping
 from launchers.doctor.machine.bytes_in_words import in_bytes
 from launchers.doctor.machine.finding import Finding, register_check
 from launchers.doctor.machine.wanted import Wanted
-from pvvae.accelerator import VISIBLE
-from pvvae.cuda_driver import SOUND_CUDNN, driver_error_line, old_driver_line, pip_command
+from pvvae.accelerator import SOUND_CUDNN, VISIBLE, driver_error_line, old_driver_line, pip_command
 
 SMI = "nvidia-smi"
 NONE_FOUND = "No devices were found"

@@ -84,7 +84,7 @@ def memory(wanted: Wanted) -> Iterator[Finding]:
         return
     needed = wanted.host_bytes
     if needed is not None:  # batches that data workers read ahead lie there too
-        from pvvae.data.loading.batches import AHEAD  # with torch, which other checks do without
+        from pvvae.data.loader import AHEAD  # with torch, which other checks do without
 
         workers = processes_here(wanted) * workers_of(wanted)
         needed += workers * AHEAD * wanted.batch_bytes

@@ -16,7 +16,7 @@ from pvvae.denoiser.loss import denoising_loss, with_terms
 from pvvae.denoiser.trainer import DenoiserTrainer
 from pvvae.engine.processes import bare_engine
 from pvvae.vae.config import build_discriminator, build_vae
-from pvvae.vae.losses.adversarial import discriminator_loss
+from pvvae.vae.losses import discriminator_loss
 from pvvae.vae.objective import Objective, reconstruct
 from pvvae.vae.regularized import regularized
 from pvvae.vae.trainer import VAETrainer

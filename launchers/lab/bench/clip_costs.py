@@ -12,11 +12,9 @@ import cv2
 import numpy as np
 
 from launchers.lab.bench.ratio import Ratio
-from pvvae.data.fitting import FittingSamples
-from pvvae.data.loading.clip_reader import ClipReader
-from pvvae.data.mixture import Samples
+from pvvae.data.loader import ClipReader
 from pvvae.data.packing.pack import pack
-from pvvae.data.schedule import Bucket
+from pvvae.data.schedule import Bucket, FittingSamples, Samples
 from pvvae.data.shards.index import ShardIndex
 
 SIZES = {"base": (128, 256), "full": (256, 512)}

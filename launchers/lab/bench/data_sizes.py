@@ -12,8 +12,8 @@ import torch
 
 from launchers.lab.bench.ratio import Ratio
 from pvvae import distributed
-from pvvae.data.clips import DataConfig, TrainingClips
-from pvvae.data.latent_shards import (
+from pvvae.data.clips import DataConfig, SentClips, TrainingClips
+from pvvae.data.latents.shards import (
     LatentDataset,
     channel_statistics,
     shard_path,
@@ -21,7 +21,6 @@ from pvvae.data.latent_shards import (
     write_shard,
     write_statistics,
 )
-from pvvae.data.loading.sending import SentClips
 from pvvae.data.schedule import Bucket, Schedule
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.samples import Contents, Shard, save_contents

@@ -13,14 +13,11 @@ import numpy as np
 from av.video.reformatter import VideoReformatter
 from numpy.typing import NDArray
 
-from pvvae.data.fitting import FittingSamples
-from pvvae.data.loading.batches import Batches
-from pvvae.data.loading.clip_reader import ClipReader
-from pvvae.data.mixture import Samples
+from pvvae.data.loader import Batches, ClipReader
 from pvvae.data.packing.pack import pack
-from pvvae.data.schedule import Bucket, Schedule, SlotDraw
+from pvvae.data.schedule import Bucket, FittingSamples, Samples, Schedule, SlotDraw
 from pvvae.data.shards.index import ShardIndex
-from pvvae.data.video.colours import EXACT
+from pvvae.data.video.conversion import EXACT
 
 VIDEOS, SIDE, GROUP, FRAMES = 8, 256, 30, 17
 """Ours: enough files to differ, the paper's side, a key frame each second, the paper's clip."""

@@ -129,7 +129,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     )
     from pvvae import distributed
     from pvvae.accelerator import keep_freed_memory, on_cpu
-    from pvvae.run.progress_bar import say
+    from pvvae.run.progress import say
 
     if on_cpu():
         keep_freed_memory()  # as a stage's process does

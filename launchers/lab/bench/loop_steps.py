@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from arch.ranges import Count, Number
 from launchers.arguments import number
 from pvvae.accelerator import keep_freed_memory, on_cpu, settle_accelerator
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 
 if TYPE_CHECKING:
     from launchers.lab.bench.alternating import Alternating

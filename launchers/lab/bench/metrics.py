@@ -88,7 +88,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
 
     from pvvae import distributed
     from pvvae.metrics.fvd import FVD
-    from pvvae.run.progress_bar import progress
+    from pvvae.run.progress import progress
 
     num, weighed = arguments.clips, arguments.statistics
     shape = (1, *clip_of(arguments.clip), 3)

@@ -5,10 +5,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.errors import ConfigError, said_of
+from pvvae.run.fingerprints import NAMED
 from pvvae.run.folder import is_run
-from pvvae.run.places import NAMED
 
 if TYPE_CHECKING:
     from arch.interface import Backbone, PeerConfig
@@ -56,9 +56,9 @@ def builder(name: str, shape: tuple[int, ...]) -> "Callable[[], Backbone]":
 def _named(name: str) -> "Callable[[], Backbone]":
     from arch.interface import BackboneConfig
     from pvvae import config as codec
-    from pvvae.pretrained.peer_names import peer_names, peer_of
     from pvvae.pretrained.runs import vae_config
     from pvvae.pretrained.vae_folder import is_published
+    from pvvae.pretrained.vae_source import peer_names, peer_of
 
     if (path := ROOT / name / "backbone.yaml").is_file():
         plain = codec.read_yaml(path)["backbone"]

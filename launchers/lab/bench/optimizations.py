@@ -201,7 +201,7 @@ def _dropped(clip: tuple[int, int, int]) -> Lever:
 
 
 def _perceptual(clip: tuple[int, int, int]) -> Lever:
-    from pvvae.vae.losses.perceptual import Perceptual
+    from pvvae.vae.losses import Perceptual
 
     lpips = Perceptual()
     x, y = _noise(3, *clip), _noise(3, *clip)

@@ -6,7 +6,7 @@ from torch import Tensor
 from launchers.lab.bench.models import builder
 from pvvae import distributed
 from pvvae.vae.config import VAETrainingConfig
-from pvvae.vae.losses.reconstruction import kl_divergence
+from pvvae.vae.losses import kl_divergence
 from pvvae.vae.objective import Objective
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from launchers.arguments import add_blocks
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 
 if TYPE_CHECKING:
     from pvvae.planning.floors import Limits
@@ -62,7 +62,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     from pvvae.planning.stage import stage_of
     from pvvae.planning.synthetic_data import on_made_up_data
     from pvvae.planning.trial import for_trials, on_whole_clips
-    from pvvae.training.monitoring.flops import DEVICES
+    from pvvae.training.monitoring.throughput import DEVICES
 
     start()
     limits, seconds = _limits(), {}

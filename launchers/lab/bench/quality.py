@@ -115,7 +115,7 @@ def _trained(path: Path, folder: Path) -> float:
     """Train to the end; the CPU seconds of all starts."""
     from pvvae.config.reading import read_object
     from pvvae.files import write_json
-    from pvvae.run.newest_metrics import NewestMetrics
+    from pvvae.run.folder import NewestMetrics
 
     cost, finished = folder / COST, folder / "finished.json"
     seconds: float = read_object(cost)["cpu_seconds"] if cost.exists() else 0.0
@@ -136,7 +136,7 @@ def _trained(path: Path, folder: Path) -> float:
 
 
 def _validated(folder: Path) -> dict[str, Any]:
-    from pvvae.run.newest_metrics import NewestMetrics
+    from pvvae.run.folder import NewestMetrics
 
     last = NewestMetrics.read(folder).lines["held_out"]
     return {"psnr": last["psnr"], "pca_psnr": last.get("pca_psnr")}

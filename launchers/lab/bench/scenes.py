@@ -53,7 +53,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
         ConfigError: for sizes that cannot be.
     """
     from pvvae.lab.scenes import SceneSettings, draw_scene, packaged_pictures, truth_of
-    from pvvae.run.progress_bar import say
+    from pvvae.run.progress import say
 
     frames, height, width = clip_of(arguments.clip)
     count = arguments.scenes

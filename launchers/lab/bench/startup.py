@@ -51,7 +51,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     """Time both programs in turn."""
     from launchers.lab.bench.ratio import Ratio, in_turn
     from launchers.lab.bench.toy_data import make_shards
-    from pvvae.config.shipped import ROOT
+    from pvvae.config.codec import ROOT
 
     with tempfile.TemporaryDirectory(prefix="pvvae-bench-") as folder:
         train = [

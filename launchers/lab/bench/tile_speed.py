@@ -28,7 +28,7 @@ def measure_speed(arguments: argparse.Namespace) -> dict[str, Any]:
     from pvvae import distributed
     from pvvae.evaluation.timing.interleaving import interleaved, timed
     from pvvae.evaluation.timing.speed import device_name, now, processor_name
-    from pvvae.run.progress_bar import say
+    from pvvae.run.progress import say
 
     clip = frames, height, width = clip_of(arguments.clip)
     if max(height, width) <= arguments.tile:
@@ -86,8 +86,7 @@ def _tiled_decoding(
     """
     from arch.peers.diffusers import Peer
     from pvvae import distributed
-    from pvvae.autoencoder.tiled import decode_tiles
-    from pvvae.autoencoder.tiling import Tiling, even_tiling
+    from pvvae.autoencoder.tiling import Tiling, decode_tiles, even_tiling
     from pvvae.planning.reconstruction import BATCHED_PIXELS
 
     tiling = Tiling.of(tile, None, stride=model.stride.space)

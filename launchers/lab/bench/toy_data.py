@@ -6,12 +6,7 @@ import numpy as np
 import torch
 from numpy.typing import NDArray
 
-from pvvae.data.latent_shards import (
-    channel_statistics,
-    shard_path,
-    write_shard,
-    write_statistics,
-)
+from pvvae.data.latents.shards import channel_statistics, shard_path, write_shard, write_statistics
 from pvvae.data.packing.pack import pack
 from pvvae.data.video.video import write_video
 

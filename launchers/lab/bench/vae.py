@@ -81,7 +81,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
         time_in_turn,
     )
     from pvvae.planning.mixed_precision import cast_parameters
-    from pvvae.run.progress_bar import say
+    from pvvae.run.progress import say
 
     shape = (arguments.batch, 3, *clip_of(arguments.clip))
     timed = arguments.rounds

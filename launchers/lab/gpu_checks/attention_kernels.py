@@ -9,10 +9,7 @@ import torch
 from torch import Tensor
 
 from arch.layers.attention import Backend, Interval, IntervalMask, Mask, PrefixMask
-from arch.layers.attention.call import call_of
-from arch.layers.attention.kernels import KERNELS, Kernel
-from arch.layers.attention.short import short_attention
-from arch.layers.attention.splitting import in_batches
+from arch.layers.attention.kernels import KERNELS, Kernel, call_of, in_batches, short_attention
 from launchers.doctor.machine.attention import COMPILED, HEADS, TOKENS, TOLERANCES, Attend, error
 from launchers.lab.gpu_checks.figure import Figure
 

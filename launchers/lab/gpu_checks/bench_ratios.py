@@ -7,7 +7,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from launchers.cli import main as pvvae
-from pvvae.run.process_lifetime import follow_lifeline
+from pvvae.run.processes import follow_lifeline
 
 
 def main(words: Sequence[str]) -> int:

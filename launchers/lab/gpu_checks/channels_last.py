@@ -19,7 +19,7 @@ from launchers.lab.gpu_checks.in_turn import median_seconds
 from launchers.lab.gpu_checks.rounding import DTYPES, within_rounding
 from launchers.lab.gpu_checks.shipped_networks import fresh, shipped_backbone
 from pvvae import distributed
-from pvvae.engine.memory_format import channels_first
+from pvvae.engine.segments import channels_first
 
 TINY = ("tiny/cnn", (1, 3, 5, 32, 32))
 """Backbone and clip whose numbers are compared."""

@@ -8,7 +8,7 @@ import torch
 
 from launchers.lab.gpu_checks.figure import Figure
 from pvvae import distributed
-from pvvae.data.loading.sending import SentClips, one_ahead
+from pvvae.data.clips import SentClips, one_ahead
 from pvvae.data.video.pixels import to_pixels
 from pvvae.training.monitoring.throughput import ForwardTime
 

@@ -8,12 +8,12 @@ from torch import Tensor
 from launchers.lab.gpu_checks.figure import Figure
 from launchers.lab.gpu_checks.shipped_networks import shipped_backbone, shipped_denoiser
 from pvvae import distributed
-from pvvae.data.latent_scale import LatentScale
+from pvvae.data.latents.metadata import LatentScale
 from pvvae.data.video.pixels import to_uint8
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.sampling import Generation, Labels
 from pvvae.evaluation.timing.speed import now
-from pvvae.run.item_results import BackgroundWorker
+from pvvae.run.items import BackgroundWorker
 
 DECODING_SIZES = {"cuda": ("cnn", "latte", 16, 16, 100), "cpu": ("tiny/cnn", "tiny/latte", 2, 4, 2)}
 """Backbone, denoiser, samples at once, latent cells of an edge, steps: the paper's, or tiny."""

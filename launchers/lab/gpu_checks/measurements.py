@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from launchers.lab.gpu_checks.figure import NOT_POSSIBLE, Figure, NotPossibleError
 from launchers.lab.gpu_checks.runner import CHECKS
-from pvvae.run.process_lifetime import follow_lifeline
+from pvvae.run.processes import follow_lifeline
 
 MODULES = {
     words[1]: words[2]

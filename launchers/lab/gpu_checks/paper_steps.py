@@ -7,7 +7,7 @@ import torch
 
 from launchers.lab.gpu_checks.figure import Figure
 from launchers.lab.gpu_checks.stage_steps import StageSteps, stage_steps
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 
 STAGES = {
     "cuda": ("cnn/predictive", "vit/predictive", "cnn/latte"),

@@ -13,7 +13,7 @@ from pvvae.evaluation.timing.speed import kernel_rates
 from pvvae.metrics.i3d import I3D
 from pvvae.model import PredictiveVAE
 from pvvae.planning.mixed_precision import cast_parameters
-from pvvae.vae.losses.reconstruction import kl_divergence, squared_error, temporal_difference
+from pvvae.vae.losses import kl_divergence, squared_error, temporal_difference
 
 LOGITS = 1e-4
 """Share of the largest logit. Ours: FVD is given to a thousandth."""

@@ -9,7 +9,7 @@ import torch
 import torch.distributed as dist
 
 from pvvae.errors import ConfigError
-from pvvae.run.process_lifetime import follow_lifeline
+from pvvae.run.processes import follow_lifeline
 
 PATIENCE = 120.0
 """Seconds. Ours: a cold start of torch, and as much again."""

@@ -18,7 +18,7 @@ from launchers.lab.gpu_checks.inference_checks import USING
 from launchers.lab.gpu_checks.results import forget_results, keep_result, machine, read_results
 from launchers.lab.gpu_checks.training_checks import TRAINING
 from pvvae.errors import ConfigError, one_line
-from pvvae.run.process_lifetime import hold_lifeline
+from pvvae.run.processes import hold_lifeline
 
 ROOT = Path(__file__).resolve().parents[3]
 CHECKS: tuple[GpuCheck, ...] = (*COMPUTING, *TRAINING, *USING)

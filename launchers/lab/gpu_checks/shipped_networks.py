@@ -8,7 +8,7 @@ from torch import nn
 from arch.interface import BackboneConfig, DenoiserConfig
 from pvvae import config as codec
 from pvvae import distributed
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 
 NOISE = 0.02
 """Standard deviation of what is added to weights: that of a fresh linear layer."""

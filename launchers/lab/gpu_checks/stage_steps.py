@@ -19,7 +19,7 @@ from pvvae.planning.plan import Machines, make_plan
 from pvvae.planning.stage import stage_of
 from pvvae.planning.trial import on_whole_clips
 from pvvae.planning.vae_rehearsal import dtype_of
-from pvvae.training.monitoring.flops import DEVICES
+from pvvae.training.monitoring.throughput import DEVICES
 from pvvae.vae.config import VAETrainingConfig
 from stages import program
 

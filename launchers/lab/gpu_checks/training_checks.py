@@ -6,7 +6,7 @@ from launchers.lab.gpu_checks.gpu_check import GpuCheck
 ENGINE = "pvvae/engine/test_engine.py"
 AND = "with_accumulation_clipping_and_average"
 CHECKPOINTS = "pvvae/run/test_checkpoints.py"
-COMPILE = "pvvae/engine/test_compile.py::"
+COMPILE = "pvvae/engine/test_segments.py::"
 COMPILE += "test_compiled_segments_train_as_plain_ones_under_the_same_names"
 TRAINING: tuple[GpuCheck, ...] = (
     GpuCheck(
@@ -96,15 +96,15 @@ TRAINING: tuple[GpuCheck, ...] = (
         asks="recomputed segments give the losses of kept ones",
         bound=EQUAL,
         source=TESTED,
-        on_gpu=(tests("pvvae/engine/test_activation_checkpointing.py"),),
-        on_cpu=(tests("pvvae/engine/test_activation_checkpointing.py"),),
+        on_gpu=(tests("pvvae/engine/test_segments_activation_checkpointing.py"),),
+        on_cpu=(tests("pvvae/engine/test_segments_activation_checkpointing.py"),),
     ),
     GpuCheck(
         name="compile",
         asks="compiled segments give the losses of plain ones",
         bound=EQUAL,
         source=TESTED,
-        on_gpu=(tests("pvvae/engine/test_compile.py"),),
+        on_gpu=(tests("pvvae/engine/test_segments.py"),),
         on_cpu=(tests(f"{COMPILE}[2-none-aot_eager]", f"{COMPILE}[3-all-aot_eager]"),),
     ),
     GpuCheck(

@@ -14,9 +14,8 @@ from pvvae.data.evaluation.clip_lists import read_clip_list
 from pvvae.data.held_out import turns
 from pvvae.data.packing.clip_files import clip_length, find_clip_files, iterate_clip
 from pvvae.data.packing.sources import Source
-from pvvae.data.shards.clip import read_clip, timed_frames
 from pvvae.data.shards.foreign import class_numbers
-from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.index import ShardIndex, read_clip, timed_frames
 from pvvae.data.shards.tars import shard_files
 from pvvae.data.video.seeking import frame_times
 from pvvae.data.video.video import Frames, probe, read_frames

@@ -12,12 +12,12 @@ from pathlib import Path
 
 from pvvae.config.reading import expected_form
 from pvvae.data.packing.sources import Source
-from pvvae.data.tables.names import KNOWN, describe, matching
 from pvvae.data.tables.reader import TableReader
-from pvvae.data.tables.splits import side
+from pvvae.data.tables.row import side
+from pvvae.data.tables.text import KNOWN, describe, matching
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.errors import ConfigError
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 KINETICS = "youtube_id"
 """The column by which Kinetics' annotations (CVDF: ``label,youtube_id,time_start,time_end,split``)

@@ -22,7 +22,7 @@ from pvvae.data.video.video import Frames
 from pvvae.data.windows import Windows
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 FILE = "eval_manifest.json"
 CROP = "centre crop of shards"

@@ -13,16 +13,14 @@ import numpy as np
 
 from pvvae import distributed, seeding
 from pvvae.data.evaluation.candidates import Candidates
-from pvvae.data.loading.ahead import look_ahead
+from pvvae.data.read_ahead import look_ahead
 from pvvae.data.shards.samples import Reject
-from pvvae.data.video.camera_motion import ENLARGEMENT, random_crop
-from pvvae.data.video.crops import Crop
-from pvvae.data.video.frames import resize_to_cover
+from pvvae.data.video.crops import ENLARGEMENT, Crop, random_crop, resize_to_cover
 from pvvae.data.video.pixels import clip_digest
 from pvvae.data.video.video import Frames
 from pvvae.data.windows import Windows
 from pvvae.errors import ConfigError
-from pvvae.run.progress_bar import progress
+from pvvae.run.progress import progress
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -8,7 +8,7 @@ from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 from PIL import Image
 
-from pvvae.data.video.frames import CropBox, crop_resize
+from pvvae.data.video.crops import CropBox, crop_resize
 from pvvae.data.video.video import Frames
 from pvvae.metrics.recall import rough_recall
 

@@ -9,13 +9,12 @@ import numpy as np
 from pvvae.data.file_names import printable
 from pvvae.data.packing.sources import Source, iterate_pictures
 from pvvae.data.packing.tree import told, tree_of
-from pvvae.data.video.arrays import NPY, read_array
-from pvvae.data.video.crops import Crop
-from pvvae.data.video.frames import resize_to_cover
+from pvvae.data.video.clip_files import NPY, read_array
+from pvvae.data.video.crops import Crop, resize_to_cover
 from pvvae.data.video.images import IMAGE_SUFFIXES, RARE_IMAGE_SUFFIXES, frames_in_folder
 from pvvae.data.video.video import VIDEO_SUFFIXES, Frames, count_frames, iterate_video, probe
 from pvvae.errors import ConfigError
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 VIDEOS, FOLDERS, ARRAYS = "videos", "folders of frames", ".npy clips"
 """The kinds, as messages call them."""

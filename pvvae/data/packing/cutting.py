@@ -10,10 +10,10 @@ from pvvae.data.packing.alike import look
 from pvvae.data.packing.excerpts import Thumbnails, window_step
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Source, iterate_source
+from pvvae.data.video.crops import resize_short_side, with_cuts
 from pvvae.data.video.flaws import FlawFinder
-from pvvae.data.video.frames import resize_short_side, with_cuts
-from pvvae.data.video.listing import Listing
 from pvvae.data.video.moments import evenly, uneven_times
+from pvvae.data.video.timeline import Listing
 from pvvae.data.video.video import Frames
 
 

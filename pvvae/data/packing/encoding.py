@@ -8,8 +8,7 @@ import av
 import numpy as np
 from av.video.reformatter import VideoReformatter
 
-from pvvae.data.video.colours import EXACT
-from pvvae.data.video.conversion import tag_colours
+from pvvae.data.video.conversion import EXACT, tag_colours
 from pvvae.data.video.encoders import REPEATABLE, SLOWEST
 from pvvae.data.video.video import Frames
 

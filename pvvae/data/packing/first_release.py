@@ -23,7 +23,7 @@ from pvvae.data.shards.index import PACKED_INDEX
 from pvvae.data.shards.samples import load_contents, read_index
 from pvvae.data.video.images import COMMON_IMAGE_SUFFIXES
 from pvvae.errors import ConfigError
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 SURVEY = ".survey.jsonl"
 """Marks an interrupted pack. Its first line holds the settings."""

@@ -27,10 +27,15 @@ from pvvae.data.packing.settings import UNSTATED, PackSettings
 from pvvae.data.packing.sources import Member, Source
 from pvvae.data.packing.writing import AGAIN, UnitWork
 from pvvae.data.shards import tars
-from pvvae.data.shards.captions import has_captions
 from pvvae.data.shards.foreign_index import FOREIGN_INDEX, changed_shards
 from pvvae.data.shards.index import PACKED_INDEX, RECORDS
-from pvvae.data.shards.samples import Shard, check_no_other_index, lost_side_files, read_index
+from pvvae.data.shards.samples import (
+    Shard,
+    check_no_other_index,
+    has_captions,
+    lost_side_files,
+    read_index,
+)
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_atomic, write_json
 

@@ -12,8 +12,8 @@ from pvvae.data.packing.headers import Header
 from pvvae.data.packing.records import SourceRecord, plain_key, read_units
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.storing import stored
-from pvvae.data.shards.digests import stored_digest
 from pvvae.data.shards.index import RECORDS
+from pvvae.data.shards.tars import stored_digest
 from pvvae.errors import ConfigError
 
 

@@ -12,14 +12,14 @@ from pvvae.data.packing.content import content_key
 from pvvae.data.packing.cutting import too_short
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Check, Source, reason_of
-from pvvae.data.slow_loops import tracked
-from pvvae.data.video.arrays import read_array
+from pvvae.data.video.clip_files import read_array
 from pvvae.data.video.decoding import from_first_key, opened
 from pvvae.data.video.images import check_image, frames_in_folder
-from pvvae.data.video.listing import read_listing
 from pvvae.data.video.moments import EVEN, uneven_times
+from pvvae.data.video.timeline import read_listing
 from pvvae.data.video.video import probe
 from pvvae.errors import ConfigError
+from pvvae.run.progress import tracked
 from pvvae.run.workers import work_off
 
 SourcesFrom = tuple[int, Sequence[Source]]

@@ -7,7 +7,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO
 
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 LOCK = ".preparing"
 """In the output folder while a command is at work there."""

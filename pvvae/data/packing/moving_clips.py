@@ -11,10 +11,10 @@ from pvvae.data.packing.clip_crops import EASY, LARGER, ZOOMS, MovingClip, easie
 from pvvae.data.packing.headers import Header, read_headers
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Source, iterate_source, reason_of
-from pvvae.data.video.frames import hard_cuts, resize_to_cover
+from pvvae.data.video.crops import hard_cuts, resize_to_cover
 from pvvae.data.video.video import SAMPLE_FPS
 from pvvae.errors import ConfigError
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 MOST_VIDEOS = 32
 MOST_CLIPS = 1024

@@ -42,7 +42,7 @@ class PackSettings:
     quality: Annotated[int, Range(0, 51)] = 18
     """x264's CRF of such videos; 18 is its customary "visually lossless"."""
     drop_cuts: bool = False
-    """Cut clips within shots only; ``pvvae.data.video.frames`` says what a hard cut is."""
+    """Cut clips within shots only; ``pvvae.data.video.crops`` says what a hard cut is."""
     shards: Count = 16
     """Fewest tars, if there are as many clips; one for each of the paper's 16 processes."""
     clips_per_shard: Count = 256

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import IO, NamedTuple
 
-from pvvae.data.shards.digests import DIGITS
 from pvvae.data.shards.samples import Shard
+from pvvae.data.shards.tars import DIGITS
 from pvvae.errors import ConfigError
 
 AT_ONCE = 2**18

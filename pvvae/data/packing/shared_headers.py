@@ -14,10 +14,10 @@ from typing import Any
 from pvvae.data.packing.headers import AT_ONCE, Header, SourcesFrom, header_jobs, read_job
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import Check, Source
-from pvvae.data.slow_loops import tracked
-from pvvae.data.video.listing import Listing
+from pvvae.data.video.timeline import Listing
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
+from pvvae.run.progress import tracked
 from pvvae.run.workers import work_off
 
 

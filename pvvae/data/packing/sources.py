@@ -12,9 +12,8 @@ import numpy as np
 from pvvae.data.file_names import printable
 from pvvae.data.packing.tree import OUTSIDE, told, tree_of
 from pvvae.data.shards.tars import Extent, read_extent
-from pvvae.data.slow_loops import tracked
-from pvvae.data.tables.captions import distinct
-from pvvae.data.video.arrays import NPY, holds_clip, read_array
+from pvvae.data.tables.text import distinct
+from pvvae.data.video.clip_files import NPY, holds_clip, read_array
 from pvvae.data.video.images import (
     COMMON_IMAGE_SUFFIXES,
     IMAGE_SUFFIXES,
@@ -22,9 +21,10 @@ from pvvae.data.video.images import (
     frames_in_folder,
     read_image,
 )
-from pvvae.data.video.listing import Listing
+from pvvae.data.video.timeline import Listing
 from pvvae.data.video.video import VIDEO_SUFFIXES, Frames, iterate_wanted
 from pvvae.errors import ConfigError
+from pvvae.run.progress import tracked
 
 Only = Literal["videos", "images"]
 KINDS: dict[Only, frozenset[str]] = {"videos": VIDEO_SUFFIXES | {NPY}, "images": IMAGE_SUFFIXES}

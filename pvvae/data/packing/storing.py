@@ -10,8 +10,8 @@ import numpy as np
 from pvvae.data.packing.alike import look
 from pvvae.data.packing.cutting import Cutting
 from pvvae.data.packing.encoding import ShotFile
-from pvvae.data.shards.digests import sealed
-from pvvae.data.video.arrays import read_array
+from pvvae.data.shards.tars import sealed
+from pvvae.data.video.clip_files import read_array
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pvvae.data.file_names import is_hidden
-from pvvae.data.slow_loops import tracked
 from pvvae.data.video.images import is_animation
 from pvvae.errors import ConfigError
+from pvvae.run.progress import tracked
 
 HIDDEN, CLOSED, BROKEN = "hidden", "folders that cannot be read", "broken links"
 LINKED = "links that loop or repeat a folder"

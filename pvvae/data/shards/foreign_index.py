@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING
 from pvvae.data.shards import tars
 from pvvae.data.shards.samples import Contents, Shard, load_contents, read_index, save_contents
 from pvvae.errors import ConfigError
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 if TYPE_CHECKING:
-    from pvvae.data.shards.scan_record import ScanRecord
+    from pvvae.data.shards.foreign import ScanRecord
 
 FOREIGN_INDEX = "index.pvvae.json"
 """Our index of shards that someone else made; an ``index.json`` may be theirs."""
@@ -38,7 +38,7 @@ def foreign_index(folder: Path, *, headers: bool = False) -> Contents:
     known = _indexed(folder)
     if known is None:
         with_headers = headers or _has_headers(folder)
-        from pvvae.data.shards.scan_record import scan_record  # most runs never scan
+        from pvvae.data.shards.foreign import scan_record  # most runs never scan
 
         with scan_record(folder / SCAN, headers=with_headers) as record:
             # Another process may have scanned while this one waited.

@@ -1,9 +1,12 @@
-"""What an index says about shards: one row a sample, kept as columns, and its file."""
+"""What an index stores about each sample: columns and captions in memory-mapped files."""
 
+import hashlib
 import json
+from array import array
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, fields
+from itertools import repeat
 from pathlib import Path
 from typing import Any
 
@@ -11,10 +14,243 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pvvae import formats
-from pvvae.data.shards.captions import SEVERAL, Captions, packed, write_captions
-from pvvae.data.shards.columns import Parts, column_texts, map_columns, write_columns
+from pvvae.config.reading import file_digest
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
+
+# --- Columns of an index as one file that is mapped, not read: ten million samples open at once.
+# All processes of a machine share its pages, and what is never asked for is never read.
+
+ALIGNED = 64  # bytes; ours: a cache line, more than any number needs
+
+Parts = Iterable[NDArray[Any]]
+"""A column as arrays, one after the other, which come anew each time that they are asked for; so
+that not all of it need be in memory."""
+
+
+def write_columns(
+    path: Path, columns: Mapping[str, Parts], *, shared: bool = False
+) -> dict[str, Any]:
+    """Write columns one after the other; the plain data that :func:`map_columns` needs.
+
+    Equal columns give equal bytes, whatever their parts. ``shared`` as for ``write_atomic``.
+
+    Raises:
+        ConfigError: if the disk is full.
+    """
+    kinds = {name: _kind(column) for name, column in columns.items()}
+    count = sum(map(len, next(iter(columns.values()))))
+
+    def write(partial: Path) -> None:
+        with partial.open("wb") as file:
+            for name, begin in _places(kinds, count):
+                file.write(bytes(begin - file.tell()))
+                for part in columns[name]:
+                    np.ascontiguousarray(part, kinds[name]).tofile(file)
+
+    write_atomic(path, write, shared=shared)
+    least = {name: _least(column) for name, column in columns.items() if kinds[name][1] in "iu"}
+    return {
+        "file": path.name,
+        "sha256": file_digest(path),
+        "count": count,
+        "kinds": kinds,
+        "least": least,
+    }
+
+
+def column_texts(columns: Mapping[str, Parts]) -> Iterator[str]:
+    """Columns as one JSON object, in pieces to be written one after the other."""
+    for number, (name, column) in enumerate(columns.items()):
+        yield f"{', ' if number else '{'}{json.dumps(name)}: ["
+        begun = False
+        for part in column:
+            text = np.char.decode(part, "utf-8") if part.dtype.kind == "S" else part
+            if len(part):
+                yield ", " * begun + json.dumps(text.tolist())[1:-1]
+                begun = True
+        yield "]"
+    yield "}"
+
+
+def map_columns(folder: Path, facts: Mapping[str, Any]) -> dict[str, NDArray[Any]]:
+    """The columns of a file, mapped into memory.
+
+    Args:
+        folder: in which the file lies.
+        facts: what :func:`write_columns` returned.
+
+    Raises:
+        ValueError: if the file is not of the size that the facts have.
+        OSError: if it is not there.
+    """
+    kinds, count = facts["kinds"], facts["count"]
+    if Path(facts["file"]).name != facts["file"]:
+        raise ValueError("its samples lie in another folder")
+    path = folder / facts["file"]
+    memory = np.memmap(path, np.uint8, "r")
+    found = {}
+    end = 0
+    for name, begin in _places(kinds, count):
+        end = begin + count * np.dtype(kinds[name]).itemsize
+        if end > len(memory):
+            break
+        # A plain array: a memmap's every slice would carry a page of Python along.
+        found[name] = np.asarray(memory[begin:end]).view(kinds[name])
+    if end != len(memory):
+        raise ValueError(f"{path.name} has {len(memory)} bytes, {end} are expected")
+    return found
+
+
+def _places(kinds: Mapping[str, str], count: int) -> Iterator[tuple[str, int]]:
+    """Where each column begins."""
+    at = 0
+    for name, kind in kinds.items():
+        at += -at % ALIGNED
+        yield name, at
+        at += count * np.dtype(kind).itemsize
+
+
+def _kind(column: Parts) -> str:
+    """What holds all values, in the order of bytes of every machine that this runs on."""
+    return np.result_type(*(part.dtype for part in column)).newbyteorder("<").str
+
+
+def _least(column: Parts) -> int:
+    """The least number above zero, which stands for "not known"; 0 if there is none."""
+    return min((int(known.min()) for part in column if len(known := part[part > 0])), default=0)
+
+
+# --- The captions of an index, in one memory-mapped file beside it.
+# The file holds the texts in UTF-8, then the offset and length of each sample's text as int64.
+# Consecutive samples with the same caption, such as the clips of one video, share its bytes. In
+# version 2, a sample may have several captions, with a byte between them that UTF-8 never uses.
+
+SPAN = 16
+"""Bytes of one sample's offset and length."""
+SEPARATOR = b"\xff"
+SEVERAL = 2
+"""The format version of files in which a sample has several captions; others keep version 1."""
+
+
+def packed(captions: Iterable[str]) -> bytes:
+    """The captions of one sample, as they are stored."""
+    return SEPARATOR.join(text.encode(errors="replace") for text in captions)
+
+
+def unpacked(data: bytes) -> tuple[str, ...]:
+    """What :func:`packed` was given."""
+    return tuple(text.decode(errors="replace") for text in data.split(SEPARATOR) if text)
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Captions:
+    """The captions of each sample; the default has none."""
+
+    data: NDArray[np.uint8] | None = None
+    samples: int = 0
+    captioned: int = 0
+    """Samples whose caption is not empty."""
+    digest: str = ""
+    problem: str = ""
+    """Why the file cannot be read. It is raised on use, since most training needs no text."""
+
+    @classmethod
+    def of(cls, texts: NDArray[np.object_]) -> "Captions":
+        """Captions that are held in memory, from the :func:`packed` ones of each sample."""
+        if not (captioned := sum(map(bool, texts))):
+            return cls()
+        data = b"".join(_encoded(texts))
+        return cls(
+            data=np.frombuffer(data, np.uint8),
+            samples=len(texts),
+            captioned=captioned,
+            digest=hashlib.sha256(data).hexdigest(),
+        )
+
+    @classmethod
+    def open(cls, folder: Path, facts: Mapping[str, Any], *, samples: int) -> "Captions":
+        """Map the file that :func:`write_captions` described with ``facts``."""
+        path = folder / Path(facts["file"]).name
+        data: NDArray[np.uint8] | None
+        try:
+            data = np.asarray(np.memmap(path, np.uint8, "r"))
+            problem = "" if len(data) == facts["size"] else "not the size that the index says"
+        except FileNotFoundError:
+            data, problem = None, "missing"
+        except (OSError, ValueError) as error:
+            data, problem = None, f"cannot be read ({error})"
+        remedy = "copy it again, or repeat the `pvvae data` command that made the folder"
+        return cls(
+            data=None if problem else data,
+            samples=samples,
+            captioned=int(facts["captioned"]),
+            digest=str(facts["sha256"]),
+            problem=problem and f"{path}: {problem}; {remedy}",
+        )
+
+    def texts(self, i: int) -> tuple[str, ...]:
+        """The captions of sample ``i``.
+
+        Raises:
+            ConfigError: if the file is lost.
+        """
+        if self.problem:
+            raise ConfigError(self.problem)
+        if self.data is None:
+            return ()
+        spans = self.data[len(self.data) - SPAN * self.samples :].view("<i8").reshape(-1, 2)
+        offset, length = spans[i].tolist()
+        return unpacked(self.data[offset : offset + length].tobytes())
+
+
+def write_captions(
+    path: Path, parts: Iterable[NDArray[Any]], *, shared: bool = False
+) -> dict[str, Any] | None:
+    """Write a column of captions, and return what :meth:`Captions.open` needs; None if all are
+    empty. ``parts`` is iterated again, and ``shared`` is as for ``write_atomic``."""
+    if not (captioned := sum(bool(text) for part in parts for text in part)):
+        return None
+
+    def write(partial: Path) -> None:
+        with partial.open("wb") as file:
+            file.writelines(_encoded(text for part in parts for text in part))
+
+    write_atomic(path, write, shared=shared)
+    size = path.stat().st_size
+    facts = {"file": path.name, "size": size, "sha256": file_digest(path), "captioned": captioned}
+    several = sum(SEPARATOR in text for part in parts for text in part)
+    return facts | {"several": several} if several else facts
+
+
+def captions_digest(texts: Iterable[bytes]) -> str:
+    """The digest that an index with these captions, one for each sample, would have."""
+    digest = hashlib.sha256()
+    for piece in _encoded(texts):
+        digest.update(piece)
+    return digest.hexdigest()
+
+
+def has_captions(index: Mapping[str, Any], used: Iterable[tuple[tuple[str, ...], int]]) -> bool:
+    """Whether a stored index has these captions, each for so many consecutive samples."""
+    texts = (text for captions, samples in used for text in repeat(packed(captions), samples))
+    stored = index.get("details", {}).get("captions")
+    return not any(texts) if stored is None else bool(stored["sha256"] == captions_digest(texts))
+
+
+def _encoded(texts: Iterable[bytes]) -> Iterator[bytes]:
+    spans = array("q")
+    last, offset, length = b"", 0, 0
+    for text in texts:
+        if text != last:
+            last, offset, length = text, offset + length, len(text)
+            yield text
+        spans.extend((offset, length))
+    yield bytes(-(offset + length) % SPAN)
+    yield np.asarray(spans, "<i8").tobytes()
+
+
+# --- What an index says about shards: one row a sample, kept as columns, and its file.
 
 FORMAT = "pvvae-shards-1"
 """Format of an index that holds its samples itself."""

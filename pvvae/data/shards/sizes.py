@@ -1,15 +1,91 @@
 """Samples that are known to be too short, too slow or too small for what is asked of them."""
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from pvvae.data.shards.index import ShardIndex
-from pvvae.data.shards.rates import LATE, unfit
-from pvvae.data.shards.selection import Selection
 from pvvae.errors import ConfigError
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
+
+# --- Some of very many samples, at a bit each.
+
+BLOCK = 2**12
+"""Samples whose chosen ones are counted together. Ours: to find one, 512 bytes are looked at."""
+
+
+class Selection:
+    """Chosen numbers in order: number ``k`` of them is found without a list of all."""
+
+    def __init__(self, chosen: NDArray[np.bool_]) -> None:
+        """``chosen`` says of each sample whether it is among them."""
+        self._bits = np.packbits(chosen)
+        starts = np.arange(0, len(chosen), BLOCK)
+        self._ends = np.cumsum(np.add.reduceat(chosen, starts, dtype=np.int64))
+
+    def __len__(self) -> int:
+        return int(self._ends[-1])
+
+    def __getitem__(self, k: int) -> int:
+        """The number of the sample that comes after ``k`` other chosen ones."""
+        block = int(np.searchsorted(self._ends, k, side="right"))
+        before = int(self._ends[block - 1]) if block else 0
+        first = block * BLOCK
+        here = np.unpackbits(self._bits[first // 8 : (first + BLOCK) // 8])
+        return first + int(np.flatnonzero(here)[k - before])
+
+    def has(self, numbers: NDArray[np.int64]) -> NDArray[np.bool_]:
+        """Whether each of ``numbers`` is chosen."""
+        found: NDArray[np.bool_] = (self._bits[numbers >> 3] >> (7 - (numbers & 7))) & 1 == 1
+        return found
+
+    def numbers(self) -> NDArray[np.int64]:
+        """All of them."""
+        return np.flatnonzero(np.unpackbits(self._bits)).astype(np.int64, copy=False)
+
+
+# --- Which samples cannot give clips of a frame rate, as far as their index says.
+
+BoolArray = NDArray[np.bool_]
+LATE = 0.5
+"""Part of a step by which a frame may be away from its moment when clips are read."""
+
+
+class Unfit(NamedTuple):
+    """What stands in the way, for each sample."""
+
+    short: BoolArray
+    """Lasts too short."""
+    slow: BoolArray
+    """Shows fewer frames a second: some would be taken twice."""
+    unknown: BoolArray
+    """The index does not say its rate, which is found when it is read."""
+
+
+def unfit(index: ShardIndex, *, frames: int, fps: float, late: float = LATE) -> Unfit:
+    """Samples that have no ``frames`` frames at ``fps`` a second.
+
+    Args:
+        index: of the samples.
+        frames: of a clip.
+        fps: of the clip.
+        late: less than ``LATE`` leaves out those that are a matter of rounding.
+    """
+    stored, rate, steps = index.column("frames"), index.column("fps"), frames - 1
+    # Arrays that say no rate are read as if they had this one.
+    unknown = (rate == 0) & (stored > 1) & (index.column("extension") != b"npy")
+    rate = np.where(rate > 0, rate, fps)
+    known = ~unknown & (stored > 0)
+    return Unfit(
+        short=known & ((stored - 1) / rate + late / fps < steps / fps),
+        slow=known & (steps > 0) & (steps * rate / fps <= steps - late),
+        unknown=unknown,
+    )
+
+
+# --- Samples that are known to be too short, too slow or too small for what is asked of them.
 
 
 def require_size(index: ShardIndex, *, frames: int, height: int, width: int) -> None:

@@ -8,8 +8,7 @@ from typing import IO, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from pvvae.data.shards.columns import Parts
-from pvvae.data.shards.samples import CAPTION, KINDS, Sample, columns_of
+from pvvae.data.shards.samples import CAPTION, KINDS, Parts, Sample, columns_of
 
 AT_ONCE = 1024
 """Samples that are in memory at a time. Ours: half a megabyte."""

@@ -9,15 +9,30 @@ from dataclasses import dataclass
 from itertools import chain, islice, zip_longest
 from pathlib import Path
 
-from pvvae.data.tables.formulas import unguarded
-from pvvae.data.tables.names import KNOWN, folded, role_in
-from pvvae.data.tables.row import Row, RowFormError
-from pvvae.data.tables.splits import side
-from pvvae.data.tables.text import text_lines
-from pvvae.data.video.arrays import NPY
+from pvvae.data.tables.row import Row, RowFormError, side
+from pvvae.data.tables.text import KNOWN, folded, role_in, text_lines
+from pvvae.data.video.clip_files import NPY
 from pvvae.data.video.images import IMAGE_SUFFIXES
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.errors import ConfigError, quoted
+
+# --- Keeping text from being taken for a formula when a spreadsheet opens a CSV file.
+
+FORMULA = re.compile(r"'*(?:\s*[=+\-@]|[\t\r\n])")
+"""How such text begins. Text that already has apostrophes gets one more, so that none is lost."""
+
+
+def guarded(text: str) -> str:
+    """The text of a cell, behind an apostrophe if a spreadsheet would compute it."""
+    return f"'{text}" if FORMULA.match(text) else text
+
+
+def unguarded(cell: str) -> str:
+    """The text that :func:`guarded` was given."""
+    return cell[1:] if cell.startswith("'") and FORMULA.match(cell) else cell
+
+
+# --- Delimited text: finding its separator and header, or reading it as a list without a header.
 
 SEPARATORS = ",;\t| "
 HEADER_WITHIN = 50

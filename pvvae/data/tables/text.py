@@ -1,12 +1,20 @@
-"""Decoding text whose encoding is not declared."""
+"""Text as data sets store it: undeclared encodings, the names of columns, and captions."""
 
+import ast
 import codecs
-from collections.abc import Callable, Iterator
-from functools import partial
+import json
+import re
+import warnings
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
+from functools import lru_cache, partial
 from pathlib import Path
-from typing import TextIO
+from string import digits
+from typing import Any, TextIO
 
 from pvvae.errors import ConfigError
+
+# --- Decoding text whose encoding is not declared.
 
 BOMS = {
     "utf-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),
@@ -85,3 +93,152 @@ def encoding_of(data: bytes) -> str:
     if head.count(0) > len(head) / 4:
         return "utf-16-le" if head[1::2].count(0) > head[::2].count(0) else "utf-16-be"
     return "utf-8"
+
+
+# --- What data sets call their columns.
+
+KNOWN: dict[str, tuple[str, ...]] = {
+    "file": (
+        *("path", "file", "video_path", "file_path", "file_name", "video", "clip", "image"),
+        *("video_id", "youtube_id", "clip_path", "image_path", "video_file", "video_name"),
+        *("vid_name", "vid", "clip_name", "clip_id", "id"),
+    ),
+    "start": (
+        *("start", "time_start", "start_time", "start_sec", "start_seconds", "start_s"),
+        "start_timestamp",
+    ),
+    "end": (
+        *("end", "time_end", "end_time", "end_sec", "end_seconds", "end_s"),
+        *("end_timestamp", "stop_timestamp"),
+    ),
+    "times": ("timestamp", "timestamps"),
+    "start_frame": ("start_frame", "frame_start"),
+    "end_frame": ("end_frame", "frame_end", "stop_frame"),
+    "label": ("label", "class", "category", "class_name", "label_name"),
+    "split": ("split", "subset", "partition"),
+    "video": (
+        *("youtube_id", "source_video", "video_id", "url", "video_url"),
+        *("youtube_url", "source_url", "ytb_id", "ytid", "movie", "film"),
+    ),
+    "caption": (
+        *("caption", "captions", "text", "prompt", "video_caption", "sentence"),
+        *("language_instruction", "instruction", "description"),
+        *("sentences", "descriptions", "narration", "en_cap", "cap"),
+        *("dense_caption", "short_caption"),
+    ),
+}
+"""Names for each role, in order of preference."""
+
+
+@lru_cache(maxsize=1024)
+def folded(name: str) -> str:
+    """A column name without case, spaces and punctuation: "Start Time" equals "start_time"."""
+    return re.sub(r"[\W_]", "", name).casefold() or name
+
+
+def matching(names: Iterable[str], wanted: Iterable[str]) -> list[str]:
+    """The ``names`` that are among ``wanted``, in the order of ``wanted``."""
+    there = {folded(name): name for name in names}
+    return [there[key] for key in map(folded, wanted) if key in there]
+
+
+def numbered(names: Iterable[str], wanted: Iterable[str]) -> list[str]:
+    """The ``names`` that are the first of ``wanted`` to occur, also with a number: caption_2."""
+    bare = {name: folded(name).rstrip(digits) for name in names}
+    keys = (folded(name).rstrip(digits) for name in wanted)
+    key = next((key for key in keys if key in bare.values()), None)
+    return [name for name in bare if bare[name] == key]
+
+
+def role_in(file_name: str) -> str | None:
+    """What a file's name says of its values, where they have no column name."""
+    roles = {"caption": "caption|prompt|description|sentence", "label": "label|class|categor"}
+    found = (role for role, words in roles.items() if re.search(words, file_name, re.IGNORECASE))
+    return next(found, None)
+
+
+def describe(names: Iterable[str], used: Mapping[str, str | None]) -> str:
+    """Which columns have which role, and which have none."""
+    roles = " ".join(f"{role}={name}" for role, name in used.items() if name)
+    ignored = ", ".join(name for name in names if name and name not in used.values())
+    return f"columns used: {roles}; ignored: {ignored or 'none'}"
+
+
+# --- Captions as people store them: a text file, a tar's member, a JSON value or a table's cell.
+
+CAPTION_SUFFIXES = ("txt", "caption", "text")
+"""Files and tar members that hold a caption, in order of preference."""
+LONGEST = 2**20
+"""Bytes of a caption's file, and characters of a cell. Ours: a book's worth."""
+TOO_LARGE = "larger than 1 MB, so not used"
+NOT_TEXT = "not text in a known encoding, so not used; save it as UTF-8"
+CONTROL = re.compile(r"[\x00-\x08\x0e-\x1f]")
+
+
+def decoded_caption(data: bytes) -> tuple[str, str]:
+    """The caption in a file's bytes, and what is doubtful about it; that is empty if nothing is."""
+    if len(data) > LONGEST:
+        return "", TOO_LARGE
+    encoding, doubt = encoding_of(data), ""
+    try:
+        text = data.decode(encoding)
+    except UnicodeError:
+        text = data.decode("cp1252", "replace") if encoding == "utf-8" else "\x01"
+        doubt = "not UTF-8, so read as Windows-1252; save it as UTF-8 if the text looks wrong"
+    if CONTROL.search(text := tidied(text)):
+        return "", NOT_TEXT
+    return text, doubt
+
+
+def tidied(text: str) -> str:
+    """Text with plain line breaks, and without byte order marks, colour codes and padding."""
+    text = re.sub(r"\r\n?", "\n", text)
+    text = re.sub(r"\ufeff|\x1b\[[\d;]*m", "", text).strip().rstrip("\0\x1a").strip()
+    return text.encode(errors="replace").decode()  # JSON can spell half of an emoji
+
+
+def captions_of(value: Any) -> list[str]:
+    """The captions in a cell or JSON value: one, or a list, which CSV holds as ``['a', 'b']``."""
+    if isinstance(value, str) and re.fullmatch(r"""\s*\[\s*['"].*['"]\s*\]\s*""", value, re.DOTALL):
+        value = _list_in(value)
+    if isinstance(value, list | tuple):
+        return [_text(item) for item in value]
+    return [_text(value)]
+
+
+def captions_in(facts: Mapping[str, Any]) -> tuple[str, ...]:
+    """The captions in a sample's metadata, under the first usual name that has any."""
+    for name in matching(facts, KNOWN["caption"]) or numbered(facts, KNOWN["caption"]):
+        if found := distinct(t for key in numbered(facts, [name]) for t in captions_of(facts[key])):
+            return found
+    return ()
+
+
+def caption_in(facts: Mapping[str, Any]) -> str:
+    """The first of them; empty if there is none."""
+    return next(iter(captions_in(facts)), "")
+
+
+def distinct(captions: Iterable[str]) -> tuple[str, ...]:
+    """In their order, without empty and repeated ones."""
+    return tuple(dict.fromkeys(filter(None, captions)))
+
+
+def _list_in(text: str) -> list[str] | str:
+    """The list of strings that JSON or Python spells in ``text``, or else the text itself."""
+    for parse in (json.loads, ast.literal_eval):
+        with suppress(ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
+            with warnings.catch_warnings(action="ignore"):  # about a backslash in the text
+                found = parse(text.strip())
+            if isinstance(found, list) and all(isinstance(item, str) for item in found):
+                return found
+    return text
+
+
+def _text(value: Any) -> str:
+    if isinstance(value, dict):
+        is_question = value.get("from", value.get("role")) in ("human", "user", "system")
+        said = None if is_question else value.get("content", value.get("value"))  # a chat's turn
+        return caption_in(value) or _text(said if isinstance(said, str) else None)
+    is_empty = value is None or value != value  # parquet has NaN for an empty cell
+    return "" if is_empty else tidied(str(value))

@@ -1,16 +1,137 @@
-"""The part of a clip that is trained on or measured."""
+"""Cropping and scaling uint8 frames, with a fixed crop or with one that pans and zooms."""
 
-from dataclasses import dataclass
+from collections import deque
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from itertools import chain, groupby, repeat
 from math import ceil, floor
 from typing import Literal
 
 import cv2
 import numpy as np
+from numpy.typing import NDArray
+from PIL import Image
 
-from pvvae.data.video.colours import Region, Shrunk
-from pvvae.data.video.frames import CropBox, cut_out
+from pvvae.data.video.conversion import Region, Shrunk
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
+
+# --- Geometry and cuts of uint8 frames.
+
+CropBox = tuple[float, float, float, float]
+"""Left, top, right and bottom edge."""
+
+CUT_DIFFERENCE = 12.0
+"""Least mean |change| of luminance (0..255, at 48 x 27) that can be a hard cut. With CUT_RATIO this
+finds all 140 hard cuts of four edited videos and nothing else, where TransNetV2 (at 0.5) misses 23
+and PySceneDetect 8 to 10. Dissolves and fades it does not find (``tools/cut_detectors.py``)."""
+
+CUT_RATIO = 3.0
+"""How far a cut stands out from the median change of its neighbours; a fast pan does not."""
+
+_NEIGHBOURS = 3  # on either side; ours: a shot of the test videos lasts longer
+_REPEAT = 1.0  # a smaller change is the same picture, encoded again
+_HELD = 5  # repeats in a row that are a lower frame rate, and no pause: 10 a second stored as 60
+_BEHIND, _AHEAD = 18, 8  # changes among which neighbours are found; frames ahead wait in memory
+_CONTRAST, _GAIN = 16.0, 3.0  # frames that deviate less are amplified, by at most this factor
+
+
+def resize_short_side(frame: Frames, short_side: int) -> Frames:
+    """One frame (H, W, 3) with its shorter side at ``short_side``, antialiased.
+
+    Pillow's bicubic, the resize of evaluation protocols; integer arithmetic, so that equal videos
+    give equal bytes on any machine.
+    """
+    return resize_to_cover(frame, height=short_side, width=short_side)
+
+
+def resize_to_cover(frame: Frames, *, height: int, width: int) -> Frames:
+    """One frame (H, W, 3) at the least size that covers (height, width), its aspect kept.
+
+    For a square, the shorter side's; resampled as :func:`resize_short_side` does.
+    """
+    rows, columns = frame.shape[:2]
+    scale = max(height / rows, width / columns)
+    size = (max(round(columns * scale), width), max(round(rows * scale), height))
+    if size == (columns, rows):
+        return frame
+    return np.asarray(Image.fromarray(frame).resize(size, Image.Resampling.BICUBIC))
+
+
+def cut_out(frame: Frames, *, box: CropBox, height: int, width: int) -> Frames:
+    """The part ``box`` of a frame (H, W, 3), at (height, width)."""
+    left, top, right, bottom = (round(edge) for edge in box)
+    if (bottom - top, right - left) == (height, width):  # nothing to resample: exact pixels
+        return frame[top:bottom, left:right]
+    image = Image.fromarray(frame)
+    return np.asarray(image.resize((width, height), Image.Resampling.BICUBIC, box=box))
+
+
+def crop_resize(clip: Frames, *, box: CropBox, height: int, width: int) -> Frames:
+    """The part ``box`` of a clip (T, H, W, 3), at (height, width)."""
+    return np.stack([cut_out(frame, box=box, height=height, width=width) for frame in clip])
+
+
+def with_cuts(frames: Iterable[Frames]) -> Iterator[tuple[Frames, bool]]:
+    """Each frame, and whether it begins a new shot; the first does not.
+
+    Frames come some places late, since a cut is told by the changes on both sides of it.
+    """
+    waiting: deque[Frames] = deque()
+    changes: deque[float | None] = deque([None] * _BEHIND, maxlen=_BEHIND + 1 + _AHEAD)
+    for frame, change in chain(_changes(frames), repeat((None, None), _AHEAD)):
+        changes.append(change)
+        if frame is not None:
+            waiting.append(frame)
+        if len(changes) == changes.maxlen:
+            yield waiting.popleft(), _stands_out(list(changes))
+
+
+def hard_cuts(frames: Iterable[Frames]) -> tuple[list[int], int]:
+    """Indices of the frames that begin a new shot, frame 0 not among them; and how many frames."""
+    begins = [begins for _, begins in with_cuts(frames)]
+    return [i for i, cut in enumerate(begins) if cut], len(begins)
+
+
+def _changes(frames: Iterable[Frames]) -> Iterator[tuple[Frames, float | None]]:
+    """Each frame with how far its luminance is from the one before; None for the first."""
+    previous: NDArray[np.float32] | None = None
+    for frame in frames:
+        small = Image.fromarray(frame).convert("L").resize((48, 27), Image.Resampling.BOX)
+        now = np.asarray(small, np.float32)
+        yield frame, None if previous is None else _change(previous, now)
+        previous = now
+
+
+def _change(before: NDArray[np.float32], after: NDArray[np.float32]) -> float:
+    """Mean absolute change. In dark frames, that of the pattern is amplified; a flicker is not."""
+    step = after - before
+    plain = float(np.abs(step).mean())
+    if plain < _REPEAT or (contrast := float(max(before.std(), after.std()))) >= _CONTRAST:
+        return plain
+    gain = _CONTRAST / max(contrast, _CONTRAST / _GAIN)
+    return max(plain, gain * float(np.abs(step - step.mean()).mean()))
+
+
+def _stands_out(changes: Sequence[float | None]) -> bool:
+    """Whether change number ``_BEHIND`` is a cut among those around it."""
+    own = changes[_BEHIND]
+    if own is None or own <= CUT_DIFFERENCE:
+        return False
+    around = _nearest(changes[_BEHIND - 1 :: -1]) + _nearest(changes[_BEHIND + 1 :])
+    return not around or own > CUT_RATIO * float(np.median(around))
+
+
+def _nearest(changes: Iterable[float | None]) -> list[float]:
+    """The first changes, without those of doubled frames, beside which any motion stands out."""
+    found: list[float] = []
+    for repeats, group in groupby((c for c in changes if c is not None), lambda c: c < _REPEAT):
+        run = list(group)
+        found += [] if repeats and len(run) <= _HELD else run
+    return found[:_NEIGHBOURS]
+
+
+# --- The part of a clip that is trained on or measured.
 
 Resize = Literal["pillow", "swscale"]
 """What makes a clip smaller: Pillow, when it is RGB, or swscale, as it becomes RGB."""
@@ -97,3 +218,51 @@ class Crop:
         if bottom - top <= self.height or right - left <= self.width:
             return self.looked(rows, columns)
         return Shrunk((slice(top, bottom), slice(left, right)), self.height, self.width)
+
+
+# --- Synthetic camera motion: a crop that pans and zooms at a constant speed.
+
+PAN, ZOOM = 0.02, 0.005
+"""Standard deviations per frame, as shares of the room around the crop and of its side."""
+MIN_SCALE = 0.7
+"""Smallest side of an evaluation's moving crop, relative to the largest that fits."""
+ENLARGEMENT = 2
+"""How many times as large as a moving crop its frames should be, since it is never enlarged."""
+
+
+def random_crop(
+    clip: Frames, like: Crop, *, camera_motion: float, generator: np.random.Generator
+) -> Frames:
+    """A random crop of ``clip`` at the size of ``like``, which moves with that probability."""
+    scale, left, top, motion = generator.random(4).tolist()
+    crop = replace(like, scale=MIN_SCALE + scale * (1 - MIN_SCALE), left=left, top=top)
+    if motion >= camera_motion:
+        return crop(clip)
+    out = np.empty((len(clip), crop.height, crop.width, 3), np.uint8)
+    write_moving(clip, out, crop=crop, generator=generator, mirrored=False)
+    return out
+
+
+def write_moving(
+    clip: Frames, out: Frames, *, crop: Crop, generator: np.random.Generator, mirrored: bool
+) -> None:
+    """Fill ``out`` with a crop of ``clip`` (T, H, W, 3) that starts at ``crop`` and stays inside.
+
+    Raises:
+        ConfigError: if the clip is smaller than the crop.
+    """
+    travel = len(clip) * generator.normal(0.0, (PAN, PAN, ZOOM))
+    left, top, scale = np.clip(np.add((crop.left, crop.top, crop.scale), travel), 0.0, 1.0)
+    end = replace(crop, left=left, top=top, scale=scale)
+    write_between(clip, out, start=crop, end=end, mirrored=mirrored)
+
+
+def write_between(clip: Frames, out: Frames, *, start: Crop, end: Crop, mirrored: bool) -> None:
+    """Fill ``out`` with a crop of ``clip`` that moves from ``start`` to ``end``."""
+    rows, columns = clip.shape[1:3]
+    boxes = np.linspace(start.box(rows, columns), end.box(rows, columns), len(clip))
+    for frame, target, box in zip(clip, out, boxes.clip(0, (columns, rows) * 2), strict=True):
+        # Resampled even at the original size: whole-pixel steps would make a slow pan jerk.
+        size = start.width, start.height
+        image = Image.fromarray(frame).resize(size, Image.Resampling.BICUBIC, box=tuple(box))
+        target[:] = image.transpose(Image.Transpose.FLIP_LEFT_RIGHT) if mirrored else image

@@ -16,8 +16,7 @@ from av.video.reformatter import VideoReformatter
 from numpy.typing import NDArray
 from PIL import Image
 
-from pvvae.data.video.colours import EXACT
-from pvvae.data.video.conversion import tag_colours
+from pvvae.data.video.conversion import EXACT, tag_colours
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
 from pvvae.user_values import as_uint8

@@ -15,9 +15,8 @@ from numpy.typing import NDArray
 from PIL import Image, ImageOps, UnidentifiedImageError
 
 from pvvae.config.reading import MISTAKES
-from pvvae.data.video.alpha import on_white
+from pvvae.data.video.corrections import in_srgb, on_white
 from pvvae.data.video.decoding import source_name
-from pvvae.data.video.profiles import in_srgb
 from pvvae.errors import ConfigError
 
 WIDE = 257

@@ -12,19 +12,19 @@ import numpy as np
 from av.video.reformatter import ColorRange, VideoReformatter
 from numpy.typing import NDArray
 
-from pvvae.data.video.colours import (
+from pvvae.data.video.conversion import (
     EXACT,
     QUICK,
     SHRINKING,
+    Looked,
     Region,
     Shrunk,
     blank_like,
+    display_matrix,
     is_even,
     plane_values,
     shrinks,
 )
-from pvvae.data.video.conversion import Looked
-from pvvae.data.video.display import display_matrix
 
 BT601_TAGS = (2, 5, 6)
 """FFmpeg's colour spaces that swscale converts as BT.601: unspecified, BT.470BG and SMPTE 170M."""

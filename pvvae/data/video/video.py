@@ -19,7 +19,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from pvvae.data.video.conversion import Conversion, Looked, everything, sample_aspect
+from pvvae.data.video.conversion import Conversion, Looked, everything, is_square, sample_aspect
+from pvvae.data.video.corrections import deinterlaced, with_neighbours
 from pvvae.data.video.decoding import (
     ANY,
     UNDECODED,
@@ -31,8 +32,6 @@ from pvvae.data.video.decoding import (
     opened,
     source_name,
 )
-from pvvae.data.video.display import is_square
-from pvvae.data.video.interlacing import deinterlaced, with_neighbours
 from pvvae.data.video.seeking import (
     Keep,
     first_frames,

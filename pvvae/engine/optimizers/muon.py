@@ -20,8 +20,7 @@ from torch.optim.adamw import adamw
 from arch.ranges import Range
 from arch.registry import register
 from pvvae import distributed
-from pvvae.engine.matrices import Batch, matrices_of, planned_holders, schedule
-from pvvae.engine.matrix_exchange import MatrixExchange
+from pvvae.engine.matrices import Batch, MatrixExchange, matrices_of, planned_holders, schedule
 from pvvae.engine.settings import EngineConfig, OptimizerConfig
 from pvvae.engine.sharding import Sharding
 from pvvae.engine.update import Slice, Update, UpdateCost

@@ -20,15 +20,14 @@ from pvvae.evaluation.folder_comparison.settings import (
 from pvvae.metrics.artefacts.findings import SOURCE
 from pvvae.metrics.artefacts.summary import KEY, artefact_row, sentences
 from pvvae.metrics.artefacts.watcher import watched
-from pvvae.metrics.c3d import C3D
 from pvvae.metrics.fvd import FVD
+from pvvae.metrics.inception_score import C3D
 from pvvae.metrics.lpips import LPIPS
 from pvvae.metrics.per_frame import to_unit
-from pvvae.metrics.psnr import flat_frames, frame_psnr
+from pvvae.metrics.pixel_errors import flat_frames, frame_psnr, frame_ssim
 from pvvae.metrics.results import Results, Value
 from pvvae.metrics.score_catalog import ARTEFACTS
-from pvvae.metrics.ssim import frame_ssim
-from pvvae.run.item_results import ItemRow
+from pvvae.run.items import ItemRow
 
 REAL, GENERATED = "real", "generated"
 """A and B, in rows and in results."""

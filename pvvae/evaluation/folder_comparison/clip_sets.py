@@ -18,9 +18,9 @@ from pvvae.data.packing.clip_files import (
 from pvvae.data.packing.sources import Source
 from pvvae.errors import ConfigError
 from pvvae.evaluation.folder_comparison.settings import OF_PAIRS, OF_SETS, Question
-from pvvae.metrics.c3d import NUM_FRAMES
 from pvvae.metrics.i3d import MIN_FRAMES
-from pvvae.run.progress_bar import progress
+from pvvae.metrics.inception_score import NUM_FRAMES
+from pvvae.run.progress import progress
 
 ClipPair = tuple[Source | None, Source | None]
 """A clip of A and one of B that are measured in one go; None where only one side is."""

@@ -8,7 +8,7 @@ from pvvae.data.video.pixels import set_digest
 from pvvae.evaluation.folder_comparison.clip_measurements import CONSTANT, DIGEST, GENERATED, REAL
 from pvvae.evaluation.folder_comparison.clip_sets import ClipSet, ClipSets
 from pvvae.evaluation.folder_comparison.settings import Question
-from pvvae.run.item_results import ItemRow
+from pvvae.run.items import ItemRow
 
 
 @dataclass(frozen=True, kw_only=True)

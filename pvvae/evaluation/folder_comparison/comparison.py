@@ -12,8 +12,8 @@ from pvvae.evaluation.folder_comparison.clip_sets import ClipPair, open_sets
 from pvvae.evaluation.folder_comparison.scores import conclude
 from pvvae.evaluation.folder_comparison.settings import Question
 from pvvae.metrics.results import Results
-from pvvae.run.item_results import ItemResults, ItemRow
-from pvvae.run.progress_bar import progress
+from pvvae.run.items import ItemResults, ItemRow
+from pvvae.run.progress import progress
 
 
 def measure_sets(question: Question, *, device: str, out: Path | None = None) -> Results:

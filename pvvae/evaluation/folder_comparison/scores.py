@@ -22,18 +22,15 @@ from pvvae.evaluation.folder_comparison.settings import OF_FRAMES, OF_SETS, Ques
 from pvvae.metrics.artefacts.summary import KEY, summarise_rows
 from pvvae.metrics.artefacts.temporal import psnr_flicker
 from pvvae.metrics.artefacts.watcher import CELL
-from pvvae.metrics.c3d import C3D
-from pvvae.metrics.curve import GROUP
-from pvvae.metrics.frame_protocol import FRAME_PROTOCOL
-from pvvae.metrics.inception_score import I3D_K400, InceptionScore
+from pvvae.metrics.inception_score import C3D, I3D_K400, InceptionScore
 from pvvae.metrics.intervals import mean_interval
-from pvvae.metrics.per_frame import PerFrame
-from pvvae.metrics.psnr import with_inflation
-from pvvae.metrics.released_weights import weights_digest
-from pvvae.metrics.results import Results, Value
+from pvvae.metrics.per_frame import GROUP, PerFrame
+from pvvae.metrics.pixel_errors import with_inflation
+from pvvae.metrics.results import FRAME_PROTOCOL, Results, Value
 from pvvae.metrics.score_catalog import SCORES
 from pvvae.metrics.weight_catalog import LPIPS_ALEX
-from pvvae.run.item_results import ItemRow
+from pvvae.metrics.weight_loading import weights_digest
+from pvvae.run.items import ItemRow
 
 LOSSY = "B is not lossless, and its codec counts as error (x264 at crf 18: FVD 14)"
 """The FVD of 64 real clips of 17 frames from themselves behind x264; ours."""

@@ -13,12 +13,11 @@ import torch
 from arch.interface import Denoiser
 from pvvae import distributed
 from pvvae.data.held_out import held_out_clips
-from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.latents.shards import LatentDataset
 from pvvae.data.picked_clips import PickedClips
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import Frames
-from pvvae.denoiser.export import export_generator
-from pvvae.denoiser.generator import Generator, open_as_scored, open_generator
+from pvvae.denoiser.generator import Generator, export_generator, open_as_scored, open_generator
 from pvvae.denoiser.samples import LABELS, clip_path, read_sample
 from pvvae.denoiser.sampling import Generation, Labels
 from pvvae.denoiser.step_zero import untrained_denoiser

@@ -11,8 +11,7 @@ from torch import Tensor
 from torch.nn import functional as F
 
 from arch.interface import Backbone
-from arch.layers.eager_cpu import processor
-from arch.layers.onednn_linear import product
+from arch.layers.devices import processor, product
 from pvvae import distributed
 from pvvae.evaluation.timing.interleaving import interleaved, timed
 from pvvae.planning.measure import flops_of

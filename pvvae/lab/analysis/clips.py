@@ -28,7 +28,7 @@ from pvvae.lab.data.tap_vid import TapVidClips
 from pvvae.lab.scenes.ground_truth import flow_of
 from pvvae.lab.scenes.regenerated import SceneShards, scene_shards
 from pvvae.lab.scenes.scene import Scene
-from pvvae.run.progress_bar import say
+from pvvae.run.progress import say
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -9,7 +9,7 @@ from typing import Any
 from arch.interface import PeerConfig
 from pvvae import distributed, seeding
 from pvvae.data.clip_shape import latent_grid
-from pvvae.data.latent_scale import encoder_digest
+from pvvae.data.latents.metadata import encoder_digest
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.lab.analysis.clips import AnalysedClips
@@ -18,8 +18,8 @@ from pvvae.lab.analysis.numbers import latent_numbers
 from pvvae.metrics.results import Results
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.vae_source import open_vae
-from pvvae.run.item_results import ItemResults
-from pvvae.run.progress_bar import progress
+from pvvae.run.items import ItemResults
+from pvvae.run.progress import progress
 
 FILE = "analysis.json"
 MEASURED = "measured"

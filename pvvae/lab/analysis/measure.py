@@ -12,25 +12,24 @@ from torch import Tensor
 
 from arch.interface import Posterior
 from pvvae import seeding
-from pvvae.data.channel_statistics import ChannelStatistics
-from pvvae.data.latent_scale import LatentScale
+from pvvae.data.latents.metadata import ChannelStatistics, LatentScale
 from pvvae.data.video.pixels import to_pixels
 from pvvae.data.video.video import Frames
 from pvvae.lab.analysis.flow import Flow, speed
 from pvvae.lab.metrics.motion_match import motion_matches, motion_of_cells
 from pvvae.lab.metrics.neighbour_cosine import neighbour_cosines
 from pvvae.lab.metrics.trajectory import time_path
-from pvvae.metrics.latent_distance import latent_distance
-from pvvae.metrics.latent_spectrum import (
+from pvvae.metrics.latent_statistics import (
     RHOS,
     channel_scatter,
     dct_energy,
     energy_beyond,
+    latent_distance,
     on_grid,
     time_energy,
 )
 from pvvae.model import PredictiveVAE
-from pvvae.run.item_results import ItemResults, ItemRow
+from pvvae.run.items import ItemResults, ItemRow
 from pvvae.training.monitoring.latent_health import latent_moments
 
 MATCHES = ("activation_pearson", "activation_spearman", "change_pearson", "change_spearman")

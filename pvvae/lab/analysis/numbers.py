@@ -9,11 +9,11 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from pvvae.data.latent_scale import LatentScale
+from pvvae.data.latents.metadata import LatentScale
 from pvvae.lab.analysis.measure import MATCHES, KeptLatents, looked_at
 from pvvae.lab.metrics.latent_covariance import FactoredCovariance, factored_covariance
 from pvvae.metrics.intervals import jackknife_interval, mean_interval
-from pvvae.metrics.latent_spectrum import (
+from pvvae.metrics.latent_statistics import (
     RHOS,
     rank_of_scatters,
     ring_spectrum,

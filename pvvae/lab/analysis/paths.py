@@ -14,7 +14,7 @@ from torch import Tensor
 
 from arch.interface import Denoiser
 from pvvae import distributed, seeding
-from pvvae.data.latent_scale import LatentScale
+from pvvae.data.latents.metadata import LatentScale
 from pvvae.denoiser.latte_latents import latte_scale
 from pvvae.denoiser.rectified_flow import SamplerConfig, guided, sample
 from pvvae.denoiser.sampling import Labels
@@ -23,7 +23,7 @@ from pvvae.lab.metrics.trajectory import PathShape
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.results import Results, Value
 from pvvae.pretrained.denoisers import holds_denoiser, load_denoiser
-from pvvae.run.progress_bar import progress
+from pvvae.run.progress import progress
 
 BATCH = 16
 """Samples at once, as stage generate makes by default."""

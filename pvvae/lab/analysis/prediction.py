@@ -14,7 +14,7 @@ from torch import Tensor
 from pvvae import distributed, seeding
 from pvvae.autoencoder.long_video import through, unit
 from pvvae.data.clip_shape import latent_grid
-from pvvae.data.latent_scale import encoder_digest
+from pvvae.data.latents.metadata import encoder_digest
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError, said_of
 from pvvae.files import write_json
@@ -22,12 +22,12 @@ from pvvae.lab.analysis.clips import AnalysedClips
 from pvvae.lab.analysis.futures import Future, future_of
 from pvvae.lab.analysis.latents import MEASURED, Sources
 from pvvae.metrics.intervals import ConfidenceInterval, jackknife_interval
-from pvvae.metrics.marked_pixels import marked_errors, marked_share
+from pvvae.metrics.pixel_errors import marked_errors, marked_share
 from pvvae.metrics.results import Results, Value
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.vae_source import open_vae
-from pvvae.run.item_results import ItemResults, ItemRow
-from pvvae.run.progress_bar import progress
+from pvvae.run.items import ItemResults, ItemRow
+from pvvae.run.progress import progress
 
 FILE = "analysis.json"
 VERSION = 1

@@ -16,9 +16,9 @@ from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 from pvvae.lab.analysis.flow import Flow, enlarged, enlargement, reduced
 from pvvae.lab.metrics.endpoint_error import padded, sintel_padding
-from pvvae.metrics.released_weights import fetch
 from pvvae.metrics.weight_catalog import RAFT
-from pvvae.pretrained.tensor_files import fill
+from pvvae.metrics.weight_loading import fetch
+from pvvae.pretrained.weight_files import fill
 
 UPDATES = 32
 """Rounds of refinement: ``validate_sintel`` of princeton-vl/RAFT."""

@@ -16,7 +16,7 @@ from PIL import Image
 from pvvae.data.evaluation.candidates import Candidates, Choose
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
-from pvvae.metrics.array_pickle import ArrayUnpickler
+from pvvae.metrics.weight_loading import ArrayUnpickler
 
 SUFFIX = ".pkl"
 RESIZED = "whole frames to size, their aspect lost (TAP-Vid's raster), Pillow's bicubic, uint8"

@@ -7,7 +7,7 @@ from typing import Any
 
 from arch.interface import Denoiser
 from pvvae import distributed
-from pvvae.data.latent_scale import LatentScale
+from pvvae.data.latents.metadata import LatentScale
 from pvvae.denoiser.latte_latents import latte_scale
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE

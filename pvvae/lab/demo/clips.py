@@ -6,9 +6,7 @@ from itertools import islice, pairwise
 import numpy as np
 
 from pvvae.data.packing.sample_videos import BIKES, BUNNY, CITY
-from pvvae.data.video.camera_motion import write_between
-from pvvae.data.video.crops import Crop
-from pvvae.data.video.frames import crop_resize, hard_cuts
+from pvvae.data.video.crops import Crop, crop_resize, hard_cuts, write_between
 from pvvae.data.video.video import Frames, iterate_video
 from pvvae.lab.evaluation.known_motion import Clip, scene_clip
 from pvvae.lab.scenes import SceneSettings, packaged_pictures

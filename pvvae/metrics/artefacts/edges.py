@@ -6,8 +6,8 @@ from itertools import pairwise
 
 import numpy as np
 
-from pvvae.metrics.artefacts.periods import LONGEST_PERIOD, Floats, Frames
 from pvvae.metrics.artefacts.residual import Residual, means_of_parts
+from pvvae.metrics.periodicity import LONGEST_PERIOD, Floats, Frames
 
 Span = tuple[int, int]
 """The first pixel of a stretch, and the one after its last."""

@@ -10,7 +10,7 @@ import cv2
 import numpy as np
 from numpy.typing import NDArray
 
-from pvvae.metrics.artefacts.periods import Floats, Frames
+from pvvae.metrics.periodicity import Floats, Frames
 
 KINDS = {
     "grid": "grids and stripes",

@@ -4,8 +4,8 @@ import numpy as np
 
 from pvvae.metrics.artefacts.findings import Finding, window
 from pvvae.metrics.artefacts.patterns import LEAST_LEVELS
-from pvvae.metrics.artefacts.periods import Floats
 from pvvae.metrics.artefacts.residual import Residual
+from pvvae.metrics.periodicity import Floats
 
 PATCH = 4
 """Side of the patches within which the sign is taken to be constant."""

@@ -11,7 +11,8 @@ from scipy import fft
 from scipy.ndimage import uniform_filter
 
 from pvvae.metrics.artefacts.findings import CROP, window
-from pvvae.metrics.artefacts.periods import (
+from pvvae.metrics.artefacts.residual import TO_RGB, Residual, means_of_parts
+from pvvae.metrics.periodicity import (
     LONGEST_PERIOD,
     MOST,
     Fit,
@@ -23,7 +24,6 @@ from pvvae.metrics.artefacts.periods import (
     row_means,
     sinusoid,
 )
-from pvvae.metrics.artefacts.residual import TO_RGB, Residual, means_of_parts
 
 Direction = Literal["columns", "rows", "both"]
 

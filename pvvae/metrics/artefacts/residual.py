@@ -14,7 +14,7 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
 from pvvae.metrics.artefacts.findings import CROP, crop, window
-from pvvae.metrics.artefacts.periods import Floats, Frames, column_means, row_means
+from pvvae.metrics.periodicity import Floats, Frames, column_means, row_means
 
 OPPONENT = np.array([[1, 1, 1], [1, 0, -1], [1, -2, 1]]) / np.sqrt([[9], [6], [18]])
 """RGB to grey and two colour differences, with equal noise in all three."""

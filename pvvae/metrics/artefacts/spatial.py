@@ -16,8 +16,8 @@ from pvvae.metrics.artefacts.edges import (
 from pvvae.metrics.artefacts.findings import ClipArtefacts, Finding, in_colour, listed
 from pvvae.metrics.artefacts.patchy import patchy_pattern
 from pvvae.metrics.artefacts.patterns import Direction, Pattern, PatternSearch
-from pvvae.metrics.artefacts.periods import Frames
 from pvvae.metrics.artefacts.residual import Residual
+from pvvae.metrics.periodicity import Frames
 
 SMALLEST = 16
 """Least height and width of frames that are searched."""

@@ -15,7 +15,7 @@ from pvvae.metrics.artefacts.findings import (
     plot,
     window,
 )
-from pvvae.metrics.artefacts.periods import Frames
+from pvvae.metrics.periodicity import Frames
 
 LEAST_RMS = 0.75
 """Least root mean square of shimmer or of a pattern; rounding alone causes up to 0.5."""

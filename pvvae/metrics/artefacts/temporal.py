@@ -6,8 +6,6 @@ from dataclasses import dataclass
 import numpy as np
 from scipy.ndimage import maximum_filter1d
 
-from pvvae.metrics.artefacts.cheap import ROUNDING
-from pvvae.metrics.artefacts.cycles import Cycle, cycle_at, find_cycle
 from pvvae.metrics.artefacts.findings import (
     ClipArtefacts,
     Finding,
@@ -16,7 +14,7 @@ from pvvae.metrics.artefacts.findings import (
     listed,
     plot,
 )
-from pvvae.metrics.artefacts.periods import Floats
+from pvvae.metrics.periodicity import ROUNDING, Cycle, Floats, cycle_at, find_cycle
 
 LEAST_LEVELS = 1.0
 """Least change of a frame's mean colour."""

@@ -9,12 +9,12 @@ import numpy as np
 from pvvae import seeding
 from pvvae.metrics.artefacts.edges import Span
 from pvvae.metrics.artefacts.findings import ClipArtefacts
-from pvvae.metrics.artefacts.periods import Floats, Frames
 from pvvae.metrics.artefacts.residual import unexplained
 from pvvae.metrics.artefacts.spatial import SMALLEST, spatial_artefacts
 from pvvae.metrics.artefacts.stills import flat_pattern, shimmer
 from pvvae.metrics.artefacts.temporal import COLUMNS, Course, temporal_artefacts
-from pvvae.metrics.curve import GROUP
+from pvvae.metrics.per_frame import GROUP
+from pvvae.metrics.periodicity import Floats, Frames
 
 CELL = 16
 """Pixels of a latent cell if the VAE is unknown: the paper's stride (section 3.1)."""

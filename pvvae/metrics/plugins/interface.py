@@ -66,7 +66,7 @@ class MetricConfig:
 
     def summarize(self, rows: Tensor, real: Tensor | None) -> Tensor | float:
         """The score of all clips' rows (N, d): their mean, or Fréchet distance from ``real``."""
-        from pvvae.metrics.frechet import frechet_distance  # few training runs need it
+        from pvvae.metrics.fvd import frechet_distance  # few training runs need it
 
         return rows.mean() if real is None else frechet_distance(real, rows)
 

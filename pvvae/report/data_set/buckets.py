@@ -6,10 +6,9 @@ from html import escape
 
 import numpy as np
 
-from pvvae.data.mixture import MoreData, serving
-from pvvae.data.schedule import Bucket
+from pvvae.data.schedule import Bucket, MoreData, serving
 from pvvae.data.shards.index import ShardIndex
-from pvvae.data.shards.rates import unfit
+from pvvae.data.shards.sizes import unfit
 
 HEADS = (
     *("clips that fit", "too short", "too slow", "too small", "not known"),

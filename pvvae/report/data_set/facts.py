@@ -12,8 +12,7 @@ import numpy as np
 from pvvae.addresses import is_remote
 from pvvae.data.packing.alike import Looks
 from pvvae.data.packing.records import SourceRecord, read_units
-from pvvae.data.shards.clip import read_clip
-from pvvae.data.shards.index import RECORDS, ShardIndex
+from pvvae.data.shards.index import RECORDS, ShardIndex, read_clip
 from pvvae.data.shards.remote import RemoteFolder
 from pvvae.data.video.flaws import flaw_lines, flaws_of
 from pvvae.errors import ConfigError

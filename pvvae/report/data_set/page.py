@@ -8,12 +8,11 @@ from pathlib import Path
 
 import numpy as np
 
-from pvvae.data.mixture import MoreData
 from pvvae.data.packing.alike import alike
 from pvvae.data.packing.report import reject_lines
-from pvvae.data.shards.clip import read_clip
-from pvvae.data.shards.index import ShardIndex
-from pvvae.data.video.frames import resize_short_side
+from pvvae.data.schedule import MoreData
+from pvvae.data.shards.index import ShardIndex, read_clip
+from pvvae.data.video.crops import resize_short_side
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
 from pvvae.report.data_set.buckets import PricedBucket, bucket_table

@@ -4,7 +4,7 @@ import csv
 import io
 from collections.abc import Iterable
 
-from pvvae.data.tables.formulas import guarded
+from pvvae.data.tables.delimited import guarded
 
 
 def csv_table(rows: Iterable[Iterable[object]]) -> str:

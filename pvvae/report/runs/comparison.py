@@ -6,8 +6,8 @@ from typing import Any
 
 from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, one_line
-from pvvae.metrics.plugin_labels import ENDS, LABELS, VALIDATION_FILE
 from pvvae.metrics.results import FILE
+from pvvae.metrics.score_catalog import ENDS, LABELS, VALIDATION_FILE
 from pvvae.report.formats.grid import Grid, sideways
 from pvvae.report.formats.html import html_table
 from pvvae.report.formats.latex import latex_table

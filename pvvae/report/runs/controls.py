@@ -3,8 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import replace
 
-from pvvae.metrics.plugin_labels import LABELS
-from pvvae.metrics.score_catalog import BALL_SCORES
+from pvvae.metrics.score_catalog import BALL_SCORES, LABELS
 from pvvae.report.tables.scores import (
     CONTINUATION,
     GENERATION,

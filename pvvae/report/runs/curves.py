@@ -12,8 +12,7 @@ from matplotlib import ticker
 from matplotlib.figure import Figure
 
 from pvvae.files import write_text
-from pvvae.metrics.plugin_labels import ENDS, plugin_labels
-from pvvae.metrics.score_catalog import BALL_SCORES, HELD_OUT, SCORES
+from pvvae.metrics.score_catalog import BALL_SCORES, ENDS, HELD_OUT, SCORES, plugin_labels
 from pvvae.report.runs.hover import with_values
 from pvvae.report.runs.run_records import RunGroup, find_groups
 from pvvae.report.svg import AMBER, INK, STYLE, captioned, scale, stand_alone, stand_in, svg_of

@@ -9,7 +9,7 @@ import numpy as np
 
 from pvvae.config.reading import expected_form, read_json, read_object
 from pvvae.errors import ConfigError, shown
-from pvvae.metrics.plugin_labels import plugin_labels
+from pvvae.metrics.score_catalog import plugin_labels
 from pvvae.run.folder import read_config, read_metrics
 
 PROVENANCE: Mapping[str, type] = {

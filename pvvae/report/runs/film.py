@@ -13,7 +13,7 @@ from PIL import Image
 from pvvae.data.video.conversion import tag_colours
 from pvvae.data.video.encoders import CRF, REPEATABLE
 from pvvae.data.video.video import Frames
-from pvvae.metrics.psnr import flat_frames, inflation
+from pvvae.metrics.pixel_errors import flat_frames, inflation
 
 FPS = 8
 """Frames a second: Latte's, as the sample videos of training."""

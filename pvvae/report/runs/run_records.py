@@ -16,8 +16,7 @@ from pvvae.report.runs.damage import damage_of
 from pvvae.report.tables.result_files import read_results
 from pvvae.run.completeness import lost_file
 from pvvae.run.declarations import interface_of, stage_order
-from pvvae.run.device_hours import device_hours
-from pvvae.run.folder import is_finished, read_config, read_metrics, runs_below
+from pvvae.run.folder import device_hours, is_finished, read_config, read_metrics, runs_below
 from pvvae.run.interface import VAES, Output
 from pvvae.run.outdated import why_outdated
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from html import escape
 
-from pvvae.metrics.verdict import LEAST_MOTION, verdict
+from pvvae.metrics.closing_line import LEAST_MOTION, verdict
 from pvvae.report.runs.controls import control_verdicts
 from pvvae.report.runs.run_records import RunGroup, RunRecord
 from pvvae.report.tables.run_scores import above_mean_frame, against_repeating

@@ -8,7 +8,7 @@ from typing import Any
 import yaml
 
 from pvvae import config as codec
-from pvvae.config.shipped import ROOT, find_config
+from pvvae.config.codec import ROOT, find_config
 from pvvae.files import write_text
 from pvvae.run.data_seen import value_at
 from pvvae.run.fingerprints import digest_of

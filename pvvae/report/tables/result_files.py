@@ -7,7 +7,7 @@ from typing import Any
 from pvvae import formats
 from pvvae.config.reading import read_json
 from pvvae.errors import ConfigError, shown
-from pvvae.metrics.plugin_labels import LABELS, are_labels
+from pvvae.metrics.score_catalog import LABELS, are_labels
 
 OTHER_FORM = (
     "not of this version's form (pvvae/metrics/results.py); measure again, in another run folder"

@@ -6,12 +6,12 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from pvvae.metrics.machine_load import in_words, is_crowded
-from pvvae.metrics.plugin_labels import LABELS
 from pvvae.metrics.results import Value
 from pvvae.metrics.score_catalog import (
     ARTEFACTS,
     BYTES,
     HELD_OUT,
+    LABELS,
     SCORES,
     Better,
     ScoreEntry,

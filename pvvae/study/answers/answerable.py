@@ -5,8 +5,8 @@ from collections import Counter
 from collections.abc import Collection, Iterator
 from pathlib import Path
 
+from pvvae.config.codec import find_config, shipped_name
 from pvvae.config.reading import read_config_file
-from pvvae.config.shipped import find_config, shipped_name
 from pvvae.errors import ConfigError
 from pvvae.study.spec.law_study import LawStudy
 from pvvae.study.spec.study import Study, read_study

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from statistics import fmean
 
 from pvvae.config import apply_values
-from pvvae.metrics.verdict import LEAST_MOTION
+from pvvae.metrics.closing_line import LEAST_MOTION
 from pvvae.study.answers.analysis import Analysis
 from pvvae.study.answers.claims import plain_minus
 from pvvae.study.outcomes import Arm

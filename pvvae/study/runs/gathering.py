@@ -8,10 +8,8 @@ from typing import Any
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
-from pvvae.metrics.plugin_labels import plugin_labels
-from pvvae.metrics.score_catalog import PLUGIN_PREFIX
-from pvvae.run.device_hours import device_hours
-from pvvae.run.folder import read_metrics
+from pvvae.metrics.score_catalog import PLUGIN_PREFIX, plugin_labels
+from pvvae.run.folder import device_hours, read_metrics
 from pvvae.study.outcomes import (
     OUTCOMES,
     Outcome,

@@ -7,13 +7,12 @@ from pathlib import Path
 from typing import Any
 
 from pvvae import config as codec
-from pvvae.config.defaults import restricted
+from pvvae.config.codec import restricted
+from pvvae.run.declarations import read_provenance
 from pvvae.run.folder import is_run, read_config
 from pvvae.run.inputs import CAPTIONS, in_words
-from pvvae.run.migrations import MIGRATED, migrate
 from pvvae.run.outdated import changes_under
-from pvvae.run.provenance_file import read_provenance
-from pvvae.run.resume import bound
+from pvvae.run.resume import MIGRATED, bound, migrate
 from pvvae.study.outcomes import Outcome
 from pvvae.study.runs.rate_choice import stored_choice
 from pvvae.study.spec.expansion import DIGITS, RUNS, Task, Trial

@@ -10,7 +10,7 @@ import inspect
 from pathlib import Path
 from typing import Any
 
-from pvvae.config.defaults import defaults_of
+from pvvae.config.codec import defaults_of
 from pvvae.config.reading import read_object
 
 ORIGINAL_KEYS = Path(__file__).with_name("original_keys.json")

@@ -1,23 +1,74 @@
 """Means over the steps since the last line of the log."""
 
+import json
 import time
 from collections import deque
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
-from statistics import fmean, pstdev
-from typing import Any
+from statistics import fmean, median, pstdev
+from typing import Any, cast
 
 import torch
 from torch import Tensor
 
 from pvvae import distributed
 from pvvae.config.reading import expected_form, read_object
-from pvvae.files import write_json
+from pvvae.files import raise_if_unwritable, write_json
 from pvvae.run.checkpoints import Write
-from pvvae.training.monitoring.flops import Work
-from pvvae.training.monitoring.ranks import RankTime
-from pvvae.training.monitoring.throughput import Wait, pace
+from pvvae.training.monitoring.throughput import Wait, Work, pace
+
+# --- Step time of each rank, and the slowest by name.
+
+RANKS_FILE = "ranks.jsonl"
+"""In the run folder: a line for each line of the log."""
+
+
+@dataclass(frozen=True)
+class RankTime:
+    """What one process did in an interval, in seconds a step."""
+
+    step: float
+    """A whole step: nearly the same on all processes, which wait for each other."""
+    data: float
+    """Waiting for data."""
+    forward: float
+    """Forward passes, which no other process makes longer, unless under ZeRO 3."""
+
+
+def slowest(times: Sequence[RankTime]) -> tuple[int, float]:
+    """The process with most of its own to do, and how much longer than the median it takes."""
+    own = [time.data + time.forward for time in times]
+    most = max(range(len(own)), key=lambda rank: own[rank])
+    usual = median(own)
+    return most, own[most] / usual if usual else 1.0
+
+
+def note_ranks(folder: Path, step: int, mine: RankTime) -> dict[str, float]:
+    """Write the times of all processes to the run folder; a collective call.
+
+    Returns:
+        ``slowest_rank`` and ``slowest_ratio``, to the median; nothing of a process alone.
+    """
+    if distributed.world_size() == 1:
+        return {}
+    times = cast(Sequence[RankTime], distributed.gather_objects(mine))
+    rank, ratio = slowest(times)
+    if distributed.is_main():
+        columns = {
+            f"{name}_seconds": [asdict(time)[name] for time in times] for name in asdict(mine)
+        }
+        path = folder / RANKS_FILE
+        try:
+            with path.open("a") as file:
+                file.write(json.dumps({"step": step, **columns}) + "\n")
+        except OSError as error:
+            raise_if_unwritable(error, path)
+            raise
+    return {"slowest_rank": rank, "slowest_ratio": ratio}
+
+
+# --- Means over the steps since the last line of the log.
 
 SPIKES_FILE = "spikes.json"
 """In a checkpoint: the last values of each series; a resumed run would count others without."""

@@ -13,7 +13,7 @@ from torch import Tensor, nn
 
 from arch import ranges
 from arch.interface import Backbone, LatentFacts, Stride
-from arch.layers.transfer import to_device
+from arch.layers.devices import to_device
 from arch.registry import family_in
 from pvvae import seeding
 from pvvae.errors import ConfigError

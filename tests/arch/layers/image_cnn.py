@@ -9,7 +9,7 @@ from torch import Tensor, nn
 
 from arch.cnn import CNN, FrameAttention, ResBlock
 from arch.layers.causal_conv import CausalConv3d
-from arch.layers.norm import EPS, ChannelRMSNorm
+from arch.layers.devices import EPS, ChannelRMSNorm
 from arch.layers.resample import Downsample, Upsample
 
 

@@ -2,7 +2,7 @@
 
 import torch
 
-from arch.interop.diffusers import class_of_diffusers
+from arch.interop.packages import class_of_diffusers
 
 NARROW = {"block_out_channels": [8] * 4, "norm_num_groups": 4, "layers_per_block": 1}
 LEVELS = {"down_block_types": ["DownEncoderBlock2D"] * 2, "layers_per_block": 1}

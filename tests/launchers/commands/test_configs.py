@@ -6,7 +6,7 @@ import pytest
 
 from launchers import cli
 from launchers.machines.shipped_configs import successor
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from tests.launchers.terminal import at_terminal
 
 

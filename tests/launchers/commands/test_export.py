@@ -12,7 +12,7 @@ from safetensors.torch import load_file, save_file
 
 from launchers import cli
 from pvvae.autoencoder import Autoencoder
-from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.latents.shards import LatentDataset
 from pvvae.pretrained.runs import load_vae
 from tests.launchers.squares import FPS, moving_squares
 

@@ -6,8 +6,8 @@ import sys
 import pytest
 import torch
 
-from arch.layers.attention import flash, kernels, unverified
-from arch.layers.attention.call import Call
+from arch.layers.attention import kernels
+from arch.layers.attention.kernels import Call
 from launchers import cli, slurm_client
 from launchers.doctor import install_kernels as installer
 from launchers.doctor.machine import attention
@@ -120,9 +120,9 @@ def test_what_cannot_work_is_refused_before_pip_runs(install, arguments, line, c
 @pytest.mark.parametrize("own", [None, 7])
 def test_a_login_node_installs_for_the_named_gpu_and_verifies_nothing(install, own):
     assert install(own, "--device", "H800") == (0, FOUR[:1])
-    assert unverified.mark_of("flash-attn-4").exists()
+    assert kernels.mark_of("flash-attn-4").exists()
     assert install(9, installed=["flash-attn-4"]) == (0, FOUR[1:])
-    assert not unverified.mark_of("flash-attn-4").exists()
+    assert not kernels.mark_of("flash-attn-4").exists()
 
 
 @pytest.mark.parametrize(
@@ -147,16 +147,16 @@ def test_no_network_uses_a_kernel_until_a_gpus_doctor_has_verified_it(
     install, status, right, used, monkeypatch, request
 ):
     def chosen():
-        unverified._has_mark.cache_clear()  # as in a new process
+        kernels._has_mark.cache_clear()  # as in a new process
         return kernels.choose("auto", call)[0]
 
     def found():
         return next(f for f in attention.attention(Wanted()) if f.name.endswith("flash-attn-4"))
 
-    request.addfinalizer(unverified._has_mark.cache_clear)
+    request.addfinalizer(kernels._has_mark.cache_clear)
     install(None, "--device", "h800")
     call = Call(device="cuda", capability=(9, 0), dtype=torch.bfloat16, head_dim=64, learns=True)
-    monkeypatch.setattr(flash, "importable", lambda module: module == "flash_attn.cute")
+    monkeypatch.setattr(kernels, "importable", lambda module: module == "flash_attn.cute")
     monkeypatch.setattr(attention, "is_installed", lambda name: True)
     assert found().right is None and chosen() == "sdpa"
     assert "flash-attn-4 has not been verified" in kernels.explained("auto", call)

@@ -9,7 +9,7 @@ from launchers.machines import slurm
 from launchers.machines.command import StageCommand
 from launchers.machines.pipeline import read_pipeline
 from pvvae.config import read_overrides
-from pvvae.run.request import recording
+from pvvae.run.resume import recording
 from stages import program
 
 

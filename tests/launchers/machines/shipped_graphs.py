@@ -17,7 +17,7 @@ from launchers.machines.job_graph import jobs_of
 from launchers.machines.pipeline import read_pipeline
 from launchers.studies.request import read
 from pvvae.config import read_yaml
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.files import write_json, write_text
 from pvvae.run import inputs
 from pvvae.run.data_seen import data_named

@@ -19,7 +19,7 @@ from launchers.slurm_client import Node
 from pvvae.planning import loader
 from pvvae.planning.cost import Cost
 from pvvae.planning.cpus import Cpus
-from pvvae.training.monitoring.flops import DEVICES
+from pvvae.training.monitoring.throughput import DEVICES
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from launchers.machines.job_graph import jobs_of
 from launchers.machines.job_states import with_states
 from launchers.machines.pipeline import read_pipeline
 from pvvae.config import read_yaml
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.files import write_json, write_text
 from pvvae.run.inputs import keep_inputs
 from pvvae.run.interface import DECLARED

@@ -23,7 +23,7 @@ from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.planning import cost as cost_module
 from pvvae.pretrained import hub_cache
-from pvvae.training.monitoring.flops import DEVICES
+from pvvae.training.monitoring.throughput import DEVICES
 from tests.processes import ROOT
 
 GPUS = {"nodes": 1, "gpus-per-node": 2}

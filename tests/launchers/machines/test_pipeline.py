@@ -9,7 +9,7 @@ from launchers.machines.pipeline import run_pipeline
 from pvvae import distributed
 from pvvae.errors import ConfigError
 from pvvae.pretrained import box as box_module
-from pvvae.run.progress_bar import progress
+from pvvae.run.progress import progress
 from tests.small_box import small_box
 
 TEXT = """\

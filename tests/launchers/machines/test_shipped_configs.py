@@ -10,7 +10,7 @@ from launchers.commands.configs import runnable_configs
 from launchers.machines import pipeline
 from launchers.machines.command import StageCommand
 from launchers.machines.shipped_configs import config_named, short_name, successor
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 
 BOX = "configs/own/box.yaml"
 

@@ -25,7 +25,7 @@ from launchers.machines.slurm import options, plan, script
 from pvvae.accelerator import GIVEN, VISIBLE
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
-from pvvae.run.stop_request import STOPPED
+from pvvae.run.processes import STOPPED
 from tests.launchers.shell import HOSTILE, submitted
 from tests.network_disk import hide
 from tests.processes import ROOT

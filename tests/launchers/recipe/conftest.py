@@ -5,7 +5,7 @@ import pytest
 
 from launchers.machines.command import StageCommand
 from launchers.machines.pipeline import read_pipeline
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.data.video.video import write_video
 from stages import program
 

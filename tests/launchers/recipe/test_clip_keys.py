@@ -8,7 +8,7 @@ import yaml
 
 from launchers.recipe.passes import data_use, memorising_warning
 from launchers.studies.request import read
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.data.evaluation.clip_set import evaluation_clips
 from pvvae.errors import ConfigError
 from pvvae.planning.loader import StoredClips

@@ -3,7 +3,7 @@ import pytest
 from launchers.machines import slurm
 from launchers.studies.request import read
 from pvvae import config as codec
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.errors import ConfigError
 from tests.launchers.recipe.conftest import configs_of, paper
 

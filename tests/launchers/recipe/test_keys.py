@@ -2,7 +2,7 @@ import pytest
 
 from launchers.machines.pipeline import read_pipeline
 from pvvae import config as codec
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.errors import ConfigError
 from tests.launchers.recipe.conftest import configs_of, paper
 

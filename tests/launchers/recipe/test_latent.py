@@ -7,7 +7,7 @@ import torch
 import yaml
 
 from launchers.studies.request import read
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.errors import ConfigError
 from tests.launchers.recipe.conftest import configs_of, paper, write_videos
 

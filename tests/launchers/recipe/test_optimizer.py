@@ -7,7 +7,7 @@ import pytest
 from launchers.recipe.sizes import LADDER
 from launchers.studies.variables import read_with_variables
 from pvvae import config as codec
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.errors import ConfigError
 from stages import program
 from tests.launchers.recipe.conftest import configs_of, paper

@@ -9,7 +9,7 @@ from PIL import Image
 
 from launchers.machines.pipeline import read_pipeline
 from launchers.studies.request import read
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.data.held_out import held_out_clips
 from pvvae.data.packing import clip_crops, moving_clips
 from pvvae.data.packing.settings import PackSettings

@@ -4,7 +4,7 @@ import pytest
 
 from launchers.recipe.sizes import LADDER
 from pvvae import config as codec
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.errors import ConfigError
 from pvvae.planning.compute import total_flops
 from tests.launchers.recipe.conftest import configs_of, paper

@@ -3,7 +3,7 @@
 from launchers.machines import job_table, slurm
 from launchers.machines.job_costs import Place, job_costs
 from launchers.studies.jobs import StudyGraph
-from pvvae.training.monitoring.flops import DEVICES
+from pvvae.training.monitoring.throughput import DEVICES
 
 
 def arrays(asked):

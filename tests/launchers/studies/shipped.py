@@ -1,7 +1,7 @@
 """Reading the shipped studies."""
 
 from launchers.studies.request import StudyRequest, read
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.study.spec.expansion import Trial
 
 

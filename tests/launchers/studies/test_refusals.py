@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from launchers import cli
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.errors import ConfigError
 from pvvae.study.answers.answerable import inherited_shortcomings, is_released, shortcomings
 from pvvae.study.spec.study import read_study

@@ -10,8 +10,8 @@ import pytest
 
 from launchers.studies.request import read
 from pvvae import config as codec
-from pvvae.config.shipped import ROOT
-from pvvae.denoiser.times import shift_of
+from pvvae.config.codec import ROOT
+from pvvae.denoiser.rectified_flow import shift_of
 from pvvae.metrics.score_catalog import score_entry
 from pvvae.study.spec.expansion import Trial
 from pvvae.study.spec.study import read_study

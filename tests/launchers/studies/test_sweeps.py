@@ -18,7 +18,7 @@ from pvvae.study.outcomes import read_outcomes
 from pvvae.study.runs.journal import Attempt, Journal
 from pvvae.study.runs.rate_choice import DIVERGED, choose
 from pvvae.training import recovery
-from pvvae.training.monitoring import dead_networks
+from pvvae.training.monitoring import alerts
 from tests.launchers.conftest import PLUGIN
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.on_slurm import arrays
@@ -98,7 +98,7 @@ def test_a_sweep_that_cannot_be_run_is_refused(ask, word, message):
         ask(word)
 
 
-@pytest.mark.parametrize("advice", [recovery.ADVICE, dead_networks.ADVICE])
+@pytest.mark.parametrize("advice", [recovery.ADVICE, alerts.ADVICE])
 def test_a_run_that_its_rate_has_ended_is_noted_as_diverged(tmp_path, advice):
     (tmp_path / "log").write_text(f"pvvae: {'long/' * 60}: it went wrong; {advice}\n")
     assert last_word(tmp_path / "log", MISTAKE).startswith(DIVERGED)

@@ -7,7 +7,7 @@ import pytest
 from launchers.studies.show import estimate
 from launchers.studies.time_left import size_of
 from pvvae.config import read_yaml
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.study.runs.journal import Attempt
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from launchers import cli
 from launchers.tables.make import read_table
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.errors import ConfigError
 from tests.launchers.tables.conftest import RECONSTRUCTION
 from tests.launchers.tables.planned import all_words, short

@@ -6,10 +6,10 @@ import torch
 
 from arch.interface import BackboneConfig
 from pvvae import config as codec
-from pvvae.autoencoder import tile_pasts
+from pvvae.autoencoder import long_video
 from pvvae.autoencoder.long_video import Rebuilder, through, unit
 from pvvae.autoencoder.tiling import Tiles, Tiling
-from pvvae.metrics.psnr import frame_psnr
+from pvvae.metrics.pixel_errors import frame_psnr
 from pvvae.model import PredictiveVAE
 from tests.arch.contract import awake
 from tests.tiny import CONFIGS
@@ -80,7 +80,7 @@ def test_a_rebuilder_begins_anew_with_each_video():
 def test_pasts_in_a_file_give_the_same_frames_and_each_has_its_psnr(name, monkeypatch):
     network, whole, tiling = vae(name), video(11), Tiling(size=32, overlap=16)
     expected = in_chunks(network, whole, tiling=tiling)
-    monkeypatch.setattr(tile_pasts, "IN_MEMORY", 0)
+    monkeypatch.setattr(long_video, "IN_MEMORY", 0)
     found, psnrs = zip(*Rebuilder(network, frames=5, tiling=tiling).scored(whole), strict=True)
     assert np.array_equal(np.stack(found), expected)
     assert psnrs == pytest.approx(frame_psnr(unit(expected), unit(whole))[0].tolist())

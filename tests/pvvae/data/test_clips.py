@@ -11,15 +11,14 @@ import pytest
 import torch
 
 from pvvae.config import decode, encode
+from pvvae.data import loader
 from pvvae.data.clips import DataConfig, TrainingClips
 from pvvae.data.held_out import held_out_clips
-from pvvae.data.loading import own_reads
-from pvvae.data.loading.readers import Patience
-from pvvae.data.mixture import MoreData
+from pvvae.data.loader import Patience
 from pvvae.data.packing.pack import pack
-from pvvae.data.schedule import Bucket
+from pvvae.data.schedule import Bucket, MoreData
 from pvvae.data.shards.index import ShardIndex
-from pvvae.data.shards.join import join_shards
+from pvvae.data.shards.subset import join_shards
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
@@ -162,8 +161,8 @@ def test_a_clip_that_the_training_process_waits_for_is_named(shards, tmp_path, m
             path.unlink()
             os.close(writer)
 
-    monkeypatch.setattr(own_reads, "OWN", Patience(named=0.01))
-    monkeypatch.setattr(own_reads, "say_here", say)
+    monkeypatch.setattr(loader, "OWN", Patience(named=0.01))
+    monkeypatch.setattr(loader, "say_here", say)
     with pytest.raises(ConfigError, match=r"\.tar: "):
         next(clips.iterate(0, [0]))
     assert said[0].startswith(f"waiting for data: {paths[0].parent}/")

@@ -2,9 +2,8 @@ import numpy as np
 import pytest
 
 from pvvae.data import schedule as schedule_module
-from pvvae.data.permutation import permuted
-from pvvae.data.schedule import Bucket, Schedule, shuffled
-from pvvae.distributed.slots import turns
+from pvvae.data.schedule import Bucket, Schedule, permuted, shuffled
+from pvvae.distributed.micro_batches import turns
 from pvvae.errors import ConfigError
 
 SMALL = Bucket(frames=17, height=64, width=64, batch=5, weight=3.0)

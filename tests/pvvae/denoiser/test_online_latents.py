@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from pvvae.data import held_out
-from pvvae.denoiser.latent_source import Demand
+from pvvae.data.latents.batches import Demand
 from pvvae.denoiser.online_latents import FILE, OnlineConfig, OnlineLatents
 from pvvae.pretrained import box
 from tests.small_box import small_box

@@ -15,9 +15,9 @@ from pvvae.denoiser.rectified_flow import (
     interpolate,
     known_times,
     sample,
+    uniform_times,
     velocity,
 )
-from pvvae.denoiser.times import uniform_times
 from pvvae.errors import ConfigError
 
 MEAN, STD = 1.5, 0.4

@@ -12,7 +12,7 @@ from PIL import Image, ImageCms
 
 from pvvae.data.video.images import ORIENTATION, read_image
 from pvvae.diffusers import PVPipeline
-from pvvae.diffusers.given_frames import given_images
+from pvvae.diffusers.call_arguments import given_images
 from pvvae.errors import ConfigError
 
 COLOURS = [(200, 40, 40), (40, 170, 60), (50, 60, 200)]

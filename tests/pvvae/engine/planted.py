@@ -10,7 +10,7 @@ from pathlib import Path
 import torch
 from torch import nn
 
-from arch.layers.fused import fused
+from arch.layers.parameters import fused
 from pvvae import distributed
 from pvvae.engine import Engine, EngineConfig, matrices, start, step_all_or_none, stop
 from pvvae.engine import engine as engine_module

@@ -2,7 +2,7 @@ import pytest
 import torch
 from torch import nn
 
-from pvvae.engine.reduction import deepspeed_engine
+from pvvae.engine.processes import deepspeed_engine
 from pvvae.engine.settings import EngineConfig, OptimizerConfig, deepspeed_settings
 
 

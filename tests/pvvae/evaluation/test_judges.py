@@ -9,7 +9,7 @@ from pvvae.errors import ConfigError
 from pvvae.evaluation.judges import Judges
 from pvvae.evaluation.temporal_fvd import check_inner_frames, inner_frames, interpolated
 from pvvae.lab.demo.clips import real_clip
-from pvvae.metrics.motion_features import motion_features
+from pvvae.metrics.motion import motion_features
 from pvvae.vae.plugins import FrozenFeatures
 from tests.objective_plugins import write_small_jepa
 from tools.rank_judges import ranking

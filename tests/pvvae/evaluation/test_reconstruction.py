@@ -8,11 +8,10 @@ from pvvae.data.video.pixels import in_8_bits, to_pixels, to_uint8
 from pvvae.evaluation import reconstruction as reconstruction_module
 from pvvae.evaluation.reconstruction import FRAMES, Examiner, summarise
 from pvvae.metrics import fvd
-from pvvae.metrics.frame_protocol import PREDICTION_PROTOCOL
-from pvvae.metrics.latent_distance import latent_distance
+from pvvae.metrics.latent_statistics import latent_distance
 from pvvae.metrics.per_frame import to_unit
-from pvvae.metrics.psnr import frame_psnr
-from pvvae.metrics.ssim import frame_ssim
+from pvvae.metrics.pixel_errors import frame_psnr, frame_ssim
+from pvvae.metrics.results import PREDICTION_PROTOCOL
 from pvvae.model import PredictiveVAE
 from tests.pvvae.metrics.small_i3d import Features
 from tests.tiny import backbone_configs, tiny_vae

@@ -18,12 +18,10 @@ from pvvae import distributed
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.i3d import NUM_FEATURES
 from pvvae.metrics.inception_score import I3D_K400, InceptionScore
-from pvvae.metrics.latent_distance import LatentDistance
+from pvvae.metrics.latent_statistics import LatentDistance
 from pvvae.metrics.per_frame import PerFrame
-from pvvae.metrics.prediction_error import prediction_error
-from pvvae.metrics.psnr import frame_psnr
-from pvvae.metrics.ssim import frame_ssim
-from pvvae.run.item_results import ItemResults, ItemRow
+from pvvae.metrics.pixel_errors import frame_psnr, frame_ssim, prediction_error
+from pvvae.run.items import ItemResults, ItemRow
 
 CLIPS = 12
 

@@ -3,10 +3,10 @@
 import pytest
 import torch
 
+from pvvae.metrics.closing_line import verdict
+from pvvae.metrics.motion import pooled_ratio
 from pvvae.metrics.moving_error import moving_errors
-from pvvae.metrics.pooled_ratio import pooled_ratio
 from pvvae.metrics.seams import column_steps
-from pvvae.metrics.verdict import verdict
 
 
 def test_a_ramp_has_no_seam_and_a_staircase_has_nothing_else():

@@ -15,12 +15,10 @@ from skimage.metrics import peak_signal_noise_ratio, structural_similarity
 from torchmetrics.functional.image import peak_signal_noise_ratio as torchmetrics_psnr
 from torchmetrics.functional.image import structural_similarity_index_measure
 
-from pvvae.metrics.frechet import frechet_distance
-from pvvae.metrics.fvd import kernel_distance
+from pvvae.metrics.fvd import frechet_distance, kernel_distance
 from pvvae.metrics.i3d import I3D
 from pvvae.metrics.lpips import LPIPS
-from pvvae.metrics.psnr import frame_psnr
-from pvvae.metrics.ssim import frame_ssim
+from pvvae.metrics.pixel_errors import frame_psnr, frame_ssim
 from tests.pvvae.metrics import independent
 from tests.pvvae.metrics.distortions import DISTORTIONS, Clip, real_clips
 

@@ -11,7 +11,7 @@ import stages.__main__
 from pvvae import engine
 from pvvae.files import write_text
 from pvvae.metrics.closing_line import HEADLINES, closing_line
-from pvvae.run.overfitting import ORIGINS, is_in_overfitting_test
+from pvvae.run.folder import ORIGINS, is_in_overfitting_test
 from stages import program
 from tests.processes import ROOT
 from tests.stages.short import CONFIGS, overrides

@@ -4,9 +4,7 @@ import torch
 from sklearn.metrics.pairwise import polynomial_kernel
 
 from pvvae.errors import ConfigError
-from pvvae.metrics.cached_features import KnownFeatures
-from pvvae.metrics.frechet import frechet_distance, noise_floor
-from pvvae.metrics.fvd import FVD, kernel_distance
+from pvvae.metrics.fvd import FVD, KnownFeatures, frechet_distance, kernel_distance, noise_floor
 from pvvae.metrics.i3d import NUM_FEATURES
 from pvvae.metrics.intervals import order_of
 

@@ -5,7 +5,7 @@ import torch
 from torch.nn import functional as F
 
 from pvvae.errors import ConfigError
-from pvvae.metrics.frechet import frechet_distance
+from pvvae.metrics.fvd import frechet_distance
 from pvvae.metrics.i3d import _Conv, _max_pool, _same, preprocess
 
 

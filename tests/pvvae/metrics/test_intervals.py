@@ -4,8 +4,7 @@ import numpy as np
 import pytest
 import torch
 
-from pvvae.metrics.frechet import frechet_distance
-from pvvae.metrics.fvd import kernel_distance
+from pvvae.metrics.fvd import frechet_distance, kernel_distance
 from pvvae.metrics.intervals import jackknife_interval, mean_interval
 
 

@@ -3,7 +3,7 @@ import torch
 
 from pvvae.errors import ConfigError
 from pvvae.metrics.per_frame import PerFrame
-from pvvae.metrics.psnr import frame_psnr
+from pvvae.metrics.pixel_errors import frame_psnr
 
 
 def test_any_split_over_batches_gives_the_same_bits():

@@ -6,7 +6,7 @@ import pytest
 import torch
 
 from pvvae.errors import ConfigError
-from pvvae.metrics.frechet import frechet_distance
+from pvvae.metrics.fvd import frechet_distance
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.plugin_scorer import PluginScorer
 from pvvae.metrics.plugins import MetricConfig, ScoredClip

@@ -5,13 +5,12 @@ from typing import cast
 
 import pytest
 
-from pvvae.data.dealing import SlotSize, deal
-from pvvae.data.schedule import Bucket, BucketPer
+from pvvae.data.schedule import Bucket, BucketPer, SlotSize, deal
 from pvvae.planning.compute import SlotFlops, schedule_of, slot_flops, step_flops, total_flops
 from pvvae.planning.plan import Machines, make_plan
 from pvvae.planning.stage import Rehearsal, Stage, stage_of
 from pvvae.training.loop import LoopConfig
-from pvvae.training.monitoring.flops import device_named
+from pvvae.training.monitoring.throughput import device_named
 from stages import program
 from tests.pvvae.planning.stages import config_of, stage
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from pvvae.planning.cost import training_cost
 from pvvae.planning.plan import Machines
-from pvvae.training.monitoring.flops import DEVICES
+from pvvae.training.monitoring.throughput import DEVICES
 from tests.pvvae.planning.stages import config_of
 
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.latents.shards import LatentDataset
 from pvvae.data.schedule import Bucket
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.sizes import require_size

@@ -15,7 +15,7 @@ from pvvae.planning.encoding_and_sampling import (
 )
 from pvvae.planning.loader import PIXELS_A_SECOND
 from pvvae.planning.plan import Machines
-from pvvae.training.monitoring.flops import device_named
+from pvvae.training.monitoring.throughput import device_named
 from tests.tiny import backbone_configs, denoiser_config
 
 GRID = (3, 2, 2)

@@ -9,7 +9,7 @@ import torch
 from pvvae.planning.floors import BANDWIDTH, Limits, Operator, kernel_seconds
 from pvvae.planning.measure import flops_of, operators_of
 from pvvae.planning.plan import Machines, make_plan
-from pvvae.training.monitoring.flops import DEVICES
+from pvvae.training.monitoring.throughput import DEVICES
 from tests.pvvae.planning.stages import stage
 
 H800 = DEVICES["h800"]

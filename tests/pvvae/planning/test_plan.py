@@ -18,8 +18,8 @@ from pvvae.planning.beside import Sent
 from pvvae.planning.measure import memory_of
 from pvvae.planning.plan import ZERO_STAGES, Machines, Plan, checkpoint_bytes, make_plan
 from pvvae.planning.storages import SavedActivations
-from pvvae.training.monitoring.flops import DEVICES
-from pvvae.vae.losses.reconstruction import kl_divergence
+from pvvae.training.monitoring.throughput import DEVICES
+from pvvae.vae.losses import kl_divergence
 from tests.pvvae.planning.stages import config_of, stage
 
 

@@ -16,7 +16,7 @@ from pvvae.lab.demo.cast import cast_of
 from pvvae.lab.demo.clips import OBSERVED, continued_clips, real_clips
 from pvvae.lab.demo.page import demonstrate
 from pvvae.lab.demo.samples import continued
-from pvvae.metrics.motion_explained import flow_errors, future_flow, motion_explained
+from pvvae.metrics.motion import flow_errors, future_flow, motion_explained
 from pvvae.metrics.moving_error import moving_errors
 from pvvae.metrics.per_frame import to_unit
 from pvvae.pretrained.box import LAPPED, SHIPPED, TOY, located, open_box

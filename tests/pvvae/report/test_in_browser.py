@@ -17,7 +17,7 @@ import pytest
 from pvvae.files import write_array
 from pvvae.report import build_report
 from pvvae.report.runs.live import serve
-from tests.pvvae.lab.report.analyses import COMMANDS, write_analysis, write_subjects
+from tests.pvvae.lab.analyses import COMMANDS, write_analysis, write_subjects
 
 pytestmark = pytest.mark.browser
 

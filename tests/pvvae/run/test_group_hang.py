@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from pvvae.distributed import life
-from pvvae.distributed.slots import map_over_teams
+from pvvae.distributed import collectives
+from pvvae.distributed.micro_batches import map_over_teams
 from pvvae.run.group_hang import PULSE, GroupHang, Movement
-from pvvae.run.progress_bar import progress
+from pvvae.run.progress import progress
 
 
 class Clock:
@@ -81,7 +81,7 @@ def test_a_process_that_does_something_tells_the_others_and_one_that_waits_does_
     one = watch(tmp_path, clock, [])
     one.check()
     assert not (tmp_path / PULSE).exists()
-    life.alive()
+    collectives.alive()
     one.check()
     os.utime(tmp_path / PULSE, ns=(7, 7))
     one.check()
@@ -91,7 +91,7 @@ def test_a_process_that_does_something_tells_the_others_and_one_that_waits_does_
 def test_without_a_run_folder_it_watches_all_the_same(tmp_path, clock):
     left: list[int] = []
     one = watch(tmp_path / "none", clock, left)
-    life.alive()
+    collectives.alive()
     one.check()
     assert not (tmp_path / "none").exists()
     for clock.now in (1200.0, 1320.0):
@@ -116,11 +116,11 @@ def test_silent_work_gives_signs_and_a_thread_that_waits_gives_none():
     thread = threading.Thread(target=work, daemon=True)
     thread.start()
     reach(1)
-    movement, before = Movement(thread), life.signs()
+    movement, before = Movement(thread), collectives.signs()
     movement.sample()
-    assert life.signs() == before
+    assert collectives.signs() == before
     first.release()
     reach(2)
     movement.sample()
-    assert life.signs() > before
+    assert collectives.signs() > before
     second.release()

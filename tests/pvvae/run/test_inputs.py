@@ -9,10 +9,9 @@ import pytest
 
 from arch import ranges, registry
 from pvvae.run import declarations
-from pvvae.run.declarations import declared_inputs, interface_of
+from pvvae.run.declarations import declared_inputs, guessed_input, guessed_interface, interface_of
 from pvvae.run.interface import DECLARED, Input, Interface
 from pvvae.run.run import Run, RunConfig
-from pvvae.run.undeclared import guessed_input, guessed_interface
 from stages import program
 
 NOT_INPUTS = {"prompts", "negative_prompt", "classes", "scenes.kinds"}

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from pvvae.run.progress_file import FILE, ItemProgress
+from pvvae.run.progress import FILE, ItemProgress
 
 
 def test_the_pace_is_of_the_last_start():

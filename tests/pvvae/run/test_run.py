@@ -16,7 +16,7 @@ import yaml
 from pvvae.errors import ConfigError
 from pvvae.run import run as run_module
 from pvvae.run.folder import is_finished, read_config, read_metrics, runs_below
-from pvvae.run.process_lifetime import lock_folder
+from pvvae.run.processes import lock_folder
 from pvvae.run.resume import check_same_config
 from pvvae.run.run import Run, RunConfig
 from pvvae.run.tracking import TrackingConfig

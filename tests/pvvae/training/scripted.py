@@ -3,8 +3,7 @@
 import torch
 
 from pvvae.run.quarantine import Quarantine
-from pvvae.training.monitoring.flops import Work
-from pvvae.training.monitoring.throughput import Wait
+from pvvae.training.monitoring.throughput import Wait, Work
 
 EVERY = 2
 

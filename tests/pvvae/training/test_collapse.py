@@ -9,8 +9,8 @@ import torch
 
 from launchers.run_status import status_of
 from pvvae.errors import ConfigError
+from pvvae.run.declarations import STOPS_COLLAPSE, read_provenance
 from pvvae.run.folder import checkpoint_folders, is_finished, read_metrics, step_of_folder
-from pvvae.run.provenance_file import STOPS_COLLAPSE, read_provenance
 from pvvae.run.run import Run, RunConfig
 from pvvae.training.collapse import CollapseDetector
 from pvvae.training.loop import LoopConfig, run_loop

@@ -11,13 +11,12 @@ from pvvae import distributed
 from pvvae.errors import ConfigError
 from pvvae.run import checkpoints
 from pvvae.run.folder import read_metrics
+from pvvae.run.processes import STOP_FILE_VARIABLE, Stopped
 from pvvae.run.quarantine import Quarantine
 from pvvae.run.run import Run, RunConfig
-from pvvae.run.stop_request import STOP_FILE_VARIABLE, Stopped
 from pvvae.training.loop import LoopConfig, run_loop
-from pvvae.training.monitoring.flops import Work
 from pvvae.training.monitoring.monitor import MonitorConfig
-from pvvae.training.monitoring.throughput import Wait
+from pvvae.training.monitoring.throughput import Wait, Work
 
 LOOP = LoopConfig(log_every=2, evaluate_every=2, checkpoint_every=2)
 ADVICE = r"; begin another run=\.\.\. with a lower optimizer\.lr"

@@ -11,7 +11,7 @@ from deepspeed.utils import groups
 
 from pvvae import distributed
 from pvvae.engine import start, stop
-from pvvae.run.stop_request import STOP_FILE_VARIABLE, Stopped
+from pvvae.run.processes import STOP_FILE_VARIABLE, Stopped
 from tests.processes import run_group
 from tests.stages.cuts import metrics
 from tests.stages.short import run_stage

@@ -6,9 +6,7 @@ import torch
 
 from pvvae.data.schedule import Bucket, SlotDraw
 from pvvae.errors import ConfigError
-from pvvae.vae.losses.adversarial import generator_loss
-from pvvae.vae.losses.perceptual import Perceptual
-from pvvae.vae.losses.reconstruction import squared_error, temporal_difference
+from pvvae.vae.losses import Perceptual, generator_loss, squared_error, temporal_difference
 from pvvae.vae.objective import Objective, ObjectiveConfig, frozen, sample_dropped
 from pvvae.vae.plugins.masking import most_dropped
 from tests.tiny import discriminator_config

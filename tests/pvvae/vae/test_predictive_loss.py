@@ -6,7 +6,7 @@ import sys
 import pytest
 import torch
 
-from arch.interop.diffusers import class_of_diffusers
+from arch.interop.packages import class_of_diffusers
 from pvvae.autoencoder import Autoencoder
 from pvvae.errors import ConfigError
 from pvvae.vae.predictive_loss import PredictiveLoss
@@ -17,7 +17,7 @@ SMALL = {"base_dim": 4, "z_dim": 4, "num_res_blocks": 1}
 WAN22 = {"is_residual": True, "in_channels": 12, "out_channels": 12, "patch_size": 2}
 PROGRAM = f"""
 import sys, torch
-from arch.interop.diffusers import class_of_diffusers
+from arch.interop.packages import class_of_diffusers
 torch.manual_seed(0)
 vae = class_of_diffusers("AutoencoderKLWan")(**{SMALL})
 before = [p.clone() for p in vae.parameters()]

@@ -5,8 +5,7 @@ import torch
 
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.metrics.per_frame import to_unit
-from pvvae.metrics.prediction_error import prediction_error
-from pvvae.metrics.psnr import frame_psnr
+from pvvae.metrics.pixel_errors import frame_psnr, prediction_error
 from pvvae.model import PredictiveVAE
 from pvvae.vae.objective import Objective, ObjectiveConfig
 from pvvae.vae.validation import HeldOut, HeldOutConfig, _nontrivial

@@ -8,18 +8,18 @@ from pathlib import Path
 
 from pvvae.data.file_names import printable
 from pvvae.data.packing.sources import Fault, FoundSources, Source
-from pvvae.data.slow_loops import tracked
-from pvvae.data.tables.captions import (
+from pvvae.data.tables.reader import json_object
+from pvvae.data.tables.text import (
     CAPTION_SUFFIXES,
     LONGEST,
     NOT_TEXT,
     captions_in,
     decoded_caption,
+    lenient_text,
 )
-from pvvae.data.tables.json_rows import json_object
-from pvvae.data.tables.text import lenient_text
 from pvvae.errors import ConfigError
 from pvvae.files import names_in
+from pvvae.run.progress import tracked
 
 SUFFIXES = (*CAPTION_SUFFIXES, "json")
 NUMBERS = re.compile(r"[-+.\de]+(?:[\s,]+[-+.\de]+){3,}")

@@ -7,9 +7,9 @@ from itertools import pairwise
 from pathlib import Path
 
 from pvvae.data.packing.sources import Source
-from pvvae.data.slow_loops import tracked
 from pvvae.data.video.video import probe
 from pvvae.errors import ConfigError
+from pvvae.run.progress import tracked
 
 SLACK = 1.5
 """Frames by which times may miss, since they are stored as float32."""

@@ -7,11 +7,11 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from pvvae.data.packing.tree import tree_of
-from pvvae.data.slow_loops import tracked
-from pvvae.data.tables.splits import side, side_in
-from pvvae.data.video.arrays import NPY, holds_clip
+from pvvae.data.tables.row import side, side_in
+from pvvae.data.video.clip_files import NPY, holds_clip
 from pvvae.data.video.images import IMAGE_SUFFIXES
 from pvvae.data.video.video import VIDEO_SUFFIXES
+from pvvae.run.progress import tracked
 
 MEDIA = VIDEO_SUFFIXES | IMAGE_SUFFIXES | {NPY}
 KINETICS_REPLACEMENTS = "replacement_for_corrupted_k400"

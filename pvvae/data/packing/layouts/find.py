@@ -33,9 +33,9 @@ from pvvae.data.packing.sources import (
 )
 from pvvae.data.packing.tree import tree_of, walk
 from pvvae.data.tables.delimited import first_cells
-from pvvae.data.tables.names import matching
 from pvvae.data.tables.reader import TableReader
-from pvvae.data.tables.splits import fold_in, side, side_in
+from pvvae.data.tables.row import fold_in, side, side_in
+from pvvae.data.tables.text import matching
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.errors import ConfigError
 

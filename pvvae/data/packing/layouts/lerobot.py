@@ -16,13 +16,11 @@ from typing import Any
 from pvvae.data.file_names import printable
 from pvvae.data.packing.layouts.episode_times import fitted_to_files
 from pvvae.data.packing.sources import FoundSources, Source
-from pvvae.data.slow_loops import tracked
-from pvvae.data.tables.captions import tidied
 from pvvae.data.tables.reader import TableReader
-from pvvae.data.tables.row import Row
-from pvvae.data.tables.splits import side
-from pvvae.data.tables.text import text_lines
+from pvvae.data.tables.row import Row, side
+from pvvae.data.tables.text import text_lines, tidied
 from pvvae.errors import ConfigError, quoted
+from pvvae.run.progress import tracked
 
 INFO = "meta/info.json"
 AGAIN = "download the folder meta again"

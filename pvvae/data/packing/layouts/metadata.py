@@ -15,7 +15,7 @@ from pvvae.data.packing.layouts.table import prompt_list
 from pvvae.data.packing.layouts.table_search import Table, TableSearch, is_metadata
 from pvvae.data.packing.settings import PackSettings
 from pvvae.data.packing.sources import LOOSE, Fault, FoundSources, Source
-from pvvae.data.tables.names import matching
+from pvvae.data.tables.text import matching
 
 TIME_ROLES = ("times", "start", "start_frame", "end", "end_frame")
 PROBED = 20

@@ -8,11 +8,10 @@ from typing import Any
 
 from pvvae.data.packing.layouts.ucf101 import recording
 from pvvae.data.packing.sources import Fault, FoundSources, Source
-from pvvae.data.slow_loops import tracked
-from pvvae.data.tables.json_rows import json_object
-from pvvae.data.tables.names import KNOWN, matching
-from pvvae.data.tables.text import lenient_text
+from pvvae.data.tables.reader import json_object
+from pvvae.data.tables.text import KNOWN, lenient_text, matching
 from pvvae.errors import ConfigError
+from pvvae.run.progress import tracked
 
 CLIP_NAMES = (
     re.compile(r"([\w-]{11})_\d{6}_\d{6}"),  # Kinetics: ID, start, end

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from pathlib import PurePath
 
-from pvvae.data.tables.splits import side
+from pvvae.data.tables.row import side
 
 
 def split_folder(names: Iterable[str]) -> PurePath | None:

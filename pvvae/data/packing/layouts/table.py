@@ -8,14 +8,20 @@ from pathlib import Path
 from pvvae.data.file_names import printable
 from pvvae.data.packing.layouts.file_lookup import AmbiguousNameError, FileLookup
 from pvvae.data.packing.sources import Fault, FoundSources, Source
-from pvvae.data.slow_loops import tracked
-from pvvae.data.tables.captions import LONGEST, captions_of, tidied
-from pvvae.data.tables.names import KNOWN, describe, matching, numbered
 from pvvae.data.tables.reader import TableReader
-from pvvae.data.tables.row import Row
-from pvvae.data.tables.splits import side_in
-from pvvae.data.tables.text import text_lines
+from pvvae.data.tables.row import Row, side_in
+from pvvae.data.tables.text import (
+    KNOWN,
+    LONGEST,
+    captions_of,
+    describe,
+    matching,
+    numbered,
+    text_lines,
+    tidied,
+)
 from pvvae.errors import ConfigError
+from pvvae.run.progress import tracked
 
 WEBVID = {"videoid", "name"}
 """Columns of WebVid, where the name is the caption."""

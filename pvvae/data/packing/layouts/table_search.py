@@ -27,13 +27,12 @@ from pvvae.data.packing.layouts.unread_tables import (
 )
 from pvvae.data.packing.sources import Fault, FoundSources, Source
 from pvvae.data.shards.index import RECORDS
-from pvvae.data.slow_loops import tracked
 from pvvae.data.tables.delimited import first_cells
-from pvvae.data.tables.names import matching, role_in
 from pvvae.data.tables.reader import JSON_SUFFIXES, TableReader
-from pvvae.data.tables.row import Row, RowFormError
-from pvvae.data.tables.splits import fold_in, side, side_in
+from pvvae.data.tables.row import Row, RowFormError, fold_in, side, side_in
+from pvvae.data.tables.text import matching, role_in
 from pvvae.errors import ConfigError
+from pvvae.run.progress import tracked
 
 LARGEST_JSON = 2**28
 """Bytes of a ``.json`` that is still looked into; it must be read whole."""

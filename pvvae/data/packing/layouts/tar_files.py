@@ -11,10 +11,9 @@ from pvvae.data.file_names import printable
 from pvvae.data.packing.layouts.recordings import recording_in
 from pvvae.data.packing.sources import Fault, FoundSources, Member, Source
 from pvvae.data.shards import tars
-from pvvae.data.tables.captions import NOT_TEXT, captions_of
-from pvvae.data.tables.json_rows import json_object
-from pvvae.data.tables.splits import side_in
-from pvvae.data.tables.text import lenient_text
+from pvvae.data.tables.reader import json_object
+from pvvae.data.tables.row import side_in
+from pvvae.data.tables.text import NOT_TEXT, captions_of, lenient_text
 from pvvae.data.video.images import IMAGE_SUFFIXES, RARE_IMAGE_SUFFIXES
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.errors import ConfigError

@@ -13,9 +13,8 @@ from pathlib import Path
 from pvvae.data.packing.layouts.file_lookup import stem_of
 from pvvae.data.packing.sources import Source
 from pvvae.data.tables.delimited import NAMES_FILE
-from pvvae.data.tables.names import KNOWN, matching, role_in
-from pvvae.data.tables.splits import HELD_OUT, side_in
-from pvvae.data.tables.text import lenient_text
+from pvvae.data.tables.row import HELD_OUT, side_in
+from pvvae.data.tables.text import KNOWN, lenient_text, matching, role_in
 from pvvae.errors import ConfigError
 
 HEAD_BYTES, DAMAGED_BYTES = 2**16, 2**22

@@ -17,7 +17,7 @@ from torch import Tensor, nn
 from arch.interface import Denoiser, PeerConfig, Stride
 from pvvae import seeding
 from pvvae.data.clip_shape import latent_grid
-from pvvae.data.latent_scale import LatentScale, encoder_digest
+from pvvae.data.latents.metadata import LatentScale, encoder_digest
 from pvvae.denoiser.generator import open_generator
 from pvvae.denoiser.rectified_flow import interpolate
 from pvvae.errors import ConfigError

@@ -10,8 +10,8 @@ from pvvae.lab.analysis.prediction import weights_digest
 from pvvae.lab.analysis.probes.features import FeatureSource
 from pvvae.lab.analysis.probes.fitting import ProbeSamples
 from pvvae.lab.analysis.probes.tasks import ProbeTask
-from pvvae.run.item_results import ItemResults, ItemRow
-from pvvae.run.progress_bar import progress
+from pvvae.run.items import ItemResults, ItemRow
+from pvvae.run.progress import progress
 
 VERSION = 1
 """Changes when what is kept changes its meaning."""

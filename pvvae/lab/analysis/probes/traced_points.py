@@ -23,8 +23,8 @@ from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.results import Results, Value
 from pvvae.model import PredictiveVAE
 from pvvae.pretrained.vae_source import open_vae
-from pvvae.run.item_results import ItemResults
-from pvvae.run.progress_bar import progress
+from pvvae.run.items import ItemResults
+from pvvae.run.progress import progress
 
 FILE = "analysis.json"
 VERSION = 1

@@ -24,8 +24,8 @@ from pvvae.lab.analysis.probes.kept_samples import KeptClips
 from pvvae.lab.analysis.probes.tasks import MEAN, ProbeTask
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.results import Results, Value
-from pvvae.run.item_results import ItemResults
-from pvvae.run.progress_bar import progress
+from pvvae.run.items import ItemResults
+from pvvae.run.progress import progress
 
 FILE = "analysis.json"
 HEADS = "by_seed"

@@ -8,7 +8,7 @@ import torch
 from torch import Tensor
 
 from pvvae import distributed
-from pvvae.data.latent_scale import LatentScale
+from pvvae.data.latents.metadata import LatentScale
 from pvvae.data.video.pixels import to_uint8
 from pvvae.data.video.video import Frames
 from pvvae.lab.analysis.clips import AnalysedClips

@@ -10,7 +10,7 @@ import numpy as np
 from PIL import Image
 
 from pvvae import distributed
-from pvvae.data.latent_scale import LatentScale
+from pvvae.data.latents.metadata import LatentScale
 from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic

@@ -6,9 +6,8 @@ import pytest
 import torch
 from torch.nn import functional
 
-from arch.layers.attention import Call, attention, explained, flash, optional, xformers
-from arch.layers.attention.call import call_of
-from arch.layers.attention.kernels import KERNELS, choose
+from arch.layers.attention import Call, attention, explained, kernels
+from arch.layers.attention.kernels import KERNELS, call_of, choose
 from tests.arch.layers.attention.masks import MASKS, by_hand, dense, qkv
 
 
@@ -70,8 +69,8 @@ def test_a_line_says_which_kernel_and_why() -> None:
 
 def test_no_package_is_looked_for_where_none_could_compute(monkeypatch: pytest.MonkeyPatch) -> None:
     asked: list[str] = []
-    monkeypatch.setattr(optional.importlib, "import_module", asked.append)
-    optional.module_or_none.cache_clear()
+    monkeypatch.setattr(kernels.importlib, "import_module", asked.append)
+    kernels.module_or_none.cache_clear()
     attention(*qkv("all"))
     assert asked == []
 
@@ -84,7 +83,7 @@ CPU = Call("cpu", None, torch.float32, 64, learns=False)
 
 @pytest.fixture
 def all_installed(monkeypatch: pytest.MonkeyPatch) -> None:
-    for file in (flash, xformers):
+    for file in (kernels, kernels):
         monkeypatch.setattr(file, "importable", lambda module: True)
 
 
@@ -116,7 +115,7 @@ def test_auto_takes_the_fastest_that_works(call: Call, expected: str) -> None:
 def test_version_2_is_taken_where_torch_has_no_faster_kernel_or_cannot_pack(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(flash, "importable", lambda module: module == "flash_attn")
+    monkeypatch.setattr(kernels, "importable", lambda module: module == "flash_attn")
     assert choose("auto", H100)[0] == "sdpa"
     assert choose("auto", H100, MASKS["observed"])[0] == "flash-attn"
     assert choose("auto", A100)[0] == "flash-attn"
@@ -163,7 +162,7 @@ def test_a_plan_needs_no_gpu() -> None:
 
 @pytest.mark.parametrize("backend", ["flash-attn", "flash-attn-3", "flash-attn-4", "xformers"])
 def test_a_missing_package_is_named(backend: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    for file in (flash, xformers):
+    for file in (kernels, kernels):
         monkeypatch.setattr(file, "importable", lambda module: False)
     with pytest.raises(ValueError, match=f"{backend} cannot be imported; install {backend};"):
         choose(backend, H100)  # type: ignore[arg-type]
@@ -179,9 +178,9 @@ def test_an_unknown_backend_lists_the_known_ones() -> None:
     ("release", "sound"), [("4.0.0b36", False), ("4.0.0b43", True), ("4.0.0", True)]
 )
 def test_a_release_with_wrong_gradients_is_refused_for_those_heads(release, sound, monkeypatch):
-    monkeypatch.setattr(flash, "importable", lambda module: module == "flash_attn.cute")
-    monkeypatch.setattr(optional, "_is_older", optional._is_older.__wrapped__)
-    monkeypatch.setattr(optional.importlib.metadata, "version", lambda name: release)
+    monkeypatch.setattr(kernels, "importable", lambda module: module == "flash_attn.cute")
+    monkeypatch.setattr(kernels, "_is_older", kernels._is_older.__wrapped__)
+    monkeypatch.setattr(kernels.importlib.metadata, "version", lambda name: release)
     latte = changed(H100, head_dim=72)
     assert (
         choose("auto", H100)[0] == choose("auto", changed(latte, learns=False))[0] == "flash-attn-4"

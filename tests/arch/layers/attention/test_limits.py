@@ -7,9 +7,8 @@ import pytest
 import torch
 import torch.nn.functional as F
 
-from arch.layers.attention import IntervalMask, attention, flash, flex, optional, splitting
-from arch.layers.attention.kernels import KERNELS
-from arch.layers.attention.short import short_attention
+from arch.layers.attention import IntervalMask, attention, kernels
+from arch.layers.attention.kernels import KERNELS, short_attention
 from tests.arch.layers.attention.masks import MASKS, by_hand, dense, qkv
 
 
@@ -26,17 +25,17 @@ def test_short_attention_has_the_values_and_gradients_of_sdpa(dtype, compiled):
 
 @pytest.mark.parametrize("name", MASKS)
 def test_a_split_batch_gives_the_same_values(name, monkeypatch):
-    monkeypatch.setattr(splitting, "SEQUENCES", 1)
+    monkeypatch.setattr(kernels, "SEQUENCES", 1)
     q, k, v = qkv(name)
     kernel = mock.Mock(wraps=KERNELS["sdpa"])
-    out = splitting.in_batches(kernel, q, k, v, MASKS[name])
+    out = kernels.in_batches(kernel, q, k, v, MASKS[name])
     assert kernel.call_count == len(q) > 1
     torch.testing.assert_close(out, by_hand(q, k, v, dense(name)))
 
 
 @pytest.mark.parametrize(("heads", "limit"), [(1, 65_535), (16, 2**31 // (16 * 128 * 96))])
 def test_a_batch_fits_the_grid_and_the_padded_scratch_buffer(heads, limit):
-    assert splitting.batch_limit(torch.empty(1, heads, 17, 72), None) == limit
+    assert kernels.batch_limit(torch.empty(1, heads, 17, 72), None) == limit
 
 
 def test_cudnn_computes_no_gradients_for_64_keys_modulo_128(monkeypatch):
@@ -56,10 +55,10 @@ def test_cudnn_computes_no_gradients_for_64_keys_modulo_128(monkeypatch):
 
 def test_flash_attention_follows_torchs_deterministic_switch(monkeypatch):
     package, q = mock.Mock(), torch.zeros(4, 1, 8)
-    monkeypatch.setattr(flash, "loaded", lambda name: package)
+    monkeypatch.setattr(kernels, "loaded", lambda name: package)
     monkeypatch.setattr(torch, "are_deterministic_algorithms_enabled", lambda: True)
-    flash.FLASH2.plain(q, q, q)
-    flash.FLASH4.packed(q, q, q, queries=[4], keys=[4])
+    kernels.FLASH2.plain(q, q, q)
+    kernels.FLASH4.packed(q, q, q, queries=[4], keys=[4])
     assert [call.kwargs["deterministic"] for call in package.mock_calls] == [True, True]
 
 
@@ -67,9 +66,9 @@ def test_flex_is_compiled_for_more_than_eight_shapes(monkeypatch):
     backend = mock.Mock(side_effect=lambda graph, inputs: graph)
     counting = partial(torch.compile, backend=lambda graph, inputs: backend(graph, inputs))
     monkeypatch.setattr(torch, "compile", counting)
-    monkeypatch.setattr(flex, "flex_attention", lambda x: x + 1)
+    monkeypatch.setattr(kernels, "flex_attention", lambda x: x + 1)
     with torch._dynamo.config.patch(recompile_limit=8):
-        kernel = flex._compiled.__wrapped__()
+        kernel = kernels._compiled.__wrapped__()
         for size in range(2, 12):
             kernel(torch.zeros(size))
     assert backend.call_count == 10
@@ -79,5 +78,5 @@ def test_a_folder_that_only_holds_a_subpackage_is_not_a_kernel(tmp_path, monkeyp
     (tmp_path / "only_version_4/cute").mkdir(parents=True)
     (tmp_path / "only_version_4/cute/__init__.py").touch()
     monkeypatch.syspath_prepend(tmp_path)
-    assert optional.importable("only_version_4.cute")
-    assert not optional.importable("only_version_4")
+    assert kernels.importable("only_version_4.cute")
+    assert not kernels.importable("only_version_4")

@@ -6,8 +6,7 @@ from pathlib import Path
 import torch
 from torch import Tensor
 
-from arch.layers.attention.call import Call
-from arch.layers.attention.kernels import KERNELS
+from arch.layers.attention.kernels import KERNELS, Call
 from arch.layers.attention.mask import Mask
 from launchers.doctor.machine.attention import HEADS, attention, computes, import_trouble
 from launchers.doctor.machine.finding import Finding

@@ -2,7 +2,7 @@
 
 from launchers.lab.bench import data_sizes
 from launchers.lab.bench.decoders import make_videos
-from pvvae.data.latent_shards import LatentDataset
+from pvvae.data.latents.shards import LatentDataset
 
 
 def test_a_folder_of_many_latents_is_whole_though_most_are_names_of_others(tmp_path, monkeypatch):

@@ -7,7 +7,7 @@ from launchers.arguments import Parser
 from launchers.lab.bench import step, step_worker
 from launchers.lab.bench.plain_loop import PlainLoop
 from launchers.lab.bench.toy_data import make_shards
-from pvvae.config.shipped import ROOT
+from pvvae.config.codec import ROOT
 from pvvae.errors import ConfigError
 from pvvae.packages import HOME
 from stages import program

@@ -4,7 +4,7 @@ import torch
 from torch import Tensor, nn
 
 from launchers.lab.gpu_checks.shipped_networks import fresh, shipped_backbone
-from pvvae.engine.memory_format import channels_first
+from pvvae.engine.segments import channels_first
 
 
 def test_convolutions_get_plain_order_once_it_is_asked_for() -> None:

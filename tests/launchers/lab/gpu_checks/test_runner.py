@@ -82,7 +82,7 @@ def test_a_check_ends_with_the_command_however_that_is_killed(tmp_path: Path) ->
     os.mkfifo(begun)  # who reads it waits for who writes
     script.write_text(
         "import os, sys, time\n"
-        "from pvvae.run.process_lifetime import follow_lifeline\n"
+        "from pvvae.run.processes import follow_lifeline\n"
         "follow_lifeline()\n"
         f"open({str(begun)!r}, 'w').write(str(os.getpid()))\n"
         "time.sleep(600)\n"

@@ -14,9 +14,8 @@ from torch import Tensor, nn
 
 from arch.interface import BackboneConfig
 from arch.vit import ViTConfig
-from pvvae.autoencoder.export.folder import check_installed, write_graphs
+from pvvae.autoencoder.export.folder import check_installed, guide, write_graphs
 from pvvae.autoencoder.export.graphs import Graph, Size, stream, whole_clip
-from pvvae.autoencoder.export.guide import guide
 from pvvae.errors import ConfigError
 from pvvae.pretrained.vae_folder import AutoencoderConfig, describe
 from tests.tiny import backbone_configs, tiny_vae

@@ -11,10 +11,9 @@ from pvvae import distributed
 from pvvae.data.evaluation import clip_set, survey
 from pvvae.data.evaluation.clip_set import EvaluationClips, evaluation_clips, write_manifest
 from pvvae.data.held_out import held_out_clips
-from pvvae.data.loading.ahead import read_all
 from pvvae.data.packing.pack import pack
-from pvvae.data.shards.clip import read_clip
-from pvvae.data.shards.index import ShardIndex
+from pvvae.data.read_ahead import read_all
+from pvvae.data.shards.index import ShardIndex, read_clip
 from pvvae.errors import ConfigError
 from tests.web_server import Server, url
 

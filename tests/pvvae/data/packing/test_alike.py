@@ -5,7 +5,7 @@ from pvvae.data.packing.alike import alike, look
 from pvvae.data.packing.pack import pack
 from pvvae.data.packing.records import read_units
 from pvvae.data.shards.index import RECORDS
-from pvvae.data.video.frames import resize_short_side
+from pvvae.data.video.crops import resize_short_side
 from pvvae.data.video.video import read_video, write_video
 
 

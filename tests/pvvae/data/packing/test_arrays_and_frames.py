@@ -7,8 +7,7 @@ from PIL import Image
 from pvvae.data.packing.layouts.find import find_any
 from pvvae.data.packing.layouts.numbered_frames import frame_folder_note
 from pvvae.data.packing.pack import pack
-from pvvae.data.shards.clip import read_clip
-from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.index import ShardIndex, read_clip
 from pvvae.data.shards.sizes import require_size
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError

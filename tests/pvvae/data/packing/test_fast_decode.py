@@ -4,8 +4,8 @@ import pytest
 
 from launchers import cli
 from pvvae.data.packing.pack import pack
-from pvvae.data.shards.digests import is_intact, stored_digest
 from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.tars import is_intact, stored_digest
 from pvvae.data.video.video import read_video, write_video
 from pvvae.errors import ConfigError
 from tests.launchers.squares import moving_squares

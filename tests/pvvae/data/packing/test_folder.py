@@ -12,8 +12,7 @@ from pvvae.data.packing import writing
 from pvvae.data.packing.pack import pack
 from pvvae.data.shards import samples
 from pvvae.data.shards.index import ShardIndex
-from pvvae.data.shards.join import join_shards
-from pvvae.data.shards.subset import make_subset
+from pvvae.data.shards.subset import join_shards, make_subset
 from pvvae.errors import ConfigError
 
 SMALL = {"short_side": 32, "shards": 2, "clips_per_shard": 2}

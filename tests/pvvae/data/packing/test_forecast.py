@@ -5,10 +5,10 @@ import numpy as np
 import pytest
 
 from launchers import cli
-from pvvae.data import slow_loops
 from pvvae.data.packing.pack import pack
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
+from pvvae.run import progress
 from tests.launchers.squares import moving_squares
 
 
@@ -47,7 +47,7 @@ def test_a_pack_that_does_not_fit_is_refused_before_it_writes(videos, tmp_path, 
 
 
 def test_a_long_table_shows_progress_while_it_is_read(tmp_path, monkeypatch, capsys):
-    monkeypatch.setattr(slow_loops, "QUIET", 0.0)
+    monkeypatch.setattr(progress, "QUIET", 0.0)
     np.save(tmp_path / "0.npy", np.zeros((5, 8, 8, 3), np.uint8))
     (tmp_path / "list.csv").write_text("\n".join(["path", *(f"{i}.npy" for i in range(300))]))
     report = pack(tmp_path / "list.csv", tmp_path / "out", frames=5, short_side=8)

@@ -16,11 +16,10 @@ from pvvae.data.packing import folder as folder_module
 from pvvae.data.packing import writing
 from pvvae.data.packing.pack import pack
 from pvvae.data.packing.sources import Source
-from pvvae.data.shards.clip import read_clip
-from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.index import ShardIndex, read_clip
 from pvvae.data.video import seeking, video
+from pvvae.data.video.crops import hard_cuts, resize_short_side
 from pvvae.data.video.decoding import decoded
-from pvvae.data.video.frames import hard_cuts, resize_short_side
 from pvvae.data.video.images import read_image
 from pvvae.data.video.video import read_video, write_video
 from pvvae.errors import ConfigError

@@ -6,12 +6,11 @@ from pathlib import Path
 import pytest
 from webdataset import TarWriter
 
-from pvvae.data.shards.foreign import scan_tar
+from pvvae.data.shards.foreign import scan_record, scan_tar
 from pvvae.data.shards.foreign_index import FOREIGN_INDEX, SCAN
 from pvvae.data.shards.index import ShardIndex
-from pvvae.data.shards.scan_record import scan_record
 from pvvae.data.shards.sizes import fitting
-from pvvae.data.video.listing import read_listing
+from pvvae.data.video.timeline import read_listing
 from pvvae.errors import ConfigError
 from pvvae.run.data_seen import index_digest
 

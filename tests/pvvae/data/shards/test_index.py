@@ -11,9 +11,8 @@ from webdataset import TarWriter
 from pvvae.data.packing.pack import pack
 from pvvae.data.shards import foreign as foreign_module
 from pvvae.data.shards import samples as samples_module
-from pvvae.data.shards.foreign import scan_foreign
+from pvvae.data.shards.foreign import ScanRecord, scan_foreign
 from pvvae.data.shards.index import ShardIndex
-from pvvae.data.shards.scan_record import ScanRecord
 from pvvae.data.shards.sizes import require_size
 from pvvae.errors import ConfigError
 

@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 
 from pvvae.data.packing.pack import pack
-from pvvae.data.video.listing import read_listing
 from pvvae.data.video.seeking import frame_times
+from pvvae.data.video.timeline import read_listing
 from pvvae.data.video.video import probe, read_frames, read_video
 
 CONTAINERS = {

@@ -13,15 +13,13 @@ from pvvae.evaluation.folder_comparison import comparison
 from pvvae.evaluation.folder_comparison.clip_measurements import ClipMeasurer, table
 from pvvae.evaluation.folder_comparison.comparison import measure_sets
 from pvvae.evaluation.folder_comparison.settings import Question
-from pvvae.metrics.c3d import C3D
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.i3d import I3D
-from pvvae.metrics.inception_score import inception_score
+from pvvae.metrics.inception_score import C3D, inception_score
 from pvvae.metrics.lpips import LPIPS
 from pvvae.metrics.per_frame import to_unit
-from pvvae.metrics.psnr import frame_psnr
+from pvvae.metrics.pixel_errors import frame_psnr, frame_ssim
 from pvvae.metrics.results import Results
-from pvvae.metrics.ssim import frame_ssim
 from tests.pvvae.metrics.small_c3d import write_small_c3d
 from tests.toy_clips import moving_pattern
 

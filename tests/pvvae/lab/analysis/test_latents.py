@@ -12,7 +12,7 @@ from pvvae.errors import ConfigError
 from pvvae.lab.analysis import latents as module
 from pvvae.lab.analysis.clips import AnalysedClips, ClipQuestion
 from pvvae.lab.analysis.latents import FILE, MEASURED, analyse_latents, forget
-from pvvae.metrics.latent_distance import latent_distance
+from pvvae.metrics.latent_statistics import latent_distance
 from pvvae.pretrained.runs import load_vae
 
 

@@ -4,7 +4,7 @@ import pytest
 import torch
 from torch import Tensor, nn
 
-from pvvae.data.latent_scale import LatentScale
+from pvvae.data.latents.metadata import LatentScale
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.lab.analysis.paths import sampled_paths
 from pvvae.lab.metrics.trajectory import PathShape

@@ -9,12 +9,7 @@ from safetensors.torch import save_file
 from torch import Tensor
 
 from pvvae import config as codec
-from pvvae.data.latent_shards import (
-    channel_statistics,
-    shard_path,
-    write_shard,
-    write_statistics,
-)
+from pvvae.data.latents.shards import channel_statistics, shard_path, write_shard, write_statistics
 from pvvae.pretrained.box import open_box
 from tests.saved import save_checkpoint
 from tests.small_box import CLASSES, backbone, latte

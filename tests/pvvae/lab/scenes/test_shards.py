@@ -6,8 +6,7 @@ import pytest
 
 from pvvae.data.held_out import held_out_clips
 from pvvae.data.shards import tars
-from pvvae.data.shards.clip import read_clip
-from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.index import ShardIndex, read_clip
 from pvvae.errors import ConfigError
 from pvvae.lab.scenes import KINDS, SceneSettings, draw_scene, truth_of
 from pvvae.lab.scenes.shards import SceneSet, write_scenes

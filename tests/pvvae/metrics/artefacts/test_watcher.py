@@ -6,8 +6,8 @@ import cv2
 import numpy as np
 import pytest
 
-from pvvae.metrics.artefacts.cheap import as_logged, cheap_measures
 from pvvae.metrics.artefacts.watcher import ArtefactWatcher, watched
+from pvvae.metrics.periodicity import as_logged, cheap_measures
 from tools.plant_artefacts import HARMLESS, outcome, over_time, to_bytes, trials, with_codec_blocks
 
 T, Y, X, C = np.ogrid[:17, :50, :70, :3]

@@ -7,11 +7,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from pvvae.data.mixture import MoreData
 from pvvae.data.packing.pack import pack
-from pvvae.data.schedule import Bucket
-from pvvae.data.shards.clip import read_clip
-from pvvae.data.shards.index import ShardIndex
+from pvvae.data.schedule import Bucket, MoreData
+from pvvae.data.shards.index import ShardIndex, read_clip
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.report.data_set.buckets import BucketMembers, PricedBucket, bucket_table, members

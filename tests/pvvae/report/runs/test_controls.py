@@ -13,7 +13,7 @@ from pvvae.report.runs import summary as summary_module
 from pvvae.report.runs.measurements import control_tables
 from pvvae.report.runs.run_records import find_groups
 from pvvae.report.runs.summary import summary
-from pvvae.run.overfitting import ORIGINS
+from pvvae.run.folder import ORIGINS
 
 
 def add(run, **values):

@@ -5,9 +5,8 @@ from statistics import fmean, pstdev
 import pytest
 import torch
 
-from pvvae.training.monitoring.flops import Work
 from pvvae.training.monitoring.interval import LogInterval, Spikes, summary
-from pvvae.training.monitoring.throughput import Wait
+from pvvae.training.monitoring.throughput import Wait, Work
 from tests.processes import run_group
 
 QUIET = [1.0, 2.0, 3.0, 2.0]  # mean 2, deviation 0.5 ** 0.5

@@ -10,8 +10,7 @@ import pytest
 from pvvae.data.packing.layouts.find import find_any
 from pvvae.data.packing.pack import pack
 from pvvae.data.packing.records import read_units
-from pvvae.data.shards.clip import read_clip
-from pvvae.data.shards.index import RECORDS, ShardIndex
+from pvvae.data.shards.index import RECORDS, ShardIndex, read_clip
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 

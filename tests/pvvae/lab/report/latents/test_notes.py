@@ -6,7 +6,7 @@ from pvvae.lab.analysis.latents import AnalysedVAE
 from pvvae.lab.analysis.measure import KeptLatents
 from pvvae.lab.report.latents.notes import notes_on
 from pvvae.metrics.results import Results, Value
-from pvvae.run.item_results import ItemResults
+from pvvae.run.items import ItemResults
 
 
 def _vae(label: str, shape: list[int], **notes: str | None) -> AnalysedVAE:

@@ -11,7 +11,7 @@ from pvvae.lab.analysis.latents import AnalysedVAE
 from pvvae.lab.analysis.measure import KeptLatents
 from pvvae.lab.report.latents.pictures import Picture, bases_of
 from pvvae.metrics.results import Results
-from pvvae.run.item_results import ItemResults
+from pvvae.run.items import ItemResults
 
 
 def _analysed(folder: Path, label: str, channels: int, *, seed: int = 0) -> AnalysedVAE:

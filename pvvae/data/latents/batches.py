@@ -1,0 +1,366 @@
+"""Sources of training latents: the interface, and its implementation for cached latents.
+
+``pvvae/denoiser/online_latents.py`` implements it by encoding clips during training.
+"""
+
+from abc import ABC, abstractmethod
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, replace
+from itertools import chain, cycle, islice
+from math import prod
+from pathlib import Path
+from threading import Lock
+
+import numpy as np
+import torch
+from numpy.typing import NDArray
+from torch import Tensor
+
+from arch.interface import PeerConfig, Posterior
+from arch.layers.devices import to_device
+from pvvae import distributed, seeding
+from pvvae.data.clips import drawn_caption
+from pvvae.data.latents.captions import (
+    latent_captions,
+    may_contradict_captions,
+    say_mirrored_classes,
+)
+from pvvae.data.latents.metadata import LatentScale, vae_of_latents
+from pvvae.data.latents.shards import LatentDataset, latent_subset
+from pvvae.data.loader import NOTHING, Note, OwnReads
+from pvvae.data.read_ahead import look_ahead
+from pvvae.data.schedule import Bucket, Schedule, SlotDraw
+from pvvae.data.validation_clips import ValidationClips
+from pvvae.data.windows import Windows
+from pvvae.errors import ConfigError
+from pvvae.run.folder import is_run, read_config
+from pvvae.run.progress import say
+from pvvae.run.quarantine import Quarantine, Unusable
+
+OTHERS = 64
+"""Random substitutes to try for a latent whose shard cannot be read. Even if half of all latents
+are lost, all 64 fail for only one position in 10^19."""
+EXAMINED = 20_000
+"""Captions that are examined before training. Ours: seconds of tokenizing."""
+AHEAD = 2
+"""Batches that each thread prefetches. One is enough unless the disk is occasionally slow."""
+THREADS = 4
+"""Threads that read cached latents. Ours: at the paper's size, a read may then take a step."""
+TINY = 2**14
+"""Elements of a latent below which a run on a CPU reads with one thread. Ours: such latents stay in
+the page cache, and more threads would only compete with training for the GIL."""
+_ORDER = Lock()
+"""Guards the permutations that a schedule caches."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Demand:
+    """The settings of a run that its source of latents needs."""
+
+    batch: int
+    """Latents in one slot."""
+    slots: int
+    """Slots in one step."""
+    steps: int
+    seed: int
+    validated: int
+    """Number of held-out latents to validate on, counted from the first."""
+    team: int
+    """Number of processes that share each of them (sequence parallelism)."""
+    text: bool = False
+    """Whether captions are needed."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class SourceCaptions:
+    """What a source knows of its captions."""
+
+    train: Sequence[str]
+    """Those of up to ``EXAMINED`` training clips."""
+    held_out: Sequence[str]
+    """Those of the validation clips."""
+    digest: str
+    mirrored: bool
+    """Whether clips were mirrored without regard to these captions."""
+
+
+@dataclass(frozen=True)
+class LatentBatch:
+    """Latents of one slot of one step, neither sampled nor normalised."""
+
+    posterior: Posterior
+    """(B, c, t, h, w), float32."""
+    positions: NDArray[np.int64]
+    """(B,) global sample indices in the run. Each seeds the random draws for its latent."""
+    labels: Tensor
+    """(B,) int64 on the CPU; 0 if the data have no classes."""
+    counted: bool = True
+    """Whether they count in the loss: see ``SlotDraw``."""
+    pixels: Tensor | None = None
+    """The clips (B, 3, T, H, W), if they are encoded during training."""
+    captions: Sequence[str] = ()
+    """Those of the clips, if they are needed."""
+
+
+class LatentSource(ABC):
+    """Training and validation latents. Every process sees the same data set."""
+
+    scale: LatentScale
+    schedule: Schedule
+    """Which latents a slot gets."""
+    unique: int
+    """Number of distinct training clips."""
+    videos: int | None = None
+    """Number of their source videos, if they are a subset."""
+    held_out: int
+    """Number of validation clips."""
+    quarantine: Quarantine
+    """Clips, or shards of cached latents, that could not be used."""
+    captions: SourceCaptions | None = None
+    """None unless they are needed."""
+    windows: Windows = "all"
+    """Which clips of a stored video it learns."""
+    known: int | None = None
+    """First groups that were encoded without the later frames."""
+
+    @property
+    @abstractmethod
+    def vae(self) -> str | PeerConfig:
+        """Run folder of the VAE that made the latents, or the peer.
+
+        Raises:
+            ConfigError: if it is not known.
+        """
+
+    @property
+    @abstractmethod
+    def rate(self) -> tuple[int, float | None]:
+        """The ``stride`` and ``fps`` at which the clips' frames were sampled (``read_clip``)."""
+
+    @abstractmethod
+    def iterate(
+        self, start_step: int, slots: Sequence[int], *, rollbacks: int = 0, teams: int = 1
+    ) -> Iterator[LatentBatch]:
+        """Yield a batch for each of ``slots`` in order, for every step from ``start_step`` on.
+
+        The data order depends on ``rollbacks``. ``slots`` may also index batches that were
+        redistributed over ``teams``: see ``Schedule.draw``.
+        """
+
+    @abstractmethod
+    def held_out_mean(self, index: int) -> Tensor:
+        """Posterior mean (c, t, h, w) of a validation clip, in float32."""
+
+    def held_out_ids(self) -> list[int]:
+        """The ``clip_id`` of each validation clip.
+
+        Raises:
+            ConfigError: if they are not known.
+        """
+        raise ConfigError("validation: these latents do not name their clips; set it to null")
+
+    @abstractmethod
+    def preview(self, count: int) -> Tensor:
+        """Posterior means (N, c, t, h, w) on the CPU of up to ``count`` training clips."""
+
+    def preview_of_all(self, count: int) -> Tensor:
+        """Like :meth:`preview`, but the same for every subset."""
+        return self.preview(count)
+
+
+class CachedLatents(LatentSource):
+    """A run folder of extract_latents."""
+
+    def __init__(self, run: Path, demand: Demand, *, subset: str | None = None) -> None:
+        """Open the latents in ``run``; with ``subset``, train only on those of its clips.
+
+        Raises:
+            ConfigError: if the run is unfinished, or most validation latents are damaged.
+        """
+        self._run, self._train = run, LatentDataset(run / "train")
+        stored = read_config(run) if is_run(run) else {}
+        self.known, self.windows = stored.get("known"), stored.get("windows", "first")
+        self._held_out: ValidationClips[Tensor] | None = None
+        if (run / "held_out").is_dir():
+            held_out = LatentDataset(run / "held_out")
+            self._held_out = ValidationClips(
+                lambda order: look_ahead(
+                    lambda i, _: held_out[i][0].clone(),  # copy out of the memory map
+                    order,
+                    workers=0,
+                    name=lambda i: str(held_out.path_of(i)),
+                ),
+                count=min(demand.validated, len(held_out)),
+                team=demand.team,
+            )
+        self.scale, self.unique = self._train, self._train.unique
+        self._chosen: Sequence[int] = range(len(self._train))
+        if subset is not None:
+            part = distributed.from_main(lambda: latent_subset(self._train, subset))
+            self._chosen, self.unique, self.videos = part.indices.tolist(), part.clips, part.videos
+            self._train.class_clips = self._train.count_classes(part.indices)
+        self.held_out = 0 if self._held_out is None else len(self._held_out)
+        self._captions = None
+        if demand.text:
+            self._captions = distributed.from_main(lambda: latent_captions(self._train))
+            self.captions = SourceCaptions(
+                train=[self._captions[i] for i in spread(self._chosen, EXAMINED)],
+                held_out=distributed.from_main(self._held_out_captions),
+                digest=self._captions.digest,
+                mirrored=distributed.from_main(lambda: may_contradict_captions(run)),
+            )
+        else:
+            say_mirrored_classes(run, self._train.classes)
+        # Damage affects whole files, so count shards. One may be damaged even if there are few.
+        self.quarantine = Quarantine(
+            self._train.shards, gone=self._train.missing(), unit="shards of latents"
+        )
+        self.schedule = Schedule(
+            (Bucket(frames=1, height=1, width=1, batch=demand.batch),),
+            slots=demand.slots,
+            steps=demand.steps,
+            num_samples=len(self._chosen),
+            seed=demand.seed,
+        )
+
+    def _held_out_captions(self) -> list[str]:
+        if self._held_out is None:
+            return []
+        try:
+            found = latent_captions(LatentDataset(self._run / "held_out"))
+        except ConfigError as error:
+            say(f"text: validation uses empty captions: {error}")
+            return [""] * self.held_out
+        return [found[number] for number in self._held_out.numbers]
+
+    @property
+    def vae(self) -> str | PeerConfig:
+        return vae_of_latents(self._run)
+
+    @property
+    def rate(self) -> tuple[int, float | None]:
+        stored = read_config(self._run) if is_run(self._run) else {}
+        return stored.get("frame_stride", 1), stored.get("fps")
+
+    def iterate(
+        self, start_step: int, slots: Sequence[int], *, rollbacks: int = 0, teams: int = 1
+    ) -> Iterator[LatentBatch]:
+        draws = (
+            self.schedule.draw(step, slot, rollbacks=rollbacks, teams=teams)
+            for step in range(start_step, self.schedule.steps)
+            for slot in slots
+        )
+        is_tiny = distributed.device().type == "cpu" and prod(self._train.shape) < TINY
+        with ExitStack() as stack:
+            readers = [
+                stack.enter_context(self._reader()) for _ in range(1 if is_tiny else THREADS)
+            ]
+            asked = (ask(draw) for ask, draw in zip(cycle(readers), draws))
+            ahead = deque(islice(asked, AHEAD * len(readers)))
+            while ahead:
+                batch, unusable = ahead.popleft().result()
+                ahead.extend(islice(asked, 1))
+                self.quarantine.add(unusable)  # recorded when used, not when read
+                yield replace(batch, posterior=_on_device(batch.posterior))
+
+    @contextmanager
+    def _reader(self) -> Iterator[Callable[[SlotDraw], Future[tuple[LatentBatch, list[Unusable]]]]]:
+        """A watched thread that prefetches batches. Waiting for the disk releases the GIL."""
+        reads = OwnReads(lambda i: str(self._train.path_of(i)))
+        with reads.watched() as note, ThreadPoolExecutor(1, "latents") as thread:
+            yield lambda draw: thread.submit(self._batch, draw, note)
+
+    def _batch(self, draw: SlotDraw, note: Note) -> tuple[LatentBatch, list[Unusable]]:
+        """A slot's latents, and the damaged shards for which substitutes were used."""
+        with _ORDER:
+            ids = [self._chosen[i] for i in self.schedule.sample_ids(draw.positions).tolist()]
+        places = zip(ids, draw.positions.tolist(), strict=True)
+        found = [self._latent(*place, note) for place in places]
+        note(NOTHING)
+        means, logvars, labels, taken, lost = zip(*found, strict=True)
+        posterior = Posterior(torch.stack(means), torch.stack(logvars))
+        known = torch.tensor(labels).clamp_min(0)
+        captions = [
+            drawn_caption(self._captions.captions(i), seed=self.schedule.seed, position=position)
+            for i, position in zip(taken, draw.positions.tolist(), strict=True)
+            if self._captions is not None
+        ]
+        batch = LatentBatch(posterior, draw.positions, known, draw.counted, captions=captions)
+        return batch, [shard for shard in lost if shard is not None]
+
+    def _latent(
+        self, index: int, position: int, note: Note
+    ) -> tuple[Tensor, Tensor, int, int, Unusable | None]:
+        """Read latent ``index``, or if it is damaged, a substitute chosen by seed and position.
+
+        Returns its mean, log-variance and label, the index that was read, and the damage.
+
+        Raises:
+            ConfigError: the first error, if ``OTHERS`` substitutes cannot be read either.
+        """
+        problem: ConfigError | None = None
+        for i in chain([index], self._others(position)):
+            note(i)
+            try:
+                mean, logvar, label = self._train[i]
+            except ConfigError as error:
+                problem = problem or error
+                continue
+            lost = None if problem is None else self._unusable(index, problem, position, instead=i)
+            return _copied(mean), _copied(logvar), label, i, lost
+        assert problem is not None
+        raise problem
+
+    def _others(self, position: int) -> Iterator[int]:
+        generator = seeding.numpy_generator(self.schedule.seed, "substitute", position)
+        for i in generator.integers(len(self._chosen), size=OTHERS).tolist():
+            yield self._chosen[i]
+
+    def _unusable(self, index: int, why: ConfigError, position: int, *, instead: int) -> Unusable:
+        """The quarantine record for the shard of latent ``index``."""
+        path = self._train.path_of(index)
+        return Unusable(
+            key=path.stem,
+            shard=path.name,
+            reason=str(why),
+            position=position,
+            instead=f"latent {instead}",
+        )
+
+    def held_out_mean(self, index: int) -> Tensor:
+        assert self._held_out is not None
+        return self._held_out[index].float()
+
+    def held_out_ids(self) -> list[int]:
+        assert self._held_out is not None
+        ids = LatentDataset(self._run / "held_out").clip_ids()
+        return [int(ids[number]) for number in self._held_out.numbers]
+
+    def preview(self, count: int) -> Tensor:
+        return self._spread(self._chosen, count)
+
+    def preview_of_all(self, count: int) -> Tensor:
+        return self._spread(range(len(self._train)), count)
+
+    def _spread(self, among: Sequence[int], count: int) -> Tensor:
+        found = [self._latent(n, i, lambda _: None) for i, n in enumerate(spread(among, count))]
+        return torch.stack([mean for mean, *_ in found])
+
+
+def spread(among: Sequence[int], count: int) -> list[int]:
+    """Up to ``count`` of them, evenly spaced."""
+    count = min(count, len(among))
+    return [among[i * len(among) // count] for i in range(count)]
+
+
+def _copied(stored: Tensor) -> Tensor:
+    """Copy out of the memory map, which is when the disk is read."""
+    return stored.to(torch.float32, copy=True)
+
+
+def _on_device(posterior: Posterior) -> Posterior:
+    device = distributed.device()
+    return Posterior(to_device(posterior.mean, device), to_device(posterior.logvar, device))

@@ -1,0 +1,123 @@
+"""Which frames stored latents were made from: their rate, and the windows that old releases encoded."""
+
+import shlex
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+
+import numpy as np
+
+from pvvae import distributed, formats
+from pvvae.config.reading import expected_form, read_object
+from pvvae.data.shards.index import ShardIndex
+from pvvae.data.video.video import VIDEO_SUFFIXES, probe
+from pvvae.data.windows import count_clips
+from pvvae.errors import ConfigError
+from pvvae.files import write_json
+from pvvae.run.fingerprints import path_in_run
+from pvvae.run.folder import is_begun, is_run, read_config
+from pvvae.run.resume import migrated_settings
+
+# --- Latents from before pvvae 0.5, which encoded only the first clip of each stored video.
+
+TOLD = ".told_first_windows"
+"""In such a run, once its user has been told."""
+WINDOWED_STAGES = ("extract_latents", "evaluate_generation", "evaluate_reconstruction")
+
+
+def missed_clips(run: Path) -> tuple[int, int] | None:
+    """The clips that such a run could take, and all that there are; None if it missed none."""
+    with suppress(ConfigError):
+        stored = read_config(run) if is_begun(run) else {}
+        if stored.get("stage") == "extract_latents" and "windows" in migrated_settings(run, stored):
+            local = path_in_run(run, stored["train"])
+            index = ShardIndex.open(local if local.exists() else stored["train"], cut=True)
+            clips = count_clips(index, frames=stored["frames"], fps=stored.get("fps"))
+            if clips > len(index):
+                return len(index), clips
+    return None
+
+
+def first_windows_note(runs: Iterable[Path], *, remember: bool = True) -> str:
+    """What the latents among ``runs`` miss and how to redo them; empty if nothing, or if told."""
+    untold = (run for run in runs if not (run / TOLD).exists())
+    missed = {run: found for run in untold if (found := missed_clips(run))}
+    if not missed:
+        return ""
+    for run in missed if remember else ():
+        with suppress(OSError):
+            (run / TOLD).touch()
+    run, (taken, clips) = next(iter(missed.items()))
+    redo = ["pvvae", "train", str(run / "config.yaml"), f"run={run}", "windows=all", "--overwrite"]
+    others = f", likewise for {len(missed) - 1} more runs" if len(missed) > 1 else ""
+    return (
+        f"{run}: an earlier release took one clip of each stored video, {taken:,} of {clips:,}. "
+        f"These latents are kept. To use all clips, run `{shlex.join(redo)}`{others}, and train "
+        "the denoiser anew"
+    )
+
+
+def comparable_sets(stage: str, run: Path, *, among: Iterable[Path]) -> dict[str, str]:
+    """Overrides that give a run of a study or table the same clips as the runs ``among`` had."""
+    if stage not in WINDOWED_STAGES:
+        return {}
+    if is_begun(run):
+        is_first = read_config(run).get("windows") == "first"
+    elif stage == "extract_latents":
+        is_first = any(missed_clips(other) or _limited_to_first(other) for other in among)
+    else:
+        is_first = any(_windows(other, stage) == "first" for other in among)
+    return {"windows": "first"} if is_first else {}
+
+
+def _limited_to_first(run: Path) -> bool:
+    return _windows(run, "extract_latents") == "first" and bool(read_config(run).get("num"))
+
+
+def _windows(run: Path, stage: str) -> str | None:
+    with suppress(ConfigError):
+        if is_begun(run) and (stored := read_config(run)).get("stage") == stage:
+            return str(stored.get("windows", "first"))
+    return None
+
+
+# --- The frame rate of training clips, kept with their latents so that samples can play at it.
+
+FILE = "rate.json"
+"""In a run of extract_latents."""
+
+
+def stored_rate(index: ShardIndex) -> float | None:
+    """The median frame rate of the clips in ``index``; None for images and bare arrays."""
+    rates = index.column("fps")
+    if (known := rates[rates > 0]).size:
+        return float(np.quantile(known, 0.5, method="lower"))  # one that a clip really has
+    if f".{index.sample(0).extension}" in VIDEO_SUFFIXES:  # other programs' shards state none
+        with suppress(ConfigError):
+            return probe(index.read(0)).fps or None
+    return None
+
+
+def keep_rate(run: Path, index: ShardIndex) -> None:
+    """Record the rate of the clips that a run of extract_latents has encoded."""
+    if distributed.is_main():
+        write_json(run / FILE, {"fps": stored_rate(index)} | formats.stamp())
+
+
+def rate_of_latents(run: Path) -> float | None:
+    """What :func:`keep_rate` recorded; for earlier runs, the rate of their clips if these exist."""
+    path = run / FILE
+    if path.is_file():
+        with expected_form(path):
+            fps = formats.check(read_object(path), path)["fps"]
+            return None if fps is None else float(fps)
+    return rate_of_shards(run, read_config(run).get("train")) if is_run(run) else None
+
+
+def rate_of_shards(run: Path, shards: object) -> float | None:
+    """The rate of shards that the config of ``run`` names; None if they cannot be opened."""
+    if isinstance(shards, str):
+        with suppress(ConfigError):
+            local = path_in_run(run, shards)
+            return stored_rate(ShardIndex.open(local if local.exists() else shards, cut=True))
+    return None

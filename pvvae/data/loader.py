@@ -1,0 +1,573 @@
+"""Reading the clips of each batch, in worker processes or in the training process."""
+
+import mmap
+import os
+import pickle
+import signal
+import socket
+import threading
+import time
+import traceback
+from collections import Counter, deque
+from collections.abc import Callable, Generator, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from itertools import chain
+from multiprocessing import connection, get_context
+from multiprocessing.context import ForkProcess
+from typing import Generic, TypeVar
+
+import numpy as np
+from numpy.typing import NDArray
+
+from pvvae import seeding
+from pvvae.data.mirroring import is_sided
+from pvvae.data.schedule import Bucket, FittingSamples, Schedule, SlotDraw
+from pvvae.data.shards.index import read_clip
+from pvvae.data.video.conversion import Looked, everything
+from pvvae.data.video.crops import Crop, Resize, write_moving
+from pvvae.data.video.video import VIDEO_SUFFIXES, Frames
+from pvvae.errors import ConfigError
+from pvvae.run.group_hang import HUNG
+from pvvae.run.processes import end_with_parent
+from pvvae.run.progress import say_here
+
+# --- The pool of loader processes: one that dies or hangs is replaced, and never stops a run.
+# torch's DataLoader ends the training process when a worker dies, wherever it is just then, waits
+# without end for one that hangs, and needs shared memory that containers lack.
+
+T = TypeVar("T")
+Note = Callable[[int], None]
+"""Told which sample is read next, so that others know whose fault an end is."""
+
+CHANCES = 2
+"""Times that the same sample may end or hold up its reader before it counts as unusable. Ours: a
+process can be killed, and a disk can hang, by chance; twice with one sample is the sample."""
+MESSAGE = 2**16  # bytes of an answer; ours: a few lines of text at most are in one
+
+
+@dataclass(frozen=True, kw_only=True)
+class Patience:
+    """Seconds that one sample may take."""
+
+    named: float = 20.0
+    """Until it is named on the terminal. Ours: no clip takes as long, and a human still reads it as
+    soon as a run stands still."""
+    ended: float = 120.0
+    """Until its reader is given up. Ours: network disks recover from the loss of a server within a
+    minute or two."""
+
+
+class Readers(Generic[T]):
+    """Numbered tasks, done in any order by forked processes, handed over in the order asked for.
+
+    ``read`` is a pure function that may write to memory shared before: a task whose process ended
+    is given to another, from its beginning.
+    """
+
+    def __init__(
+        self,
+        read: Callable[[int, Note], T],
+        *,
+        count: int,
+        name: Callable[[int], str],
+        avoided: dict[int, str],
+        patience: Patience,
+    ) -> None:
+        """Start ``count`` processes.
+
+        Args:
+            read: does a task, and notes each sample before it reads it.
+            count: of processes.
+            name: of a sample, for messages.
+            avoided: samples that ``read`` must not touch, and why; those that end or hold up their
+                readers are added, and readers begun afterwards know of them.
+            patience: with one sample.
+        """
+        self._read, self._name, self._avoided, self._patience = read, name, avoided, patience
+        self._asked: dict[int, None] = {}
+        self._unsent: deque[int] = deque()
+        self._found: dict[int, T | Exception] = {}
+        self._chances: Counter[int] = Counter()
+        self._named = -1
+        # For each process: the sample it reads, plus one, and since when. Not through torch: its
+        # threads do not survive a fork.
+        self._board = np.frombuffer(mmap.mmap(-1, count * 16), np.float64).reshape(count, 2)
+        self._start()
+
+    def ask(self, task: int) -> None:
+        """Have a task done soon."""
+        self._asked[task] = None
+        self._unsent.append(task)
+        self._send()
+
+    def take(self, task: int) -> T:
+        """What ``read`` returned for a task that was asked for; waits for it.
+
+        Raises:
+            ConfigError: if ``read`` raised one.
+            RuntimeError: with the traceback, if it raised anything else.
+        """
+        while task not in self._found:
+            self._send()
+            self._listen()
+        found = self._found.pop(task)
+        if isinstance(found, Exception):
+            raise found
+        return found
+
+    def close(self) -> None:
+        """End the processes."""
+        self._end()
+        self._tasks.close()
+        self._answers.close()
+
+    def _start(self) -> None:
+        # Messages arrive whole, each at one reader, and no lock is left behind by the dead.
+        kind = (socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        (self._tasks, tasks), (self._answers, answers) = (socket.socketpair(*kind) for _ in "ab")
+        self._tasks.setblocking(False)
+        self._board[:] = 0
+        count, context, parent = len(self._board), get_context("fork"), os.getpid()
+        self._processes: list[ForkProcess] = [
+            context.Process(
+                target=self._serve,
+                args=(i, tasks, answers, parent),
+                name=f"reader {i}",
+                daemon=True,
+            )
+            for i in range(count)
+        ]
+        for process in self._processes:
+            process.start()
+        tasks.close()
+        answers.close()
+
+    def _serve(self, i: int, tasks: socket.socket, answers: socket.socket, parent: int) -> None:
+        """What a process does, until it is killed or the one that started it has ended."""
+        signal.signal(signal.SIGINT, signal.SIG_IGN)  # a terminal sends it to all; the parent tells
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        end_with_parent()
+        if os.getppid() != parent:
+            return
+        own = self._board[i]
+
+        def note(sample: int) -> None:
+            own[1] = time.monotonic()  # first: a look in between must not find an old time
+            own[0] = sample + 1
+
+        while message := tasks.recv(MESSAGE):
+            task = int(message)
+            found: T | Exception
+            try:
+                found = self._read(task, note)
+            except ConfigError as error:
+                found = error
+            except Exception:
+                found = RuntimeError(f"a reader failed:\n{traceback.format_exc()}"[: MESSAGE // 4])
+            own[0] = 0
+            answers.send(pickle.dumps((task, found)))
+
+    def _send(self) -> None:
+        while self._unsent:
+            try:
+                self._tasks.send(str(self._unsent[0]).encode())
+            except (BlockingIOError, BrokenPipeError):
+                return  # enough for now, or all have ended, which is seen to when they are missed
+            self._unsent.popleft()
+
+    def _listen(self) -> None:
+        """Wait a moment for an answer; see to what has gone wrong if none comes."""
+        ends = [process.sentinel for process in self._processes]
+        ready = connection.wait([self._answers, *ends], timeout=self._patience.named / 4)
+        if self._answers in ready and self._hear():
+            return
+        dead = [i for i, process in enumerate(self._processes) if not process.is_alive()]
+        if dead:
+            codes = sorted({str(self._processes[i].exitcode) for i in dead})
+            self._replace(dead, f"ended the process that read it (status {', '.join(codes)})")
+            return
+        now = time.monotonic()
+        waits = {i: now - since for i, (sample, since) in enumerate(self._board) if sample}
+        late = [i for i, seconds in waits.items() if seconds > self._patience.ended]
+        if late:
+            self._replace(late, f"could not be read in {self._patience.ended:g} seconds")
+            return
+        slowest = max(waits, key=lambda i: waits[i], default=None)
+        if slowest is not None and waits[slowest] > self._patience.named:
+            self._say_slow(int(self._board[slowest, 0]) - 1, waits[slowest])
+
+    def _hear(self) -> bool:
+        """Take an answer; False if there is none, since all processes have ended."""
+        data = self._answers.recv(MESSAGE)
+        if data:
+            task, found = pickle.loads(data)
+            self._asked.pop(task, None)
+            self._found[task] = found
+        return bool(data)
+
+    def _say_slow(self, sample: int, seconds: float) -> None:
+        if sample != self._named:
+            self._named = sample
+            say_here(f"waiting for data: {self._name(sample)} is being read for {seconds:.0f} s")
+
+    def _replace(self, guilty: list[int], what: str) -> None:
+        """Start all processes anew, with the tasks that are not done."""
+        for sample in {int(self._board[i, 0]) - 1 for i in guilty}:
+            if sample < 0:  # it ended between two samples
+                say_here(f"a process that reads data ended; another takes its place ({what})")
+                continue
+            self._chances[sample] += 1
+            again = self._chances[sample] < CHANCES
+            say_here(f"{self._name(sample)} {what}; {'once more' if again else 'it is left out'}")
+            if not again:
+                self._avoided[sample] = what
+        self._end()
+        while connection.wait([self._answers], timeout=0) and self._hear():
+            pass  # what was done before counts
+        self._tasks.close()
+        self._answers.close()
+        self._unsent = deque(self._asked)
+        self._start()
+
+    def _end(self) -> None:
+        for process in self._processes:
+            process.kill()
+        for process in self._processes:
+            process.join(timeout=1.0)  # one that waits for a dead disk ends when that answers
+
+
+# --- A watch over what a process reads itself: a disk that hangs is named, and ends it in the end.
+
+NOTHING = -1
+"""Is noted in the place of a sample once that has been read."""
+OWN = Patience(ended=1800.0)
+"""Patience with such a read. Ours: another process would wait in a collective call for as long."""
+LOOKS = 4
+"""Looks within the time after which a sample is named. Ours: it is named 5 seconds late at most."""
+
+
+class OwnReads:
+    """Watches one thread that reads, since that cannot say what it waits for.
+
+    No other can take its place, as with ``Readers``; but the same command goes on another time.
+    """
+
+    def __init__(
+        self,
+        name: Callable[[int], str],
+        *,
+        ended: float = OWN.ended,
+        clock: Callable[[], float] = time.monotonic,
+        leave: Callable[[int], None] = os._exit,
+    ) -> None:
+        """Watch within :meth:`watched`.
+
+        Args:
+            name: of a sample, for messages.
+            ended: seconds after which the process is ended; those in which it was stopped itself do
+                not count.
+            clock: tells seconds.
+            leave: ends the process with a status.
+        """
+        self._name, self._ended, self._clock, self._leave = name, ended, clock, leave
+        self._now = self._said = self._seen = (NOTHING, 0.0)
+        self._looks = 0
+
+    def note(self, sample: int) -> None:
+        """``sample`` is read from now on, or ``NOTHING``."""
+        self._now = (sample, self._clock())
+
+    def check(self) -> None:
+        """Name a sample that is read for long, once; end the process if it is read for too long.
+
+        To be called ``LOOKS`` times within the time after which a sample is named.
+        """
+        now = self._now  # the thread that reads may go on meanwhile
+        self._looks = self._looks + 1 if now is self._seen else 1
+        self._seen = now
+        sample, since = now
+        seconds = self._clock() - since
+        if sample == NOTHING or seconds < OWN.named:
+            return
+        if self._looks * OWN.named / LOOKS >= self._ended:
+            say_here(
+                f"{self._name(sample)} could not be read in {seconds:.0f} seconds, so the run was "
+                "stopped; run the same command again to continue"
+            )
+            self._leave(HUNG)
+        elif now is not self._said:
+            self._said = now
+            say_here(f"waiting for data: {self._name(sample)} is being read for {seconds:.0f} s")
+
+    @contextmanager
+    def watched(self) -> Iterator[Note]:
+        """Check from a thread of its own while this lasts; gives :meth:`note`."""
+        end = threading.Event()
+
+        def watch() -> None:
+            while not end.wait(OWN.named / LOOKS):
+                self.check()
+
+        threading.Thread(target=watch, name="own reads", daemon=True).start()
+        try:
+            yield self.note
+        finally:
+            end.set()
+
+
+# --- Loading one clip of a batch: located, cropped, flipped, and replaced if it cannot be used.
+
+SUBSTITUTES = 16
+"""Samples that are tried in the place of one that cannot be used. Ours: of a set with a tenth of
+damaged clips, all fail for one position in 10^16."""
+
+
+@dataclass(frozen=True)
+class FoundClip:
+    """What stands at a place of the run."""
+
+    sample: int
+    """Number of the sample that was used."""
+    unusable: tuple[tuple[int, str], ...] = ()
+    """Samples that were to stand there and could not be used, and why."""
+
+
+class ClipReader:
+    """Reads the clip of any place: the same pixels in any process, whenever it is asked."""
+
+    def __init__(
+        self,
+        fitting: FittingSamples,
+        *,
+        seed: int,
+        stride: int,
+        fps: float | None,
+        min_scale: float,
+        flip: float,
+        resize: Resize,
+        camera_motion: float = 0.0,
+        key_frames: bool = False,
+        keeps_sides: bool = False,
+        planar: bool = False,
+    ) -> None:
+        """See ``DataConfig`` and ``TrainingClips``."""
+        self.samples, self._fitting = fitting.samples, fitting
+        self.avoided: dict[int, str] = {}
+        """Samples that are not to be touched, since they ended or held up who read them."""
+        self._seed, self._stride, self._fps = seed, stride, fps
+        self._min_scale, self._flip, self._resize = min_scale, flip, resize
+        self._camera_motion, self._key_frames = camera_motion, key_frames
+        self._keeps_sides, self._planar = keeps_sides, planar
+
+    def read(
+        self,
+        sample: int,
+        position: int,
+        bucket: Bucket,
+        out: Frames,
+        note: Callable[[int], None] = lambda sample: None,
+    ) -> FoundClip:
+        """Fill ``out`` (T, H, W, 3) with ``sample``, or with another if it is damaged or unfit.
+
+        Which other follows from seed and position, so that a run that goes on, and one with other
+        processes or workers, sees the same clips.
+
+        Args:
+            sample: whose turn it is.
+            position: place among all clips of the run.
+            bucket: the shape wanted.
+            out: is written to.
+            note: is told each sample before it is read.
+
+        Raises:
+            ConfigError: if ``SUBSTITUTES`` others cannot be used either; about ``sample``.
+        """
+        unusable: list[tuple[int, str]] = []
+        for other in chain([sample], self._substitutes(sample, position, bucket)):
+            try:
+                if other in self.avoided:
+                    raise ConfigError(f"{self.samples.name(other)} {self.avoided[other]}")
+                note(other)
+                self._clip(other, position, bucket, out)
+                return FoundClip(other, tuple(unusable))
+            except ConfigError as error:
+                unusable.append((other, str(error)))
+        raise ConfigError(unusable[0][1])
+
+    def _substitutes(self, sample: int, position: int, bucket: Bucket) -> Iterator[int]:
+        """Others of the same folder: one of videos may stand beside one of images."""
+        generator = seeding.numpy_generator(self._seed, "substitute", position)
+        folder = self.samples.folder_of(sample)
+        yield from self._fitting.draw(bucket, folder, generator, SUBSTITUTES)
+
+    def _clip(self, i: int, position: int, bucket: Bucket, out: Frames) -> None:
+        """Write sample ``i`` to ``out``, cut and flipped as ``position`` has it."""
+        # All numbers are drawn whether they are used or not, so that none depends on another.
+        generator = seeding.numpy_generator(self._seed, "clip", position)
+        begin, scale, left, top, flip = generator.random(5).tolist()
+        index, number = self.samples.at(i)
+        crop = Crop(
+            height=bucket.height,
+            width=bucket.width,
+            scale=self._min_scale + scale * (1 - self._min_scale),
+            left=left,
+            top=top,
+            where=index.sample(number).key,
+        )
+        moves = not bucket.is_image and generator.random() < self._camera_motion
+        mirrored = flip < self._flip
+        if mirrored and self._keeps_sides:
+            mirrored = not is_sided(index, index.sample(number))
+        looked: Looked = crop.shrunk if self._resize == "swscale" else crop.looked
+        if self._planar and f".{index.sample(number).extension}" in VIDEO_SUFFIXES:
+            from pvvae.data.video.planar import PlanarCrop  # training on arrays never loads it
+
+            looked = PlanarCrop(out, box=crop.box, looked=looked, mirrored=mirrored)
+        every = (
+            max(index.sample(number).key_every, 1) if self._key_frames and bucket.is_image else 1
+        )
+        clip = read_clip(
+            index,
+            number,
+            frames=bucket.frames,
+            stride=self._stride,
+            fps=self._fps,
+            choose=lambda starts: every * int(begin * -(-starts // every)),
+            looked=everything if moves else looked,
+        )
+        if moves:
+            write_moving(clip, out, crop=crop, generator=generator, mirrored=mirrored)
+        elif clip is not out:
+            crop.write(clip, out, mirrored=mirrored)
+
+
+# --- Batches in the order of their slots, loaded here or prefetched by workers.
+
+AHEAD = 2
+"""Batches for each process that reads ahead. Ours: one that is read while another waits."""
+
+
+ChooseClips = Callable[[SlotDraw], NDArray[np.int64]]
+"""The sample for each place of a slot."""
+
+
+@dataclass(frozen=True)
+class StoredBatch:
+    """A batch as it is stored: bytes, a quarter of the memory of floats."""
+
+    clips: Frames
+    """(B, T, H, W, 3) uint8; of batches that were read ahead, valid until the next is taken."""
+    draw: SlotDraw
+    """Where in the run they stand."""
+    found: tuple[FoundClip, ...]
+    """What stands at each of them."""
+
+
+class Batches:
+    """The batches of some slots, numbered: all slots of a step, then those of the next."""
+
+    def __init__(
+        self,
+        schedule: Schedule,
+        reader: ClipReader,
+        choose: ChooseClips,
+        slots: Sequence[int],
+        *,
+        rollbacks: int = 0,
+        teams: int = 1,
+    ) -> None:
+        """Batches of samples that ``choose`` names; ``Schedule.draw`` has the other words."""
+        self._schedule, self._reader, self._choose = schedule, reader, choose
+        self._slots, self._rollbacks, self._teams = slots, rollbacks, teams
+        self._rows = max(bucket.batch for bucket in schedule.buckets)
+
+    def read(self, number: int, note: Note = lambda sample: None) -> StoredBatch:
+        """One batch, read by this process, which notes each sample before it reads it.
+
+        Raises:
+            ConfigError: naming a sample that cannot be used, if no other can take its place.
+        """
+        draw = self._draw(number)
+        clips = np.empty((len(draw.positions), *_shape(draw.bucket)), np.uint8)
+        samples = self._choose(draw).tolist()
+        places = zip(samples, draw.positions.tolist(), clips, strict=True)
+        found = tuple(
+            self._reader.read(i, place, draw.bucket, out, note) for i, place, out in places
+        )
+        return StoredBatch(clips, draw, found)
+
+    def read_ahead(
+        self, first: int, *, workers: int, patience: Patience | None = None
+    ) -> Generator[StoredBatch, None, None]:
+        """All batches from ``first`` on; closing the iterator ends the processes that read.
+
+        Raises:
+            ConfigError: as :meth:`read`.
+        """
+        last = self._schedule.steps * len(self._slots)
+        if not workers:
+            with OwnReads(self._reader.samples.name).watched() as note:
+                for number in range(first, last):
+                    batch = self.read(number, note)
+                    note(NOTHING)
+                    yield batch
+            return
+        size = max(b.batch * int(np.prod(_shape(b))) for b in self._schedule.buckets)
+        # Shared with the processes that are forked next; it needs no room on /dev/shm.
+        places = [mmap.mmap(-1, size) for _ in range(AHEAD * workers)]
+        readers = Readers(
+            self._reading(places),
+            count=workers,
+            name=self._reader.samples.name,
+            avoided=self._reader.avoided,
+            patience=patience or Patience(),
+        )
+        try:
+            for number in range(first, min(first + len(places), last)):
+                self._ask(readers, number)
+            for number in range(first, last):
+                draw = self._draw(number)
+                found = tuple(readers.take(task) for task in self._tasks(number, draw))
+                yield StoredBatch(_frames(places[number % len(places)], draw), draw, found)
+                if number + len(places) < last:
+                    self._ask(readers, number + len(places))
+        finally:
+            readers.close()
+
+    def _ask(self, readers: Readers[FoundClip], number: int) -> None:
+        for task in self._tasks(number, self._draw(number)):
+            readers.ask(task)
+
+    def _tasks(self, number: int, draw: SlotDraw) -> range:
+        """Numbers of the clips of a batch."""
+        return range(number * self._rows, number * self._rows + len(draw.positions))
+
+    def _reading(self, places: Sequence[mmap.mmap]) -> Callable[[int, Note], FoundClip]:
+        """What a process does for a task: one clip of one batch, in its place."""
+
+        def read(task: int, note: Note) -> FoundClip:
+            number, row = divmod(task, self._rows)
+            draw = self._draw(number)
+            position = int(draw.positions[row])
+            (sample,) = self._choose(replace(draw, positions=draw.positions[[row]])).tolist()
+            out = _frames(places[number % len(places)], draw)[row]
+            return self._reader.read(sample, position, draw.bucket, out, note)
+
+        return read
+
+    def _draw(self, number: int) -> SlotDraw:
+        step, place = divmod(number, len(self._slots))
+        return self._schedule.draw(
+            step, self._slots[place], rollbacks=self._rollbacks, teams=self._teams
+        )
+
+
+def _shape(bucket: Bucket) -> tuple[int, int, int, int]:
+    return bucket.frames, bucket.height, bucket.width, 3
+
+
+def _frames(memory: mmap.mmap, draw: SlotDraw) -> Frames:
+    """A batch's clips (B, T, H, W, 3) in shared memory."""
+    shape = (len(draw.positions), *_shape(draw.bucket))
+    return np.frombuffer(memory, np.uint8, int(np.prod(shape))).reshape(shape)

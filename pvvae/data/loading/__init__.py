@@ -1,1 +1,0 @@
-"""The data loader: prefetching, and handling of unreadable clips."""

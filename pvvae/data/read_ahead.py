@@ -1,0 +1,124 @@
+"""Looking at evaluation clips ahead with worker processes, in order."""
+
+import mmap
+from collections.abc import Callable, Generator, Sequence
+from contextlib import closing
+from functools import partial
+from math import inf
+from typing import TypeVar
+
+import numpy as np
+
+from pvvae.data.held_out import FixedClips, HeldOutClip
+from pvvae.data.loader import NOTHING, OWN, Note, OwnReads, Patience, Readers
+from pvvae.data.video.video import Frames
+from pvvae.errors import ConfigError
+
+T = TypeVar("T")
+
+AHEAD = 4
+"""Clips for each process that reads. Ours: those of a batch come at once."""
+SOME = Patience()
+"""Patience with clips that one can do without."""
+ENDLESS = Patience(ended=inf)
+"""Patience with clips that a result is of: a slow one must not change which they are."""
+
+
+def look_ahead(
+    look: Callable[[int, int], T],
+    order: Sequence[int],
+    *,
+    workers: int,
+    name: Callable[[int], str],
+    patience: Patience = ENDLESS,
+) -> Generator[T | ConfigError, None, None]:
+    """What is found at each of these numbers, one by one, while processes look at the next.
+
+    In the place of one that cannot be looked at comes the error that says why. Closing the iterator
+    ends the processes.
+
+    Args:
+        look: finds a few lines at most, given a number and its place in ``order``; a pure function
+            that may write to memory shared before.
+        order: the numbers, some perhaps more than once.
+        workers: processes that look; with 0 this one does.
+        name: of a number, for messages.
+        patience: with one number.
+    """
+    workers = min(workers, len(order))
+    if not workers:
+        with OwnReads(name, ended=max(patience.ended, OWN.ended)).watched() as note:
+            for place, i in enumerate(order):
+                note(i)
+                found = _attempt(partial(look, i, place))
+                note(NOTHING)
+                yield found
+        return
+    avoided: dict[int, str] = {}
+
+    def read(place: int, note: Note) -> T:
+        i = order[place]
+        if i in avoided:
+            raise ConfigError(f"{name(i)} {avoided[i]}")
+        note(i)
+        return look(i, place)
+
+    readers = Readers(read, count=workers, name=name, avoided=avoided, patience=patience)
+    try:
+        for place in range(min(AHEAD * workers, len(order))):
+            readers.ask(place)
+        for place in range(len(order)):
+            yield _attempt(partial(readers.take, place))
+            if place + AHEAD * workers < len(order):
+                readers.ask(place + AHEAD * workers)
+    finally:
+        readers.close()
+
+
+def _attempt(find: Callable[[], T]) -> T | ConfigError:
+    try:
+        return find()
+    except ConfigError as error:
+        return error
+
+
+def read_ahead(
+    clips: FixedClips, order: Sequence[int], *, workers: int, patience: Patience = SOME
+) -> Generator[HeldOutClip | ConfigError, None, None]:
+    """The clips of these numbers, one by one; closing the iterator ends the processes that read.
+
+    In the place of one that cannot be read comes the error that says why.
+    """
+    workers = min(workers, len(order))
+    if not workers:
+        yield from look_ahead(
+            lambda i, _: clips[i], order, workers=0, name=clips.name, patience=patience
+        )
+        return
+    shared = [mmap.mmap(-1, int(np.prod(clips.shape))) for _ in range(AHEAD * workers)]
+
+    def stored(place: int) -> Frames:
+        return np.frombuffer(shared[place % len(shared)], np.uint8).reshape(clips.shape)
+
+    def store(i: int, place: int) -> None:
+        stored(place)[:] = clips.frames(i)
+
+    looked = look_ahead(store, order, workers=workers, name=clips.name, patience=patience)
+    with closing(looked):
+        for place, problem in enumerate(looked):
+            yield problem or clips.with_facts(order[place], stored(place).copy())
+
+
+def read_all(
+    clips: FixedClips, order: Sequence[int], *, workers: int
+) -> Generator[HeldOutClip, None, None]:
+    """The clips of these numbers as :func:`read_ahead` gives them, for a result that is of all.
+
+    Raises:
+        ConfigError: naming the first that cannot be read.
+    """
+    with closing(read_ahead(clips, order, workers=workers, patience=ENDLESS)) as found:
+        for clip in found:
+            if isinstance(clip, ConfigError):
+                raise clip
+            yield clip

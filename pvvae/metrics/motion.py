@@ -1,0 +1,130 @@
+"""Scores of motion, which compare the optical flow of clips and ignore their appearance."""
+
+import math
+from itertools import pairwise
+
+import cv2
+import numpy as np
+import torch
+from torch import Tensor
+
+from pvvae.metrics.intervals import jackknife_interval
+from pvvae.metrics.results import Value
+
+# --- Histograms of a clip's optical flow: features that see motion and ignore appearance.
+# They follow FVMD's histograms of velocity and acceleration, with dense flow in place of its point
+# tracker, so they need no weights. Values are not comparable with FVMD's.
+
+SIDE = 128
+"""Frames are resized to this square, so that speeds are relative to the picture."""
+DIRECTIONS, CELLS = 8, 2
+"""Bins of a histogram, and histograms along each side of the frame."""
+FEATURES_PROTOCOL = (
+    f"DIS flow (fast preset) at {SIDE}x{SIDE}; velocity and acceleration in {DIRECTIONS} "
+    f"directions and {CELLS}x{CELLS} cells, weighted by 100 log2(1 + length)"
+)
+
+
+def motion_features(clip: Tensor) -> Tensor:
+    """Features (1, 64) of a clip (1, T, H, W, 3), uint8, of at least three frames."""
+    grey, search = grey_frames(clip[0]), flow_search()
+    flows = [search.calc(a, b, np.zeros((SIDE, SIDE, 2), np.float32)) for a, b in pairwise(grey)]
+    velocity = torch.from_numpy(np.stack(flows))
+    return torch.cat([_histograms(velocity), _histograms(velocity.diff(dim=0))])[None]
+
+
+def grey_frames(frames: Tensor) -> list[cv2.typing.MatLike]:
+    """Frames (T, H, W, 3), uint8, in grey at ``SIDE`` x ``SIDE`` pixels."""
+    method = cv2.INTER_AREA if min(frames.shape[1:3]) > SIDE else cv2.INTER_CUBIC
+    return [
+        cv2.resize(cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY), (SIDE, SIDE), interpolation=method)
+        for frame in frames.contiguous().numpy()
+    ]
+
+
+def flow_search() -> cv2.DISOpticalFlow:
+    """The flow estimator of the motion metrics."""
+    search = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_FAST)
+    search.setFinestScale(1)
+    return search
+
+
+def _histograms(field: Tensor) -> Tensor:
+    """Mean weight in each cell and direction of vectors (T, H, W, 2)."""
+    x, y = field.unbind(-1)
+    direction = (torch.atan2(y, x) * DIRECTIONS / (2 * torch.pi)).round().long() % DIRECTIONS
+    part = torch.arange(SIDE) * CELLS // SIDE
+    bins = (part[:, None] * CELLS + part) * DIRECTIONS + direction
+    weights = torch.log2(1 + torch.hypot(x, y)).double()
+    sums = torch.bincount(bins.flatten(), weights.flatten(), minlength=CELLS**2 * DIRECTIONS)
+    return (100 * CELLS**2 * sums / x.numel()).float()
+
+
+# --- A ratio of sums over clips, against the strictest of several references.
+
+
+def pooled_ratio(rows: Tensor, *, seed: int) -> Value | None:
+    """The sum of column 0 of ``rows`` (clips, K) over the smallest sum of another column.
+
+    Returns:
+        With a 95% interval where there are clips enough; None if that smallest sum is 0.
+    """
+    value = _ratio(rows)
+    if not math.isfinite(value):
+        return None
+    interval = jackknife_interval(value, _ratio, rows, seed=seed) if len(rows) >= 4 else None
+    known = interval is not None and all(map(math.isfinite, interval))
+    return Value(value=value, interval=interval if known else None)
+
+
+def _ratio(rows: Tensor) -> float:
+    ours, *references = (math.fsum(column) for column in rows.T.tolist())
+    return ours / min(references) if min(references) else math.nan
+
+
+# --- Motion explained: how much of the true optical flow a continuation reproduces.
+# It is 1 - (mean endpoint error) / (mean true length), over the pixels that move in the true clip.
+# A perfect continuation scores 1, a frozen frame 0, and wrong motion less than 0. Unlike FVD, it
+# gives flicker no credit.
+
+FIRST, LAST = 1, 6
+"""The flow is measured between these generated frames, counted from 0."""
+MOVING = 1.0
+"""Length, in pixels of the resized frames, above which the true flow counts as motion."""
+EXPLAINED_PROTOCOL = (
+    f"DIS flow (fast preset) at {SIDE}x{SIDE}, from generated frame {FIRST} to {LAST}, where the "
+    f"true flow exceeds {MOVING:g} pixel"
+)
+
+
+def future_flow(futures: Tensor) -> Tensor:
+    """Flows (B, SIDE, SIDE, 2) of the frames (B, T, H, W, 3), uint8, after the given ones."""
+    flows = []
+    for future in futures:
+        first, last = grey_frames(future[[FIRST, LAST]])
+        found: cv2.typing.MatLike = flow_search().calc(first, last, None)  # type: ignore[call-overload]
+        flows.append(torch.from_numpy(found))
+    return torch.stack(flows)
+
+
+def flow_errors(flow: Tensor, truth: Tensor) -> Tensor:
+    """(B, 2): sums of the endpoint error and of the true length over each clip's moving pixels."""
+    lengths = torch.linalg.vector_norm(torch.stack([flow - truth, truth], dim=1), dim=-1)
+    sums: Tensor = (lengths * (lengths[:, 1:] > MOVING)).sum(dim=(2, 3), dtype=torch.float64)
+    return sums
+
+
+def future_flow_errors(predicted: Tensor, truth: Tensor) -> Tensor | None:
+    """:func:`flow_errors` of futures (B, T, H, W, 3), uint8; None if they have too few frames."""
+    if truth.shape[1] <= LAST:
+        return None
+    return flow_errors(future_flow(predicted), future_flow(truth))
+
+
+def motion_explained(errors: Tensor, *, seed: int) -> Value:
+    """The score of the rows (N, 2) of :func:`flow_errors`, with its interval over clips."""
+    ratio = pooled_ratio(errors, seed=seed)
+    if ratio is None or ratio.value is None:
+        return Value(value=None, note="nothing moves in these clips; set camera_motion=1")
+    interval = ratio.interval and (1 - ratio.interval[1], 1 - ratio.interval[0])
+    return Value(value=1 - ratio.value, interval=interval)

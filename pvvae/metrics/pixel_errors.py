@@ -1,0 +1,209 @@
+"""Errors of pixels: PSNR, SSIM, and the squared error on withheld frames or under a mask."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from statistics import fmean
+
+import numpy as np
+import torch
+from einops import rearrange
+from numpy.typing import NDArray
+from torch import Tensor
+
+from pvvae.errors import ConfigError
+from pvvae.metrics.intervals import mean_interval
+from pvvae.metrics.per_frame import check_pair
+from pvvae.metrics.results import Value
+
+# --- Peak signal-to-noise ratio.
+
+_LEAST_ERROR = 1e-10
+"""Caps PSNR at 100 dB, as the common video metric code does: an exact frame counts finitely."""
+FLAT = 2.0
+"""Mean distance in levels from a frame's median colour, below which it is flat. Ours: it allows for
+a codec's noise or a small logo."""
+LEAST_INFLATION = 0.1
+"""Decibels that flat or exact frames must add to a PSNR to be mentioned. Ours."""
+NONTRIVIAL = "_nontrivial"
+"""Ends the name of a PSNR without flat or exact frames."""
+
+
+def frame_psnr(recon: Tensor, x: Tensor) -> Tensor:
+    """PSNR in dB of every frame: pixels (B, 3, T, H, W) in [0, 1] twice -> (B, T), float64.
+
+    Averaged frame by frame, as the papers do; pooling the error over a clip first reads lower.
+
+    Raises:
+        ConfigError: if the clips differ in shape or leave [0, 1].
+    """
+    check_pair(recon, x)
+    return -10.0 * torch.log10(frame_errors(recon, x).clamp_min(_LEAST_ERROR))
+
+
+def frame_errors(recon: Tensor, x: Tensor) -> Tensor:
+    """Mean squared error of every frame: (B, C, T, H, W) twice -> (B, T), float64."""
+    return (recon.double() - x.double()).square().mean(dim=(1, 3, 4))
+
+
+def flat_frames(clip: NDArray[np.uint8]) -> Tensor:
+    """(T,) whether each frame of (T, H, W, C) has nearly one colour, such as black or white."""
+    step = min(clip.shape[1:3]) // 64 | 1  # odd, so that it meets every phase of a fine pattern
+    levels = torch.from_numpy(clip[:, ::step, ::step].astype(np.float32)).flatten(1, 2)
+    return (levels - levels.median(dim=1, keepdim=True).values).abs().mean(dim=1).amax(1) < FLAT
+
+
+def inflation(psnrs: Sequence[Tensor], flat: Sequence[Tensor], *, seed: int = 0) -> Value | None:
+    """The PSNR without flat or exact frames, with a note that says so; None if they add little.
+
+    Args:
+        psnrs: (T,) of each clip.
+        flat: :func:`flat_frames` of each clip's source.
+        seed: of the interval.
+    """
+    clips = [one.cpu() for one in psnrs]
+    kept = [one[~skip.cpu() & (one < 99.99)] for one, skip in zip(clips, flat, strict=True)]
+    frames, means = sum(map(len, clips)), [float(one.mean()) for one in kept if len(one)]
+    if not means:
+        return Value(value=None, note="every frame is black, flat or exact, which inflates PSNR")
+    psnr = fmean(means)
+    if fmean(float(one.mean()) for one in clips if len(one)) - psnr < LEAST_INFLATION:
+        return None
+    return Value(
+        value=psnr,
+        interval=mean_interval(means, seed=seed),
+        note=f"black, flat or exact frames ({frames - sum(map(len, kept)):,} of {frames:,}) "
+        f"inflate the PSNR, which is {psnr:.2f} dB without them",
+    )
+
+
+def with_inflation(
+    metrics: Mapping[str, Value],
+    name: str,
+    rows: Sequence[Mapping[str, Tensor]],
+    *,
+    seed: int,
+    key: str = "psnr",
+    frames: slice = np.s_[:],
+) -> dict[str, Value]:
+    """The metric ``name`` with a note, and its value without flat or exact frames; or nothing.
+
+    Each row has a clip's PSNRs (1, T) under ``key``. Rows of earlier releases lack ``flat`` (T,).
+    """
+    if name not in metrics or not all("flat" in row for row in rows):
+        return {}
+    psnrs, flat = [row[key][0, frames] for row in rows], [row["flat"][frames] for row in rows]
+    if (found := inflation(psnrs, flat, seed=seed)) is None:
+        return {}
+    rest = {} if found.value is None else {name + NONTRIVIAL: replace(found, note=None)}
+    return {name: replace(metrics[name], note=found.note), **rest}
+
+
+# --- Structural similarity. Wang et al., "Image Quality Assessment" (2004), section III-C.
+
+_WINDOW, _SIGMA = 11, 1.5  # the 2004 paper's Gaussian
+_C1, _C2 = 0.01**2, 0.03**2  # its K1 and K2, for pixels of range 1
+
+_CHUNK = 12
+"""Planes at a time; ours: about 100 MB of float64 at 256 x 256."""
+
+
+def frame_ssim(recon: Tensor, x: Tensor) -> Tensor:
+    """SSIM of every frame: pixels (B, 3, T, H, W) in [0, 1] twice -> (B, T), float64.
+
+    Mean over the windows that lie within the frame and over red, green and blue. On pixels in
+    [-1, 1] it would be another number, even with the range set to 2: the mean enters it.
+
+    Raises:
+        ConfigError: if the clips differ in shape, leave [0, 1] or are smaller than the window.
+    """
+    check_pair(recon, x)
+    if min(x.shape[3:]) < _WINDOW:
+        raise ConfigError(f"SSIM needs frames of {_WINDOW} pixels a side, got {tuple(x.shape[3:])}")
+    one, other = (rearrange(clip, "b c t h w -> (b t c) 1 h w") for clip in (recon, x))
+    # float64: in float32 the difference of squares below is off by more than C2 in flat regions.
+    values = torch.cat(
+        [
+            _ssim(*pair)
+            for pair in zip(torch.split(one, _CHUNK), torch.split(other, _CHUNK), strict=True)
+        ]
+    )
+    channels: Tensor = rearrange(values, "(b t c) -> b t c", b=x.shape[0], c=x.shape[1])
+    return channels.mean(dim=2)
+
+
+def _ssim(one: Tensor, other: Tensor) -> Tensor:
+    """SSIM (N,) of planes (N, 1, H, W)."""
+    one, other = one.double(), other.double()
+    maps = torch.cat((one, other, one.square(), other.square(), one * other), dim=1)  # (N, 5, H, W)
+    mean1, mean2, square1, square2, product = _blur(maps).unbind(dim=1)
+    variances = square1 - mean1.square() + square2 - mean2.square()
+    covariance = product - mean1 * mean2
+    likeness = (2 * mean1 * mean2 + _C1) * (2 * covariance + _C2)
+    return (likeness / ((mean1.square() + mean2.square() + _C1) * (variances + _C2))).mean(
+        dim=(1, 2)
+    )
+
+
+def _blur(maps: Tensor) -> Tensor:
+    """Gaussian mean of every full window: (N, K, H, W) -> (N, K, H - 10, W - 10)."""
+    offsets = torch.arange(_WINDOW, dtype=torch.float64) - _WINDOW // 2
+    weights = torch.exp(-offsets.square() / (2 * _SIGMA**2))
+    weights = weights / weights.sum()
+    for dim in (2, 3):
+        size = maps.shape[dim] - _WINDOW + 1
+        total = torch.zeros_like(maps.narrow(dim, 0, size))
+        for offset, weight in enumerate(weights.tolist()):
+            total.add_(
+                maps.narrow(dim, offset, size), alpha=weight
+            )  # 4x a float64 convolution here
+        maps = total
+    return maps
+
+
+# --- Prediction error: MSE on withheld frames; ours for the "prediction accuracy" of Figure 5a.
+
+
+def prediction_error(recon: Tensor, x: Tensor, observed: Tensor | int) -> Tensor:
+    """Mean squared error over the frames that were not observed: -> (B,), float64.
+
+    Args:
+        recon, x: pixels (B, 3, T, H, W) in [0, 1].
+        observed: number of leading frames the encoder was shown, for all clips or (B,).
+
+    Raises:
+        ConfigError: if a clip was observed whole, which leaves nothing to predict, or if the clips
+            differ in shape or leave [0, 1].
+    """
+    check_pair(recon, x)
+    errors = frame_errors(recon, x)  # (B, T)
+    seen = torch.as_tensor(observed, device=errors.device).expand(len(errors))
+    if seen.max() >= errors.shape[1]:
+        raise ConfigError(f"observed must be less than {errors.shape[1]} frames, got {observed}")
+    predicted = torch.arange(errors.shape[1], device=errors.device) >= seen[:, None]  # (B, T)
+    return (errors * predicted).sum(dim=1) / predicted.sum(dim=1)
+
+
+# --- Errors over a mask of pixels, such as moving or still ones.
+
+
+def marked_errors(recon: Tensor, x: Tensor, marked: Tensor) -> Tensor:
+    """Mean squared error of the marked pixels of each frame: -> (B, T), float64.
+
+    NaN where a frame has none of them. A mean over frames counts every pixel once where it weighs
+    frames by :func:`marked_share`.
+
+    Args:
+        recon, x: pixels (B, 3, T, H, W) in [0, 1].
+        marked: (B, T, H, W), bool.
+
+    Raises:
+        ConfigError: if the clips differ in shape or leave [0, 1].
+    """
+    check_pair(recon, x)
+    errors = (recon.double() - x.double()).square().mean(dim=1)  # (B, T, H, W)
+    return (errors * marked).sum(dim=(2, 3)) / marked.sum(dim=(2, 3))
+
+
+def marked_share(marked: Tensor) -> Tensor:
+    """(B, T) part of each frame's pixels that is marked, float64."""
+    return marked.double().mean(dim=(2, 3))

@@ -1,0 +1,140 @@
+"""The lifetime of a run's processes: locks, ending with the parent, and requests to stop."""
+
+import fcntl
+import os
+import tempfile
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import IO
+
+from pvvae import distributed
+from pvvae.errors import ConfigError
+
+# --- Locks that keep two processes out of one run, and end child processes with their parent.
+# Both use the kernel's file locks, which are released however their holder dies.
+
+LIFELINE_VARIABLE = "PVVAE_LIFELINE"
+PATIENCE = 15.0  # seconds; ours: longer than a killed run's processes take to notice
+
+
+@contextmanager
+def hold_lifeline() -> Iterator[dict[str, str]]:
+    """Hold a lock, and yield the environment with which all descendants exit when it is released.
+
+    Raises:
+        ConfigError: where the folder for temporary files has no locks.
+    """
+    descriptor, path = tempfile.mkstemp(prefix="pvvae-lifeline-")
+    try:
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX)
+        except OSError as error:
+            raise ConfigError(
+                f"{Path(path).parent}: has no file locks ({error.strerror}), by which processes "
+                "end with the command that started them; set TMPDIR to a folder on a local disk"
+            ) from None
+        yield {LIFELINE_VARIABLE: path}
+    finally:
+        os.unlink(path)
+        os.close(descriptor)
+
+
+def follow_lifeline() -> None:
+    """Exit as soon as the lock of :func:`hold_lifeline` is released, if there is such a lock."""
+    path = os.environ.get(LIFELINE_VARIABLE)
+    if path is None:
+        return
+    try:
+        file = open(path)  # noqa: SIM115 - held until this process ends
+    except FileNotFoundError:
+        os._exit(1)  # the holder ended before we began
+
+    def wait() -> None:
+        fcntl.flock(file, fcntl.LOCK_SH)  # granted only when the holder is gone
+        os._exit(1)
+
+    threading.Thread(target=wait, name="lifeline", daemon=True).start()
+
+
+def end_with_parent() -> None:
+    """End this process, and every process that holds its lifeline, once its parent has ended."""
+    parent = os.getppid()
+
+    def watch() -> None:
+        while os.getppid() == parent:
+            time.sleep(0.2)
+        os._exit(1)
+
+    threading.Thread(target=watch, name="parent", daemon=True).start()
+
+
+def lock_folder(folder: Path, *, patience: float = PATIENCE) -> IO[str]:
+    """Keep ``folder`` to this process until the returned file is closed or the process ends.
+
+    Raises:
+        ConfigError: if another process still holds it after ``patience`` seconds, or nothing can
+            be written or locked there.
+    """
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+        file = (folder / ".lock").open("a")
+    except OSError as error:
+        raise ConfigError(
+            f"{folder}: cannot be written ({error.strerror}); choose another run=..."
+        ) from None
+    deadline = time.monotonic() + patience
+    while True:
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return file
+        except BlockingIOError:
+            if time.monotonic() > deadline:
+                raise ConfigError(
+                    f"{folder}: another process is writing this run; wait for it, or stop it "
+                    "first (`pvvae status` shows how far it is)"
+                ) from None
+            time.sleep(0.1)
+        except OSError as error:  # some network disks have none
+            raise ConfigError(
+                f"{folder}: its file system has no file locks ({error.strerror}), so two jobs "
+                "could write this run at once; choose a run=... on one that has, or mount it with "
+                "them (Lustre: -o flock)"
+            ) from None
+
+
+def unlock_folder(lock: IO[str]) -> None:
+    """Release a lock of :func:`lock_folder`.
+
+    Closing the file is not enough, because forked data loaders keep their copies of it open.
+    """
+    with lock, suppress(OSError):  # a network disk may have lost the lock already
+        fcntl.flock(lock, fcntl.LOCK_UN)
+
+
+# --- A request from outside to save and stop, made by creating a file.
+# A signal would not work: it kills the launcher, it may reach the processes in different steps, and
+# its handler could save in the middle of one. So the program that gets the signal, such as Slurm's
+# batch script, creates a file, and the loop checks for that file where it is safe to stop.
+
+STOP_FILE_VARIABLE = "PVVAE_STOP_FILE"
+STOPPED = 75
+"""The exit status of a stage that saved and stopped on request: EX_TEMPFAIL of sysexits.h."""
+
+
+class Stopped(Exception):  # noqa: N818 - no error
+    """The run was asked to stop, and has saved its state. The same command resumes it."""
+
+
+def stop_asked() -> bool:
+    """Whether the stop file exists; a collective call that gives all processes the same answer.
+
+    Only the main process checks, because the file is created on its node, where a network file
+    system cannot hide it. Without the variable, nothing is communicated.
+    """
+    name = os.environ.get(STOP_FILE_VARIABLE)
+    if not name:
+        return False
+    return not distributed.agree(not (distributed.is_main() and Path(name).exists()))

@@ -1,0 +1,154 @@
+"""Warnings that a run waits for its data, stays below its planned speed, or has stopped learning."""
+
+from collections.abc import Callable, Mapping
+from functools import cache
+
+from pvvae.errors import ConfigError
+
+# --- Telling the user, once, that a run keeps waiting for its data.
+
+SHARE = 0.25
+"""Share of the time above which waiting is worth a remedy. Ours."""
+WAITING_SECONDS = 300.0
+"""How long it must last. Ours: longer than workers take to start and a page cache to fill."""
+
+
+class DataWait:
+    """Follows the share of waiting from one log line to the next."""
+
+    def __init__(self) -> None:
+        self._lasted, self._said = 0.0, False
+
+    def advice(self, times: Mapping[str, float], *, steps: int) -> str | None:
+        """A line for the user when waiting first has lasted; ``times`` covers ``steps`` steps."""
+        share = times.get("data_wait_share", 0.0)
+        self._lasted = self._lasted + steps * times["seconds_per_step"] if share > SHARE else 0.0
+        if self._said or self._lasted < WAITING_SECONDS:
+            return None
+        self._said = True
+        return (
+            f"{share:.0%} of the time goes to waiting for data. Give the loader more workers and "
+            "cores (data.workers), prepare clips no larger than they are trained at, or move them "
+            "to a faster disk; `pvvae bench data` measures the loader"
+        )
+
+
+# --- Telling the user, once, that a run stays far below its planned speed.
+
+TIMES = 2.0
+"""How many times as long as planned a step may take. Ours: more than a plan is expected to err."""
+SLOW_SECONDS = 600.0
+"""How long it must last. Ours: longer than compiling and autotuning take."""
+STRAGGLER = 1.5
+"""``slowest_ratio`` above which one process is the likely cause, if it is always the same."""
+
+Planned = Callable[[], float | None]
+"""Returns the planned seconds of a step, if they are known. It may take half a minute."""
+
+
+class SlowSteps:
+    """Follows the time of a step from one log line to the next."""
+
+    def __init__(self, planned: Planned) -> None:
+        self._planned, self._said = cache(planned), False
+        self._recent: list[tuple[float, Mapping[str, float]]] = []
+
+    def advice(self, times: Mapping[str, float], *, steps: int) -> str | None:
+        """A line for the user when slowness first has lasted; ``times`` covers ``steps`` steps."""
+        if self._said:
+            return None
+        self._recent.append((steps * times["seconds_per_step"], times))
+        if len(self._recent) < 3 or sum(seconds for seconds, _ in self._recent) < SLOW_SECONDS:
+            return None
+        lines, self._recent = [line for _, line in self._recent], []
+        fastest, planned = min(line["seconds_per_step"] for line in lines), self._planned()
+        # Waiting for data has a line of its own.
+        if planned is None or fastest < TIMES * planned or times.get("data_wait_share", 0) > SHARE:
+            return None
+        self._said = True
+        return (
+            f"a step takes {fastest:.3g} s, {fastest / planned:.1f} times as long as planned. "
+            f"{_remedy(lines)}"
+        )
+
+
+def _remedy(lines: list[Mapping[str, float]]) -> str:
+    ranks = {line.get("slowest_rank") for line in lines}
+    if len(ranks) == 1 and all(line.get("slowest_ratio", 1.0) > STRAGGLER for line in lines):
+        return (
+            f"Process {lines[0]['slowest_rank']:.0f} keeps the others waiting: run `pvvae doctor` "
+            "on its node, or exclude it"
+        )
+    tuning = "`pvvae plan CONFIG --measure` or tune=true finds faster options"
+    if ranks == {None}:
+        return f"Check that no other program uses the device or the cores; {tuning}"
+    return f"Check the links between the GPUs (`pvvae doctor`, NCCL_SOCKET_IFNAME); {tuning}"
+
+
+# --- Detecting networks that have stopped learning.
+# REPA-E's recipe in fp16 lost its discriminator and then its denoiser at some 90,000 steps: losses
+# and gradient norms went to exactly 0, and it trained on (End2End-Diffusion/REPA-E, issue 30).
+
+SATURATED = 16.0
+"""Logit beyond which the gradient of a logistic loss, exp(-16) = 1e-7, is rounding of float32."""
+
+
+class DeadNetworks:
+    """Counts steps in a row at which a network's gradient is exactly 0, or a discriminator is sure.
+
+    Every process that is given the same values gives the same answers.
+    """
+
+    def __init__(self, most: int | None) -> None:
+        """``most`` steps in a row are too many; None counts none."""
+        self._most = most
+        self._steps: dict[str, int] = {}
+
+    def step(self, norms: Mapping[str, float], *, done: int) -> str | None:
+        """Look at the gradient norms of a step that was taken; why the run must end, if it must.
+
+        Args:
+            norms: by name, equal on all processes.
+            done: steps with this one.
+        """
+        for name, norm in norms.items():
+            if self._too_long(name, norm == 0.0, steps=1):
+                return (
+                    f"{name} was exactly 0 in {self._most:,} steps in a row up to step {done:,}: "
+                    "this network learns nothing any more"
+                )
+        return None
+
+    def line(self, means: Mapping[str, float | str], *, steps: int, done: int) -> str | None:
+        """Look at the logged means of ``steps`` steps; why the run must end, if it must."""
+        real, fake = means.get("logit_real"), means.get("logit_fake")
+        if not isinstance(real, float) or not isinstance(fake, float):
+            return None
+        sure = real >= SATURATED and fake <= -SATURATED
+        if self._too_long("logits", sure, steps=steps):
+            return (
+                f"the discriminator's logits were beyond {SATURATED:g} on either side in "
+                f"{self._steps['logits']:,} steps in a row up to step {done:,}: what it says has "
+                "no gradient left"
+            )
+        return None
+
+    def _too_long(self, name: str, dead: bool, *, steps: int) -> bool:
+        self._steps[name] = self._steps.get(name, 0) + steps if dead else 0
+        return self._most is not None and self._steps[name] >= self._most
+
+
+ADVICE = (
+    "begin another run=... with a lower optimizer.lr, engine.precision=fp32 or (VAEs) a later "
+    "objective.gan_start; watch.max_dead sets how many such steps are allowed"
+)
+
+
+def end_if(reason: str | None, folder: object) -> None:
+    """End the run if ``reason`` gives one.
+
+    Raises:
+        ConfigError: that says so in one line.
+    """
+    if reason is not None:
+        raise ConfigError(f"{folder}: {reason}; {ADVICE}")

@@ -1,0 +1,168 @@
+"""The statistics of latents and the motion explained, as each validation measures them."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from statistics import fmean
+
+import torch
+from torch import Tensor
+
+from arch.interface import Posterior
+from pvvae.data.latents.metadata import ChannelStatistics, LatentScale
+from pvvae.data.video.pixels import to_uint8
+from pvvae.distributed.micro_batches import map_over_teams
+from pvvae.metrics.latent_statistics import (
+    RHOS,
+    channel_scatter,
+    dct_energy,
+    energy_beyond,
+    latent_distance,
+    rank_of_scatters,
+)
+from pvvae.metrics.motion import LAST, future_flow_errors
+from pvvae.model import PredictiveVAE
+from pvvae.run.folder import is_in_overfitting_test, read_metrics
+
+# --- Statistics of held-out latents, computed at each validation.
+
+
+@dataclass(frozen=True)
+class _Look:
+    """One clip's contribution to the statistics of the normalised latents."""
+
+    scatter: Tensor
+    beyond: float
+    energy: float
+    distance: float | None
+
+
+@dataclass
+class HeldOutLatents:
+    """Latents of the clips that this process has validated."""
+
+    _mine: dict[int, Posterior] = field(default_factory=dict)
+
+    def keep(self, index: int, mean: Tensor, logvar: Tensor) -> None:
+        """Store the posterior mean and log-variance (1, c, t, h, w) of one clip."""
+        self._mine[index] = Posterior(mean.float().cpu(), logvar.float().cpu())
+
+    def numbers(self, count: int, *, team: int) -> dict[str, float]:
+        """Statistics over all ``count`` clips; a collective call.
+
+        Every channel of the posterior means is brought to the scale that Latte would see.
+        ``latent_rank``: effective rank over channels; ``latent_sec``: SEC at rho = 0.25;
+        ``latent_ltd``: LTD between adjacent groups, of video alone. NaN where latents are not
+        finite: that must not end a run.
+        """
+        parts = map_over_teams(
+            count,
+            lambda i: ChannelStatistics.of(self._mine[i].mean, self._mine[i].logvar),
+            team=team,
+        )
+        total = parts[0]
+        for part in parts[1:]:
+            total = total + part
+        # Collapsed or NaN latents must still give statistics: those of zeros, or NaN.
+        deviation = torch.where(total.deviation > 0, total.deviation, 1.0)
+        scale = LatentScale(
+            mean=total.mean.tolist(),
+            deviation=deviation.tolist(),
+            shape=(len(deviation), 1, 1, 1),
+            classes=(),
+            encoder="",
+        )
+        looks = map_over_teams(count, lambda i: self._look(i, scale), team=team)
+        scatters = torch.stack([look.scatter for look in looks])
+        energy = sum(look.energy for look in looks)
+        found = {
+            "latent_rank": rank_of_scatters(scatters) if scatters.isfinite().all() else torch.nan,
+            "latent_sec": sum(look.beyond for look in looks) / energy if energy else torch.nan,
+        }
+        distances = [look.distance for look in looks if look.distance is not None]
+        return found | ({"latent_ltd": fmean(distances)} if distances else {})
+
+    def _look(self, index: int, scale: LatentScale) -> _Look:
+        z = scale.normalize(self._mine[index].mean)
+        energy = dct_energy(z)
+        return _Look(
+            scatter=channel_scatter(z[0]).flatten(),
+            beyond=energy_beyond(energy, RHOS[0]),
+            energy=float(energy.sum()),
+            distance=float(latent_distance(z)[0, 0]) if z.shape[2] > 1 else None,
+        )
+
+
+# --- The motion that the prediction explains on the validation clips, as evaluations measure it.
+
+EXPLAINED, FROZEN = "predicted_motion_explained", "frozen_motion_explained"
+ERROR, LENGTH = "flow_error", "flow_length"
+"""A clip's sums over its moving pixels: the prediction's endpoint error, and the true motion."""
+POSITION, FROZEN_POSITION = "position_error", "frozen_position_error"
+
+
+def motion_sums(predicted: Tensor, x: Tensor, *, seen: int) -> dict[str, float]:
+    """The two sums of a clip (1, 3, T, H, W); empty if too few frames follow the ``seen``."""
+    futures = (clip[:, :, seen:].nan_to_num(nan=0.0) for clip in (predicted, x))
+    errors = future_flow_errors(*(torch.from_numpy(to_uint8(future)) for future in futures))
+    return {} if errors is None else dict(zip((ERROR, LENGTH), errors[0].tolist(), strict=True))
+
+
+def position_errors(vae: PredictiveVAE, x: Tensor, *, seed: int, number: int) -> dict[str, float]:
+    """How far the VAE's prediction and a frozen frame are from the ball of a clip (1, 3, T, H, W).
+
+    The VAE sees the fewest groups that hold five frames. The result is empty if no frame follows
+    them. ``seed`` and the clip's ``number`` decide the noise of a Gaussian pad.
+    """
+    from pvvae.toy.tracking import OBSERVED, position_error  # real videos never need it
+
+    stride, frames = vae.backbone.stride.time, x.shape[2]
+    dropped = (frames - OBSERVED) // stride
+    if dropped < 1:
+        return {}
+    seen, noise = frames - dropped * stride, vae.draw_pad(x, seed=seed, clips=[number])
+    predicted = to_uint8(vae(x, dropped, pad_noise=noise)[0].float().nan_to_num(nan=0.0))[0]
+    clip = to_uint8(x.float())[0]
+    return {
+        POSITION: position_error(predicted, clip, seen=seen),
+        FROZEN_POSITION: position_error(clip[[seen - 1] * frames], clip, seen=seen),
+    }
+
+
+def with_motion_explained(means: Mapping[str, float]) -> dict[str, float]:
+    """Means over the clips, with the score in place of the two sums; without it if none moves."""
+    rest = {name: value for name, value in means.items() if name not in (ERROR, LENGTH)}
+    if not means.get(LENGTH):
+        return rest
+    # A frozen frame has no flow, so its error is the true length, and its score is 0.
+    return rest | {EXPLAINED: 1 - means[ERROR] / means[LENGTH], FROZEN: 0.0}
+
+
+def motion_line(values: Mapping[str, float], *, run: Path, step: int, withheld: int) -> str | None:
+    """What to tell the user about a validation that predicts ``withheld`` frames.
+
+    Why there is no score is said only at step 0. Later steps read that step's score from ``run``.
+    """
+    if is_in_overfitting_test(run):
+        return None
+    if POSITION in values:
+        return (
+            f"validation at step {step:,}: PSNR {values['psnr']:.1f} dB, and the predicted ball "
+            f"errs by {values[POSITION]:.2f} pixels (frozen frame: {values[FROZEN_POSITION]:.2f})"
+        )
+    if EXPLAINED in values:
+        lines = read_metrics(run, "held_out") if step else []
+        start = [line[EXPLAINED] for line in lines if line["step"] == 0 and EXPLAINED in line]
+        beside = f"step 0: {start[0]:z.2f}, " if start else ""
+        return (
+            f"validation at step {step:,}: PSNR {values['psnr']:.1f} dB, and the prediction "
+            f"explains {values[EXPLAINED]:z.2f} of the motion ({beside}frozen frame: 0)"
+        )
+    if step:
+        return None
+    why = (
+        f"it needs {LAST + 1} withheld frames, and held_out.frames leaves {withheld}"
+        if withheld <= LAST
+        else "nothing moves in the held-out clips"
+    )
+    return f"validation does not measure the motion that the prediction explains: {why}"

@@ -1,0 +1,124 @@
+"""A Transformer gets tiles of the size of its training crops, or a warning."""
+
+import warnings
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import torch
+
+from pvvae.autoencoder import Autoencoder
+from pvvae.autoencoder.tiling import (
+    TiledBackbone,
+    Tiling,
+    trained_tiling,
+    trial_pattern,
+    with_tile_key,
+)
+from pvvae.errors import ConfigError
+from pvvae.pretrained.runs import load_vae
+
+SIZES = ((64, 64), (64, 128), (96, 48))
+WIDE = torch.rand(2, 3, 5, 32, 112, generator=torch.Generator().manual_seed(0)) * 2 - 1
+
+
+def vit() -> Autoencoder:
+    return Autoencoder.from_pretrained("box:vit", torch_dtype=torch.float32).requires_grad_(False)
+
+
+@pytest.mark.parametrize(
+    ("frame", "tiling"),
+    [
+        ((64, 128), None),
+        ((90, 40), None),
+        ((720, 1280), Tiling(size=64, width=128, overlap=16)),
+        ((32, 1280), Tiling(size=64, width=128, overlap=16)),
+        ((1280, 48), Tiling(size=96, width=48, overlap=8)),
+        ((96, 128), Tiling(size=64, width=128, overlap=16)),  # each side was seen, but not both
+    ],
+)
+def test_the_tile_is_the_training_size_that_covers_most_of_the_frame(frame, tiling):
+    assert trained_tiling(vit().backbone, SIZES, frame) == tiling
+
+
+def test_a_cnn_needs_no_tiles():
+    cnn = Autoencoder.from_pretrained("box:cnn")
+    assert cnn.config.trained_sizes == ((64, 64),)
+    assert trained_tiling(cnn.backbone, SIZES, (720, 1280)) is None
+
+
+def test_enable_tiling_takes_the_training_size_and_says_so(capsys):
+    model = vit()
+    model.enable_tiling(64, 16)
+    wider = WIDE[:1].repeat(1, 1, 1, 1, 3)
+    expected = model(wider).sample
+    model.enable_tiling()
+    assert "tiles of 64x64 that overlap by 16" in capsys.readouterr().err
+    assert torch.equal(model(wider).sample, expected)
+    model.enable_tiling(overlap=128)  # this fitted the former default of 32 cells
+    assert model._tiling_for(64, 512) == Tiling(size=64, overlap=32)
+
+
+@pytest.mark.parametrize(
+    ("name", "frame", "is_tiled"),
+    [
+        ("vit", (128, 128), False),
+        ("vit", (64, 320), True),
+        ("lapped_vit", (128, 256), False),
+        ("balls", (64, 64), True),  # it cannot reconstruct the trial pattern at all
+    ],
+)
+def test_default_tiles_are_used_only_where_they_help(name, frame, is_tiled):
+    model = Autoencoder.from_pretrained(f"box:{name}").requires_grad_(False)
+    model.disable_tiling()
+    z = model.encode(trial_pattern(1, frame)).latent_dist.mean
+    whole = model.decode(z).sample
+    model.enable_tiling()
+    assert torch.equal(model.decode(z).sample, whole) != is_tiled
+
+
+@pytest.mark.parametrize("method", ["encode", "decode"])
+def test_whole_frames_that_are_too_large_are_warned_of_once(method):
+    model, quiet = vit(), vit()
+    quiet.disable_tiling()
+    given = WIDE if method == "encode" else torch.zeros(1, 24, 1, 4, 14)
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        model(WIDE[..., :64])
+        quiet(WIDE)
+        assert not caught
+        for _ in range(2):
+            getattr(model, method)(given)
+    (warning,) = caught
+    assert "32x112 exceed this Transformer's training crops of 64x64" in str(warning.message)
+    assert "enable_tiling()" in str(warning.message)
+    assert warning.filename == __file__
+
+
+def test_an_export_without_sizes_says_so(tmp_path):
+    model = vit()
+    Autoencoder(model.vae, replace(model.config, trained_sizes=())).save_pretrained(tmp_path)
+    with pytest.warns(UserWarning, match="does not record the size of its training crops"):
+        Autoencoder.from_pretrained(tmp_path).enable_tiling()
+    with pytest.raises(ConfigError, match=r"^tile: this Transformer does not record"):
+        with_tile_key(model.vae, str(tmp_path), "trained", frame=(32, 112))
+
+
+def test_a_stage_s_key_warns_or_tiles(capsys):
+    vae = load_vae(Path("box:vit"))
+    assert with_tile_key(vae, "box:vit", None, frame=(64, 64)) is vae
+    assert with_tile_key(vae, "box:vit", "trained", frame=(64, 64)) is vae
+    assert capsys.readouterr().err == ""
+    assert with_tile_key(vae, "box:vit", None, frame=(32, 112)) is vae
+    assert "set tile=trained" in capsys.readouterr().err
+    tiled = with_tile_key(vae, "box:vit", "trained", frame=(32, 112))
+    assert isinstance(tiled.backbone, TiledBackbone)
+    model = vit()
+    model.enable_tiling(64, 16)
+    torch.testing.assert_close(tiled(WIDE)[0], model(WIDE).sample)
+    predicted = model.predict(WIDE[:, :, :1], 5).sample
+    torch.testing.assert_close(tiled(WIDE, 1)[0], predicted)
+    each = tiled(WIDE, torch.tensor([1, 0]))[0]
+    torch.testing.assert_close(each[0], predicted[0], rtol=1e-4, atol=1e-4)
+    with pytest.raises(ConfigError, match=r"^tile: .*multiple of 8, got 60"):
+        with_tile_key(vae, "box:vit", 60, frame=(32, 112))

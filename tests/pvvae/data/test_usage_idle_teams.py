@@ -1,0 +1,43 @@
+"""Who gives a run more processes than are of use is told so."""
+
+import pytest
+
+from pvvae import distributed
+from pvvae.data.schedule import Bucket, Schedule
+from pvvae.data.usage import enough_teams, say_idle
+
+SMALL, LARGE = (
+    Bucket(frames=17, height=side, width=side, batch=batch) for side, batch in ((32, 4), (64, 1))
+)
+
+
+def schedule(*buckets: Bucket) -> Schedule:
+    return Schedule(buckets, slots=16, steps=20, num_samples=1, seed=0)
+
+
+@pytest.mark.parametrize(
+    ("buckets", "teams", "enough"),
+    [
+        ((SMALL, LARGE), 16, 16),
+        ((SMALL, LARGE), 48, 16),  # a large clip is as much as a slot of small ones
+        ((SMALL,), 64, 64),
+        ((SMALL,), 48, 32),  # two clips each
+        ((SMALL,), 24, 24),  # three clips each, as with 22: hardly fewer
+        ((SMALL,), 1, 1),
+    ],
+)
+def test_as_many_as_make_a_step_shorter(
+    buckets: tuple[Bucket, ...], teams: int, enough: int
+) -> None:
+    assert enough_teams(schedule(*buckets), teams) == enough
+
+
+@pytest.mark.parametrize(("processes", "said"), [(32, ""), (96, "96 processes: ")])
+def test_one_line_says_so(
+    processes: int, said: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(distributed, "world_size", lambda: processes)
+    say_idle(schedule(SMALL), team=2)
+    told = capsys.readouterr().err
+    assert told.startswith(said)
+    assert ("as much to do in a step as with 64 " in told) == bool(said)
