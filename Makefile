@@ -127,7 +127,7 @@ browser-core:
 browser: $(READY)
 	@command -v chromium google-chrome >/dev/null || apt-get install -y -qq chromium >/dev/null
 	@$(BIN)/python -c "import playwright" 2>/dev/null || $(BIN)/pip install -q playwright==1.66.1
-	@$(BIN)/pytest -m browser $(PAGES) tests/pvvae/report/test_in_browser.py
+	@$(BIN)/pytest -m browser $(PAGES) tests/pvvae/workflows/report/test_in_browser.py
 
 # Kills a run fifty times. It takes long, and continues where it was stopped.
 soak: $(READY)

@@ -21,10 +21,10 @@ setup(
     package_dir={"launchers.configs": "configs"},  # by itself the name is another project's
     package_data={
         "arch": ["aliases.toml"],
-        "pvvae.study.spec": ["*.json"],
+        "pvvae.workflows.study.spec": ["*.json"],
         "launchers.configs": ["**/*.yaml"],
         "pvvae.pretrained": ["models/*", "models/*/*", "models/*/*/*"],
-        "pvvae.report": ["*.css", "*.html", "*.js"],
+        "pvvae.workflows.pages": ["*.css", "*.js"],
         "launchers": ["slurm.sbatch"],
     },
     install_requires=[

@@ -7,7 +7,7 @@ if TYPE_CHECKING:
 
     from tqdm import tqdm
 
-    from pvvae.data.packing.report import PackReport
+    from pvvae.workflows.prepare.report import PackReport
 
 
 def shown(work: "Callable[[Callable[[int, int], None]], PackReport]", *, notice: str = "") -> int:

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any
 
 from launchers.packing_options import SHORT_SIDE
 from pvvae import config as codec
-from pvvae.data.packing.settings import PackSettings
 from pvvae.errors import ConfigError
+from pvvae.workflows.prepare.settings import PackSettings
 
 if TYPE_CHECKING:
-    from pvvae.data.packing.headers import Header
+    from pvvae.workflows.prepare.headers import Header
 
 AN_HOUR = 1.6e11
 """Pixels that one core packs in an hour, 45 minutes of 1920 x 1080 at 30 frames a second. Ours:

@@ -14,8 +14,13 @@ from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.denoiser.latte_latents import latte_scale, latte_vae
 from pvvae.denoiser.rollout import check_window, frames_of
 from pvvae.errors import ConfigError
-from pvvae.planning.denoiser_rehearsal import PAPER_GRID, latent_bucket
-from pvvae.planning.encoding_and_sampling import (
+from pvvae.pretrained.box import located
+from pvvae.pretrained.denoisers import denoiser_config, generator_facts, holds_denoiser
+from pvvae.pretrained.vae_folder import is_published
+from pvvae.pretrained.vae_source import fresh_vae
+from pvvae.run.folder import is_run, run_of
+from pvvae.workflows.plan.denoiser_rehearsal import PAPER_GRID, latent_bucket
+from pvvae.workflows.plan.encoding_and_sampling import (
     ItemPlan,
     Part,
     decoding,
@@ -23,13 +28,8 @@ from pvvae.planning.encoding_and_sampling import (
     encoding,
     prompting,
 )
-from pvvae.planning.plan import Machines
-from pvvae.planning.vae_rehearsal import META
-from pvvae.pretrained.box import located
-from pvvae.pretrained.denoisers import denoiser_config, generator_facts, holds_denoiser
-from pvvae.pretrained.vae_folder import is_published
-from pvvae.pretrained.vae_source import fresh_vae
-from pvvae.run.folder import is_run, run_of
+from pvvae.workflows.plan.plan import Machines
+from pvvae.workflows.plan.vae_rehearsal import META
 from stages import extract_latents, generate, program
 
 MOMENTS, HALF = 2, 2

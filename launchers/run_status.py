@@ -22,9 +22,9 @@ from pvvae.run.declarations import stage_order
 from pvvae.run.folder import NewestMetrics, is_finished, read_config, runs_below
 from pvvae.run.outdated import why_outdated
 from pvvae.run.progress import FILE, ItemProgress
-from pvvae.study.outcomes import is_any_complete
-from pvvae.study.runs.journal import FILE as JOURNAL
-from pvvae.study.runs.journal import Attempt, Journal
+from pvvae.workflows.study.outcomes import is_any_complete
+from pvvae.workflows.study.runs.journal import FILE as JOURNAL
+from pvvae.workflows.study.runs.journal import Attempt, Journal
 
 ReadConfig = Callable[[Path], dict[str, Any]]
 KEYS = re.compile(r"^(stage|steps): (\w+)$", re.MULTILINE)

@@ -22,7 +22,7 @@ from pvvae.run.folder import is_finished, read_config, read_metrics, runs_below
 if TYPE_CHECKING:
     from polars import DataFrame
 
-    from pvvae.metrics.joint_law import JointLaw
+    from pvvae.workflows.study.scaling.joint_law import JointLaw
 
 Row = dict[str, Any]
 
@@ -76,7 +76,7 @@ def fit_scaling_law(table: Any, *, size: str, data: str, loss: str) -> "JointLaw
     """
     import numpy as np
 
-    from pvvae.metrics.joint_law import PARAMETERS, fit_joint_law
+    from pvvae.workflows.study.scaling.joint_law import PARAMETERS, fit_joint_law
 
     names = {"size": size, "data": data, "loss": loss}
     columns = {key: _positive(table, name, key=key) for key, name in names.items()}

@@ -8,15 +8,15 @@ from arch.ranges import Count, Positive, Range, Share, Workers
 from pvvae import distributed
 from pvvae.config import check_ranges
 from pvvae.data.clip_shape import ClipShape
-from pvvae.data.crop_shards import crop_parts, index_crops, write_crops
 from pvvae.data.held_out import HeldOutClips, held_out_clips
 from pvvae.data.overlap import say_if_validated_on_training
 from pvvae.data.random_crops import RandomCrops
 from pvvae.errors import ConfigError
-from pvvae.evaluation.moving_camera import cramped, no_room, with_room
 from pvvae.run.interface import Input, Interface
 from pvvae.run.items import ResumableItems
 from pvvae.run.run import Run, RunConfig
+from pvvae.workflows.evaluate.stage import cramped, no_room, with_room
+from pvvae.workflows.prepare.crop_shards import crop_parts, index_crops, write_crops
 
 
 @Interface(

@@ -12,17 +12,10 @@ import torch
 from arch.ranges import Count, Positive
 from pvvae import distributed
 from pvvae.config.reading import read_object
-from pvvae.data.evaluation.clip_set import EvaluationClips
 from pvvae.data.read_ahead import read_all
 from pvvae.data.video.pixels import to_pixels
 from pvvae.denoiser.samples import find_samples, read_labels, read_sample
 from pvvae.errors import ConfigError
-from pvvae.evaluation import nearest_clips
-from pvvae.evaluation.generation_controls import Controls
-from pvvae.evaluation.judges import Judges, distance
-from pvvae.evaluation.learned_clips import LearnedClips, learned_clips
-from pvvae.evaluation.stage import EvaluationConfig, finish_with_results
-from pvvae.metrics import steadiness
 from pvvae.metrics.fvd import FVD, KnownFeatures
 from pvvae.metrics.inception_score import C3D, I3D_K400, Classifier, InceptionScore
 from pvvae.metrics.plugin_scorer import PluginScorer
@@ -36,6 +29,13 @@ from pvvae.run.items import ItemResults, ItemRow, ResumableItems
 from pvvae.run.progress import say
 from pvvae.run.run import Run
 from pvvae.toy import tracking
+from pvvae.workflows.evaluate import judges as judges_module
+from pvvae.workflows.evaluate import nearest_clips
+from pvvae.workflows.evaluate.clip_set import EvaluationClips
+from pvvae.workflows.evaluate.generation_controls import Controls
+from pvvae.workflows.evaluate.judges import Judges, distance
+from pvvae.workflows.evaluate.nearest_clips import LearnedClips, learned_clips
+from pvvae.workflows.evaluate.stage import EvaluationConfig, finish_with_results
 
 PREFIXES = {
     "sample": "",
@@ -84,7 +84,7 @@ class Config(EvaluationConfig):
     controls: bool = False
     """Also measure FVD at step 0, of reconstructions and against held-out clips, and find the first
     samples' nearest training clips. I3D then processes up to 2.5 times as many clips."""
-    steadiness: bool | None = None
+    judges_module: bool | None = None
     """Whether to measure the steadiness and speed of the samples' motion; null is false."""
 
     def __post_init__(self) -> None:
@@ -113,9 +113,9 @@ def run(config: Config) -> None:
                 f"set height={height} width={width}"
             )
         config.check_length(frames, where="samples")
-        if config.steadiness and frames < steadiness.LEAST_FRAMES:
+        if config.steadiness and frames < judges_module.LEAST_FRAMES:
             raise ConfigError(
-                f"steadiness: needs samples of {steadiness.LEAST_FRAMES} frames or more, "
+                f"steadiness: needs samples of {judges_module.LEAST_FRAMES} frames or more, "
                 f"got {frames}; set steadiness=false"
             )
         c3d, judges = _c3d(config), Judges(config.judges or (), device=distributed.device())
@@ -225,7 +225,7 @@ def _measure(
                 if kind not in row:
                     row[kind] = videos.features_of(one)
                 if config.steadiness:
-                    row[f"{kind}_velocities"] = steadiness.velocities(one)
+                    row[f"{kind}_velocities"] = judges_module.velocities(one)
                 if config.metrics:
                     row |= plugins.row(to_pixels(one), prefix=PREFIXES[kind])
             if real.shows_balls:
@@ -295,7 +295,7 @@ def _results(
     }
     if config.steadiness:
         metrics |= _steadiness(rows, seed=config.seed)
-        protocol["steadiness"] = steadiness.STEADINESS_PROTOCOL
+        protocol["steadiness"] = judges_module.STEADINESS_PROTOCOL
     if real.shows_balls:
         metrics |= _exact_scores(rows, seed=config.seed)
         protocol["balls"] = tracking.PROTOCOL
@@ -329,7 +329,7 @@ def _steadiness(rows: Sequence[ItemRow], *, seed: int) -> dict[str, Value]:
     metrics: dict[str, Value] = {}
     for kind, prefix in PREFIXES.items():
         if found := [row[key] for row in rows if (key := f"{kind}_velocities") in row]:
-            scores = steadiness.steadiness_and_speed(torch.cat(found), seed=seed)
+            scores = judges_module.steadiness_and_speed(torch.cat(found), seed=seed)
             metrics |= {prefix + name: value for name, value in scores.items()}
     return metrics
 

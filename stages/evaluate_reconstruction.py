@@ -14,23 +14,13 @@ from pvvae import distributed
 from pvvae.autoencoder.tiling import TiledBackbone, TileKey, with_tile_key
 from pvvae.config.reading import read_object
 from pvvae.data.clip_shape import ClipRate
-from pvvae.data.evaluation.clip_set import EvaluationClips
 from pvvae.data.held_out import HeldOutClips
 from pvvae.data.latents.metadata import encoder_digest
 from pvvae.data.overlap import say_if_trained_on
 from pvvae.data.read_ahead import read_all
 from pvvae.data.video.pixels import to_pixels, to_uint8
 from pvvae.errors import ConfigError
-from pvvae.evaluation.artefact_probes import ArtefactProber, default_clips
-from pvvae.evaluation.judges import Judges
-from pvvae.evaluation.reconstruction import JUDGE, PCA, UNTRAINED, Examiner, Summary, summarise
-from pvvae.evaluation.stage import EvaluationConfig, finish_with_results
-from pvvae.evaluation.temporal_fvd import check_inner_frames
-from pvvae.evaluation.timing.load import Load, spread
-from pvvae.evaluation.timing.speed import Rounds, time_in_turn
 from pvvae.files import write_array
-from pvvae.metrics.artefacts.summary import KEY as ARTEFACTS
-from pvvae.metrics.artefacts.summary import sentences, summarise_rows
 from pvvae.metrics.lpips import check_side
 from pvvae.metrics.per_frame import to_unit
 from pvvae.metrics.pixel_errors import frame_psnr
@@ -49,6 +39,23 @@ from pvvae.run.items import ItemResults, ItemRow, ResumableItems
 from pvvae.run.progress import progress, say
 from pvvae.run.run import Run
 from pvvae.vae.step_zero import untrained_vae
+from pvvae.workflows.artefacts.probes import ArtefactProber, default_clips
+from pvvae.workflows.artefacts.summary import KEY as ARTEFACTS
+from pvvae.workflows.artefacts.summary import sentences, summarise_rows
+from pvvae.workflows.evaluate.clip_set import EvaluationClips
+from pvvae.workflows.evaluate.judges import Judges
+from pvvae.workflows.evaluate.reconstruction import (
+    JUDGE,
+    PCA,
+    UNTRAINED,
+    Examiner,
+    Summary,
+    check_inner_frames,
+    summarise,
+)
+from pvvae.workflows.evaluate.stage import EvaluationConfig, finish_with_results
+from pvvae.workflows.evaluate.timing.rounds import Load, spread
+from pvvae.workflows.evaluate.timing.speed import Rounds, time_in_turn
 
 ROUNDS = Rounds(warmup=2, timed=5)
 """A rough timing of one clip. Table 2's ISpeed comes from stage measure_reconstruction."""

@@ -40,8 +40,6 @@ from pvvae.denoiser.sampling import Done, Generation, Labels, Prompts, training_
 from pvvae.distributed.micro_batches import check_sharing, check_teams
 from pvvae.engine import KernelFlags, compile_whole, share_clips
 from pvvae.errors import ConfigError, said_of
-from pvvae.evaluation import nearest_clips
-from pvvae.evaluation.learned_clips import LearnedClips
 from pvvae.files import write_array, write_json
 from pvvae.pretrained.vae_source import check_trained
 from pvvae.run.fingerprints import digest_of
@@ -49,6 +47,8 @@ from pvvae.run.interface import Input, Interface
 from pvvae.run.items import BackgroundWorker, ResumableItems
 from pvvae.run.progress import say
 from pvvae.run.run import Run, RunConfig
+from pvvae.workflows.evaluate import nearest_clips
+from pvvae.workflows.evaluate.nearest_clips import LearnedClips
 
 
 @Interface(

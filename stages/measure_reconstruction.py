@@ -6,18 +6,22 @@ from statistics import fmean
 import torch
 
 from pvvae import distributed
-from pvvae.evaluation.stage import finish_with_results
-from pvvae.evaluation.timing.load import Load, spread
-from pvvae.evaluation.timing.protocol import SPEED_INPUTS, SpeedConfig
-from pvvae.evaluation.timing.speed import peak_bytes, time_in_turn
 from pvvae.run.interface import Interface
 from pvvae.run.run import Run
+from pvvae.workflows.evaluate.stage import finish_with_results
+from pvvae.workflows.evaluate.timing.rounds import Load, spread
+from pvvae.workflows.evaluate.timing.speed import (
+    SPEED_INPUTS,
+    SpeedConfig,
+    peak_bytes,
+    time_in_turn,
+)
 
 
 @Interface(inputs=SPEED_INPUTS, output="reconstruction_speed", hardware="one_process")
 @dataclass(frozen=True, kw_only=True)
 class Config(SpeedConfig):
-    """See :class:`pvvae.evaluation.timing.protocol.SpeedConfig`."""
+    """See :class:`pvvae.workflows.evaluate.timing.speed.SpeedConfig`."""
 
 
 def run(config: Config) -> None:

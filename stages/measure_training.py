@@ -1,6 +1,6 @@
 """TSpeed and TMem of Table 1: speed and memory of Latte's training step, frozen encoder included.
 
-We infer that the paper's step includes the encoder (:mod:`pvvae.evaluation.timing.latte_steps`), so
+We infer that the paper's step includes the encoder (:mod:`pvvae.workflows.evaluate.timing.latte_steps`), so
 the step without it is measured too.
 """
 
@@ -16,21 +16,19 @@ from pvvae import distributed
 from pvvae.engine import EngineConfig
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import said_of
-from pvvae.evaluation.stage import finish_with_results
-from pvvae.evaluation.timing.interleaving import interleaved, timed
-from pvvae.evaluation.timing.latte_steps import (
+from pvvae.run.interface import Interface
+from pvvae.run.progress import progress
+from pvvae.run.run import Run
+from pvvae.workflows.evaluate.stage import finish_with_results
+from pvvae.workflows.evaluate.timing.latte_steps import (
     LatteSteps,
     PeakMemory,
     cached,
     encoded,
     noise_like_latents,
 )
-from pvvae.evaluation.timing.load import Load, spread
-from pvvae.evaluation.timing.protocol import SPEED_INPUTS, SpeedConfig
-from pvvae.evaluation.timing.speed import Rounds, now
-from pvvae.run.interface import Interface
-from pvvae.run.progress import progress
-from pvvae.run.run import Run
+from pvvae.workflows.evaluate.timing.rounds import Load, interleaved, spread, timed
+from pvvae.workflows.evaluate.timing.speed import SPEED_INPUTS, Rounds, SpeedConfig, now
 
 FIRST_STEPS = 2
 """Steps before memory is measured, since the first one allocates the optimizer's state."""

@@ -9,16 +9,7 @@ import numpy as np
 
 from arch.ranges import Count, Pixels, Positive, Range
 from pvvae import distributed
-from pvvae.data.packing.clip_crops import LARGER, MovingClip
-from pvvae.data.packing.layouts.find import find_any
-from pvvae.data.packing.moving_clips import MOST_CLIPS, MOST_VIDEOS, moving_clips
-from pvvae.data.packing.pack import pack
-from pvvae.data.packing.sample_videos import sample_videos
-from pvvae.data.packing.settings import PackSettings
-from pvvae.data.packing.sources import FoundSources, Source
-from pvvae.data.picked_clips import PickedClips
 from pvvae.data.shards.index import PACKED_INDEX
-from pvvae.data.toy_shards import BALLS_FPS
 from pvvae.data.video.crops import crop_resize
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
@@ -26,6 +17,20 @@ from pvvae.run.interface import Input, Interface
 from pvvae.run.progress import say
 from pvvae.run.run import Run, RunConfig
 from pvvae.toy.shapes import BALLS, ball_clips
+from pvvae.workflows.prepare.easy_clips import (
+    LARGER,
+    MOST_CLIPS,
+    MOST_VIDEOS,
+    MovingClip,
+    PickedClips,
+    moving_clips,
+)
+from pvvae.workflows.prepare.layouts.find import find_any
+from pvvae.workflows.prepare.pack import pack
+from pvvae.workflows.prepare.sample_videos import sample_videos
+from pvvae.workflows.prepare.settings import PackSettings
+from pvvae.workflows.prepare.sources import FoundSources, Source
+from pvvae.workflows.prepare.toy_shards import BALLS_FPS
 
 FEWEST = 3
 """Two clips to tell apart, and one for the stages to validate on."""

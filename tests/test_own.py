@@ -5,12 +5,12 @@ from dataclasses import replace
 
 import pytest
 
-from pvvae.planning import FRACTION
-from pvvae.planning.measure import memory_of
-from pvvae.planning.plan import Machines, make_plan
-from pvvae.planning.stage import stage_of
-from pvvae.planning.states import FP32, states
 from pvvae.training.monitoring.throughput import DEVICES, device_named, usable
+from pvvae.workflows.plan import FRACTION
+from pvvae.workflows.plan.counting import memory_of
+from pvvae.workflows.plan.plan import Machines, make_plan
+from pvvae.workflows.plan.stage import stage_of
+from pvvae.workflows.plan.states import FP32, states
 from stages import decoder_finetune, program
 from tests.tiny import CONFIGS
 

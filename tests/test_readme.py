@@ -27,7 +27,7 @@ from pvvae.vae.config import VAETrainingConfig
 from stages import program
 from tests.documented import PAGES, ROOT, Typed, commands, make_world
 from tests.processes import run_python
-from tests.pvvae.report.conftest import write_run
+from tests.pvvae.workflows.report.conftest import write_run
 
 COMMANDS = commands()
 GUIDES = (

@@ -9,8 +9,8 @@ from scipy import stats
 
 from launchers import cli
 from launchers.studies.request import read
-from pvvae.study.outcomes import read_outcomes
-from pvvae.study.runs.gathering import stale_cells
+from pvvae.workflows.study.outcomes import read_outcomes
+from pvvae.workflows.study.runs.gathering import stale_cells
 from tests.processes import ROOT
 from tests.stored_pages import changes
 

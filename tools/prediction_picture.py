@@ -12,14 +12,14 @@ from pathlib import Path
 import numpy as np
 import torch
 
-from pvvae.data.packing.sample_videos import BUNNY, CITY
 from pvvae.data.video.crops import MIN_SCALE, Crop, write_between
 from pvvae.data.video.video import Frames, read_video
-from pvvae.evaluation.futures import predicted, repeated
-from pvvae.lab.demo.clips import FRAMES, OBSERVED
-from pvvae.lab.demo.pictures import PREDICTED, write_rows
 from pvvae.pretrained.runs import load_vae
 from pvvae.pretrained.vae_source import fresh_vae
+from pvvae.workflows.evaluate.futures import predicted, repeated
+from pvvae.workflows.lab.demo.clips import FRAMES, OBSERVED
+from pvvae.workflows.lab.demo.pictures import PREDICTED, write_rows
+from pvvae.workflows.prepare.sample_videos import BUNNY, CITY
 
 SIDE = 32
 """The side of the crops that ``size=mini`` trains on."""

@@ -12,13 +12,18 @@ import cv2
 import numpy as np
 import torch
 
-from pvvae.data.evaluation.clip_set import evaluation_clips
 from pvvae.data.video.video import Frames
-from pvvae.evaluation.judges import MOTION, Judges, distance
 from pvvae.metrics.fvd import FVD
 from pvvae.metrics.i3d import SIDE
 from pvvae.metrics.results import Value
-from pvvae.metrics.steadiness import steadiness_and_speed, velocities
+from pvvae.workflows.evaluate.clip_set import evaluation_clips
+from pvvae.workflows.evaluate.judges import (
+    MOTION,
+    Judges,
+    distance,
+    steadiness_and_speed,
+    velocities,
+)
 
 BLUR = 1 / 64
 """Standard deviation of the blur, as a share of the frame's height."""

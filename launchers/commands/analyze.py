@@ -196,10 +196,9 @@ def add(commands: "Commands") -> None:
 def _latents(arguments: argparse.Namespace) -> int:
     claim_pages(arguments, "analyze latents", ["index.html", "analysis.json", "pictures"])
 
-    from pvvae.lab.analysis.latents import analyse_latents, forget
-    from pvvae.lab.report.latents.components import component_pictures
-    from pvvae.lab.report.latents.page import text_table, write_page
-    from pvvae.lab.report.latents.pictures import pictures, write_pictures
+    from pvvae.workflows.lab.latents.analysis import analyse_latents, forget
+    from pvvae.workflows.lab.latents.page import text_table, write_page
+    from pvvae.workflows.lab.latents.pictures import component_pictures, pictures, write_pictures
 
     sources = vaes_of(arguments)
     clips = clips_of(arguments)
@@ -220,10 +219,9 @@ def _latents(arguments: argparse.Namespace) -> int:
 def _prediction(arguments: argparse.Namespace) -> int:
     claim_pages(arguments, "analyze prediction", ["index.html", "analysis.json", "films"])
 
-    from pvvae.lab.analysis.latents import forget
-    from pvvae.lab.analysis.prediction import analyse_prediction
-    from pvvae.lab.report.prediction.films import films, write_films
-    from pvvae.lab.report.prediction.page import text_table, write_page
+    from pvvae.workflows.lab.latents.analysis import forget
+    from pvvae.workflows.lab.prediction.analysis import analyse_prediction
+    from pvvae.workflows.lab.prediction.page import films, text_table, write_films, write_page
 
     sources = vaes_of(arguments)
     clips = clips_of(arguments)
@@ -245,7 +243,7 @@ def _paths(arguments: argparse.Namespace) -> int:
 
     from pvvae.denoiser.rectified_flow import SamplerConfig
     from pvvae.files import write_json
-    from pvvae.lab.analysis.paths import analyse_paths
+    from pvvae.workflows.lab.latents.sampling_paths import analyse_paths
 
     found = analyse_paths(
         dict(zip(labels, arguments.runs, strict=True)),
@@ -267,8 +265,8 @@ def _paths(arguments: argparse.Namespace) -> int:
 
 
 def _predictors(arguments: argparse.Namespace) -> int:
-    from pvvae.lab.report.predictors.page import FILE, PAGE, predictors, text_table, write_page
-    from pvvae.lab.study.predictor_runs import gather
+    from pvvae.workflows.lab.predictors.analysis import gather
+    from pvvae.workflows.lab.predictors.page import FILE, PAGE, predictors, text_table, write_page
 
     if arguments.out.is_file():
         raise ConfigError(f"--out: {arguments.out} is a file; name a folder")

@@ -124,7 +124,7 @@ def add(commands: "Commands") -> None:
 
 def _samples(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out)
-    from pvvae.data.packing.sample_videos import pack_sample_videos
+    from pvvae.workflows.prepare.sample_videos import pack_sample_videos
 
     return shown(
         lambda on_progress: pack_sample_videos(
@@ -157,7 +157,7 @@ def _contents(index: "ShardIndex") -> list[str]:
     """What there is, class by class."""
     import numpy as np
 
-    from pvvae.data.packing.report import reject_lines
+    from pvvae.workflows.prepare.report import reject_lines
 
     size = sum(shard.size for shard in index.shards)
     sizes = {

@@ -16,9 +16,9 @@ if TYPE_CHECKING:
     from pvvae.data.clips import DataConfig
     from pvvae.data.schedule import MoreData
     from pvvae.data.shards.index import ShardIndex
-    from pvvae.planning.compute import SlotFlops
-    from pvvae.planning.stage import Stage
-    from pvvae.report.data_set.buckets import PricedBucket
+    from pvvae.workflows.plan.compute import SlotFlops
+    from pvvae.workflows.plan.stage import Stage
+    from pvvae.workflows.report.data_set import PricedBucket
 
 MORE = """\
 examples:
@@ -68,8 +68,7 @@ def _run(arguments: argparse.Namespace) -> int:
     made_by = f"pvvae data inspect of {_place(arguments.folder)}"
     claim_folder(arguments.out, made_by, names=["index.html"], overwrite=arguments.overwrite)
 
-    from pvvae.report.data_set.facts import data_facts_of
-    from pvvae.report.data_set.page import write_page
+    from pvvae.workflows.report.data_set import data_facts_of, write_page
 
     folders = {Path(folder).name: folder for folder in _sides(arguments.folder)}
     arguments.sides = shlex.join(
@@ -119,10 +118,10 @@ def _priced(path: Path) -> "tuple[DataConfig, list[PricedBucket], str]":
         ConfigError: if the config trains on no clips.
     """
     from pvvae.errors import ConfigError
-    from pvvae.planning.compute import slot_flops
-    from pvvae.planning.stage import stage_of
-    from pvvae.report.data_set.buckets import PricedBucket
     from pvvae.vae.config import VAETrainingConfig
+    from pvvae.workflows.plan.compute import slot_flops
+    from pvvae.workflows.plan.stage import stage_of
+    from pvvae.workflows.report.data_set import PricedBucket
     from stages import decoder_finetune, program
 
     _, config = program.load(path, [])
@@ -139,8 +138,8 @@ def _priced(path: Path) -> "tuple[DataConfig, list[PricedBucket], str]":
 
 def _balance(stage: "Stage", flops: "list[SlotFlops]") -> str:
     """How evenly FLOPs lie on as many processes as can share the slots whole."""
-    from pvvae.planning.compute import step_flops
-    from pvvae.report.data_set.buckets import balance
+    from pvvae.workflows.plan.compute import step_flops
+    from pvvae.workflows.report.data_set import balance
 
     processes = stage.slots * stage.team
     own, one_bucket = (

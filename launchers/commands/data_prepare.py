@@ -18,8 +18,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from launchers.arguments import Commands
-    from pvvae.data.packing.forecast import Forecast
-    from pvvae.data.packing.headers import Header
+    from pvvae.workflows.prepare.forecast import Forecast
+    from pvvae.workflows.prepare.headers import Header
 
 COLUMNS = (
     "file",
@@ -33,7 +33,7 @@ COLUMNS = (
     "video",
     "caption",
 )
-"""What columns of a table can say; ``pvvae.data.packing.layouts.table.Columns`` says how."""
+"""What columns of a table can say; ``pvvae.workflows.prepare.layouts.table.Columns`` says how."""
 RULES = """\
 A folder's name is the class of the files in it. Identical files are never split between training
 and held-out data. To continue an interrupted command, run it again; it also adds new videos and
@@ -160,9 +160,9 @@ def _run(arguments: argparse.Namespace) -> int:
 
     from launchers.packing_settings import chosen_clips
     from launchers.recipe.listing import list_sources
-    from pvvae.data.packing.pack import pack
     from pvvae.distributed import visible_cores
     from pvvae.run.progress import PLACE, say
+    from pvvae.workflows.prepare.pack import pack
 
     if arguments.check == "headers":
         arguments.usual = {}  # cuts are only seen in frames; the report says so

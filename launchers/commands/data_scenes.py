@@ -113,10 +113,10 @@ def add_scenes(commands: "Commands") -> None:
 
 def _draw_scenes(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out)
-    from pvvae.lab.scenes.pictures import packaged_pictures, pictures_in
-    from pvvae.lab.scenes.settings import KINDS, SceneSettings
-    from pvvae.lab.scenes.shards import SceneSet, write_scenes
     from pvvae.run.progress import progress
+    from pvvae.workflows.lab.scenes.pictures import packaged_pictures, pictures_in
+    from pvvae.workflows.lab.scenes.scene import KINDS, SceneSettings
+    from pvvae.workflows.lab.scenes.shards import SceneSet, write_scenes
 
     a = arguments
     height, width = rows_and_columns("--size", a.size)

@@ -85,7 +85,7 @@ def add_shapes(commands: "Commands") -> None:
 
 def _draw_shapes(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out)
-    from pvvae.data.toy_shards import write_shapes
+    from pvvae.workflows.prepare.toy_shards import write_shapes
 
     a = arguments
     size = f"{a.side} x {a.side} pixels"

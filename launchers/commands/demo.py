@@ -94,8 +94,8 @@ def _demo(arguments: argparse.Namespace) -> int:
 
 
 def _page(box: "Box", arguments: argparse.Namespace) -> int:
-    from pvvae.lab.demo.cast import cast_after, cast_of
-    from pvvae.lab.demo.page import demonstrate
+    from pvvae.workflows.lab.demo.networks import cast_after, cast_of
+    from pvvae.workflows.lab.demo.page import demonstrate
 
     began, out, after = time.monotonic(), arguments.out, arguments.after
     path = out / "index.html"
@@ -117,8 +117,8 @@ def _page(box: "Box", arguments: argparse.Namespace) -> int:
 
 
 def _pictures(box: "Box", arguments: argparse.Namespace) -> int:
-    from pvvae.lab.demo.cast import cast_of
-    from pvvae.lab.demo.pictures import NAMES, write_pictures
+    from pvvae.workflows.lab.demo.networks import cast_of
+    from pvvae.workflows.lab.demo.pictures import NAMES, write_pictures
 
     folder = arguments.pictures
     made_by = f"pvvae demo --pictures of {_named(arguments)}"

@@ -268,7 +268,7 @@ def _wanted(arguments: argparse.Namespace) -> "Wanted":
     from launchers.doctor.machine.config_requirements import wanted_by, with_plan
     from launchers.doctor.machine.devices import processes_here
     from launchers.planned_items import clip_encoder
-    from pvvae.planning import FRACTION
+    from pvvae.workflows.plan import FRACTION
     from stages import decoder_finetune, program
 
     _, config = program.load(arguments.config, arguments.overrides)

@@ -150,7 +150,7 @@ def add(commands: "Commands") -> None:
 def _flow(arguments: argparse.Namespace) -> int:
     claim_probe(arguments)
 
-    from pvvae.lab.analysis.probes.tasks import FlowTask
+    from pvvae.workflows.lab.probes.tasks import FlowTask
 
     sources = probed_sources(arguments)
     return report(sources, question_of(arguments, FlowTask()), arguments.out)
@@ -159,8 +159,8 @@ def _flow(arguments: argparse.Namespace) -> int:
 def _next_frame(arguments: argparse.Namespace) -> int:
     claim_probe(arguments)
 
-    from pvvae.lab.analysis.probes.features import frames_seen
-    from pvvae.lab.analysis.probes.tasks import NextFrameTask
+    from pvvae.workflows.lab.probes.features import frames_seen
+    from pvvae.workflows.lab.probes.tasks import NextFrameTask
 
     sources = probed_sources(arguments)
     observed = frames_seen([each[0] for each in sources], arguments.frames)
@@ -170,7 +170,7 @@ def _next_frame(arguments: argparse.Namespace) -> int:
 def _tracking(arguments: argparse.Namespace) -> int:
     claim_probe(arguments)
 
-    from pvvae.lab.analysis.probes.tracking_task import TrackingTask
+    from pvvae.workflows.lab.probes.tracking import TrackingTask
 
     sources = probed_sources(arguments)
     return report(sources, question_of(arguments, TrackingTask()), arguments.out)
@@ -179,10 +179,9 @@ def _tracking(arguments: argparse.Namespace) -> int:
 def _tracers(arguments: argparse.Namespace) -> int:
     claim_pages(arguments, "probe tracers", WRITTEN)
 
-    from pvvae.lab.analysis.latents import forget
-    from pvvae.lab.analysis.probes.traced_points import probe_tracers
-    from pvvae.lab.analysis.probes.tracer import TracerConfig
-    from pvvae.lab.report.probes.tracers import write_tracer_page
+    from pvvae.workflows.lab.latents.analysis import forget
+    from pvvae.workflows.lab.probes.pages import write_tracer_page
+    from pvvae.workflows.lab.probes.tracers import TracerConfig, probe_tracers
 
     sources, clips = vaes_of(arguments), clips_of(arguments)
     found = probe_tracers(

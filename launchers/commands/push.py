@@ -104,7 +104,7 @@ def _write_vae(arguments: argparse.Namespace, folder: Path) -> tuple[str, str]:
     """Fill ``folder`` with a VAE; its card, and the commit message."""
     from pvvae.autoencoder import Autoencoder
     from pvvae.pretrained.runs import checkpoint_of
-    from pvvae.report.model_card import model_card
+    from pvvae.workflows.report.model_cards import model_card
 
     run = arguments.run
     step = checkpoint_of(run, arguments.step).step
@@ -118,8 +118,8 @@ def _write_generator(arguments: argparse.Namespace, folder: Path) -> tuple[str, 
     """Fill ``folder`` with a generator's pipeline; its card, and the commit message."""
     from pvvae.denoiser.generator import export_generator, open_as_scored
     from pvvae.pretrained.runs import checkpoint_of
-    from pvvae.report.generator_card import generator_card
     from pvvae.run.folder import is_run
+    from pvvae.workflows.report.model_cards import generator_card
 
     a, generator = arguments, open_as_scored(arguments.run, vae=arguments.vae)
     run = Path(generator.name)

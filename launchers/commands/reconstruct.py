@@ -18,10 +18,10 @@ if TYPE_CHECKING:
     from launchers.arguments import Commands
     from pvvae.autoencoder.long_video import Frames, Rebuilder
     from pvvae.data.video.timeline import Timeline
-    from pvvae.metrics.artefacts.watcher import ArtefactWatcher
     from pvvae.model import PredictiveVAE
-    from pvvae.planning.reconstruction import Cuts, ReconstructionMemory
     from pvvae.pretrained.stored_facts import WeightFacts
+    from pvvae.workflows.artefacts.watcher import ArtefactWatcher
+    from pvvae.workflows.plan.reconstruction import Cuts, ReconstructionMemory
 
 EXAMPLE = """\
 examples:
@@ -105,7 +105,7 @@ def _reconstruct(arguments: argparse.Namespace) -> int:
         check_output(arguments.html, sources=[arguments.video], overwrite=arguments.overwrite)
 
     from pvvae.data.video.timeline import read_timeline
-    from pvvae.planning.reconstruction import Cuts, ReconstructionMemory
+    from pvvae.workflows.plan.reconstruction import Cuts, ReconstructionMemory
 
     timeline = read_timeline(arguments.video)  # to the end, so that damage costs no computation
     frame = _frame_size(arguments.video)
@@ -236,9 +236,9 @@ def _write(
 
     from pvvae.autoencoder.long_video import psnr_of_levels
     from pvvae.data.video.video import iterate_video, write_video
-    from pvvae.metrics.artefacts.watcher import ArtefactWatcher
     from pvvae.metrics.pixel_errors import flat_frames, inflation
     from pvvae.run.progress import progress
+    from pvvae.workflows.artefacts.watcher import ArtefactWatcher
 
     psnrs: list[float] = []
     flat: list[bool] = []
@@ -275,13 +275,13 @@ def _frame_size(video: Path) -> tuple[int, int]:
 
 
 def _report_artefacts(arguments: argparse.Namespace, watcher: "ArtefactWatcher") -> None:
-    from pvvae.metrics.artefacts.summary import of_video
+    from pvvae.workflows.artefacts.summary import of_video
 
     found = of_video(watcher)
     for sentence in found.sentences:
         print(sentence)
     if arguments.html is not None:
-        from pvvae.report.artefacts import write_artefact_page
+        from pvvae.workflows.artefacts.page_section import write_artefact_page
 
         write_artefact_page(arguments.html, found.facts, title=arguments.video.name)
         print(f"{arguments.html}: a crop or a plot of each artefact")

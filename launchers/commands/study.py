@@ -121,8 +121,8 @@ def _study(arguments: argparse.Namespace) -> int:
     from launchers.studies.show import plan_lines
     from pvvae.config.overrides import write_override
     from pvvae.files import can_write
-    from pvvae.study.answers.learning_rates import short_sweep_warnings
-    from pvvae.study.spec.expansion import RUNS
+    from pvvae.workflows.study.answers.learning_rates import short_sweep_warnings
+    from pvvae.workflows.study.spec.expansion import RUNS
 
     announce_successor(arguments.file)
     overrides = list(arguments.overrides)
@@ -193,9 +193,9 @@ def _without_stored(asked: "StudyRequest", file: TextIO) -> "StudyRequest":
     from dataclasses import replace
 
     from launchers.closing import counted
-    from pvvae.study.outcomes import OUTCOMES
-    from pvvae.study.runs.stored_cells import stored_cells
-    from pvvae.study.spec.expansion import Expansion
+    from pvvae.workflows.study.outcomes import OUTCOMES
+    from pvvae.workflows.study.runs.gathering import stored_cells
+    from pvvae.workflows.study.spec.expansion import Expansion
 
     stored = stored_cells(asked.study, asked.whole.cells)
     cells = tuple(cell for cell in asked.expansion.cells if cell.name not in stored)
@@ -232,7 +232,7 @@ def _shortcomings(asked: "StudyRequest", *, pilot: bool) -> list[str]:
     Raises:
         ConfigError: with the first reason, if the study is none of those.
     """
-    from pvvae.study.answers.answerable import inherited_shortcomings, is_released, shortcomings
+    from pvvae.workflows.study.answerable import inherited_shortcomings, is_released, shortcomings
 
     # --seeds may run a part of the file's seeds now, and the others later.
     found = shortcomings(asked.study, {*asked.study.seeds, *asked.reported.seeds})
@@ -251,8 +251,8 @@ def _fresh(asked: "StudyRequest", arguments: argparse.Namespace) -> "StudyReques
     """
     from dataclasses import replace
 
-    from pvvae.study.runs.gathering import stale_cells
-    from pvvae.study.spec.expansion import Expansion
+    from pvvae.workflows.study.runs.gathering import stale_cells
+    from pvvae.workflows.study.spec.expansion import Expansion
 
     stale = stale_cells(asked.study, asked.whole.cells)
     if not stale or arguments.rerun:
@@ -290,12 +290,12 @@ def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = Non
     """
     from launchers.studies.flops import TrainingFlops
     from pvvae.addresses import is_remote
-    from pvvae.report.study.page import write_study_page
-    from pvvae.study.answers.analysis import analyse
-    from pvvae.study.cells import cells_of, standing
-    from pvvae.study.outcomes import file_name, read_outcomes, write_outcome
-    from pvvae.study.runs.gathering import found_now
-    from pvvae.study.spec.law_study import LawStudy
+    from pvvae.workflows.study.analysis import analyse
+    from pvvae.workflows.study.cells import cells_of, standing
+    from pvvae.workflows.study.outcomes import file_name, read_outcomes, write_outcome
+    from pvvae.workflows.study.pages.page import write_study_page
+    from pvvae.workflows.study.runs.gathering import found_now
+    from pvvae.workflows.study.spec.law_study import LawStudy
 
     arithmetic = TrainingFlops(out or asked.folder, count_optimizer=asked.study.count_optimizer)
     found = {file_name(one.arm, one.seed): one for one in read_outcomes(asked.folder)}

@@ -1,1 +1,1 @@
-"""Side tools that start stages or parse arguments, and so cannot be in ``pvvae.lab``."""
+"""Side tools that start stages or parse arguments, and so cannot be in ``pvvae.workflows.lab``."""

@@ -15,8 +15,8 @@ from pvvae.errors import ConfigError
 if TYPE_CHECKING:
     from arch.interface import PeerConfig
     from launchers.arguments import Parser
-    from pvvae.lab.analysis.clips import AnalysedClips
-    from pvvae.lab.data.sintel import Split
+    from pvvae.workflows.lab.clips import AnalysedClips
+    from pvvae.workflows.lab.data_sets import Split
 
 
 def add_clips(parser: "Parser", *, out: str, num: int = 1000, shown: bool = True) -> None:
@@ -133,8 +133,8 @@ def clips_of(arguments: argparse.Namespace, *, part: "Split | None" = None) -> "
     Raises:
         ConfigError: if there are none that can be used.
     """
-    from pvvae.lab.analysis.clips import AnalysedClips, ClipQuestion
-    from pvvae.lab.analysis.latents import MEASURED
+    from pvvae.workflows.lab.clips import AnalysedClips, ClipQuestion
+    from pvvae.workflows.lab.latents.analysis import MEASURED
 
     height, width = rows_and_columns("--size", arguments.size)
     if arguments.raft is not None and arguments.flow not in (None, "raft"):

@@ -18,11 +18,11 @@ from launchers.lab.analysed import add_clips, claim_pages, clips_of, sources_of
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands, Parser
-    from pvvae.lab.analysis.probes.features import FeatureSource
-    from pvvae.lab.analysis.probes.tasks import ProbeTask
-    from pvvae.lab.analysis.probes.trained import ProbeQuestion
-    from pvvae.lab.data.sintel import Split
     from pvvae.metrics.results import Results
+    from pvvae.workflows.lab.data_sets import Split
+    from pvvae.workflows.lab.probes.features import FeatureSource
+    from pvvae.workflows.lab.probes.tasks import ProbeTask
+    from pvvae.workflows.lab.probes.training import ProbeQuestion
 
 WRITTEN = ["index.html", "analysis.json", "results.json", "table.md", "table.tex"]
 
@@ -128,7 +128,7 @@ def probed_sources(arguments: argparse.Namespace) -> "list[list[FeatureSource]]"
     Raises:
         ConfigError: if a network cannot be had, has no such block, or does not take the clips.
     """
-    from pvvae.lab.analysis.probes.features import DEFAULT_TIME, PixelFeatures, open_sources
+    from pvvae.workflows.lab.probes.features import DEFAULT_TIME, PixelFeatures, open_sources
 
     found = [
         open_sources(
@@ -152,8 +152,8 @@ def question_of(arguments: argparse.Namespace, task: "ProbeTask") -> "ProbeQuest
     Raises:
         ConfigError: if there are no clips that can be used.
     """
-    from pvvae.lab.analysis.probes.head import HeadConfig
-    from pvvae.lab.analysis.probes.trained import ProbeQuestion
+    from pvvae.workflows.lab.probes.head import HeadConfig
+    from pvvae.workflows.lab.probes.training import ProbeQuestion
 
     parts: tuple[Split | None, Split | None] = (None, None)
     if arguments.train.resolve() == arguments.clips.resolve():
@@ -192,9 +192,9 @@ def report(
     Raises:
         ConfigError: if clips or sources do not fit, or a file cannot be written.
     """
-    from pvvae.lab.analysis.latents import forget
-    from pvvae.lab.analysis.probes.trained import probe_trained
-    from pvvae.lab.report.probes.page import write_page
+    from pvvae.workflows.lab.latents.analysis import forget
+    from pvvae.workflows.lab.probes.pages import write_page
+    from pvvae.workflows.lab.probes.training import probe_trained
 
     found = probe_trained(sources, question, out)
     text, page = write_page(found, question, out)

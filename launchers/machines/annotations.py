@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from launchers.machines.command import ConsoleCommand
 from launchers.machines.skip_unreadable import VARIABLE
 from launchers.recipe.listing import list_sources
-from pvvae.data.packing.sources import Fault
+from pvvae.workflows.prepare.sources import Fault
 
 SHOWN = 3
 """Files that are named; the others are counted."""

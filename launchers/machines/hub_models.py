@@ -9,13 +9,13 @@ from arch.interface import PeerConfig
 from arch.interop.diffusers_source import fetch_vae, is_local
 from arch.peers.diffusers import AnyDiffusersConfig, DiffusersConfig
 from pvvae.errors import ConfigError, said_of
-from pvvae.evaluation.judges import MOTION
 from pvvae.pretrained import hub_cache
 from pvvae.pretrained.box import HUB, located
 from pvvae.pretrained.text_encoder import fetch_encoder
 from pvvae.pretrained.vae_folder import hub_errors
 from pvvae.run.data_seen import value_at
 from pvvae.run.inputs import inputs_of
+from pvvae.workflows.evaluate.judges import MOTION
 
 
 def hub_problems(configs: Sequence[Mapping[str, Any]], *, fetch: bool) -> Iterator[str]:

@@ -25,16 +25,15 @@ from pvvae.config.overrides import dotted
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError, one_line
-from pvvae.planning import FRACTION
-from pvvae.planning.cost import Cost, training_cost
-from pvvae.planning.cpus import Cpus, waiting_share
-from pvvae.planning.loader import StoredClips
-from pvvae.planning.measured import device_in, measured_step
-from pvvae.planning.plan import Machines
-from pvvae.planning.stage import check_shares
 from pvvae.run.declarations import interface_of
 from pvvae.training.monitoring.throughput import DEVICES, Device
 from pvvae.vae.config import VAETrainingConfig
+from pvvae.workflows.plan import FRACTION
+from pvvae.workflows.plan.cost import Cost, training_cost
+from pvvae.workflows.plan.loader import Cpus, StoredClips, waiting_share
+from pvvae.workflows.plan.measured import device_in, measured_step
+from pvvae.workflows.plan.plan import Machines
+from pvvae.workflows.plan.stage import check_shares
 from stages import program
 
 PAPER_GPU = "h800"

@@ -10,7 +10,7 @@ from typing import Any
 from launchers.machines import resources
 from launchers.slurm_client import Node
 from pvvae.distributed import visible_cores
-from pvvae.planning.cpus import Cpus
+from pvvae.workflows.plan.loader import Cpus
 
 TOPOLOGY = Path("/sys/devices/system/cpu")
 

@@ -14,7 +14,7 @@ from launchers.slurm_client import job_end
 from pvvae.errors import one_line
 from pvvae.files import names_in, write_text
 from pvvae.run.resume import is_longer
-from pvvae.study.outcomes import is_any_complete
+from pvvae.workflows.study.outcomes import is_any_complete
 
 End = Literal["finished", "failed", "killed", "out of time", "forgotten"]
 NOTES = "PVVAE_ENDS"

@@ -5,7 +5,7 @@ from typing import Any
 
 from launchers.machines.job_costs import JobCost, Place
 from launchers.machines.nodes import gpus_per_node
-from pvvae.planning.cpus import TOLERATED
+from pvvae.workflows.plan.loader import TOLERATED
 
 LEAST_HOURS = 0.1
 """GPU-hours of waiting below which nothing is said. Ours: tests and rehearsals lose less."""

@@ -7,8 +7,8 @@ from launchers.machines.job_costs import JobCost, Place
 from launchers.machines.job_graph import Job
 from pvvae.errors import one_line
 from pvvae.files import in_units
-from pvvae.planning.table import GIB, columns
 from pvvae.run.interface import NETWORKS
+from pvvae.workflows.plan.table import GIB, columns
 
 HEADS = ("Job", "state", "GPUs", "ZeRO", "memory", "hours", "GPU-hours", "disk", "clips", "passes")
 UNKNOWN = "-"

@@ -13,17 +13,17 @@ from launchers.packing_settings import AN_HOUR
 from launchers.recipe import prepared
 from launchers.recipe.balls import ball_set
 from launchers.recipe.listing import list_sources
-from pvvae.data.packing.folder import UNFINISHED
-from pvvae.data.packing.forecast import VIDEO_MARGIN, Forecast
-from pvvae.data.packing.headers import Header, read_headers
-from pvvae.data.packing.settings import PackSettings
-from pvvae.data.packing.sources import FoundSources
-from pvvae.data.packing.storing import LONGEST
 from pvvae.data.shards.index import PACKED_INDEX, RECORDS, ShardIndex
 from pvvae.data.shards.samples import lost_side_files
 from pvvae.errors import ConfigError
-from pvvae.planning.loader import StoredClips
 from pvvae.toy.shapes import BALLS
+from pvvae.workflows.plan.loader import StoredClips
+from pvvae.workflows.prepare.cutting import LONGEST
+from pvvae.workflows.prepare.folder import UNFINISHED
+from pvvae.workflows.prepare.forecast import VIDEO_MARGIN, Forecast
+from pvvae.workflows.prepare.headers import Header, read_headers
+from pvvae.workflows.prepare.settings import PackSettings
+from pvvae.workflows.prepare.sources import FoundSources
 
 SAMPLE = 32
 """Sources whose headers are read. Ours: a second or two, however many there are."""

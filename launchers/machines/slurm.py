@@ -34,8 +34,8 @@ from pvvae.accelerator import GIVEN
 from pvvae.config import apply_values, read_yaml
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import write_text
-from pvvae.planning.cost import Cost
 from pvvae.run.fingerprints import digest_of
+from pvvae.workflows.plan.cost import Cost
 
 SCRIPT = Path(__file__).parents[1] / "slurm.sbatch"
 DOCTOR = "doctor"

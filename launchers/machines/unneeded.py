@@ -34,7 +34,7 @@ from pvvae.run.fingerprints import (
 from pvvae.run.folder import checkpoint_folders, is_finished, is_run, runs_below, step_of_folder
 from pvvae.run.inputs import inputs_of
 from pvvae.run.processes import lock_folder
-from pvvae.study.runs.staleness import A_RUN
+from pvvae.workflows.study.runs.staleness import A_RUN
 
 LOSSES = {
     "replaced": "Replaced runs. Their models are lost, and earlier settings train them again.",

@@ -13,9 +13,9 @@ from launchers.recipe.own_data import OwnData
 from launchers.recipe.resolutions import clip_resolutions, in_words, resolutions
 from pvvae.config.overrides import dotted
 from pvvae.data.shards.index import PACKED_INDEX
-from pvvae.data.toy_shards import BALLS_TAR, BallSet
 from pvvae.errors import ConfigError, quoted
 from pvvae.toy.shapes import BALLS, FRAMES
+from pvvae.workflows.prepare.toy_shards import BALLS_TAR, BallSet
 
 TOY = "toy:"
 LABEL = "balls"

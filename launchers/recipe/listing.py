@@ -15,12 +15,12 @@ from pathlib import Path
 from typing import Any
 
 from pvvae import __version__
-from pvvae.data.packing.layouts.find import find_any
-from pvvae.data.packing.sources import Fault, FoundSources, Member, Source
 from pvvae.data.shards.tars import Extent
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
 from pvvae.metrics.weight_catalog import default_cache
+from pvvae.workflows.prepare.layouts.find import find_any
+from pvvae.workflows.prepare.sources import Fault, FoundSources, Member, Source
 
 MANY = 2000
 """A list is cached if it has this many sources. Ours: a shorter one takes a second to make."""

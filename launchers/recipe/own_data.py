@@ -16,10 +16,10 @@ from launchers import cli
 from launchers.recipe.listing import list_sources
 from launchers.recipe.prepared import prepared_elsewhere
 from pvvae.addresses import is_remote
-from pvvae.data.packing.headers import read_headers
-from pvvae.data.packing.settings import PackSettings
 from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
 from pvvae.errors import ConfigError
+from pvvae.workflows.prepare.headers import read_headers
+from pvvae.workflows.prepare.settings import PackSettings
 
 SAMPLE = 256
 """Sources whose headers are read. Ours: this takes two seconds, and estimates a share within 6

@@ -16,15 +16,14 @@ from launchers.recipe.listing import list_sources
 from pvvae import formats
 from pvvae.config import differences
 from pvvae.config.reading import read_object
-from pvvae.data.packing.content import content_key
-from pvvae.data.packing.headers import read_headers
-from pvvae.data.packing.records import plain_key
-from pvvae.data.packing.settings import PackSettings
-from pvvae.data.packing.sources import FoundSources, Source
 from pvvae.data.shards.index import PACKED_INDEX, RECORDS
 from pvvae.data.shards.samples import has_captions, load_contents, read_index
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
+from pvvae.workflows.prepare.headers import content_key, read_headers
+from pvvae.workflows.prepare.records import plain_key
+from pvvae.workflows.prepare.settings import PackSettings
+from pvvae.workflows.prepare.sources import FoundSources, Source
 
 SAMPLE = 256
 """Files whose contents are compared, at most. Ours: 32 MB of reading."""

@@ -23,12 +23,11 @@ from launchers.studies.request import StudyRequest
 from pvvae.config import apply_values, decode
 from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_text
-from pvvae.study.outcomes import is_complete
-from pvvae.study.runs.journal import Attempt, Journal
-from pvvae.study.runs.rate_choice import choose
-from pvvae.study.spec.expansion import Task
-from pvvae.study.spec.references import referred
-from pvvae.study.spec.sweeps import RATE, Sweep
+from pvvae.workflows.study.outcomes import is_complete
+from pvvae.workflows.study.runs.journal import Attempt, Journal, choose
+from pvvae.workflows.study.spec.entries import referred
+from pvvae.workflows.study.spec.expansion import Task
+from pvvae.workflows.study.spec.variations import RATE, Sweep
 
 CONFIGS = "configs"
 """The folder, beside a study's Slurm logs, with the configs that its tasks run."""

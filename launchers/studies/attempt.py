@@ -17,9 +17,9 @@ from pvvae.distributed import visible_cores
 from pvvae.errors import ConfigError
 from pvvae.run.folder import is_finished
 from pvvae.run.processes import STOPPED
-from pvvae.study.outcomes import mark_complete
-from pvvae.study.runs.rate_choice import DIVERGED
-from pvvae.study.spec.expansion import Task
+from pvvae.workflows.study.outcomes import mark_complete
+from pvvae.workflows.study.runs.journal import DIVERGED
+from pvvae.workflows.study.spec.expansion import Task
 
 LOGS = "logs"
 """The folder in a study with the output of each run."""

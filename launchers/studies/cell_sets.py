@@ -14,12 +14,15 @@ from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, quoted
 from pvvae.run.declarations import interface_of
 from pvvae.run.interface import NETWORKS
-from pvvae.study.outcomes import Arm, arm_name
-from pvvae.study.spec.entries import BASELINE, FLOPS, RATE_OF, Sets, budget_of
-from pvvae.study.spec.lengths import at_length, validation_interval
-from pvvae.study.spec.references import references
-from pvvae.study.spec.study import Study
-from pvvae.study.spec.widths import near_width, width_of
+from pvvae.workflows.study.outcomes import Arm, arm_name
+from pvvae.workflows.study.spec.entries import BASELINE, FLOPS, RATE_OF, Sets, budget_of, references
+from pvvae.workflows.study.spec.study import Study
+from pvvae.workflows.study.spec.variations import (
+    at_length,
+    near_width,
+    validation_interval,
+    width_of,
+)
 
 RELATIVE = re.compile(r"\{(?:(?P<times>\d*\.?\d+) *\* *|(?=\w+\.))(?P<key>[A-Za-z_][\w.]*)\}")
 """A value such as ``{0.5 * backbone.width}``, ``{0.2 * vae.steps}`` or ``{samples.num}``."""
@@ -152,8 +155,8 @@ class CellSets:
     def _flops(self, arm: Arm, stage: str, sets: Sets) -> float:
         """FLOPs of all steps of a stage with these overrides."""
         from launchers.planned_items import coming_latents
-        from pvvae.planning.compute import optimizer_flops, slot_flops, step_flops
-        from pvvae.planning.stage import stage_of
+        from pvvae.workflows.plan.compute import optimizer_flops, slot_flops, step_flops
+        from pvvae.workflows.plan.stage import stage_of
         from stages import program
 
         plain = self._resolver.whole(stage, sets)

@@ -8,7 +8,7 @@ from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.run.declarations import interface_of
 from pvvae.run.interface import NETWORKS
-from pvvae.study.spec.expansion import Task, Trial
+from pvvae.workflows.study.spec.expansion import Task, Trial
 
 FILE = "flops.json"
 """In a study's folder: address to FLOPs."""
@@ -50,7 +50,7 @@ def flops_of(task: Task, *, count_optimizer: bool = False) -> float:
     """
     if (output := interface_of(task.plain).output) not in NETWORKS:
         return 0.0
-    from pvvae.planning.compute import total_flops
+    from pvvae.workflows.plan.compute import total_flops
     from stages import program
 
     _, config = program.load(task.folder / "config.yaml", ())

@@ -16,9 +16,15 @@ from launchers.studies.subsets import training_videos
 from pvvae import config as codec
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.errors import ConfigError, said_of
-from pvvae.study.spec.entries import CONFIG, MeasureEntry, Sets, StageEntry
-from pvvae.study.spec.law_entry import LawEntry, fractions
-from pvvae.study.spec.law_study import (
+from pvvae.workflows.study.spec.entries import (
+    CONFIG,
+    LawEntry,
+    MeasureEntry,
+    Sets,
+    StageEntry,
+    fractions,
+)
+from pvvae.workflows.study.spec.law_study import (
     BRANCH,
     LOSS,
     MODEL,
@@ -33,8 +39,8 @@ from pvvae.study.spec.law_study import (
     ModelSize,
     network_key,
 )
-from pvvae.study.spec.study import Study
-from pvvae.study.spec.widths import built_width, near_width, width_of
+from pvvae.workflows.study.spec.study import Study
+from pvvae.workflows.study.spec.variations import built_width, near_width, width_of
 
 
 def _measure(value: str, label: str, fallback: str | None = None) -> MeasureEntry:

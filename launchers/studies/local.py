@@ -11,10 +11,9 @@ from launchers.studies.request import StudyRequest
 from launchers.studies.show import estimate
 from pvvae.errors import ConfigError
 from pvvae.run.processes import lock_folder
-from pvvae.study.runs.gathering import settle
-from pvvae.study.runs.journal import Attempt
-from pvvae.study.runs.rate_choice import DIVERGED, choose, stored_choice
-from pvvae.study.spec.expansion import Task, Trial
+from pvvae.workflows.study.runs.gathering import settle
+from pvvae.workflows.study.runs.journal import DIVERGED, Attempt, choose, stored_choice
+from pvvae.workflows.study.spec.expansion import Task, Trial
 
 
 def run_study(asked: StudyRequest, *, at_once: int, processes: int) -> int:

@@ -8,12 +8,12 @@ from typing import Any
 from launchers.studies.resolver import as_in_study
 from pvvae import config as codec
 from pvvae.errors import ConfigError
-from pvvae.planning.measured import is_option
 from pvvae.run.completeness import lost_weights
 from pvvae.run.declarations import read_provenance
 from pvvae.run.folder import is_finished, read_config
 from pvvae.run.outdated import changes_under
 from pvvae.run.resume import MIGRATED, bound
+from pvvae.workflows.plan.measured import is_option
 
 
 class PipelineRuns:

@@ -12,7 +12,7 @@ from pvvae import config as codec
 from pvvae.addresses import is_remote
 from pvvae.errors import ConfigError
 from pvvae.run.folder import read_config
-from pvvae.study.spec.study import Study
+from pvvae.workflows.study.spec.study import Study
 from stages import program
 
 PIPELINE = "pipeline"

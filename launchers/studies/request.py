@@ -21,15 +21,20 @@ from pvvae.files import write_json
 from pvvae.metrics.score_catalog import PLUGIN_PREFIX
 from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import interface_of
-from pvvae.study.outcomes import read_outcomes
-from pvvae.study.runs.journal import Journal
-from pvvae.study.runs.rate_choice import stored_choice
-from pvvae.study.spec.entries import CONFIG
-from pvvae.study.spec.expansion import RUNS, Expansion, Task, Trial, expand, without_assumed
-from pvvae.study.spec.law_study import LawStudy
-from pvvae.study.spec.references import referred
-from pvvae.study.spec.study import Study, read_study
-from pvvae.study.spec.sweeps import RATE, with_sweep_stages
+from pvvae.workflows.study.outcomes import read_outcomes
+from pvvae.workflows.study.runs.journal import Journal, stored_choice
+from pvvae.workflows.study.spec.entries import CONFIG, referred
+from pvvae.workflows.study.spec.expansion import (
+    RUNS,
+    Expansion,
+    Task,
+    Trial,
+    expand,
+    without_assumed,
+)
+from pvvae.workflows.study.spec.law_study import LawStudy
+from pvvae.workflows.study.spec.study import Study, read_study
+from pvvae.workflows.study.spec.variations import RATE, with_sweep_stages
 
 COMMANDS_WITH_RESULTS = ("pvvae probe ",)
 """Prefixes of the commands that write results.json."""

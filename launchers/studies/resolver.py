@@ -11,10 +11,9 @@ from launchers import cli
 from launchers.machines.shipped_configs import config_named
 from pvvae import config as codec
 from pvvae.errors import ConfigError
-from pvvae.study.spec.added_keys import without_added_defaults
-from pvvae.study.spec.entries import CONFIG, Sets, StageEntry
-from pvvae.study.spec.expansion import ASSUMED
-from pvvae.study.spec.study import Study
+from pvvae.workflows.study.spec.entries import CONFIG, Sets, StageEntry
+from pvvae.workflows.study.spec.expansion import ASSUMED, without_added_defaults
+from pvvae.workflows.study.spec.study import Study
 
 
 def config_path(entry: StageEntry, sets: Sets) -> Path:

@@ -9,9 +9,9 @@ from launchers.run_status import hours
 from launchers.studies.request import StudyRequest, taken
 from launchers.studies.time_left import expected_seconds
 from pvvae.errors import one_line
-from pvvae.study.runs.gathering import is_done
-from pvvae.study.runs.staleness import why_another
-from pvvae.study.spec.expansion import Task
+from pvvae.workflows.study.runs.gathering import is_done
+from pvvae.workflows.study.runs.staleness import why_another
+from pvvae.workflows.study.spec.expansion import Task
 
 
 def plan_lines(asked: StudyRequest, *, commands: bool) -> Iterator[str]:

@@ -12,8 +12,8 @@ from launchers.recipe.listing import list_sources
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.subset import parse_fraction
 from pvvae.errors import ConfigError
-from pvvae.study.spec.study import Study
-from pvvae.study.statistics.model_selection import FEWEST
+from pvvae.workflows.study.scaling.power_law_analysis import FEWEST
+from pvvae.workflows.study.spec.study import Study
 
 COMMAND = "pvvae data subset "
 HELD_OUT = 0.1

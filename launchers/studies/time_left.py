@@ -9,8 +9,8 @@ from typing import Any
 
 from pvvae import config as codec
 from pvvae.run.declarations import interface_of
-from pvvae.study.spec.expansion import Task
-from pvvae.study.spec.law_study import network_key
+from pvvae.workflows.study.spec.expansion import Task
+from pvvae.workflows.study.spec.law_study import network_key
 
 
 def expected_seconds(

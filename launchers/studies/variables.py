@@ -27,11 +27,11 @@ from pvvae.addresses import is_remote
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.crops import ENLARGEMENT
 from pvvae.errors import ConfigError, quoted
-from pvvae.study.outcomes import MARK, Arm, arm_name
-from pvvae.study.spec.entries import CONFIG, FLOPS, RATE_OF, Sets, StageEntry
-from pvvae.study.spec.expansion import SetsOf, Task
-from pvvae.study.spec.study import Study, read_study
 from pvvae.toy.shapes import BALLS
+from pvvae.workflows.study.outcomes import MARK, Arm, arm_name
+from pvvae.workflows.study.spec.entries import CONFIG, FLOPS, RATE_OF, Sets, StageEntry
+from pvvae.workflows.study.spec.expansion import SetsOf, Task
+from pvvae.workflows.study.spec.study import Study, read_study
 
 PREPARATION = "prepared"
 """The prefix of the names of the stages that prepare the data."""

@@ -4,11 +4,15 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from pvvae.errors import ConfigError
-from pvvae.study.answers.law_analysis import analyse_law
-from pvvae.study.answers.law_forecast import forecast_path, make_forecast, write_forecast
-from pvvae.study.outcomes import Outcome
-from pvvae.study.spec.expansion import Trial
-from pvvae.study.spec.law_study import MODEL, TRUNK, LawStudy
+from pvvae.workflows.study.outcomes import Outcome
+from pvvae.workflows.study.scaling.joint_law_analysis import (
+    analyse_law,
+    forecast_path,
+    make_forecast,
+    write_forecast,
+)
+from pvvae.workflows.study.spec.expansion import Trial
+from pvvae.workflows.study.spec.law_study import MODEL, TRUNK, LawStudy
 
 
 def cells_to_run(study: LawStudy, cells: Sequence[Trial]) -> tuple[Trial, ...]:

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import fields
 from typing import Any
 
-from pvvae.study.spec.study import Study
+from pvvae.workflows.study.spec.study import Study
 
 OWN_KEYS = tuple(one.name for one in fields(Study))
 NEAR_OWN = ("size", "seed")

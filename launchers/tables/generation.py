@@ -25,11 +25,11 @@ from launchers.tables.plan import (
 )
 from launchers.tables.subjects import GeneratingSubject, Opened, open_subject
 from launchers.tables.substitutes import Clips
-from pvvae.data.evaluation.clip_set import FILE as MANIFEST
 from pvvae.errors import ConfigError
 from pvvae.metrics.weight_catalog import C3D_MEAN, C3D_UCF101
-from pvvae.report.tables.comparison_figure import SampleFigure
 from pvvae.run.folder import is_run
+from pvvae.workflows.evaluate.clip_set import FILE as MANIFEST
+from pvvae.workflows.report.tables.comparison_figure import SampleFigure
 
 
 @dataclass(frozen=True, kw_only=True)

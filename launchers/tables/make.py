@@ -18,9 +18,9 @@ from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
 from pvvae.metrics.results import FILE
-from pvvae.report.html_shell import Section
-from pvvae.report.paper_tables import TableSubject, write_tables
-from pvvae.report.tables.paper import Kind
+from pvvae.workflows.pages.html_shell import Section
+from pvvae.workflows.report.paper_tables import TableSubject, write_tables
+from pvvae.workflows.report.tables.paper import Kind
 
 FIGURE = "figure.png"
 

@@ -9,7 +9,7 @@ from PIL import Image
 from launchers.tables.plan import TablePlan
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
-from pvvae.report.tables.comparison_figure import (
+from pvvae.workflows.report.tables.comparison_figure import (
     TEXT,
     Band,
     BarPlace,

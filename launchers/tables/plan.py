@@ -8,7 +8,7 @@ from typing import Any
 from arch.ranges import Seed, Several
 from launchers.machines.command import Command
 from pvvae.errors import ConfigError
-from pvvae.report.tables.paper import Kind
+from pvvae.workflows.report.tables.paper import Kind
 
 SPEED = "speed"
 """What the speed of a subject is filed under, beside sizes or data sets."""

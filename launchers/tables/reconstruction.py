@@ -15,9 +15,9 @@ from launchers.tables.plan import (
 )
 from launchers.tables.subjects import Opened, RebuildingSubject, open_subject
 from launchers.tables.substitutes import Clips
-from pvvae.data.evaluation.clip_set import FILE as MANIFEST
 from pvvae.errors import ConfigError
-from pvvae.report.tables.comparison_figure import FigureConfig, check_inside
+from pvvae.workflows.evaluate.clip_set import FILE as MANIFEST
+from pvvae.workflows.report.tables.comparison_figure import FigureConfig, check_inside
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from pvvae.planning.measured import network_of
-from pvvae.planning.synthetic_data import Training
+from pvvae.workflows.plan.measured import network_of
+from pvvae.workflows.plan.trials.synthetic_data import Training
 from stages import program
 
 MINUTES = 10.0

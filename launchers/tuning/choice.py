@@ -19,12 +19,14 @@ from pvvae.accelerator import refusing_old_driver
 from pvvae.config.overrides import dotted
 from pvvae.engine.segments import compile_caches
 from pvvae.errors import ConfigError
-from pvvae.evaluation.timing.speed import processor_name
 from pvvae.files import names_in, write_json
 from pvvae.formats import NewerFormatError
-from pvvae.planning import FRACTION
-from pvvae.planning.cost import training_cost
-from pvvae.planning.measured import (
+from pvvae.run.processes import lock_folder
+from pvvae.training.monitoring.throughput import RESERVED
+from pvvae.workflows.evaluate.timing.speed import processor_name
+from pvvae.workflows.plan import FRACTION
+from pvvae.workflows.plan.cost import training_cost
+from pvvae.workflows.plan.measured import (
     device_in,
     in_a_name,
     is_option,
@@ -32,11 +34,9 @@ from pvvae.planning.measured import (
     read_measurement,
     work_of,
 )
-from pvvae.planning.plan import Machines, configured_memory
-from pvvae.planning.stage import stage_of
-from pvvae.planning.synthetic_data import Training
-from pvvae.run.processes import lock_folder
-from pvvae.training.monitoring.throughput import RESERVED
+from pvvae.workflows.plan.plan import Machines, configured_memory
+from pvvae.workflows.plan.stage import stage_of
+from pvvae.workflows.plan.trials.synthetic_data import Training
 from stages import decoder_finetune, program
 
 FOLDER = "tuning"

@@ -12,9 +12,9 @@ from arch.layers.attention.kernels import KERNELS, choose
 from launchers.tuning.group import Group
 from pvvae import distributed
 from pvvae.engine import LEVELS
-from pvvae.planning.measured import options_of
-from pvvae.planning.synthetic_data import Training
 from pvvae.vae.config import VAETrainingConfig
+from pvvae.workflows.plan.measured import options_of
+from pvvae.workflows.plan.trials.synthetic_data import Training
 
 HEAD = 64
 """A head size that every kernel takes; the trial shows whether it takes the network's."""

@@ -12,8 +12,8 @@ from launchers.tuning.search import measure, table
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.files import write_text
-from pvvae.planning.measured import Measurement
-from pvvae.planning.synthetic_data import Training
+from pvvae.workflows.plan.measured import Measurement
+from pvvae.workflows.plan.trials.synthetic_data import Training
 from stages import program
 
 HEAD = "# The fastest options"

@@ -15,12 +15,12 @@ from launchers.tuning.trials import SECONDS, Trials, trials_of
 from launchers.tuning.worker import NO_MEMORY
 from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
-from pvvae.evaluation.timing.speed import processor_name
-from pvvae.planning.measured import Measurement, Row, options_of, remember, work_of
-from pvvae.planning.synthetic_data import Training
-from pvvae.planning.table import GIB, columns
-from pvvae.planning.trial import Trial, beyond_rounding
 from pvvae.training.monitoring.throughput import RESERVED
+from pvvae.workflows.evaluate.timing.speed import processor_name
+from pvvae.workflows.plan.measured import Measurement, Row, options_of, remember, work_of
+from pvvae.workflows.plan.table import GIB, columns
+from pvvae.workflows.plan.trials.synthetic_data import Training
+from pvvae.workflows.plan.trials.trial import Trial, beyond_rounding
 
 TOO_SHORT = "The stage is too short for a search to pay, so no option was tried."
 GAIN = 0.02

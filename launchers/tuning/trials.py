@@ -13,9 +13,9 @@ from launchers.tuning.group import Group
 from pvvae import config as codec
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import names_in, write_text
-from pvvae.planning.synthetic_data import Training, on_made_up_data
-from pvvae.planning.trial import Trial, for_trials
 from pvvae.run.run import HANG_SECONDS
+from pvvae.workflows.plan.trials.synthetic_data import Training, on_made_up_data
+from pvvae.workflows.plan.trials.trial import Trial, for_trials
 from stages import decoder_finetune
 
 SECONDS = 8.0

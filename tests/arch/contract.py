@@ -13,7 +13,7 @@ from torch import Tensor
 
 from arch.interface import Backbone, BackboneConfig, Posterior
 from pvvae.engine import Recomputed, recompute
-from pvvae.planning.storages import SavedActivations
+from pvvae.workflows.plan.storages import SavedActivations
 
 EXACT = {"rtol": 1e-5, "atol": 1e-5}
 

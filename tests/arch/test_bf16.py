@@ -11,7 +11,7 @@ from torch import Tensor, nn
 
 from launchers.lab.gpu_checks.shipped_networks import shipped_backbone
 from pvvae.model import Pad, PredictiveVAE
-from pvvae.planning.mixed_precision import cast_parameters
+from pvvae.workflows.plan.counting import cast_parameters
 from tests.arch.published_wan import WAN22
 from tests.tiny import denoiser_config, discriminator_config, fragments
 

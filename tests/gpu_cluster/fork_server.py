@@ -27,8 +27,13 @@ ROOT = Path(__file__).resolve().parents[2]
 STARTUP = Path(__file__).with_name("startup")
 PRELOADED = (
     *("deepspeed", "deepspeed.launcher.launch", "launchers.cli", "launchers.machines.job_launch"),
-    *("deepspeed.compile.backend", "scipy.stats", "pvvae.planning.dry_run"),
-    *("pvvae.engine", "pvvae.vae.trainer", "pvvae.denoiser.trainer", "pvvae.evaluation.stage"),
+    *("deepspeed.compile.backend", "scipy.stats", "pvvae.workflows.plan.trials.dry_run"),
+    *(
+        "pvvae.engine",
+        "pvvae.vae.trainer",
+        "pvvae.denoiser.trainer",
+        "pvvae.workflows.evaluate.stage",
+    ),
 )
 
 

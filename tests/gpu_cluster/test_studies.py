@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from pvvae.study.outcomes import read_outcomes
+from pvvae.workflows.study.outcomes import read_outcomes
 from tests.gpu_cluster.cluster import Site
 from tests.launchers.studies.waves import write_waves
 from tests.processes import ROOT

@@ -6,10 +6,10 @@ import pytest
 
 from launchers.cli import parse
 from launchers.packing_settings import ChosenClips, chosen_clips
-from pvvae.data.packing.headers import Header
-from pvvae.data.packing.settings import PackSettings
-from pvvae.data.packing.sources import Source
 from pvvae.errors import ConfigError
+from pvvae.workflows.prepare.headers import Header
+from pvvae.workflows.prepare.settings import PackSettings
+from pvvae.workflows.prepare.sources import Source
 from tests.processes import ROOT
 
 PREDICTIVE = str(ROOT / "configs/cnn/predictive.yaml")

@@ -8,9 +8,9 @@ import torch
 
 from launchers import cli
 from pvvae.data.video.video import write_video
-from pvvae.evaluation.timing import speed
-from pvvae.lab.demo import samples
-from pvvae.planning import reconstruction
+from pvvae.workflows.evaluate.timing import speed
+from pvvae.workflows.lab.demo import networks
+from pvvae.workflows.plan import reconstruction
 from tests import simulated_gpu
 from tests.arch.peers.tiny_diffusers import save_tiny
 from tests.launchers.machines.pipelines import run_stages_here
@@ -99,7 +99,7 @@ def run(project, group, tmp_path, monkeypatch):
     monkeypatch.setattr(simulated_gpu, "_check", noted)
     monkeypatch.setattr(torch, "Generator", simulated_gpu.Generator)
     monkeypatch.setattr(reconstruction, "GENEROUS", 2**40)  # measures memory, as for large frames
-    monkeypatch.setattr(samples, "STEPS", 1)
+    monkeypatch.setattr(networks, "STEPS", 1)
     monkeypatch.setitem(speed.SIDES, "cuda", 64)
     run_stages_here(monkeypatch)
     return run

@@ -19,14 +19,14 @@ from pvvae.denoiser.trainer import DenoiserTrainer
 from pvvae.engine import Engine, EngineConfig
 from pvvae.engine.optimizers import muon
 from pvvae.engine.settings import OptimizerConfig
-from pvvae.evaluation.timing import speed
-from pvvae.planning.synthetic_data import on_made_up_data
-from pvvae.planning.trial import for_trials, take_trial
 from pvvae.run.folder import is_finished
 from pvvae.run.fragments import FragmentReader
 from pvvae.run.processes import STOP_FILE_VARIABLE
 from pvvae.training.monitoring.monitor import Monitor
 from pvvae.vae.objective import Objective
+from pvvae.workflows.evaluate.timing import speed
+from pvvae.workflows.plan.trials.synthetic_data import on_made_up_data
+from pvvae.workflows.plan.trials.trial import for_trials, take_trial
 from stages import program
 from tests.arch.published_wan import WAN22
 from tests.objective_plugins import all_terms, small_rae, write_small_dino, write_small_jepa

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from launchers import cli
-from pvvae.study.outcomes import read_outcomes
+from pvvae.workflows.study.outcomes import read_outcomes
 from tests.processes import ROOT
 from tests.releases.outcomes import STUDIES, unpack_outcomes
 from tests.stored_pages import changes

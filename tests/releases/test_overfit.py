@@ -9,9 +9,9 @@ import pytest
 from launchers import cli
 from launchers.machines.queue import JOBS, read_jobs
 from launchers.machines.submission import revive
-from pvvae.data.picked_clips import PickedClips
-from pvvae.planning.measured import read_measurement
-from pvvae.report.runs.page import report_page
+from pvvae.workflows.plan.measured import read_measurement
+from pvvae.workflows.prepare.easy_clips import PickedClips
+from pvvae.workflows.report.runs.page import report_page
 from tests.launchers.machines.pipelines import run_stages_here
 from tests.releases.logs import assert_same_training
 from tests.releases.record_overfit import FOLDER, PIPELINE, RECORDED, RUNS

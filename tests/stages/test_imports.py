@@ -11,8 +11,13 @@ MOST_LINES = 29_500
 MOST_LINES_WITH_PLANS = 32_000
 """The same once it has counted FLOPs and planned a step, as it does on a GPU."""
 FORBIDDEN = (
-    *("pvvae/data/packing/", "pvvae/denoiser/", "pvvae/report/", "pvvae/evaluation/"),
-    *("pvvae/study/", "pvvae/lab/", "pvvae/diffusers/", "launchers/"),
+    *(
+        "pvvae/workflows/prepare/",
+        "pvvae/denoiser/",
+        "pvvae/workflows/report/",
+        "pvvae/workflows/evaluate/",
+    ),
+    *("pvvae/workflows/study/", "pvvae/workflows/lab/", "pvvae/diffusers/", "launchers/"),
     *("arch/cnn.py", "arch/latte.py", "arch/wan.py", "arch/lapped/", "arch/peers/", "arch/tube/"),
 )
 TRAINING = """
@@ -28,7 +33,7 @@ out, path, *overrides = sys.argv[1:]
 assert main([path, *overrides], check_first=True) == 0
 trained = loaded()
 
-from pvvae.planning import cost, flops
+from pvvae.workflows.plan import cost, flops
 from pvvae.training.monitoring.throughput import DEVICES, SlotWork
 from stages import program
 

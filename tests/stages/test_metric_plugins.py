@@ -15,15 +15,15 @@ from launchers.studies.request import read
 from pvvae.config.reading import read_object
 from pvvae.data.held_out import held_out_clips
 from pvvae.errors import ConfigError
-from pvvae.report.runs.comparison import comparison
-from pvvae.report.runs.page import report_page
-from pvvae.report.study.page import write_study_page
 from pvvae.run import items
 from pvvae.run.fingerprints import recorded
 from pvvae.run.folder import read_metrics
 from pvvae.run.processes import Stopped
-from pvvae.study.outcomes import read_outcomes
-from pvvae.study.runs.gathering import settle
+from pvvae.workflows.report.runs.comparison import comparison
+from pvvae.workflows.report.runs.page import report_page
+from pvvae.workflows.study.outcomes import read_outcomes
+from pvvae.workflows.study.pages.page import write_study_page
+from pvvae.workflows.study.runs.gathering import settle
 from stages import program
 from tests.launchers.conftest import PLUGIN
 from tests.processes import ROOT, run_group

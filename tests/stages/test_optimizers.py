@@ -8,10 +8,10 @@ import pytest
 import torch
 
 from pvvae.errors import ConfigError
-from pvvae.planning.plan import checkpoint_bytes
-from pvvae.planning.stage import stage_of
 from pvvae.pretrained.runs import load_vae
 from pvvae.run.folder import checkpoint_folders, read_config, read_metrics
+from pvvae.workflows.plan.plan import checkpoint_bytes
+from pvvae.workflows.plan.stage import stage_of
 from tests.processes import run_group
 from tests.stages.curves import SHARDED, SMOOTH, curve, in_words, vit
 from tests.stages.cuts import VAE, metrics, results

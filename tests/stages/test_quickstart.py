@@ -11,11 +11,11 @@ from launchers import cli
 from launchers.commands.demo import TRAINED_ON
 from launchers.machines.command import StageCommand
 from launchers.machines.pipeline import read_pipeline
-from pvvae.lab.demo.cast import cast_after
 from pvvae.pretrained import box as box_module
 from pvvae.pretrained.box import open_box
 from pvvae.pretrained.denoisers import denoiser_config
 from pvvae.pretrained.runs import load_vae
+from pvvae.workflows.lab.demo.networks import cast_after
 from stages import program
 from tests.small_box import small_box
 from tests.tiny import CONFIGS

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from pvvae.errors import ConfigError
-from pvvae.evaluation.futures import repeated
-from pvvae.lab.evaluation.known_motion import horizon, scene_clip
-from pvvae.lab.scenes import SceneSettings, packaged_pictures
+from pvvae.workflows.evaluate.futures import repeated
+from pvvae.workflows.lab.scenes import SceneSettings, packaged_pictures
+from pvvae.workflows.lab.scenes.held_out import horizon, scene_clip
 from stages import program
 from tests.small_box import small_box
 from tests.tiny import CONFIGS

@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 
 from pvvae.errors import ConfigError
-from pvvae.evaluation.futures import repeated
 from pvvae.toy.shapes import GROUND
+from pvvae.workflows.evaluate.futures import repeated
 from stages import evaluate_shape_futures, program
 from tests.tiny import CONFIGS
 

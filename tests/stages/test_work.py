@@ -2,9 +2,9 @@
 
 import pytest
 
-from pvvae.planning.flops import slot_counter
 from pvvae.run.folder import read_metrics
 from pvvae.training.monitoring.throughput import SlotWork
+from pvvae.workflows.plan.flops import slot_counter
 from tests.stages.short import run_stage
 
 pytestmark = pytest.mark.usefixtures("group")

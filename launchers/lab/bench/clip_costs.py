@@ -13,9 +13,9 @@ import numpy as np
 
 from launchers.lab.bench.ratio import Ratio
 from pvvae.data.loader import ClipReader
-from pvvae.data.packing.pack import pack
 from pvvae.data.schedule import Bucket, FittingSamples, Samples
 from pvvae.data.shards.index import ShardIndex
+from pvvae.workflows.prepare.pack import pack
 
 SIZES = {"base": (128, 256), "full": (256, 512)}
 """The sides of each size's video buckets. A pipeline stores its videos at the larger one."""

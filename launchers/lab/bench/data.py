@@ -86,7 +86,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     from launchers.lab.bench.data_troubles import seconds_to_name_a_stall, trouble_costs
     from launchers.lab.bench.decoders import bare, loader, make_videos, webdataset
     from pvvae.accelerator import keep_freed_memory
-    from pvvae.data.packing.sample_videos import BUNNY
+    from pvvae.workflows.prepare.sample_videos import BUNNY
 
     keep_freed_memory()  # as a stage's process does
     ratios: dict[str, float] = {}

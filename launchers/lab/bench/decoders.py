@@ -14,10 +14,10 @@ from av.video.reformatter import VideoReformatter
 from numpy.typing import NDArray
 
 from pvvae.data.loader import Batches, ClipReader
-from pvvae.data.packing.pack import pack
 from pvvae.data.schedule import Bucket, FittingSamples, Samples, Schedule, SlotDraw
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.conversion import EXACT
+from pvvae.workflows.prepare.pack import pack
 
 VIDEOS, SIDE, GROUP, FRAMES = 8, 256, 30, 17
 """Ours: enough files to differ, the paper's side, a key frame each second, the paper's clip."""

@@ -16,9 +16,9 @@ from arch.registry import lookup
 from pvvae.denoiser.loss import Noised, denoising_loss
 from pvvae.denoiser.rectified_flow import SamplerConfig, sample
 from pvvae.errors import ConfigError
-from pvvae.evaluation.timing.speed import now
-from pvvae.planning.mixed_precision import cast_parameters
-from pvvae.planning.storages import LiveStorages
+from pvvae.workflows.evaluate.timing.speed import now
+from pvvae.workflows.plan.counting import cast_parameters
+from pvvae.workflows.plan.storages import LiveStorages
 
 GROUPS = 5
 """Groups of a clip of 17 frames at t4."""

@@ -38,7 +38,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     Raises:
         ConfigError: for a model or a clip that does not exist.
     """
-    from pvvae.planning.resolutions import by_resolution
+    from pvvae.workflows.plan.network_flops import by_resolution
 
     shape = (arguments.batch, 3, *clip_of(arguments.clip))
     builds = {name: builder(name, shape) for name in arguments.models}

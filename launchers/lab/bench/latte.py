@@ -258,7 +258,7 @@ def _encoding(
     import torch
 
     from pvvae import distributed
-    from pvvae.evaluation.timing.speed import now
+    from pvvae.workflows.evaluate.timing.speed import now
 
     device, laps = distributed.device(), []
     backbone.eval().to(device, dtype)

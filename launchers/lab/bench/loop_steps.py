@@ -99,8 +99,8 @@ def _alternating(config: Any, run: "Run") -> "Alternating":
     from launchers.lab.bench.bare_steps import BareDenoiser, BareVAE
     from pvvae.denoiser.config import DenoiserTrainingConfig
     from pvvae.denoiser.trainer import DenoiserTrainer
-    from pvvae.planning.flops import slot_counter
     from pvvae.vae.trainer import VAETrainer
+    from pvvae.workflows.plan.flops import slot_counter
 
     if isinstance(config, DenoiserTrainingConfig):
         denoiser = DenoiserTrainer(config, count=slot_counter(config), folder=Path(config.run))

@@ -186,7 +186,7 @@ def _noise(shape: tuple[int, ...], *, seed: int) -> "Tensor":
 
 def _clip_bytes(videos: "FVD", clip: "Tensor") -> int:
     """Most bytes of tensors alive while one clip passes."""
-    from pvvae.planning.storages import LiveStorages
+    from pvvae.workflows.plan.storages import LiveStorages
 
     with LiveStorages([*videos.network.buffers(), clip]) as live:
         videos.features_of(clip)
@@ -202,7 +202,7 @@ def _statistics_bytes(num: int) -> int:
 
     from pvvae.metrics.fvd import FVD
     from pvvae.metrics.i3d import NUM_FEATURES
-    from pvvae.planning.storages import LiveStorages
+    from pvvae.workflows.plan.storages import LiveStorages
 
     generator, videos = torch.Generator().manual_seed(0), FVD()
     with LiveStorages([]) as live:

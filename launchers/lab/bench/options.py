@@ -68,8 +68,8 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     from launchers.tuning.trials import trials_of
     from pvvae.config import encode
     from pvvae.engine import LEVELS
-    from pvvae.planning.measured import options_of
-    from pvvae.planning.synthetic_data import Training
+    from pvvae.workflows.plan.measured import options_of
+    from pvvae.workflows.plan.trials.synthetic_data import Training
     from stages import program
 
     config, group = (
@@ -131,7 +131,7 @@ def _take_turns(path: Path) -> None:
 
     from pvvae import distributed
     from pvvae.engine import start, stop
-    from pvvae.planning.real_steps import timed_steps, trainer_of
+    from pvvae.workflows.plan.trials.real_steps import timed_steps, trainer_of
 
     configs, freeze_encoder, blocks = json.loads(path.read_text())
     start()

@@ -48,8 +48,8 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
         quartiles, and ``figures``: kibibytes that one more clip takes.
     """
     from launchers.lab.bench.decoders import encode_videos
-    from pvvae.data.packing.pack import pack
     from pvvae.data.shards.tars import write_tar
+    from pvvae.workflows.prepare.pack import pack
 
     with tempfile.TemporaryDirectory(prefix="pvvae-bench-") as name:
         folder = Path(name)
@@ -127,7 +127,7 @@ def _peak(folder: Path, clips: int) -> int:
 
 def _pack_small(folder: Path, videos: int) -> int:
     from launchers.lab.bench.decoders import encode_videos
-    from pvvae.data.packing.pack import pack
+    from pvvae.workflows.prepare.pack import pack
 
     small = encode_videos(folder / "videos", frames=LENGTH, videos=videos, side=SIDE)
     report = pack(small, folder / "shards", frames=1, short_side=SIDE)

@@ -13,7 +13,7 @@ from launchers.arguments import add_blocks
 from pvvae.config.codec import ROOT
 
 if TYPE_CHECKING:
-    from pvvae.planning.floors import Limits
+    from pvvae.workflows.plan.floors import Limits
 
 HELP = "the plan's step times with this machine's limits, beside real steps"
 EXAMPLE = """\
@@ -57,12 +57,12 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
         keep_freed_memory()
 
     from pvvae.engine import start
-    from pvvae.planning.plan import Machines, make_plan
-    from pvvae.planning.real_steps import timed_steps, trainer_of
-    from pvvae.planning.stage import stage_of
-    from pvvae.planning.synthetic_data import on_made_up_data
-    from pvvae.planning.trial import for_trials, on_whole_clips
     from pvvae.training.monitoring.throughput import DEVICES
+    from pvvae.workflows.plan.plan import Machines, make_plan
+    from pvvae.workflows.plan.stage import stage_of
+    from pvvae.workflows.plan.trials.real_steps import timed_steps, trainer_of
+    from pvvae.workflows.plan.trials.synthetic_data import on_made_up_data
+    from pvvae.workflows.plan.trials.trial import for_trials, on_whole_clips
 
     start()
     limits, seconds = _limits(), {}
@@ -132,8 +132,8 @@ def _limits() -> "Limits":
     import torch
 
     from pvvae import distributed
-    from pvvae.evaluation.timing.speed import kernel_rates, now
-    from pvvae.planning.floors import Limits
+    from pvvae.workflows.evaluate.timing.speed import kernel_rates, now
+    from pvvae.workflows.plan.floors import Limits
 
     device = distributed.device()
     is_host = device.type == "cpu"

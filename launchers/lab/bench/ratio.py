@@ -4,7 +4,7 @@ import statistics
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 
-from pvvae.evaluation.timing.interleaving import interleaved
+from pvvae.workflows.evaluate.timing.rounds import interleaved
 
 
 @dataclass(frozen=True)

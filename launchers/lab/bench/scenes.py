@@ -10,7 +10,7 @@ from arch.ranges import Count
 from launchers.arguments import clip_of, number
 
 if TYPE_CHECKING:
-    from pvvae.lab.scenes import Scene
+    from pvvae.workflows.lab.scenes import Scene
 
 HELP = "rendering speed of synthetic scenes on one core"
 EXAMPLE = """\
@@ -52,8 +52,8 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     Raises:
         ConfigError: for sizes that cannot be.
     """
-    from pvvae.lab.scenes import SceneSettings, draw_scene, packaged_pictures, truth_of
     from pvvae.run.progress import say
+    from pvvae.workflows.lab.scenes import SceneSettings, draw_scene, packaged_pictures, truth_of
 
     frames, height, width = clip_of(arguments.clip)
     count = arguments.scenes

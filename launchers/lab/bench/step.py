@@ -98,8 +98,8 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     """
     from launchers.lab.bench.ratio import Ratio
     from launchers.lab.bench.toy_data import make_shards
-    from pvvae.evaluation.timing.interleaving import interleaved
-    from pvvae.evaluation.timing.speed import processor_name
+    from pvvae.workflows.evaluate.timing.rounds import interleaved
+    from pvvae.workflows.evaluate.timing.speed import processor_name
 
     clip = frames, height, width = clip_of(arguments.clip)
     candidates = _candidates(arguments, clip)

@@ -30,7 +30,9 @@ def main() -> None:
 
     config = program.load(Path(path), overrides)[1]
     # Both checkouts are timed by this one's code.
-    shared = runpy.run_path(str(Path(__file__).parents[3] / "pvvae/planning/real_steps.py"))
+    shared = runpy.run_path(
+        str(Path(__file__).parents[3] / "pvvae/workflows/plan/trials/real_steps.py")
+    )
     step = _plain(config, peer) if peer else _ours(shared["trainer_of"], config)
     print("{}", file=answers, flush=True)
     count = int(steps)

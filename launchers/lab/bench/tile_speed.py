@@ -26,9 +26,9 @@ def measure_speed(arguments: argparse.Namespace) -> dict[str, Any]:
     import torch
 
     from pvvae import distributed
-    from pvvae.evaluation.timing.interleaving import interleaved, timed
-    from pvvae.evaluation.timing.speed import device_name, now, processor_name
     from pvvae.run.progress import say
+    from pvvae.workflows.evaluate.timing.rounds import interleaved, timed
+    from pvvae.workflows.evaluate.timing.speed import device_name, now, processor_name
 
     clip = frames, height, width = clip_of(arguments.clip)
     if max(height, width) <= arguments.tile:
@@ -87,7 +87,7 @@ def _tiled_decoding(
     from arch.peers.diffusers import Peer
     from pvvae import distributed
     from pvvae.autoencoder.tiling import Tiling, decode_tiles, even_tiling
-    from pvvae.planning.reconstruction import BATCHED_PIXELS
+    from pvvae.workflows.plan.reconstruction import BATCHED_PIXELS
 
     tiling = Tiling.of(tile, None, stride=model.stride.space)
     step = tile - tiling.overlap
@@ -102,7 +102,7 @@ def _tiled_decoding(
 
 def _memory(model: "Backbone", decode: "Callable[[], Tensor]", z: "Tensor") -> dict[str, Any]:
     """Bytes of the decoder's weights, and the peak of all tensors with them."""
-    from pvvae.planning.storages import LiveStorages
+    from pvvae.workflows.plan.storages import LiveStorages
 
     held = [*model.parameters(), *model.buffers()]
     with LiveStorages([*held, z]) as live:

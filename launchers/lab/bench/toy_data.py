@@ -7,8 +7,8 @@ import torch
 from numpy.typing import NDArray
 
 from pvvae.data.latents.shards import channel_statistics, shard_path, write_shard, write_statistics
-from pvvae.data.packing.pack import pack
 from pvvae.data.video.video import write_video
+from pvvae.workflows.prepare.pack import pack
 
 SIZE = 64
 """Pixels a side of every clip."""

@@ -71,7 +71,8 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     import torch
 
     from pvvae import distributed
-    from pvvae.evaluation.timing.speed import (
+    from pvvae.run.progress import say
+    from pvvae.workflows.evaluate.timing.speed import (
         Rounds,
         device_name,
         flops,
@@ -80,8 +81,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
         processor_name,
         time_in_turn,
     )
-    from pvvae.planning.mixed_precision import cast_parameters
-    from pvvae.run.progress import say
+    from pvvae.workflows.plan.counting import cast_parameters
 
     shape = (arguments.batch, 3, *clip_of(arguments.clip))
     timed = arguments.rounds

@@ -16,10 +16,10 @@ from launchers.lab.gpu_checks.shipped_networks import fresh, shipped_backbone
 from pvvae import distributed
 from pvvae.engine import Engine, EngineConfig, start, stop
 from pvvae.engine.settings import OptimizerConfig
-from pvvae.evaluation.timing.speed import now
 from pvvae.model import PredictiveVAE
 from pvvae.run import checkpoints
 from pvvae.training.loop import write_snapshot
+from pvvae.workflows.evaluate.timing.speed import now
 
 CHECKPOINT_SIZES = {"cuda": ("cnn", (1, 3, 17, 128, 128)), "cpu": ("tiny/vit", (1, 3, 5, 64, 64))}
 """Backbone and clip of a step."""

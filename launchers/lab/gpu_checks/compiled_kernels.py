@@ -20,7 +20,7 @@ from launchers.lab.gpu_checks.figure import Figure
 from launchers.lab.gpu_checks.rounding import DTYPES, within_rounding
 from launchers.lab.gpu_checks.shipped_networks import fresh, shipped_backbone, shipped_denoiser
 from pvvae import distributed
-from pvvae.planning.mixed_precision import cast_parameters
+from pvvae.workflows.plan.counting import cast_parameters
 
 COMPILERS = {"cuda": "inductor", "cpu": "eager"}
 """On a CPU inductor compiles C++ for minutes; where a graph breaks is found without it."""

@@ -12,8 +12,8 @@ from pvvae.data.latents.metadata import LatentScale
 from pvvae.data.video.pixels import to_uint8
 from pvvae.denoiser.rectified_flow import SamplerConfig
 from pvvae.denoiser.sampling import Generation, Labels
-from pvvae.evaluation.timing.speed import now
 from pvvae.run.items import BackgroundWorker
+from pvvae.workflows.evaluate.timing.speed import now
 
 DECODING_SIZES = {"cuda": ("cnn", "latte", 16, 16, 100), "cpu": ("tiny/cnn", "tiny/latte", 2, 4, 2)}
 """Backbone, denoiser, samples at once, latent cells of an edge, steps: the paper's, or tiny."""

@@ -3,8 +3,8 @@
 import statistics
 from collections.abc import Callable, Mapping
 
-from pvvae.evaluation.timing.interleaving import interleaved, timed
-from pvvae.evaluation.timing.speed import now
+from pvvae.workflows.evaluate.timing.rounds import interleaved, timed
+from pvvae.workflows.evaluate.timing.speed import now
 
 ROUNDS = 5
 

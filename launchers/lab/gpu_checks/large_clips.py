@@ -13,8 +13,8 @@ from pvvae import distributed
 from pvvae.autoencoder.export.graphs import Decode
 from pvvae.autoencoder.long_video import Frames, Rebuilder
 from pvvae.autoencoder.tiling import Tiling
-from pvvae.evaluation.timing.speed import now
 from pvvae.model import PredictiveVAE
+from pvvae.workflows.evaluate.timing.speed import now
 
 LARGE_CLIP_SIZES = {"cuda": ("cnn", 33, 17, 512, 256, 64), "cpu": ("tiny/cnn", 9, 5, 64, 32, 16)}
 """Backbone, frames in all and of a chunk, edge of the picture and of a tile, overlap."""

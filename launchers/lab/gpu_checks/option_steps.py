@@ -6,7 +6,7 @@ import torch
 
 from launchers.lab.gpu_checks.figure import Figure
 from launchers.lab.gpu_checks.paper_steps import steps_of
-from pvvae.planning.trial import TIMED
+from pvvae.workflows.plan.trials.trial import TIMED
 
 OPTION_STAGES = {"cuda": "vit/predictive", "cpu": "tiny/vit/predictive"}
 

@@ -9,11 +9,11 @@ from torch import Tensor
 from arch.interface import Posterior
 from launchers.lab.gpu_checks.figure import Figure
 from launchers.lab.gpu_checks.shipped_networks import shipped_backbone
-from pvvae.evaluation.timing.speed import kernel_rates
 from pvvae.metrics.i3d import I3D
 from pvvae.model import PredictiveVAE
-from pvvae.planning.mixed_precision import cast_parameters
 from pvvae.vae.losses import kl_divergence, squared_error, temporal_difference
+from pvvae.workflows.evaluate.timing.speed import kernel_rates
+from pvvae.workflows.plan.counting import cast_parameters
 
 LOGITS = 1e-4
 """Share of the largest logit. Ours: FVD is given to a thousandth."""

@@ -10,7 +10,7 @@ import torch
 from torch import Tensor
 
 from launchers.lab.gpu_checks.figure import Figure
-from pvvae.planning.trial import TIMES
+from pvvae.workflows.plan.trials.trial import TIMES
 
 DTYPES = {"cuda": torch.bfloat16, "cpu": torch.float32}
 """What networks are trained in, by device."""

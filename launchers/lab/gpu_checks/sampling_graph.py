@@ -9,7 +9,7 @@ from launchers.lab.gpu_checks.figure import Figure
 from launchers.lab.gpu_checks.shipped_networks import shipped_denoiser
 from pvvae import distributed
 from pvvae.engine import compile_whole
-from pvvae.evaluation.timing.speed import now
+from pvvae.workflows.evaluate.timing.speed import now
 
 BATCHES = (1, 16)
 """Ours: where starting kernels is most of the time, and where it is none."""

@@ -13,14 +13,14 @@ from launchers.tuning.worker import NO_MEMORY
 from pvvae import distributed
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.errors import ConfigError
-from pvvae.evaluation.timing.speed import ceiling
-from pvvae.planning import FRACTION
-from pvvae.planning.plan import Machines, make_plan
-from pvvae.planning.stage import stage_of
-from pvvae.planning.trial import on_whole_clips
-from pvvae.planning.vae_rehearsal import dtype_of
 from pvvae.training.monitoring.throughput import DEVICES
 from pvvae.vae.config import VAETrainingConfig
+from pvvae.workflows.evaluate.timing.speed import ceiling
+from pvvae.workflows.plan import FRACTION
+from pvvae.workflows.plan.plan import Machines, make_plan
+from pvvae.workflows.plan.stage import stage_of
+from pvvae.workflows.plan.trials.trial import on_whole_clips
+from pvvae.workflows.plan.vae_rehearsal import dtype_of
 from stages import program
 
 

@@ -16,10 +16,10 @@ from launchers.machines.job_feeding import starving_warning
 from launchers.machines.job_problems import problems_of
 from launchers.machines.pipeline import read_pipeline
 from launchers.slurm_client import Node
-from pvvae.planning import loader
-from pvvae.planning.cost import Cost
-from pvvae.planning.cpus import Cpus
 from pvvae.training.monitoring.throughput import DEVICES
+from pvvae.workflows.plan import loader
+from pvvae.workflows.plan.cost import Cost
+from pvvae.workflows.plan.loader import Cpus
 
 
 @pytest.fixture

@@ -21,9 +21,9 @@ from launchers.machines.site import Partition, Site
 from launchers.slurm_client import Node, gpus_in
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
-from pvvae.planning import cost as cost_module
 from pvvae.pretrained import hub_cache
 from pvvae.training.monitoring.throughput import DEVICES
+from pvvae.workflows.plan import cost as cost_module
 from tests.processes import ROOT
 
 GPUS = {"nodes": 1, "gpus-per-node": 2}

@@ -9,9 +9,9 @@ import yaml
 from launchers.recipe.passes import data_use, memorising_warning
 from launchers.studies.request import read
 from pvvae.config.codec import ROOT
-from pvvae.data.evaluation.clip_set import evaluation_clips
 from pvvae.errors import ConfigError
-from pvvae.planning.loader import StoredClips
+from pvvae.workflows.evaluate.clip_set import evaluation_clips
+from pvvae.workflows.plan.loader import StoredClips
 from stages import program
 from tests.launchers.recipe.conftest import configs_of, paper
 from tests.numbered import numbers_in, write_numbered

@@ -13,10 +13,10 @@ from launchers.machines.command import StageCommand
 from launchers.machines.job_costs import Place, job_costs
 from launchers.machines.model_commands import model_commands
 from pvvae.data.clips import TrainingClips
-from pvvae.data.evaluation.clip_set import EvaluationClips
 from pvvae.data.held_out import HeldOutClips
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.pixels import to_uint8
+from pvvae.workflows.evaluate.clip_set import EvaluationClips
 from tests.launchers.recipe.conftest import configs_of, paper
 from tests.numbered import numbers_in, write_numbered
 from tests.pvvae.metrics.small_i3d import small_i3d

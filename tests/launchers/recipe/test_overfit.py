@@ -11,12 +11,12 @@ from launchers.machines.pipeline import read_pipeline
 from launchers.studies.request import read
 from pvvae.config.codec import ROOT
 from pvvae.data.held_out import held_out_clips
-from pvvae.data.packing import clip_crops, moving_clips
-from pvvae.data.packing.settings import PackSettings
-from pvvae.data.picked_clips import PickedClips
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from pvvae.metrics.recall import recall
+from pvvae.workflows.prepare import easy_clips
+from pvvae.workflows.prepare.easy_clips import PickedClips
+from pvvae.workflows.prepare.settings import PackSettings
 from stages import pick_clips
 from tests.launchers.recipe.conftest import configs_of, paper
 
@@ -98,7 +98,7 @@ def test_the_users_keys_come_before_those_for_adamw():
     ("word", "step"), [("seed=1", 1), ("fps=12", 2), ("data.frame_stride=2", 2)]
 )
 def test_one_video_gives_separate_clips_with_the_frames_that_they_name(word, step, monkeypatch):
-    monkeypatch.setattr(clip_crops, "MOST_GAIN", 1.0)  # the levels identify the frames
+    monkeypatch.setattr(easy_clips, "MOST_GAIN", 1.0)  # the levels identify the frames
     ramp("one.mp4", frames=110)
     clips, config = picked("videos=one.mp4", word)
     assert len(clips.frames) == 110 // (17 * step) - 1
@@ -120,7 +120,7 @@ def test_clips_come_from_where_a_long_video_moves():
 
 @pytest.mark.parametrize("count", [1, 2, 5, 64, 100, 1000])
 def test_a_search_that_ends_early_has_covered_the_whole_video(count):
-    order = moving_clips._spread(count)
+    order = easy_clips._spread(count)
     assert sorted(order) == list(range(count))
     assert np.diff(sorted([*order[:8], count])).max() <= count / 8 + 1
 
@@ -129,18 +129,18 @@ def test_a_dim_clip_gets_the_contrast_of_the_others_and_says_so():
     for seed, brightness in enumerate([1, 1, 0.3]):
         write_video(f"videos/{seed}.mp4", (blobs(seed) * brightness).astype(np.uint8), fps=30)
     sources = pick_clips.Config(run="run", clips="videos").sources()
-    found = moving_clips.moving_clips(sources, PackSettings(frames=17), size=(64, 64), wanted=3)
+    found = easy_clips.moving_clips(sources, PackSettings(frames=17), size=(64, 64), wanted=3)
     dim = next(clip for clip in found if clip.source == "2.mp4")
-    assert dim.frames.std(axis=(0, 1, 2)).mean() == pytest.approx(clip_crops.CONTRAST, rel=0.15)
+    assert dim.frames.std(axis=(0, 1, 2)).mean() == pytest.approx(easy_clips.CONTRAST, rel=0.15)
     assert "contrast raised" in pick_clips._origin(dim, pick_clips.Config(run="run"))
 
 
 def test_a_small_moving_thing_is_zoomed_in_on():
     frames = blobs(1, speed=0).repeat(3, axis=1).repeat(3, axis=2)
     frames[:, 200:272, 20:92] = blobs(2, speed=2, cell=16)[:, :72, :72]
-    whole = clip_crops.MovingClip(source="a", shot=0, span=range(17), fps=30, frames=frames)
-    crop = clip_crops.easiest_crop(whole, (64, 64))
-    assert crop.zoom > 1 and crop.ease >= clip_crops.EASY and crop.motion > 1.8 * whole.motion
+    whole = easy_clips.MovingClip(source="a", shot=0, span=range(17), fps=30, frames=frames)
+    crop = easy_clips.easiest_crop(whole, (64, 64))
+    assert crop.zoom > 1 and crop.ease >= easy_clips.EASY and crop.motion > 1.8 * whole.motion
 
 
 def test_noise_is_not_memorised_if_other_clips_are_there():

@@ -2,7 +2,7 @@
 
 from launchers.studies.request import StudyRequest, read
 from pvvae.config.codec import ROOT
-from pvvae.study.spec.expansion import Trial
+from pvvae.workflows.study.spec.expansion import Trial
 
 
 def ask(name: str) -> StudyRequest:

@@ -12,8 +12,8 @@ from launchers.studies.array_task import array_task
 from pvvae import config as codec
 from pvvae.denoiser import latent_shape
 from pvvae.errors import ConfigError
-from pvvae.planning.cost import Cost
-from pvvae.study.answers.answerable import shortcomings
+from pvvae.workflows.plan.cost import Cost
+from pvvae.workflows.study.answerable import shortcomings
 from tests.launchers.studies.on_slurm import cluster_estimate
 from tests.launchers.studies.shipped import ask, cells
 

@@ -11,10 +11,9 @@ from launchers import cli
 from launchers.studies.request import read
 from pvvae import config as codec
 from pvvae.errors import ConfigError
-from pvvae.study.answers.analysis import analyse
-from pvvae.study.answers.weak_rows import weak_row_warnings
-from pvvae.study.outcomes import Outcome, write_outcome
-from pvvae.study.runs.stored_cells import stored_cells
+from pvvae.workflows.study.analysis import analyse, weak_row_warnings
+from pvvae.workflows.study.outcomes import Outcome, write_outcome
+from pvvae.workflows.study.runs.gathering import stored_cells
 from tests.launchers.studies.in_process import run_in_this_process
 from tests.launchers.studies.shipped import cells
 from tests.launchers.studies.waves import write_waves

@@ -8,8 +8,8 @@ import yaml
 from launchers import cli
 from pvvae.config.codec import ROOT
 from pvvae.errors import ConfigError
-from pvvae.study.answers.answerable import inherited_shortcomings, is_released, shortcomings
-from pvvae.study.spec.study import read_study
+from pvvae.workflows.study.answerable import inherited_shortcomings, is_released, shortcomings
+from pvvae.workflows.study.spec.study import read_study
 
 
 @pytest.fixture

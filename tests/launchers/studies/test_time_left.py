@@ -8,7 +8,7 @@ from launchers.studies.show import estimate
 from launchers.studies.time_left import size_of
 from pvvae.config import read_yaml
 from pvvae.config.codec import ROOT
-from pvvae.study.runs.journal import Attempt
+from pvvae.workflows.study.runs.journal import Attempt
 
 
 def test_each_run_is_scaled_from_the_finished_ones_nearest_in_size(ask, plain):

@@ -5,7 +5,7 @@ import pytest
 from launchers.tuning.trials import Trials
 from pvvae.config import read_yaml
 from pvvae.config.overrides import write_override
-from pvvae.planning.trial import Trial
+from pvvae.workflows.plan.trials.trial import Trial
 from tests.tiny import CONFIGS
 
 CONFIG = CONFIGS / "tiny/vit/predictive.yaml"

@@ -27,8 +27,8 @@ from pvvae.engine import Engine, EngineConfig, share_clips, start, stop
 from pvvae.engine.sequence_parallel import ProcessTeam, TeamTokens
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.model import PredictiveVAE
-from pvvae.planning.meta_attention import FusedAttention
-from pvvae.planning.storages import SavedActivations
+from pvvae.workflows.plan.counting import FusedAttention
+from pvvae.workflows.plan.storages import SavedActivations
 
 VIT = ViTConfig(
     latent_channels=3,

@@ -5,8 +5,8 @@ import torch
 
 from pvvae.metrics.closing_line import verdict
 from pvvae.metrics.motion import pooled_ratio
-from pvvae.metrics.moving_error import moving_errors
-from pvvae.metrics.seams import column_steps
+from pvvae.workflows.evaluate.futures import moving_errors
+from pvvae.workflows.evaluate.reconstruction import column_steps
 
 
 def test_a_ramp_has_no_seam_and_a_staircase_has_nothing_else():

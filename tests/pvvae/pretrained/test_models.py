@@ -11,17 +11,15 @@ from pvvae.autoencoder.long_video import through
 from pvvae.data.video.pixels import to_pixels
 from pvvae.denoiser.generator import open_as_scored
 from pvvae.errors import ConfigError
-from pvvae.evaluation.futures import predicted
-from pvvae.lab.demo.cast import cast_of
-from pvvae.lab.demo.clips import OBSERVED, continued_clips, real_clips
-from pvvae.lab.demo.page import demonstrate
-from pvvae.lab.demo.samples import continued
 from pvvae.metrics.motion import flow_errors, future_flow, motion_explained
-from pvvae.metrics.moving_error import moving_errors
 from pvvae.metrics.per_frame import to_unit
 from pvvae.pretrained.box import LAPPED, SHIPPED, TOY, located, open_box
-from pvvae.report.runs.film import clip_psnr
 from pvvae.toy.shapes import ball_clips
+from pvvae.workflows.evaluate.futures import moving_errors, predicted
+from pvvae.workflows.lab.demo.clips import OBSERVED, continued_clips, real_clips
+from pvvae.workflows.lab.demo.networks import cast_of, continued
+from pvvae.workflows.lab.demo.page import demonstrate
+from pvvae.workflows.pages.film import clip_psnr
 from tools import ball_figures
 
 MOST_BYTES = 24 * 2**20

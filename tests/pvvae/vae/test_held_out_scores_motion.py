@@ -4,7 +4,6 @@ import pytest
 import torch
 import torch.nn.functional as F
 
-from pvvae.evaluation.predicted_motion import predicted_flow_errors, predicted_motion
 from pvvae.run.run import Run, RunConfig
 from pvvae.vae.held_out_scores import (
     EXPLAINED,
@@ -13,6 +12,7 @@ from pvvae.vae.held_out_scores import (
     motion_sums,
     with_motion_explained,
 )
+from pvvae.workflows.evaluate.futures import predicted_flow_errors, predicted_motion
 
 
 def pan(speed, *, frames=17, side=32):

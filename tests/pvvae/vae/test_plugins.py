@@ -26,7 +26,7 @@ from pvvae.vae.plugins import (
 )
 from pvvae.vae.regularized import regularized
 from tests.objective_plugins import NAMES, all_terms, member, write_small_dino
-from tests.pvvae.planning.stages import config_of
+from tests.pvvae.workflows.plan.stages import config_of
 from tests.tiny import backbone_configs, discriminator_config, tiny_vae
 
 CPU = torch.device("cpu")

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from launchers.doctor.machine.config_requirements import stage, time_left, wanted_by, with_plan
-from pvvae.planning import FRACTION
+from pvvae.workflows.plan import FRACTION
 from stages import program
 from tests.processes import ROOT
 

@@ -3,7 +3,7 @@ import argparse
 from arch.interface import BackboneConfig
 from launchers.lab.bench import flop_count
 from pvvae.config import decode, read_yaml
-from pvvae.evaluation.timing.speed import flops
+from pvvae.workflows.evaluate.timing.speed import flops
 from tests.tiny import CONFIGS
 
 

@@ -10,8 +10,8 @@ from launchers.arguments import Parser
 from launchers.lab.bench import vae
 from launchers.lab.bench.models import builder
 from pvvae.errors import ConfigError
-from pvvae.evaluation.timing import speed
-from pvvae.evaluation.timing.speed import flops
+from pvvae.workflows.evaluate.timing import speed
+from pvvae.workflows.evaluate.timing.speed import flops
 
 
 @pytest.fixture(autouse=True)

@@ -10,12 +10,12 @@ import pytest
 from fsspec import AbstractFileSystem
 
 from pvvae import addresses
-from pvvae.data.packing.pack import pack
 from pvvae.data.shards import samples
 from pvvae.data.shards.index import ShardIndex, read_clip
 from pvvae.data.shards.remote import RemoteFolder
 from pvvae.data.shards.tars import Extent
 from pvvae.errors import ConfigError
+from pvvae.workflows.prepare.pack import pack
 from tests.web_server import url
 
 

@@ -1,1 +1,0 @@
-"""Selecting the clips of an evaluation: drawn by seed, and listed."""

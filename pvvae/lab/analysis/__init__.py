@@ -1,1 +1,0 @@
-"""Analysis of latents, predictions and features."""

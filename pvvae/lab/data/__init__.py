@@ -1,1 +1,0 @@
-"""Readers of data sets with true flow or point tracks."""

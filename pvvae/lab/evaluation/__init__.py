@@ -1,1 +1,0 @@
-"""Evaluation on synthetic clips, whose motion is known."""

@@ -1,1 +1,0 @@
-"""Metrics that only the analyses and probes use."""

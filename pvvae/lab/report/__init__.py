@@ -1,1 +1,0 @@
-"""Pages of ``pvvae analyze`` and ``pvvae probe``."""

@@ -1,1 +1,0 @@
-"""The page about latents: pictures, numbers, and the curves that they are made of."""

@@ -1,1 +1,0 @@
-"""The page on which statistics of latents predict the quality of samples."""

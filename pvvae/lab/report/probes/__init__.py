@@ -1,1 +1,0 @@
-"""The page about probes: predictions, and Table 3 with baselines."""

@@ -1,1 +1,0 @@
-"""Which measures of latents predict a study's results."""

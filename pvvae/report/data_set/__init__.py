@@ -1,1 +1,0 @@
-"""A folder of shards as a page."""

@@ -1,0 +1,187 @@
+"""Predicting the end of a clip with a VAE, and scoring the prediction's pixels and motion."""
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+import cv2
+import numpy as np
+import torch
+from numpy.typing import NDArray
+from torch import Tensor
+
+from pvvae.autoencoder.long_video import through, unit, valid_length
+from pvvae.data.video.pixels import to_uint8
+from pvvae.data.video.video import Frames
+from pvvae.errors import ConfigError
+from pvvae.metrics.closing_line import LEAST_MOTION
+from pvvae.metrics.intervals import ConfidenceInterval, jackknife_interval
+from pvvae.metrics.motion import future_flow_errors, motion_explained
+from pvvae.metrics.pixel_errors import marked_errors, marked_share
+from pvvae.metrics.results import Value
+from pvvae.model import PredictiveVAE
+from pvvae.run.items import ItemRow
+
+# --- Prediction error on the moving pixels of real video, beside repeating and blurring a frame.
+# Fading an object out already beats repeating the last frame, so the blurred frame is the baseline
+# that a prediction has to beat.
+
+HORIZON = 4
+"""Frames after the last observed one that are scored."""
+THRESHOLD = 0.05
+"""A pixel moves if it differs from the last observed frame by more: mean over RGB in [0, 1]."""
+BLURS = (0.5, 1.0, 1.5, 2.0, 2.5, 3.0, 4.0, 6.0, 8.0, 12.0, 16.0)
+"""Standard deviations of the Gaussian blurs, in pixels."""
+
+
+def moving_errors(prediction: Tensor, x: Tensor, *, observed: int) -> Tensor:
+    """Squared error summed over moving pixels: of the prediction, the last frame, and its blurs.
+
+    Args:
+        prediction, x: one clip (1, 3, T, H, W) in [0, 1].
+        observed: frames that the encoder saw.
+    """
+    made, real = (clip[0].permute(1, 2, 3, 0).cpu().numpy() for clip in (prediction, x))
+    future = slice(observed, observed + HORIZON)
+    last = np.ascontiguousarray(real[observed - 1])
+    moving = np.abs(real[future] - last).mean(-1) > THRESHOLD
+    guesses = [made[future], last, *(cv2.GaussianBlur(last, (0, 0), sigma) for sigma in BLURS)]
+    errors = [np.square((guess - real[future])[moving]).sum(dtype=np.float64) for guess in guesses]
+    return torch.tensor(errors, dtype=torch.float64)
+
+
+# --- Prediction error frame by frame, for moving and for still pixels.
+
+REPEATED, EXTRAPOLATED = "last frame repeated", "true velocities kept"
+"""What a prediction is held against: nothing moves any more, or everything goes on as it did."""
+
+
+def check_observed(vae: PredictiveVAE, *, frames: int, observed: int) -> None:
+    """Refuse observed frames that are no whole groups, or leave none of ``frames`` to predict.
+
+    Raises:
+        ConfigError: naming the key.
+    """
+    valid_length(vae, observed, "observed")
+    if observed >= frames:
+        raise ConfigError(f"observed: must be less than frames ({frames}), got {observed}")
+
+
+def predicted(vae: PredictiveVAE, clip: Frames, *, observed: int, seed: int = 0) -> Frames:
+    """What a VAE makes of a clip (T, H, W, 3) of which it is shown ``observed`` frames."""
+    groups, seen = valid_length(vae, len(clip), "clip"), valid_length(vae, observed, "observed")
+    if seen > groups:
+        raise ConfigError(f"observed: the clip has only {len(clip)} frames, got {observed}")
+    return through(vae, clip, dropped=groups - seen, seed=seed)
+
+
+def repeated(clip: Frames, *, observed: int) -> Frames:
+    """A clip with its last observed frame in place of those after it."""
+    last = np.repeat(clip[observed - 1 : observed], len(clip) - observed, axis=0)
+    return np.concatenate([clip[:observed], last])
+
+
+@dataclass(frozen=True)
+class Horizon:
+    """Squared errors of one way to predict, on pixels in [0, 1]."""
+
+    errors: Tensor
+    """(N, frames) of each clip and withheld frame, NaN where a frame has no such pixels."""
+    share: Tensor
+    """(N, frames) part of a frame's pixels that is meant."""
+
+    @property
+    def by_frame(self) -> list[float]:
+        """Mean of each withheld frame over all such pixels of all clips."""
+        errors, share = torch.nan_to_num(self.errors), self.share
+        means: list[float] = ((errors * share).sum(dim=0) / share.sum(dim=0)).tolist()
+        return means
+
+    @property
+    def sums(self) -> NDArray[np.float64]:
+        """(N, 2) error summed over withheld frames, and how many pixels of a frame these were."""
+        errors, share = torch.nan_to_num(self.errors), self.share
+        return torch.stack([(errors * share).sum(dim=1), share.sum(dim=1)], dim=1).numpy()
+
+    @property
+    def mean(self) -> float:
+        """Mean over all such pixels of all withheld frames of all clips; NaN if there is none."""
+        return _ratio(*self.sums.sum(axis=0).tolist())
+
+    def interval(self, *, seed: int = 0) -> ConfidenceInterval | None:
+        """95% interval of :attr:`mean` over clips, by the jackknife; None with fewer than three."""
+        rows = torch.from_numpy(self.sums)
+
+        def mean(rows: Tensor) -> float:
+            return _ratio(*rows.sum(dim=0).tolist())
+
+        return jackknife_interval(self.mean, mean, rows, seed=seed)
+
+
+def _ratio(over: float, under: float) -> float:
+    return over / under if under else math.nan
+
+
+def errors_of(
+    clip: Frames, made: Frames, marked: NDArray[np.bool_] | None, *, observed: int
+) -> tuple[Tensor, Tensor]:
+    """Errors and shares (1, frames) of the withheld frames of one clip: a :class:`Horizon`'s rows.
+
+    Args:
+        clip: (T, H, W, 3).
+        made: what was predicted, likewise.
+        marked: (T, H, W) pixels that are meant; None is all.
+        observed: frames that were shown.
+    """
+    if marked is None:
+        marked = np.ones(clip.shape[:3], np.bool_)
+    these = torch.from_numpy(marked[observed:])[None]
+    errors = marked_errors(unit(made[observed:]), unit(clip[observed:]), these)
+    return errors, marked_share(these)
+
+
+def against(
+    ours: Horizon, other: Horizon, *, seed: int = 0
+) -> tuple[float, ConfidenceInterval | None]:
+    """Our error over the other's on the same pixels, less one, and its 95% interval.
+
+    Below zero is better; NaN where the other has no error at all, as without such pixels.
+    """
+    pairs = torch.from_numpy(np.stack([ours.sums[:, 0], other.sums[:, 0]], axis=1))
+
+    def ratio(rows: Tensor) -> float:
+        return _ratio(*rows.sum(dim=0).tolist()) - 1
+
+    value = ratio(pairs)
+    if len(pairs) < 4:
+        return value, None
+    return value, jackknife_interval(value, ratio, pairs, seed=seed)
+
+
+# --- The motion that a VAE's own prediction explains. Blurring lowers its error, but not this.
+
+KEY = "predicted_flow_errors"
+
+
+def predicted_flow_errors(
+    predicted: Tensor, x: Tensor, *, seen: int, prefix: str = ""
+) -> dict[str, Tensor]:
+    """The measurement of clips (B, 3, T, H, W); empty if too few frames follow the ``seen``."""
+    futures = (torch.from_numpy(to_uint8(clip[:, :, seen:])) for clip in (predicted, x))
+    errors = future_flow_errors(*futures)
+    return {} if errors is None else {prefix + KEY: errors}
+
+
+def predicted_motion(rows: Sequence[ItemRow], *, seed: int, prefix: str = "") -> dict[str, Value]:
+    """The metric, with a warning where it is near zero; empty unless all rows were measured.
+
+    ``prefix`` names a control, which gets no warning.
+    """
+    if not all(prefix + KEY in row for row in rows):
+        return {}
+    found = motion_explained(torch.cat([row[prefix + KEY].cpu() for row in rows]), seed=seed)
+    if "position_error" in rows[0]:
+        found = replace(found, note="optical flow misses the motion of balls: see position_error")
+    elif not prefix and found.value is not None and found.value < LEAST_MOTION:
+        found = replace(found, note="the VAE hardly predicts motion, whatever its error")
+    return {f"{prefix}predicted_motion_explained": found}

@@ -1,0 +1,274 @@
+"""Clips in a page: embedded videos and images, and players that one slider moves together."""
+
+import base64
+import io
+from collections.abc import Sequence
+from dataclasses import dataclass
+from html import escape
+from typing import Any
+
+import av
+import numpy as np
+import torch
+from PIL import Image
+
+from pvvae.data.video.conversion import tag_colours
+from pvvae.data.video.encoders import CRF, REPEATABLE
+from pvvae.data.video.video import Frames
+from pvvae.metrics.pixel_errors import flat_frames, inflation
+
+# --- Clips as videos and images embedded in the page.
+
+FPS = 8
+"""Frames a second: Latte's, as the sample videos of training."""
+SIDE = 192
+"""Ours: height in pixels that clips are shown at; 64 times 3, sharp on a screen and small."""
+STRIP_SIDE = 128
+"""Ours: largest height of a still, which the page shows at about 100."""
+PRESET = "veryfast"
+"""x264's, for half the time of its own choice: 2% larger on scenes, 0.5 dB below at 42 dB."""
+BAR, GAP = 8, 6
+"""Ours: height of the coloured bar and space between clips, in pixels of the video."""
+OBSERVED, PREDICTED = (100, 116, 139), (245, 158, 11)
+"""Colours of frames the encoder saw and of those it did not: slate and amber of the page's CSS."""
+
+
+def enlarged(clip: Frames) -> Frames:
+    """A clip (T, H, W, 3) near ``SIDE`` high: pixels repeated, or every few of them left out."""
+    factor = max(1, SIDE // clip.shape[1])
+    fewer = -(-clip.shape[1] // (2 * SIDE))
+    return clip[:, ::fewer, ::fewer].repeat(factor, axis=1).repeat(factor, axis=2)
+
+
+def with_bar(clip: Frames, *, observed: int) -> Frames:
+    """A bar above each frame that changes its colour where the observed frames end."""
+    bar = np.empty((clip.shape[0], BAR, *clip.shape[2:]), np.uint8)
+    bar[:observed], bar[observed:] = OBSERVED, PREDICTED
+    return np.concatenate([bar, clip], axis=1)
+
+
+def beside(clips: Sequence[Frames]) -> Frames:
+    """Clips of one shape in a row, a white gap between them."""
+    gap = np.full((*clips[0].shape[:2], GAP, 3), 255, np.uint8)
+    parts = [part for clip in clips for part in (gap, clip)][1:]
+    return np.concatenate(parts, axis=2)
+
+
+def video_uri(frames: Frames) -> str:
+    """H.264 as a data URI: frames (T, H, W, 3), uint8, of even height and width.
+
+    Equal frames make equal bytes, so that pages of equal runs are equal.
+    """
+    file = io.BytesIO()
+    with av.open(file, "w", format="mp4") as container:
+        options = {"preset": PRESET, "crf": str(CRF), "x264-params": REPEATABLE}
+        stream: Any = container.add_stream("libx264", rate=FPS, options=options)
+        stream.codec_context.thread_count = 1
+        stream.height, stream.width, stream.pix_fmt = *frames.shape[1:3], "yuv420p"
+        tag_colours(stream)
+        for frame in frames:
+            container.mux(stream.encode(av.VideoFrame.from_ndarray(frame, format="rgb24")))
+        container.mux(stream.encode(None))
+    return _uri("video/mp4", file.getvalue())
+
+
+SHEET_SIDE = 256
+"""Ours: largest height at which the page's player has a clip; more is thinned."""
+WEBP_SIDE = 16383
+"""Most rows of a WebP picture."""
+
+
+def sheet_uri(clip: Frames) -> str:
+    """All frames of a clip (T, H, W, 3) below one another, as a WebP data URI.
+
+    A page shows one of them at a time, so that any number of clips is exactly in step.
+    """
+    frames, height = clip.shape[:2]
+    fewer = max(-(-height // SHEET_SIDE), -(-frames * height // WEBP_SIDE))
+    thinned = clip[:, ::fewer, ::fewer]
+    file = io.BytesIO()
+    Image.fromarray(np.concatenate(list(thinned))).save(file, "WEBP", quality=90)
+    return _uri("image/webp", file.getvalue())
+
+
+def difference(clip: Frames, truth: Frames, *, times: int) -> Frames:
+    """How far a clip is from another, colour by colour, that many times as strong."""
+    apart = np.abs(clip.astype(np.int16) - truth)
+    strong: Frames = (apart * times).clip(max=255).astype(np.uint8)
+    return strong
+
+
+def picture_uri(frame: Frames) -> str:
+    """PNG as a data URI: one frame (H, W, 3), uint8."""
+    fewer = -(-frame.shape[0] // STRIP_SIDE)
+    file = io.BytesIO()
+    Image.fromarray(np.ascontiguousarray(frame[::fewer, ::fewer])).save(file, "PNG", optimize=True)
+    return _uri("image/png", file.getvalue())
+
+
+def strip_frames(frames: int, *, observed: int, shown: int = 6) -> list[int]:
+    """Frames of a film strip: the first and last observed one, then evenly to the end.
+
+    Six are ours: a row of them is as wide as the page.
+    """
+    start = [0] if observed == 1 else [0, observed - 1]
+    rest = np.linspace(observed, frames - 1, max(shown - len(start), 1)).round().astype(int)
+    return list(dict.fromkeys([*start, *rest.tolist()]))
+
+
+def clip_psnr(clip: Frames, target: Frames) -> float:
+    """Mean PSNR in dB over the frames of two uint8 clips; 100 at most, as in the evaluation."""
+    return float(_psnrs(clip, target).mean())
+
+
+def psnr_caption(clip: Frames, target: Frames) -> str:
+    """A clip's PSNR in words, also without the flat or exact frames that inflate it."""
+    each = _psnrs(clip, target)
+    rest = inflation([torch.from_numpy(each)], [flat_frames(target)])
+    without = f" ({rest.value:.1f} without flat or exact frames)" if rest and rest.value else ""
+    return f"{each.mean():z.1f} dB{without}"
+
+
+def _psnrs(clip: Frames, target: Frames) -> np.ndarray:
+    error = ((clip.astype(np.float64) - target) / 255.0) ** 2
+    each = error.mean(axis=(1, 2, 3)).clip(min=1e-10)
+    return np.asarray(-10.0 * np.log10(each))
+
+
+def _uri(kind: str, content: bytes) -> str:
+    return f"data:{kind};base64,{base64.b64encode(content).decode()}"
+
+
+# --- Clips side by side that play in step: one slider moves all of a page.
+# Each clip is one picture of all its frames, of which the style sheet shows one; ``player.js`` says
+# which. Over a clip that was made lie the input it was made from and what differs, both hidden
+# until they are asked for.
+
+AMPLIFIED = 4
+"""Ours: an error of 16 of 255 levels is seen at once, one of 64 is full."""
+NARROWEST = 192
+"""Ours: pixels that a clip has on a page, at least, where there is room. One that has fewer is
+enlarged so that its own pixels are seen."""
+WIDEST = 512
+"""Ours: pixels; wider clips are not shown at real size as well. Two of these fit on a page."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Screen:
+    """One clip of a card."""
+
+    head: str
+    """HTML that stands above it."""
+    words: str
+    """What it is, for those who do not see it."""
+    clip: Frames
+    group: str = ""
+    """Name of the runs that it is of; none for an input."""
+
+
+def player(
+    key: str, truth: Screen, made: Sequence[Screen], *, observed: int | None, stills: Sequence[int]
+) -> str:
+    """An input, what was made of it, and a row of stills of each; heads stand above.
+
+    Args:
+        key: no other player of the page has it.
+        truth: the input.
+        made: what networks made of it, of its shape.
+        observed: frames that the encoder saw; None says all.
+        stills: numbers of frames to show without playing.
+    """
+    frames = len(truth.clip)
+    screens, rules = [], [_rule(f"{key}-0", truth.clip)]
+    for i, screen in enumerate((truth, *made)):
+        name, layers = f"{key}-{i}", ""
+        if i:
+            apart = difference(screen.clip, truth.clip, times=AMPLIFIED)
+            rules += [_rule(name, screen.clip), _rule(f"{name}d", apart)]
+            layers = f'<i class="film input {key}-0"></i><i class="film apart {name}d"></i>'
+        screens.append(_screen(screen, name, layers))
+    rows = "".join(
+        _row(screen, f"{key}-{i}", stills, observed) for i, screen in enumerate((truth, *made))
+    )
+    edge = 100 * (observed or frames) / frames
+    sizes = f"{_shape(truth.clip)};--edge:{edge:.4g}%"
+    seen = "" if observed is None else f' data-observed="{observed}"'
+    line = "" if observed is None else '<div class="when" aria-hidden="true"></div>'
+    strip = f'<div class="stills">{_numbers(stills, observed)}{rows}</div>' if stills else ""
+    return (
+        f'<div class="player" data-frames="{frames}"{seen} style="{sizes}">'
+        f"<style>{''.join(rules)}</style>{line}"
+        f'<div class="screens">{"".join(screens)}</div>{strip}</div>'
+    )
+
+
+def alone(key: str, clip: Frames, *, words: str) -> str:
+    """One clip by itself, in step with the others of the page; ``key`` is its own."""
+    return (
+        f'<div class="player" data-frames="{len(clip)}" style="{_shape(clip)}">'
+        f'<style>{_rule(key, clip)}</style><div class="film large {key}" role="img" '
+        f'aria-label="{escape(words)}"></div></div>'
+    )
+
+
+def _shape(clip: Frames) -> str:
+    """Frames, width and height for the style sheet, and how pixels are enlarged."""
+    frames, height, width = clip.shape[:3]
+    sampling = "pixelated" if width < NARROWEST else "auto"
+    return f"--n:{frames};--w:{width};--h:{height};--sampling:{sampling}"
+
+
+def _rule(name: str, clip: Frames) -> str:
+    return f".{name}{{background-image:url({sheet_uri(clip)})}}"
+
+
+def _screen(screen: Screen, name: str, layers: str) -> str:
+    fits = screen.clip.shape[2] <= WIDEST
+    real = f'<i class="film real {name}" title="real size"></i>' if fits else ""
+    return (
+        f'<div class="screen" data-run="{escape(screen.group)}">'
+        f'<div class="head">{screen.head}</div>'
+        f'<div class="sizes"><div class="film large {name}" role="img" '
+        f'aria-label="{escape(screen.words)}">{layers}</div>{real}</div></div>'
+    )
+
+
+def _numbers(stills: Sequence[int], observed: int | None) -> str:
+    cells = "".join(
+        f'<span class="{_side(i, observed)}"><b>{_side(i, observed)}</b> {i + 1}</span>'
+        for i in stills
+    )
+    return f'<div class="still-row numbers"><span></span>{cells}</div>'
+
+
+def _row(screen: Screen, name: str, stills: Sequence[int], observed: int | None) -> str:
+    cells = "".join(
+        f'<i class="film still {_side(i, observed) if screen.group else "neutral"} {name}" '
+        f'style="--frame:{i}"></i>'
+        for i in stills
+    )
+    return (
+        f'<div class="still-row" data-run="{escape(screen.group)}" role="img" '
+        f'aria-label="{escape(screen.words)}, frame by frame">'
+        f"<span>{escape(screen.group) or 'input'}</span>{cells}</div>"
+    )
+
+
+def _side(frame: int, observed: int | None) -> str:
+    return "observed" if observed is None or frame < observed else "predicted"
+
+
+def controls() -> str:
+    """The bar that moves all clips of a page; hidden where no script runs."""
+    return (
+        '<div id="controls" role="group" aria-label="All clips" hidden>'
+        '<button id="play" type="button">Pause</button>'
+        '<label class="grow"><span id="where">frame 1</span>'
+        '<input id="frame" type="range" min="0" max="0" value="0"></label>'
+        '<label>show <select id="view"><option value="plain">the clips</option>'
+        f'<option value="apart">difference from the input, × {AMPLIFIED}</option>'
+        '<option value="wipe">input left, output right</option></select></label>'
+        '<label id="between" hidden>divided at '
+        '<input id="wipe" type="range" min="0" max="100" value="50"></label>'
+        '<label><input id="real" type="checkbox"> also at real size</label></div>'
+    )

@@ -1,0 +1,276 @@
+"""The FLOPs of a stage's steps, and the time that communication and the update add to them."""
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+
+import numpy as np
+from numpy.typing import NDArray
+
+from pvvae.data.schedule import Bucket, Schedule
+from pvvae.distributed.micro_batches import turns
+from pvvae.workflows.plan.counting import flops_in, operators_of
+from pvvae.workflows.plan.floors import Limits, Operator, kernel_seconds
+from pvvae.workflows.plan.loader import PIXELS_A_SECOND
+from pvvae.workflows.plan.stage import Stage, stage_of
+from pvvae.workflows.plan.states import FP32, Sizes, weight_bytes
+from pvvae.workflows.plan.training_configs import Training
+
+# --- What a step takes beside arithmetic: what GPUs send each other, and the update.
+
+UPDATE = 56
+"""Bytes that an update moves for each element of a process's shard. Ours: 28 for AdamW, and as many
+to widen, measure and clip the gradient and to narrow the new weight."""
+
+
+@dataclass(frozen=True)
+class Sent:
+    """Bytes that each process sends in a step."""
+
+    backward: int
+    """Gradients, and weights that ZeRO 3 gathers: while the networks are at work."""
+    after: int
+    """New weights, once the optimizer has made them."""
+
+    def seconds(self, rate: float, *, backward: float) -> float:
+        """Time that a step is longer, with ``backward`` seconds in which sending is hidden."""
+        return max(self.backward / rate - backward, 0.0) + self.after / rate
+
+
+def sent_bytes(stage: Stage, *, zero: int, processes: int) -> Sent:
+    """What ZeRO sends (ZeRO paper, section 7), under our settings of DeepSpeed 0.19.8.
+
+    Args:
+        stage: whose networks are trained.
+        zero: stage of ZeRO of the first network, in place of the config's.
+        processes: that share them.
+    """
+    teams = processes // stage.team
+    passes = turns(stage.slots, teams)
+    others = (processes - 1) / processes
+    backward = after = 0.0
+    for number, (sizes, config) in enumerate(stage.engines.values()):
+        level = config.zero_stage if number else zero
+        during, then = _elements(sizes, level, passes)
+        width = weight_bytes(config) * others
+        backward, after = backward + width * during, after + width * then
+        if config.reduce_precision == "fp32":
+            gradients = sizes.trainable * (passes if level > 1 else 1)
+            backward += (FP32 * others - width) * gradients
+    return Sent(int(backward), int(after))
+
+
+def updated_bytes(stage: Stage, *, processes: int) -> int:
+    """Bytes of its own memory that a process moves in a step to reduce gradients and update."""
+    passes, moved = turns(stage.slots, processes // stage.team), 0
+    for sizes, config in stage.engines.values():
+        shard = sizes.trainable // (processes if config.zero_stage else 1)
+        moved += shard * (UPDATE + (0 if config.ema_decay is None else 3 * FP32))
+        if config.zero_stage:  # every gradient is copied into a bucket, and divided there
+            moved += passes * sizes.trainable * 4 * weight_bytes(config)
+    return moved
+
+
+def _elements(sizes: Sizes, zero: int, passes: int) -> tuple[int, int]:
+    """Elements sent while a step computes, and after it."""
+    trained = sizes.trainable
+    if zero == 0:
+        return 2 * trained, 0  # an all-reduce
+    if zero == 1:
+        return trained, trained  # gradients wait for the last slot
+    if zero == 2:
+        return passes * trained, trained
+    return passes * (trained + 2 * (sizes.total - sizes.small)), 0
+
+
+# --- FLOPs of a stage's steps, as its schedule of buckets draws them.
+
+DRAWN_STEPS = 500
+"""Steps of the real schedule that means are taken over. Ours: 8,000 slots of 16, within 1%."""
+Phased = dict[str, Counter[Operator]]
+
+
+@dataclass(frozen=True)
+class SlotFlops:
+    """One slot with the GAN on; where a team shares it, one process's part.
+
+    The floors of a slot have the same form, in seconds.
+    """
+
+    phases: dict[str, float]
+    """By phase, mean over the numbers of dropped groups."""
+    by_dropped: tuple[float, ...]
+    """All phases, for each number of dropped groups."""
+    forward: tuple[float, ...]
+    """The forward pass alone, for each number of dropped groups."""
+    without_gan: float
+    """All phases before the GAN starts, mean over the numbers of dropped groups."""
+
+    @property
+    def total(self) -> float:
+        return sum(self.phases.values())
+
+
+@dataclass(frozen=True)
+class StepFlops:
+    """FLOPs of a step, as a mean over the stage: the GAN counts for the part that has it."""
+
+    all_processes: float
+    slowest_process: float
+    """FLOPs of the process with the most work, for which the others wait."""
+    pixels: float
+    """Pixels of all clips; cells of latents where those are read."""
+    loading: float = 0.0
+    """Seconds of one core that read all clips."""
+    kernel_floor: float = 0.0
+    """Seconds that the slowest GPU's kernels take at least, for their bytes or their FLOPs."""
+    launch_floor: float = 0.0
+    """Seconds in which the busiest process launches its operators."""
+
+    def most_over_mean(self, *, processes: int) -> float:
+        """FLOPs of the process with the most work over the mean of all; 1 where none waits."""
+        return self.slowest_process * processes / self.all_processes
+
+
+def slot_flops(stage: Stage, bucket: Bucket) -> SlotFlops:
+    """Measured on every number of dropped groups."""
+    return _summed(stage, bucket, _rehearsed(stage, bucket), flops_in)
+
+
+def slot_work(stage: Stage, bucket: Bucket, limits: Limits) -> tuple[SlotFlops, ...]:
+    """A slot's FLOPs, and the least seconds that its kernels and their launches take."""
+    rehearsed = _rehearsed(stage, bucket)
+    counts: list[Callable[[Counter[Operator]], float]] = [
+        flops_in,
+        lambda operators: kernel_seconds(operators, limits),
+        lambda operators: limits.launch * operators.total(),
+    ]
+    return tuple(_summed(stage, bucket, rehearsed, count) for count in counts)
+
+
+def _rehearsed(stage: Stage, bucket: Bucket) -> tuple[list[Phased], Phased | None]:
+    """The kernels for each number of dropped groups, the first with the GAN; and some without."""
+    rehearsal = stage.rehearsal
+    found = [
+        operators_of(lambda k=k: rehearsal.phases(bucket, dropped=k, gan=k == 0))  # type: ignore[misc]
+        for k in range(max(rehearsal.drops(bucket)) + 1)
+    ]
+    if "discriminator" not in found[0]:
+        return found, None
+    if len(found) > 1:
+        return found, found[1]
+    return found, operators_of(lambda: _until_losses(rehearsal.phases(bucket, gan=False)))
+
+
+def _summed(
+    stage: Stage,
+    bucket: Bucket,
+    rehearsed: tuple[list[Phased], Phased | None],
+    count: Callable[[Counter[Operator]], float],
+) -> SlotFlops:
+    drops, (measured, plain) = stage.rehearsal.drops(bucket), rehearsed
+    first, *others = ({name: count(of) for name, of in each.items()} for each in measured)
+    gan = 0 if plain is None else first["discriminator"] + first["losses"] - count(plain["losses"])
+    # A reconstruction is whole whatever was dropped, and is judged at the same cost.
+    judged = {name: first[name] for name in ("losses", "discriminator") if name in first}
+    found = [first, *(each | judged for each in others)]
+    phases = {name: sum(found[k][name] for k in drops) / len(drops) for name in first}
+    total = sum(phases.values())
+    return SlotFlops(
+        phases,
+        by_dropped=tuple(float(sum(each.values())) for each in found),
+        forward=tuple(float(each["forward"]) for each in found),
+        without_gan=total - gan,
+    )
+
+
+def _until_losses(phases: Iterator[str]) -> Iterator[str]:
+    for name in phases:
+        yield name
+        if name == "losses":
+            return
+
+
+def schedule_of(stage: Stage) -> Schedule:
+    """The first steps that the stage's own schedule draws."""
+    return Schedule(
+        stage.buckets,
+        slots=stage.slots,
+        steps=min(stage.steps, DRAWN_STEPS),
+        num_samples=1,  # which clips does not matter here
+        seed=stage.seed,
+        image_ratio=stage.image_ratio,
+        bucket_per=stage.bucket_per,
+        mixed=stage.mixed,
+    )
+
+
+def step_flops(
+    stage: Stage,
+    slots: list[SlotFlops],
+    *,
+    processes: int,
+    floors: Sequence[Sequence[SlotFlops]] | None = None,
+) -> StepFlops:
+    """Means over the steps of :func:`schedule_of`; ``floors`` has both of each bucket."""
+    schedule = schedule_of(stage)
+    part = stage.gan_steps / stage.steps
+    teams = processes // stage.team
+    batches = turns(stage.slots, teams) * teams
+    work, pixels, loading, kernels, launches = np.zeros((5, schedule.steps, batches))
+    # A look at all batches before the first backward pass.
+    twice = stage.adaptive and batches > teams
+
+    def whole(of: SlotFlops, k: int) -> float:
+        once = of.by_dropped[k] - (1.0 - part) * (of.total - of.without_gan)
+        return once + (part * of.forward[k] if twice else 0.0)
+
+    for at in np.ndindex(work.shape):
+        draw = schedule.draw(*at, teams=teams)
+        which, clips = schedule.buckets.index(draw.bucket), len(draw.positions)
+        most = len(slots[which].by_dropped) - 1
+        k = min(stage.skipped(draw), most) if most and stage.skipped else 0
+        work[at] = whole(slots[which], k) * clips / draw.bucket.batch
+        pixels[at] = clips * (stage.clip_pixels or draw.bucket.pixels)
+        seconds = stage.clip_seconds.get(draw.bucket)
+        loading[at] = pixels[at] / PIXELS_A_SECOND if seconds is None else clips * seconds
+        if floors is not None and clips:
+            kernels[at] = whole(floors[which][0], k) * clips / draw.bucket.batch
+            launches[at] = whole(floors[which][1], k)  # as many for few clips as for all
+
+    def slowest(of: NDArray[np.float64]) -> float:
+        shares = [of[:, mine::teams].sum(axis=1) for mine in range(teams)]
+        return float(np.max(shares, axis=0).mean())
+
+    return StepFlops(
+        float(work.sum(axis=1).mean()) * stage.team,
+        slowest(work),
+        float(pixels.sum(axis=1).mean()),
+        loading=float(loading.sum(axis=1).mean()),
+        kernel_floor=slowest(kernels),
+        launch_floor=slowest(launches),
+    )
+
+
+def optimizer_flops(stage: Stage) -> float:
+    """FLOPs of the optimizers' matrix products in all steps of a stage. AdamW has none."""
+    return sum(
+        optimizer.cost(network, stage.engines[name][1], processes=1).flops
+        * (stage.gan_steps if name == "discriminator" else stage.steps)
+        for name, (optimizer, network) in stage.optimizers.items()
+    )
+
+
+def total_flops(config: Training, *, freeze_encoder: bool, count_optimizer: bool = False) -> float:
+    """FLOPs of all steps of a training stage, as ``pvvae plan`` counts them.
+
+    ``count_optimizer`` adds :func:`optimizer_flops`.
+
+    Raises:
+        ConfigError: for shapes that do not fit the network.
+    """
+    team = config.sequence_parallel
+    stage = stage_of(config, freeze_encoder=freeze_encoder, processes=team)
+    slots = [slot_flops(stage, bucket) for bucket in stage.buckets]
+    networks = stage.steps * step_flops(stage, slots, processes=team).all_processes
+    return networks + (optimizer_flops(stage) if count_optimizer else 0.0)

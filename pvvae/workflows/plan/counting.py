@@ -1,0 +1,296 @@
+"""Counting the FLOPs and bytes of one batch on the meta device."""
+
+import functools
+import math
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any, ClassVar, NamedTuple, TypeVar
+
+import torch
+import torch.nn.functional as F
+from torch import Tensor, nn
+from torch._C import DispatchKey
+from torch.overrides import TorchFunctionMode
+from torch.utils._pytree import tree_leaves
+from torch.utils.flop_counter import flop_registry
+
+from pvvae.workflows.plan.floors import Operator, fused_norms
+from pvvae.workflows.plan.storages import LiveStorages, SavedActivations
+
+# --- A network in the precision that the engine gives it, for code that runs without an engine.
+
+Network = TypeVar("Network", bound=nn.Module)
+
+
+def cast_parameters(network: Network, dtype: torch.dtype) -> Network:
+    """Cast the parameters in place and leave the buffers alone, as DeepSpeed does.
+
+    ``network.to(dtype)`` casts buffers too, which hides a layer that mixes the two precisions.
+    """
+    for parameter in network.parameters():
+        if parameter.is_floating_point():
+            parameter.data = parameter.data.to(dtype)
+    return network
+
+
+# --- Attention on the meta device with the memory use of a GPU kernel.
+# Given meta tensors, torch takes its textbook attention, which writes every logit. Training never
+# does: without a mask it takes flash attention, with one the memory-efficient kernel. Both save
+# queries, keys, values, the output and one number a row; torch knows their shapes and FLOPs.
+
+
+class FusedAttention(TorchFunctionMode):
+    """While active, attention of meta tensors goes to fused kernels; of others, as ever."""
+
+    def __torch_function__(
+        self,
+        func: Callable[..., Any],
+        types: Any,
+        args: tuple[Any, ...] = (),
+        kwargs: dict[str, Any] | None = None,
+    ) -> Any:
+        if func is F.scaled_dot_product_attention and args[0].is_meta:
+            return _fused(*args[:3], mask=(kwargs or {}).get("attn_mask"))
+        return func(*args, **(kwargs or {}))
+
+
+def _fused(q: Tensor, k: Tensor, v: Tensor, *, mask: Tensor | None) -> Tensor:
+    aten = torch.ops.aten
+    out: Tensor
+    if mask is None:
+        out = aten._scaled_dot_product_flash_attention(q, k, v)[0]
+        return out
+    size = (q.shape[0], q.shape[1], q.shape[2], k.shape[2])
+    out = aten._scaled_dot_product_efficient_attention(q, k, v, mask.to(q).expand(size), True)[0]
+    return out
+
+
+# --- Counts FLOPs and memory on the meta device, inferring each shape only once.
+# Torch infers the shapes of most elementwise operators in Python, in a millisecond each, and a plan
+# calls the same operators on the same shapes thousands of times.
+
+aten = torch.ops.aten
+WEIGHT_AT = {aten.convolution: 1, aten.convolution_backward: 2}
+"""Which argument of a convolution is its kernel."""
+
+
+class KnownShapes(LiveStorages):  # type: ignore[no-untyped-call]
+    """While active, counts FLOPs and storages of what is computed on the meta device.
+
+    An operator that returns new tensors, or fills one that it is given, is computed once for each
+    signature.
+    """
+
+    _inferred: ClassVar[dict[Any, tuple[Any, Operator]]] = {}
+    """What operators return, and their work."""
+
+    def __init__(self, parameters: Iterable[Tensor] = ()) -> None:
+        """``parameters`` lived before, and do not count."""
+        super().__init__(parameters)
+        self.flops = 0
+        """Two for a multiplication and addition, by the formulas of torch's own counter."""
+        self.operators: Counter[Operator] = Counter()
+        """The kernels that a GPU would run."""
+
+    def compute(self, func: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+        traits = _traits(func)
+        if traits.composite:
+            with self:
+                return func.decompose(*args, **kwargs)
+        filled = None
+        if traits.fills is not None:
+            place, name = traits.fills
+            filled = args[place] if place < len(args) else kwargs[name]
+        repeats = traits.makes_new or filled is not None
+        signature = _signature(func, args, kwargs) if repeats else None
+        if signature in self._inferred:
+            description, work = self._inferred[signature]
+            out = _made(description) if filled is None else filled
+        else:
+            out = func(*args, **kwargs)
+            if not traits.is_kernel:
+                return out
+            work = _work(traits.flops(*args, **kwargs, out_val=out), (args, kwargs, out))
+            if func._overloadpacket in WEIGHT_AT:
+                work = work._replace(channels=min(args[WEIGHT_AT[func._overloadpacket]].shape[:2]))
+            # An operator may resize what it fills, and must then run every time.
+            if signature is not None and signature == _signature(func, args, kwargs):
+                self._inferred[signature] = _described(out), work
+        if work.moved:
+            self.operators[work] += 1
+        self.flops += work.flops
+        return out
+
+
+def _work(flops: int, values: Any) -> Operator:
+    tensors = [one for one in tree_leaves(values) if isinstance(one, Tensor) and one.is_meta]
+    # An expanded tensor is read once.
+    moved = sum(min(one.nbytes, one.untyped_storage().nbytes()) for one in tensors)
+    return Operator(flops, moved, is_half=bool(tensors) and tensors[0].element_size() == 2)
+
+
+class _Meta(NamedTuple):
+    """Size, strides and type of a meta tensor."""
+
+    size: torch.Size
+    stride: tuple[int, ...]
+    dtype: torch.dtype
+
+
+class _Many(NamedTuple):
+    """A tuple or a list."""
+
+    kind: type
+    items: tuple[Any, ...]
+
+
+class _Traits(NamedTuple):
+    """What matters of an operator here."""
+
+    composite: bool
+    """Made of others, which count in its place."""
+    makes_new: bool
+    """It takes tensors, changes none of them and returns no view of one."""
+    fills: tuple[int, str] | None
+    """Position and name of the one tensor whose values it overwrites, and which it returns."""
+    is_kernel: bool
+    """It is no view, and does more than allocate."""
+    flops: Callable[..., int]
+
+
+@functools.cache
+def _traits(func: Any) -> _Traits:
+    packet = func._overloadpacket
+    arguments, returns = func._schema.arguments, func._schema.returns
+    takes_tensors = any("Tensor" in str(argument.type) for argument in arguments)
+    made_of_others = func.has_kernel_for_dispatch_key(DispatchKey.CompositeImplicitAutograd)
+    # Some have both, such as SiLU's backward pass, which is one kernel and would count as six.
+    has_kernel = func.has_kernel_for_dispatch_key(DispatchKey.CPU)
+    written = [(i, one) for i, one in enumerate(arguments) if one.is_write]
+    fills = None
+    if len(written) == len(returns) == 1 and torch.Tag.inplace_view not in func.tags:
+        place, argument = written[0]
+        fills = (place, argument.name) if returns[0].is_write else None
+    return _Traits(
+        composite=made_of_others and not has_kernel and packet not in flop_registry,
+        makes_new=takes_tensors and all(one.alias_info is None for one in (*arguments, *returns)),
+        fills=fills,
+        is_kernel=not (func.is_view or "empty" in str(packet) or packet is aten._unsafe_view),
+        flops=_convolution_backward
+        if packet is aten.convolution_backward
+        else flop_registry.get(packet, _nothing),
+    )
+
+
+def _convolution_backward(gradient: Tensor, x: Tensor, weight: Tensor, *more: Any, **_: Any) -> int:
+    """Each gradient costs a forward pass. Torch's formula ignores groups in that of the weight."""
+    *_others, transposed, _padding, _groups, wanted = more
+    forward = 2 * (x if transposed else gradient).numel() * math.prod(weight.shape[1:])
+    return forward * int(wanted[0] + wanted[1])
+
+
+def _nothing(*args: Any, **kwargs: Any) -> int:
+    return 0
+
+
+def _signature(func: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+    """What decides the shapes of a result; None if a tensor among the arguments has numbers."""
+    try:
+        return func, _described(args), _described(tuple(kwargs.items()))
+    except _HasNumbersError:
+        return None
+
+
+class _HasNumbersError(Exception):
+    """A tensor is not on the meta device."""
+
+
+def _described(value: Any) -> Any:
+    if isinstance(value, Tensor):
+        if not value.is_meta:
+            raise _HasNumbersError
+        return _Meta(value.size(), value.stride(), value.dtype)
+    if isinstance(value, tuple | list):
+        return _Many(type(value), tuple(map(_described, value)))
+    return type(value), value  # 1 and 1.0 are equal, and make other types
+
+
+def _made(description: Any) -> Any:
+    if isinstance(description, _Meta):
+        size, stride, dtype = description
+        return torch.empty_strided(size, stride, dtype=dtype, device="meta")
+    if isinstance(description, _Many):
+        return description.kind(map(_made, description.items))
+    return description[1]
+
+
+# --- Counting FLOPs and bytes of one batch on the meta device, phase by phase.
+
+Phases = Callable[[], Iterator[str]]
+"""Does the work of one slot, and names each phase after it is done."""
+
+
+@dataclass(frozen=True)
+class MemoryPlan:
+    """What a slot needs: bytes on top of what the engines hold all the time, and FLOPs."""
+
+    saved: int
+    """Bytes of activations, when the forward pass of the trained network ends."""
+    peak: int
+    """Most bytes of all tensors alive at once, saved or passing, at any moment of the slot."""
+    flops: int
+    """Operations of all phases together."""
+
+
+def flops_of(phases: Phases) -> dict[str, int]:
+    """FLOPs of each phase: forward and backward kernels, two for a multiplication and addition."""
+    return {name: flops_in(found) for name, found in operators_of(phases).items()}
+
+
+def flops_in(operators: Counter[Operator]) -> int:
+    """FLOPs of these kernels."""
+    return sum(times * one.flops for one, times in operators.items())
+
+
+def operators_of(phases: Phases) -> dict[str, Counter[Operator]]:
+    """The kernels of each phase."""
+    found = {}
+    with KnownShapes() as known, FusedAttention(), fused_norms(), _torch_linear():
+        for name in phases():
+            found[name], known.operators = known.operators, Counter()
+    return found
+
+
+def memory_of(phases: Phases, networks: list[nn.Module]) -> MemoryPlan:
+    """Bytes of a slot; gradients of weights are let go as they come, being the engine's."""
+    tensors = [t for network in networks for t in (*network.parameters(), *network.buffers())]
+    saved = SavedActivations(tensors)
+    trained = [t for t in tensors if t.requires_grad]
+    hooks = [t.register_post_accumulate_grad_hook(_let_go) for t in trained]  # type: ignore[no-untyped-call]
+    held = 0
+    with KnownShapes(tensors) as known, FusedAttention(), _torch_linear(), saved.counting():
+        for name in phases():
+            held = saved.bytes if name == "forward" else held
+    for hook in hooks:
+        hook.remove()
+    return MemoryPlan(saved=held, peak=known.peak, flops=known.flops)
+
+
+@contextmanager
+def _torch_linear() -> Iterator[None]:
+    """Linear layers are torch's own, whatever this process has trained before.
+
+    For an engine under ZeRO 3, DeepSpeed 0.19.8 puts another function in place of ``F.linear`` and
+    leaves it there. Recomputed segments then compute their last product too, which none needs.
+    """
+    found, F.linear = F.linear, torch._C._nn.linear
+    try:
+        yield
+    finally:
+        F.linear = found
+
+
+def _let_go(parameter: Tensor) -> None:
+    parameter.grad = None

@@ -1,0 +1,48 @@
+"""What a training stage asks of the planner: the FLOPs of its batches, and a step's planned time.
+
+The planner is imported when they are first asked for. FLOPs are counted only on a known device, and
+a step is planned only after ten minutes of training.
+"""
+
+from typing import TYPE_CHECKING
+
+from pvvae.data.schedule import Bucket
+from pvvae.training.monitoring.alerts import Planned
+from pvvae.training.monitoring.throughput import CountFlops, SlotWork
+from pvvae.workflows.plan.training_configs import Training
+
+if TYPE_CHECKING:
+    from pvvae.workflows.plan.stage import Rehearsal
+
+
+def slot_counter(config: Training, *, freeze_encoder: bool = False) -> CountFlops:
+    """Count as ``pvvae plan`` does: the slot's work on tensors without memory.
+
+    The networks are built (without weights) at the first count, so without a count they
+    cost nothing.
+    """
+    built: list[Rehearsal] = []
+
+    def count(slot: SlotWork) -> float:
+        from pvvae.workflows.plan.counting import flops_of
+        from pvvae.workflows.plan.stage import rehearsal_of
+
+        if not built:
+            built.append(rehearsal_of(config, freeze_encoder=freeze_encoder))
+        batch, frames, height, width = slot.shape
+        bucket = Bucket(frames=frames, height=height, width=width, batch=batch)
+        phases = flops_of(lambda: built[0].phases(bucket, dropped=slot.dropped, gan=slot.gan))
+        return sum(phases.values()) + (slot.forward_passes - 1) * phases["forward"]
+
+    return count
+
+
+def step_planner(config: Training, *, freeze_encoder: bool = False) -> Planned:
+    """A function that returns the planned seconds of a step, as ``cost.planned_step`` does."""
+
+    def planned() -> float | None:
+        from pvvae.workflows.plan.cost import planned_step
+
+        return planned_step(config, freeze_encoder=freeze_encoder)
+
+    return planned

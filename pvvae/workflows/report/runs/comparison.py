@@ -1,0 +1,145 @@
+"""Runs and result files side by side, in any format."""
+
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Any
+
+from pvvae.config.reading import read_object
+from pvvae.errors import ConfigError, one_line
+from pvvae.metrics.results import FILE
+from pvvae.metrics.score_catalog import ENDS, LABELS, VALIDATION_FILE
+from pvvae.workflows.pages.html_shell import Section, shell
+from pvvae.workflows.report.runs.run_records import RunRecord, find_records, short_names
+from pvvae.workflows.report.tables.formats import (
+    html_table,
+    latex_table,
+    markdown_table,
+    text_table,
+)
+from pvvae.workflows.report.tables.grid import Grid, sideways
+from pvvae.workflows.report.tables.result_files import HELD_OUT, SCORES, read_results
+from pvvae.workflows.report.tables.scores import (
+    CONTINUATION,
+    GENERATION,
+    LAST,
+    REBUILDING,
+    RECONSTRUCTION,
+    TRAINING,
+    plugin_scores,
+)
+from pvvae.workflows.report.tables.table import (
+    ScoredSubject,
+    all_differences,
+    by_score,
+    described,
+    make_table,
+)
+
+SOURCES = (RECONSTRUCTION, GENERATION, REBUILDING, TRAINING)
+"""Outputs whose results are compared."""
+
+
+class DamagedRunError(ConfigError):
+    """A run below a path whose files cannot be read: its column is empty, the others stand."""
+
+
+def _page(grid: Grid) -> str:
+    table = Section(key="comparison", head="Comparison", body=html_table(grid))
+    return shell([table], title="comparison", heading="Side by side")
+
+
+FORMATS: dict[str, Callable[[Grid], str]] = {
+    "text": lambda grid: text_table(grid) + "\n",
+    "markdown": markdown_table,
+    "latex": latex_table,
+    "html": _page,
+}
+
+
+def comparison(paths: Sequence[Path], *, format: str = "text", anyway: bool = False) -> str:
+    """Results side by side: one column a path, the best and the second of each row marked.
+
+    Args:
+        paths: run folders of evaluations or of training, folders that hold one evaluation of each
+            kind, and files that ``pvvae metrics --json`` wrote.
+        format: one of ``FORMATS``.
+        anyway: whether results of different protocols are put side by side all the same. Rows that
+            depend on what differs are then marked, and have no best.
+
+    Raises:
+        ConfigError: if a path holds no result yet, or two evaluations of one kind; if protocols
+            differ and that was not asked for.
+    """
+    read = [_column(path) for path in paths]
+    columns, damage = [found for found, _ in read], [line for _, line in read if line]
+    if len(damage) == len(paths):
+        raise ConfigError(damage[0])
+    names = short_names(paths)
+    named = list(zip(names, columns, strict=True))
+    differing = all_differences(named)
+    if differing and not anyway:
+        raise ConfigError(
+            f"these were measured by different protocols: {'; '.join(differing)}. "
+            "--anyway puts them side by side, with marks"
+        )
+    scores = (*SCORES, *HELD_OUT, *plugin_scores(columns))
+    table = make_table(
+        scores,
+        [ScoredSubject(name=name, found=found) for name, found in named],
+        differences=by_score(scores, named),
+        remarks=[*described(named), *damage],
+    )
+    return FORMATS[format](sideways(table))
+
+
+def _column(path: Path) -> tuple[dict[str, dict[str, Any]], str]:
+    """Results of a path; of a damaged run nothing, and what is wrong with it."""
+    try:
+        return _results_of(path), ""
+    except DamagedRunError as error:
+        return {}, str(error)
+
+
+def _results_of(path: Path) -> dict[str, dict[str, Any]]:
+    if path.is_file():
+        # A file does not say which stage wrote it.
+        return dict.fromkeys((RECONSTRUCTION, GENERATION, CONTINUATION), read_results(path))
+    return _results_below(path)
+
+
+def _results_below(folder: Path) -> dict[str, dict[str, Any]]:
+    records = find_records(folder)
+    found: dict[str, dict[str, Any]] = {}
+    for record in records:
+        if record.damage:
+            raise DamagedRunError(one_line(record.damage))
+        path = record.folder / FILE
+        has_plugins = record.output == CONTINUATION and record.config.get("metrics")
+        if not (record.output in SOURCES or has_plugins) or not path.exists():
+            continue
+        if record.output in found:
+            raise ConfigError(f"{folder}: holds several runs of {record.stage}; name one of them")
+        try:
+            found[record.output] = read_results(path)
+        except ConfigError as error:
+            raise DamagedRunError(one_line(error)) from None
+    if not found and records[0].folder == folder:
+        found = _last_held_out(records[0])
+    if not found:
+        raise ConfigError(
+            f"{folder}: nothing to compare yet: no {FILE} of an evaluation, "
+            "and no held-out values of a training run"
+        )
+    return found
+
+
+def _last_held_out(record: RunRecord) -> dict[str, dict[str, Any]]:
+    lines = [line for line in record.metrics if line["kind"] == "held_out"]
+    if not lines:
+        return {}
+    last, path, metrics = lines[-1], record.folder / VALIDATION_FILE, {}
+    stored = read_object(path) if path.is_file() else {}
+    for name in stored.get(LABELS, ()):
+        ends = [last.get(end + name) for end in ENDS]
+        metrics[name] = {"value": last.get(name), "interval": None if None in ends else ends}
+    return {LAST: last | stored | {"metrics": metrics}}

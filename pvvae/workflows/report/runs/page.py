@@ -1,0 +1,251 @@
+"""The report's page: one file without external resources."""
+
+from collections.abc import Sequence
+from html import escape
+from html.parser import HTMLParser
+from pathlib import Path
+
+from pvvae.files import write_text
+from pvvae.metrics import score_catalog
+from pvvae.workflows.artefacts.page_section import LEAD as LEVELS
+from pvvae.workflows.pages.film import controls
+from pvvae.workflows.pages.html_shell import Section, shell
+from pvvae.workflows.report.runs import generated, measurements, provenance
+from pvvae.workflows.report.runs import sections as clips
+from pvvae.workflows.report.runs.run_records import RunGroup, find_groups
+from pvvae.workflows.report.runs.sections import before_and_after, teacher_and_student
+from pvvae.workflows.report.runs.summary import headline_results, name, summary
+from pvvae.workflows.report.tables.result_files import SCORES
+from pvvae.workflows.report.tables.scores import Found, Score
+
+FILTER = (
+    '<label class="search" hidden>Show runs of'
+    '<input id="filter" type="search" placeholder="all names"></label>'
+)
+HEADLINES = (
+    score_catalog.SCORES["psnr"].label,
+    score_catalog.SCORES["psnr_nontrivial"].label,
+    score_catalog.DERIVED["against_repeating"].label,
+    score_catalog.SCORES["fvd"].label,
+)
+"""Scores that stand at the top."""
+
+
+def build_report(runs: Path, out: Path) -> Path:
+    """Write OUT/index.html about every run below ``runs``, finished or not; its path.
+
+    The same runs give the same page, byte for byte, but for elements of class ``time``.
+
+    Raises:
+        ConfigError: if ``runs`` holds no run folder.
+    """
+    path = out / "index.html"
+    write_text(path, report_page(runs))
+    return path
+
+
+def report_page(runs: Path) -> str:
+    """The page as HTML, which holds all that it shows.
+
+    Raises:
+        ConfigError: if ``runs`` holds no run folder.
+    """
+    groups, title = find_groups(runs), runs.resolve().name
+    scored = [group for group in groups if not group.memorises]
+    leading, further = generated.samples(groups)
+    predictions = Section(
+        key="predictions",
+        head="Predicted futures",
+        lead="The encoder sees the first frames of a held-out clip; the decoder makes the whole "
+        f"clip. Amber marks what it had to predict.{_synthetic_motion(groups)}",
+        body=clips.predictions(scored),
+    )
+    # Camera motion is added so that a small VAE learns to predict, which is then the main result.
+    opens = any(group.has_synthetic_motion for group in groups)
+    videos = [
+        *([predictions] if opens else []),
+        Section(key="samples", head="Generated videos", body=leading),
+        Section(
+            key="paths",
+            head="Paths of the balls",
+            lead="The first samples, with the tracked centre in white and the nearest lawful path "
+            "in amber. This world is synthetic, so a result need not carry over to real video.",
+            body=generated.ball_paths(groups),
+        ),
+        Section(
+            key="continued",
+            head="Continued videos",
+            lead="Held-out clips. The frames under the amber bar are generated.",
+            body=generated.continuations(groups),
+        ),
+    ]
+    lead = f'<div class="lead">{summary(groups)}</div>'
+    has_video = any(section.body for section in videos)
+    sections = [
+        *videos,
+        Section(key="summary", head="Summary", body=lead if has_video else ""),
+        Section(
+            key="baselines",
+            head="Beside the controls",
+            lead="Held-out clips. Step 0 is the same network before its first update. The PCA of "
+            "patches has the same latent shape and needs no training. Reconstructions are what a "
+            "perfect denoiser would generate. Best in bold.",
+            body=measurements.control_tables(scored),
+        ),
+        Section(
+            key="distillation",
+            head="Teacher and student",
+            lead="Both decode the teacher's latents of held-out clips.",
+            body=teacher_and_student(groups),
+        ),
+        Section(
+            key="progress",
+            head="Before and after",
+            lead="Held-out clips, a PCA of patches with the same latent shape, and the VAE before "
+            "and after its training on video.",
+            body=before_and_after(scored),
+        ),
+        *([] if opens else [predictions]),
+        Section(
+            key="reconstructions",
+            head="Reconstructions",
+            lead="Held-out clips, seen whole by the encoder.",
+            body=clips.reconstructions(scored),
+        ),
+        Section(
+            key="artefacts", head="Artefacts", lead=LEVELS, body=measurements.artefacts(scored)
+        ),
+        Section(key="further-samples", head="Samples of other runs", body=further),
+        Section(
+            key="comparison",
+            head="Comparison",
+            body=_headlines(scored) + measurements.comparison_table(scored),
+        ),
+        Section(
+            key="paper",
+            head="Beside the paper",
+            lead="Tables 1 and 2 of these runs, and in grey the paper's own figures.",
+            body=measurements.paper_tables(scored),
+        ),
+        Section(key="curves", head="Curves", body=clips.plots(groups)),
+        Section(key="runs", head="Runs", body=_colophon(groups)),
+    ]
+    return shell(
+        sections,
+        title=title,
+        over=title,
+        heading="Video generation with predictive latents",
+        header=f"{_overfitting(groups)}{'' if has_video else lead}{provenance.incomplete(groups)}"
+        f"{FILTER if len(groups) > 1 else ''}",
+        controls=controls(),
+    )
+
+
+def _overfitting(groups: Sequence[RunGroup]) -> str:
+    """A notice that keeps readers from judging an overfitting test by its held-out scores."""
+    tests = [name(group) for group in groups if group.memorises]
+    if not tests:
+        return ""
+    return (
+        f'<p class="notice"><b>Overfitting test:</b> {", ".join(tests)}. These networks memorise a '
+        "few clips on purpose, so scores on held-out clips are left out. The test's verdict is on "
+        "a page of its own, in the folder of its last stage.</p>"
+    )
+
+
+def _synthetic_motion(groups: Sequence[RunGroup]) -> str:
+    names = [group.name for group in groups if group.has_synthetic_motion]
+    if not names:
+        return ""
+    whose = "" if len(names) == len(groups) else f" of {', '.join(names)}"
+    return f" The camera motion{whose} is synthetic: a crop pans and zooms over the real video."
+
+
+def _headlines(groups: Sequence[RunGroup]) -> str:
+    chosen = [score for title in HEADLINES for score in SCORES if score.title == title]
+    cards = []
+    for group in groups:
+        tiles = "".join(_tile(score, headline_results(group)) for score in chosen)
+        if tiles:
+            cards.append(
+                f'<div class="headline c{group.colour}" data-run="{escape(group.name)}">'
+                f"<h3>{name(group)}</h3>{tiles}</div>"
+            )
+    return f'<div class="grid headlines">{"".join(cards)}</div>' if cards else ""
+
+
+def _tile(score: Score, found: Found) -> str:
+    text = score.text(found).replace("-", "−")
+    if not text:
+        return ""
+    beside = score.beside(found)
+    words = {"Prediction against repeating": "error against repeating the last frame"}
+    small = f"<small>{escape(beside)}</small>" if beside else ""
+    return (
+        f'<div class="tile"><b>{text}<i>{escape(score.unit)}</i></b>'
+        f"<span>{escape(words.get(score.title, score.title))} {score.arrow}</span>{small}</div>"
+    )
+
+
+def _colophon(groups: Sequence[RunGroup]) -> str:
+    return (
+        f"{provenance.states(groups)}<h3>Configuration and commands</h3>"
+        f"{provenance.configurations(groups)}<h3>Versions</h3>{provenance.versions(groups)}"
+    )
+
+
+# --- Two pages compared without what depends on the clock.
+
+VOID = frozenset(("br", "img", "meta", "link", "hr", "input", "source", "wbr", "col"))
+"""Elements without an end tag that a page may hold."""
+
+
+def without_times(html: str) -> str:
+    """A page without the elements that depend on the clock, for comparing two of them."""
+    parser = _Timeless()
+    parser.feed(html)
+    parser.close()
+    return "".join(parser.kept)
+
+
+class _Timeless(HTMLParser):
+    """Copies a page as it is written, passing over elements of class ``time``."""
+
+    def __init__(self) -> None:
+        super().__init__(convert_charrefs=False)
+        self.kept: list[str] = []
+        self._depth = 0
+        """Open elements since one of class ``time`` began, itself included."""
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        timed = "time" in (dict(attrs).get("class") or "").split()
+        if not (self._depth or timed):
+            self.kept.append(self.get_starttag_text() or "")
+        elif tag not in VOID:
+            self._depth += 1
+
+    def handle_startendtag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        if not (self._depth or "time" in (dict(attrs).get("class") or "").split()):
+            self.kept.append(self.get_starttag_text() or "")
+
+    def handle_endtag(self, tag: str) -> None:
+        if self._depth:
+            self._depth -= 1
+        else:
+            self.kept.append(f"</{tag}>")
+
+    def handle_data(self, data: str) -> None:
+        self._keep(data)
+
+    def handle_entityref(self, name: str) -> None:
+        self._keep(f"&{name};")
+
+    def handle_charref(self, name: str) -> None:
+        self._keep(f"&#{name};")
+
+    def handle_decl(self, decl: str) -> None:
+        self._keep(f"<!{decl}>")
+
+    def _keep(self, text: str) -> None:
+        if not self._depth:
+            self.kept.append(text)

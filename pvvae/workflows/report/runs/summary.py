@@ -1,0 +1,284 @@
+"""The report's summary in sentences, every number computed from the runs."""
+
+from collections.abc import Callable, Sequence
+from html import escape
+
+from pvvae.metrics.closing_line import LEAST_MOTION, verdict
+from pvvae.workflows.report.runs.controls import control_verdicts
+from pvvae.workflows.report.runs.run_records import RunGroup, RunRecord
+from pvvae.workflows.report.tables.result_files import above_mean_frame, against_repeating
+from pvvae.workflows.report.tables.scores import (
+    GENERATION,
+    REBUILDING,
+    RECONSTRUCTION,
+    TRAINING,
+    Found,
+    at,
+    number,
+)
+
+FEW_CLIPS = 2048
+"""The paper's number of clips for FVD (section 4.1); below it the page warns."""
+HANDFUL = 64
+"""Samples below which an FVD is noise: tables show it, the summary does not. Ours."""
+MANY = 5
+"""Groups from which on only the best are named; the table has all of them. Ours."""
+TIE = 0.05
+"""Relative difference in prediction error within which no winner is named. Ours."""
+
+
+def results_of(group: RunGroup) -> Found:
+    """Both evaluations of a group, and what was timed."""
+    return {one: group.results(one) for one in (RECONSTRUCTION, GENERATION, REBUILDING, TRAINING)}
+
+
+def headline_results(group: RunGroup) -> Found:
+    """:func:`results_of`, without an evaluation of only a handful of generated clips."""
+    found = dict(results_of(group))
+    if found[GENERATION].get("counts", {}).get("samples", HANDFUL) < HANDFUL:
+        found[GENERATION] = {}
+    return found
+
+
+def name(group: RunGroup) -> str:
+    """A group's name in its colour."""
+    return f'<b class="name b{group.colour}">{escape(group.name)}</b>'
+
+
+def summary(groups: Sequence[RunGroup]) -> str:
+    """The first paragraphs of the page."""
+    everyone, groups = groups, [group for group in groups if not group.memorises]
+    if len(groups) >= MANY:
+        said = (_best(groups), _inflated(groups), _against_controls(groups, only_losses=True))
+        return f"<p>{len(groups)} networks. {' '.join(filter(None, said))}</p>"
+    sentences = [
+        _trained(everyone),
+        _validated(groups),
+        _rebuilt(groups),
+        _inflated(groups),
+        _against_controls(groups),
+        _predicted(groups),
+        _predicted_motion(groups),
+        _generated(groups),
+    ]
+    return "\n".join(f"<p>{sentence}</p>" for sentence in sentences if sentence)
+
+
+def _best(groups: Sequence[RunGroup]) -> str:
+    """A sentence for every score that several groups have."""
+    scores: tuple[tuple[str, Callable[[Found], float | None], bool, str], ...] = (
+        ("Highest PSNR", lambda found: number(found, RECONSTRUCTION, "psnr"), True, "{:.2f} dB"),
+        ("Best prediction", against_repeating, False, "{:+z.1%} error against repeating a frame"),
+        ("Lowest FVD", lambda found: number(found, GENERATION, "fvd"), False, "{:,.0f}"),
+    )
+    sentences = []
+    for words, read, higher, form in scores:
+        found = [(value, g) for g in groups if (value := read(headline_results(g))) is not None]
+        if len(found) > 1:
+            value, group = (max if higher else min)(found, key=lambda each: each[0])
+            text = form.format(value).replace("-", "−")
+            sentences.append(f"{words}: {name(group)}, <b>{text}</b>.")
+    return " ".join(sentences)
+
+
+def _trained(groups: Sequence[RunGroup]) -> str:
+    vaes = [g for g in groups if any(r.output != "denoiser" for r in g.records)] or groups
+    who = [_introduced(group) for group in vaes]
+    phases = {
+        "image_vae": "{} steps of images",
+        "video_vae": "{} steps of video with the future withheld from the encoder",
+        "decoder": "{} steps of the decoder alone",
+    }
+    done = [text.format(s) for output, text in phases.items() if (s := _steps(groups, output))]
+    kind = "is a video VAE" if len(vaes) == 1 else "are video VAEs"
+    data = f" on {_listed(folders)}" if (folders := _data(groups)) else ""
+    trained = f", trained{data} for {_listed(done)}" if done else ""
+    latte = _steps(groups, "denoiser")
+    kinds = dict.fromkeys(r.network for g in groups for r in g.records if r.output == "denoiser")
+    which = f" ({escape(named)})" if (named := ", ".join(filter(None, kinds))) else ""
+    then = f" A denoiser{which} then learned their latents for {latte} steps." if latte else ""
+    return f"{_listed(who)} {kind}{trained}.{then}"
+
+
+def _introduced(group: RunGroup) -> str:
+    """A VAE's name, with its network and its size."""
+    size = number(results_of(group), RECONSTRUCTION, "parameters")
+    facts = [escape(group.backbone)] if group.backbone not in ("", group.name) else []
+    facts += [f"{size / 1e6:.2f} million parameters"] if size else []
+    return f"{name(group)} ({', '.join(facts)})" if facts else name(group)
+
+
+def _against_controls(groups: Sequence[RunGroup], *, only_losses: bool = False) -> str:
+    return " ".join(
+        f"{name(group)} {words}."
+        for group in groups
+        for words in control_verdicts(headline_results(group), only_losses=only_losses)
+    )
+
+
+def _validated(groups: Sequence[RunGroup]) -> str:
+    """How each VAE's predictive stage, or else its last one, compares with baseline and start."""
+    sentences = []
+    for group in groups:
+        record = group.holding("video_vae", "decoder", "image_vae")
+        if record and (outcome := verdict(record.metrics)):
+            sentences.append(f"{name(group)}, stage {record.stage}: {outcome}.")
+    return " ".join(sentences)
+
+
+def _data(groups: Sequence[RunGroup]) -> list[str]:
+    """What the VAEs were trained on, each folder once."""
+    return list(dict.fromkeys(found for group in groups if (found := _folder(group))))
+
+
+def _folder(group: RunGroup) -> str:
+    """The data of a group's VAE, with its clips where they were counted; empty if it has none."""
+    for vae in map(group.holding, ("video_vae", "decoder", "image_vae")):  # video before images
+        train = (vae.config.get("data") or {}).get("train") if vae else None
+        if train:
+            clips = _counted(group.holding("latents"), str(train))
+            return f"{clips}<code>{escape(str(train))}</code>"
+    return ""
+
+
+def _counted(latents: RunRecord | None, train: str) -> str:
+    """``the 96 clips of``, if latents were made of this folder's clips, once each."""
+    if latents is None or latents.config.get("train") != train or latents.config.get("flips"):
+        return ""
+    if latents.config.get("crops") or latents.config.get("num"):
+        return ""
+    counts = [x["clips"] for x in latents.metrics if x.get("split") == "train" and "clips" in x]
+    return f"the {counts[0]} clips of " if counts else ""
+
+
+def _steps(groups: Sequence[RunGroup], output: str) -> str:
+    """Steps that an output was trained for, as a range where the groups differ."""
+    records = [record for group in groups if (record := group.holding(output))]
+    steps = sorted({record.steps for record in records} - {0})
+    return "" if not steps else "–".join(f"{s:,}" for s in dict.fromkeys((steps[0], steps[-1])))
+
+
+def _rebuilt(groups: Sequence[RunGroup]) -> str:
+    parts: list[str] = []
+    gains = []
+    for group in groups:
+        results = results_of(group)
+        psnr, gain = number(results, RECONSTRUCTION, "psnr"), above_mean_frame(results)
+        if psnr is None:
+            continue
+        verb, unit = ("reaches ", " PSNR") if not parts else ("", "")
+        parts.append(f"{name(group)} {verb}<b>{psnr:.2f} dB</b>{unit}")
+        if gain is not None:
+            gains.append(f"{abs(gain):.2f} dB {'more' if gain >= 0 else 'less'}")
+    if not parts:
+        return ""
+    clips = _first(groups, lambda g: g.results(RECONSTRUCTION).get("counts", {}).get("clips"))
+    size = _first(groups, lambda g: g.results(RECONSTRUCTION).get("protocol", {}).get("size"))
+    shape = f" of {_in_words(str(size))}" if size else ""
+    above = f": {_listed(gains)} than showing the training set’s mean frame" if gains else ""
+    return f"On {clips} held-out clips{shape}, {_listed(parts)}{above}."
+
+
+def _inflated(groups: Sequence[RunGroup]) -> str:
+    notes = ((g, at(RECONSTRUCTION, "metrics", "psnr", "note")(results_of(g))) for g in groups)
+    return " ".join(f"For {name(group)}, {escape(note)}." for group, note in notes if note)
+
+
+def _in_words(size: str) -> str:
+    """A size that a protocol gives as frames x height x width."""
+    match size.split("x"):
+        case frames, height, width:
+            return f"{frames} frames of {width} × {height} pixels"
+        case _:
+            return size
+
+
+def _predicted(groups: Sequence[RunGroup]) -> str:
+    parts: list[str] = []
+    ratios: list[float] = []
+    winners: list[RunGroup] = []
+    for group in groups:
+        ratio = against_repeating(results_of(group))
+        if ratio is None:
+            continue
+        ratios.append(ratio)
+        winners += [group] if ratio < -TIE else []
+        verb = "makes " if not parts else ""
+        amount = f"{abs(ratio):.1%} {'less' if ratio < 0 else 'more'} error"
+        parts.append(f"{name(group)} {verb}<b>{amount}</b>")
+    if not parts:
+        return ""
+    if min(ratios) > TIE:
+        verdict = "repetition is still the better guess"
+    elif not winners:
+        verdict = "prediction is not clearly better than repetition"
+    elif len(winners) == len(parts):
+        verdict = "prediction beats repetition"
+    else:
+        verdict = f"prediction beats repetition for {_listed([name(g) for g in winners])} only"
+    observed = _first(groups, lambda g: g.observed)
+    frames = _first(groups, lambda g: len(g.results(RECONSTRUCTION)["curves"]["psnr"]))
+    shown = f"Shown the first {observed} of {frames} frames and asked for the rest, "
+    return (
+        f"{shown if observed else ''}{_listed(parts)} than repeating the last observed frame. "
+        f"At this size {verdict}."
+    )
+
+
+def _predicted_motion(groups: Sequence[RunGroup]) -> str:
+    """Blurring lowers the error of a prediction too, so only its motion shows that it works."""
+    sentences = []
+    for group in groups:
+        motion = number(results_of(group), RECONSTRUCTION, "predicted_motion_explained")
+        error = number(results_of(group), RECONSTRUCTION, "position_error")
+        frozen = number(results_of(group), RECONSTRUCTION, "frozen_position_error")
+        hardly = ": it hardly predicts motion, and any lower error may come from blurring"
+        if error is not None and frozen:
+            sentences.append(
+                f"The ball that {name(group)} predicts errs by <b>{error:.2f} pixels</b>, and a "
+                f"frozen frame by {frozen:.2f}{hardly if 1 - error / frozen < LEAST_MOTION else ''}"
+                ". Scores from optical flow are left out, since it misses the motion of balls."
+            )
+        elif motion is not None:
+            amount = f"{motion:z.2f}".replace("-", "−")
+            sentences.append(
+                f"The prediction of {name(group)} explains <b>{amount}</b> of the motion, where a "
+                f"frozen frame has 0{hardly if motion < LEAST_MOTION else ''}."
+            )
+    return " ".join(sentences)
+
+
+def _generated(groups: Sequence[RunGroup]) -> str:
+    groups = [group for group in groups if headline_results(group)[GENERATION]]
+    parts = []
+    for group in groups:
+        fvd = number(headline_results(group), GENERATION, "fvd")
+        if fvd is not None:
+            parts.append(f"{name(group)} <b>{fvd:,.0f}</b>")
+    if not parts:
+        return ""
+    clips = _first(groups, lambda g: g.results(GENERATION).get("counts", {}).get("samples"))
+    floor = _first(groups, lambda g: g.results(GENERATION).get("floor", {}).get("fvd"))
+    beside = f", where two halves of the real clips are {floor:,.0f} apart" if floor else ""
+    few = isinstance(clips, int) and clips < FEW_CLIPS
+    warning = f" From {clips} samples this says little, and nothing beside a paper’s number."
+    return f"FVD of generated clips: {_listed(parts)}{beside}.{warning if few else ''}"
+
+
+def _first(
+    groups: Sequence[RunGroup], read: Callable[[RunGroup], object]
+) -> int | float | str | None:
+    """The first group's value that there is."""
+    for group in groups:
+        try:
+            found = read(group)
+        except KeyError:
+            continue
+        if isinstance(found, int | float | str):
+            return found
+    return None
+
+
+def _listed(parts: Sequence[str]) -> str:
+    """``a, b and c``."""
+    return " and ".join([*([", ".join(parts[:-1])] if len(parts) > 1 else []), parts[-1]])

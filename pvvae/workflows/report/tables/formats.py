@@ -1,0 +1,374 @@
+"""A table as plain text, Markdown, HTML, LaTeX or CSV."""
+
+import csv
+import io
+import re
+from collections.abc import Iterable, Sequence
+from html import escape
+
+from pvvae.data.tables.delimited import guarded
+from pvvae.workflows.report.tables.grid import Grid, Line, Slot
+
+# --- A table as plain text: ``*`` marks the best, ``+`` the second.
+
+MARKS = {"best": "*", "second": "+", None: ""}
+
+
+def text_table(grid: Grid) -> str:
+    """Aligned columns, words to the left and numbers to the right, then the footnotes."""
+    rows = [[_shown(slot) for slot in line.slots] for line in (grid.head, *grid.lines)]
+    ends = [[_end(slot) for slot in line.slots] for line in (grid.head, *grid.lines)]
+    columns = range(len(grid.head.slots))
+    tails = [max(len(row[i]) for row in ends) for i in columns]
+    cells = [
+        [cell + end.ljust(tail) for cell, end, tail in zip(row, end_row, tails, strict=True)]
+        for row, end_row in zip(rows, ends, strict=True)
+    ]
+    widths = [max(len(row[i]) for row in cells) for i in columns]
+    written = [
+        "  ".join(
+            cell.rstrip().ljust(width) if i < grid.num_labels else cell.rjust(width)
+            for i, (cell, width) in enumerate(zip(row, widths, strict=True))
+        ).rstrip()
+        for row in cells
+    ]
+    rule = "-" * (sum(widths) + 2 * (len(widths) - 1))
+    body = _with_references(grid, written[1:])
+    lines = [*([grid.title, ""] if grid.title else []), *_text_groups(grid, widths)]
+    lines += [written[0], rule, *body, *_text_below(grid)]
+    return "\n".join(lines)
+
+
+def _shown(slot: Slot) -> str:
+    words = [slot.text, f"({slot.unit})" if slot.unit else "", slot.arrow]
+    return " ".join(line for word in words for line in word.splitlines())
+
+
+def _end(slot: Slot) -> str:
+    """What hangs behind a value without moving its digits."""
+    interval = f" {slot.interval}" if slot.interval else ""
+    marks = f"[{','.join(slot.marks)}]" if slot.marks else ""
+    return f"{MARKS[slot.rank]}{interval}{marks}"
+
+
+def _text_groups(grid: Grid, widths: list[int]) -> list[str]:
+    if not grid.groups:
+        return []
+    parts, column = [], 0
+    for text, span in grid.groups:
+        width = sum(widths[column : column + span]) + 2 * (span - 1)
+        parts.append(text.center(width))
+        column += span
+    return ["  ".join(parts).rstrip()]
+
+
+def _with_references(grid: Grid, written: list[str]) -> list[str]:
+    first = first_reference(grid.lines)
+    if first is None:
+        return written
+    return [*written[:first], "", grid.references, *written[first:]]
+
+
+def first_reference(lines: tuple[Line, ...]) -> int | None:
+    """Number of the first grey line, None if there is none."""
+    return next((i for i, line in enumerate(lines) if line.grey), None)
+
+
+def _text_below(grid: Grid) -> list[str]:
+    ranks = {slot.rank for line in grid.lines for slot in line.slots} - {None}
+    legend = ["* best, + second"] if ranks else []
+    notes = [f"[{letter}] {note}" for letter, note in grid.notes]
+    lines = [*legend, *notes, *grid.remarks]
+    return ["", *lines] if lines else []
+
+
+# --- A table as Markdown.
+
+SPECIAL = re.compile(r"([\\`*_{}\[\]<>|~$]|&(?=#?\w+;))")
+"""What Markdown would read as markup inside a cell."""
+BLOCK = re.compile(r"^(?:\d+(?=[.)](?: |$))|(?=[-+](?: |$)|#|[-= ]+$))")
+"""The place of the character with which a line would begin a list, a heading or a rule."""
+MINUS = re.compile(r"(?<![A-Za-df-z])-(?=[\d.]|inf)")
+"""The sign of a number or of its exponent, but no hyphen in a name."""
+
+
+def markdown_table(grid: Grid) -> str:
+    """One header line, groups before the titles of their columns: Markdown has no spans."""
+    groups = [text for text, span in grid.groups for _ in range(span)]
+    groups = groups or [""] * len(grid.head.slots)
+    head = [_head(slot, group) for slot, group in zip(grid.head.slots, groups, strict=True)]
+    rule = [":--" if i < grid.num_labels else "--:" for i in range(len(head))]
+    body = [_markdown_row(_markdown_line(line, grid.num_labels)) for line in grid.lines]
+    first = first_reference(grid.lines)
+    if first is not None and grid.references:
+        above = [f"*{markdown_escaped(grid.references)}*", *[""] * (len(head) - 1)]
+        body.insert(first, _markdown_row(above))
+    lines = [
+        *([f"**{markdown_escaped(grid.title)}**", ""] if grid.title else []),
+        _markdown_row(head),
+        _markdown_row(rule),
+    ]
+    lines += body
+    notes = [f"<sup>{letter}</sup> {markdown_escaped(note)}" for letter, note in grid.notes]
+    for text in (*notes, *map(paragraph, grid.remarks)):
+        lines += ["", text]
+    return "\n".join(lines) + "\n"
+
+
+def markdown_escaped(text: str) -> str:
+    """Text in which nothing is markup, on one line."""
+    return "<br>".join(SPECIAL.sub(r"\\\1", text).splitlines())
+
+
+def paragraph(text: str) -> str:
+    """Escaped text that may stand at the start of a line or of a list item."""
+    return BLOCK.sub(r"\g<0>\\", markdown_escaped(text.strip()))
+
+
+def code_block(text: str, language: str) -> str:
+    """A fenced block that no backticks in the text can end."""
+    fence = "`" * max(3, 1 + max(map(len, re.findall("`+", text)), default=0))
+    return f"{fence}{language}\n{text}\n{fence}"
+
+
+def code(text: str) -> str:
+    """A path or name in a table's cell or in a sentence: as code, where that can hold it."""
+    return f"`{text}`" if text.isprintable() and not {*text} & {*"`|"} else markdown_escaped(text)
+
+
+def _markdown_row(cells: list[str]) -> str:
+    return f"| {' | '.join(cells)} |"
+
+
+def _head(slot: Slot, group: str) -> str:
+    unit = f"({slot.unit})" if slot.unit else ""
+    words = [markdown_escaped(word) for word in (group, slot.text, unit) if word]
+    return " ".join([*words, *([slot.arrow] if slot.arrow else [])]) + _marks(slot)
+
+
+def _markdown_line(line: Line, num_labels: int) -> list[str]:
+    labels = max(num_labels, 1)
+    cells = [*(_head(slot, "") for slot in line.slots[:labels]), *map(_value, line.slots[labels:])]
+    return [f"*{cell}*" if line.grey else cell for cell in cells]
+
+
+def _value(slot: Slot) -> str:
+    text = markdown_escaped(MINUS.sub("−", slot.text))
+    text = {"best": f"**{text}**", "second": f"<ins>{text}</ins>", None: text}[slot.rank]
+    interval = (
+        f" <sub>{markdown_escaped(slot.interval.replace('-', '−'))}</sub>" if slot.interval else ""
+    )
+    beside = f" ({markdown_escaped(slot.beside)})" if slot.beside else ""
+    return text + interval + beside + _marks(slot)
+
+
+def _marks(slot: Slot) -> str:
+    return f"<sup>{','.join(slot.marks)}</sup>" if slot.marks else ""
+
+
+# --- A table as HTML, in the colours of the page's style sheet.
+
+
+def html_table(grid: Grid, *, look: Sequence[str] = ()) -> str:
+    """The table with its footnotes; the title is the page's to write.
+
+    Args:
+        grid: what is written.
+        look: classes of the table.
+    """
+    body = [_html_line(line, grid) for line in grid.lines]
+    first = first_reference(grid.lines)
+    if first is not None and grid.references:
+        above = f'<th colspan="{len(grid.head.slots)}">{printed(grid.references)}</th>'
+        body.insert(first, f'<tr class="reference above">{above}</tr>')
+    head = "".join(
+        f"<th{_word(i, grid)}>{_html_cell(slot)}</th>" for i, slot in enumerate(grid.head.slots)
+    )
+    notes = "".join(f"<li><sup>{letter}</sup> {printed(note)}</li>" for letter, note in grid.notes)
+    listed = f'<ul class="notes">{notes}</ul>' if notes else ""
+    remarks = "".join(f'<p class="caption">{printed(remark)}</p>' for remark in grid.remarks)
+    return (
+        f'<div class="wide"><table class="{" ".join(["measured", *look])}"><thead>{_html_groups(grid)}'
+        f"<tr>{head}</tr></thead><tbody>{''.join(body)}</tbody></table></div>{listed}{remarks}"
+    )
+
+
+def _html_groups(grid: Grid) -> str:
+    cells = "".join(
+        f'<th class="group" colspan="{span}">{printed(text)}</th>' if text else "<td></td>" * span
+        for text, span in grid.groups
+    )
+    return f"<tr>{cells}</tr>" if cells else ""
+
+
+def _html_line(line: Line, grid: Grid) -> str:
+    cells = "".join(
+        f"<td{_looks(slot) or _word(i, grid)}>{_html_cell(slot)}</td>"
+        for i, slot in enumerate(line.slots[1:], start=1)
+    )
+    row = '<tr class="reference">' if line.grey else '<tr class="time">' if line.timed else "<tr>"
+    return f"{row}<th>{_html_cell(line.slots[0])}</th>{cells}</tr>"
+
+
+def _looks(slot: Slot) -> str:
+    classes = [*([slot.rank] if slot.rank else []), *(["time"] if slot.timed else [])]
+    return f' class="{" ".join(classes)}"' if classes else ""
+
+
+def _word(column: int, grid: Grid) -> str:
+    return ' class="word"' if column < grid.num_labels else ""
+
+
+def _html_cell(slot: Slot) -> str:
+    text = f"<span>{printed(slot.text)}</span>" if slot.text else ""
+    if slot.colour is not None:
+        text = f'<b class="name b{slot.colour}">{escape(slot.text)}</b>'
+    arrow = f'&nbsp;<i class="arrow">{slot.arrow}</i>' if slot.arrow else ""
+    marks = f"<sup>{','.join(slot.marks)}</sup>" if slot.marks else ""
+    interval = f'<small class="interval">{printed(slot.interval)}</small>' if slot.interval else ""
+    asides = "".join(f"<small>{printed(part)}</small>" for part in (slot.unit, slot.beside) if part)
+    return f"{text}{arrow}{marks}{interval}{asides}"
+
+
+def printed(text: str) -> str:
+    """Escaped, with real minus signs and crosses."""
+    text = re.sub(r"(?<![\w-])-(?=[\d.])", "−", escape(text))
+    return re.sub(r"(?<=\d)x(?=\d)", " × ", text)
+
+
+# --- A grid as a LaTeX table, with booktabs, xcolor and adjustbox.
+
+ESCAPES = {
+    "\\": r"\textbackslash{}",
+    "{": r"\{",
+    "}": r"\}",
+    "$": r"\$",
+    "&": r"\&",
+    "%": r"\%",
+    "#": r"\#",
+    "_": r"\_",
+    "[": "{[}",  # behind the end of a line it would be an argument
+    "]": "{]}",
+    "^": r"\textasciicircum{}",
+    "~": r"\textasciitilde{}",
+    "–": "--",
+    "—": "---",
+    "’": "'",
+    "…": r"\ldots{}",
+    "±": r"$\pm$",
+    "×": r"$\times$",
+    "↑": r"$\uparrow$",
+    "↓": r"$\downarrow$",
+    "<": r"$<$",
+    ">": r"$>$",
+    "|": r"$|$",
+    "²": r"$^2$",
+}
+"""What LaTeX would read as markup, or has another way to print."""
+PREAMBLE = r"% \usepackage{adjustbox,booktabs,xcolor}"
+
+
+def latex_table(grid: Grid) -> str:
+    """A ``table*``, no wider than the page."""
+    columns = "l" * grid.num_labels + "r" * (len(grid.head.slots) - grid.num_labels)
+    body = [_latex_row(line) for line in grid.lines]
+    first = first_reference(grid.lines)
+    if first is not None:
+        above = (
+            rf"\multicolumn{{{len(columns)}}}{{l}}{{{_grey(latex_escaped(grid.references))}}} \\"
+        )
+        body[first:first] = [r"\midrule", *([above] if grid.references else [])]
+    return "\n".join(
+        [
+            PREAMBLE,
+            r"\begin{table*}",
+            r"\centering",
+            *([rf"\caption{{{latex_escaped(grid.title)}}}"] if grid.title else []),
+            r"\begin{adjustbox}{max width=\textwidth}",
+            rf"\begin{{tabular}}{{{columns}}}",
+            r"\toprule",
+            *_latex_groups(grid),
+            _latex_row(grid.head),
+            r"\midrule",
+            *body,
+            r"\bottomrule",
+            r"\end{tabular}",
+            r"\end{adjustbox}",
+            *_latex_below(grid),
+            r"\end{table*}",
+            "",
+        ]
+    )
+
+
+def latex_escaped(text: str) -> str:
+    """Text in which nothing is markup."""
+    return "".join(ESCAPES.get(letter, letter) for letter in text)
+
+
+def _latex_groups(grid: Grid) -> list[str]:
+    """Group titles over their columns, and a rule below each."""
+    if not grid.groups:
+        return []
+    cells, rules, column = [], [], 1
+    for text, span in grid.groups:
+        cells.append(
+            rf"\multicolumn{{{span}}}{{c}}{{{_sizes(latex_escaped(text))}}}"
+            if text
+            else "&" * (span - 1)
+        )
+        if text:
+            rules.append(rf"\cmidrule(lr){{{column}-{column + span - 1}}}")
+        column += span
+    return [f"{' & '.join(cells)} \\\\", " ".join(rules)]
+
+
+def _sizes(text: str) -> str:
+    """``17x256x256`` with real crosses."""
+    return re.sub(r"(?<=\d)x(?=\d)", lambda _: r"$\times$", text)
+
+
+def _latex_row(line: Line) -> str:
+    cells = [_latex_cell(slot) for slot in line.slots]
+    return f"{' & '.join(_grey(cell) if line.grey else cell for cell in cells)} \\\\"
+
+
+def _latex_cell(slot: Slot) -> str:
+    text = re.sub(r"^-(?=[\d.])", "$-$", latex_escaped(slot.text))
+    text = {"best": rf"\textbf{{{text}}}", "second": rf"\underline{{{text}}}", None: text}[
+        slot.rank
+    ]
+    unit = f" ({latex_escaped(slot.unit)})" if slot.unit else ""
+    arrow = f" {latex_escaped(slot.arrow)}" if slot.arrow else ""
+    aside = " ".join(part for part in (slot.interval, slot.beside) if part)
+    small = rf" {{\scriptsize {latex_escaped(aside)}}}" if aside else ""
+    marks = rf"\textsuperscript{{{','.join(slot.marks)}}}" if slot.marks else ""
+    return f"{text}{unit}{arrow}{small}{marks}"
+
+
+def _grey(text: str) -> str:
+    return rf"\textcolor{{gray}}{{{text}}}"
+
+
+def _latex_below(grid: Grid) -> list[str]:
+    notes = [rf"\textsuperscript{{{letter}}} {latex_escaped(note)}" for letter, note in grid.notes]
+    lines = [*notes, *map(latex_escaped, grid.remarks)]
+    if not lines:
+        return []
+    paragraphs = " \\par\n".join(_sizes(line) for line in lines)
+    return [rf"\par\smallskip\raggedright\footnotesize {paragraphs}"]
+
+
+# --- Rows as CSV, in which text stays text.
+
+
+def csv_table(rows: Iterable[Iterable[object]]) -> str:
+    """The rows, header included. Numbers are written as they are, negative ones too."""
+    return "".join(map(_csv_line, rows))
+
+
+def _csv_line(row: Iterable[object]) -> str:
+    file = io.StringIO()
+    # The writer only quotes line breaks that occur in its own line ending, so it keeps "\r\n".
+    csv.writer(file).writerow(guarded(cell) if isinstance(cell, str) else cell for cell in row)
+    return file.getvalue().removesuffix("\r\n") + "\n"

@@ -1,0 +1,413 @@
+"""The analysis of a study's outcomes: effects, claims and their sentences."""
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import pairwise
+from statistics import fmean
+
+from pvvae.config import apply_values
+from pvvae.errors import ConfigError
+from pvvae.metrics.closing_line import LEAST_MOTION
+from pvvae.workflows.study.answers.claims import (
+    Answered,
+    Related,
+    answer_claims,
+    plain_minus,
+    relate,
+)
+from pvvae.workflows.study.answers.cost_comparison import (
+    Compared,
+    Sooner,
+    compare_at_equal_costs,
+    convergence,
+)
+from pvvae.workflows.study.answers.doubts import (
+    curve_doubt,
+    deciding_measures,
+    is_unlearned,
+    judged_cells,
+    qualified,
+    step_zero,
+    study_doubts,
+    withheld_measures,
+)
+from pvvae.workflows.study.answers.learning_rates import Swept, shared_rate_sentences, sweeps_of
+from pvvae.workflows.study.cells import Condition, cells_of, foreign, standing
+from pvvae.workflows.study.outcomes import Arm, Outcome, arm_name, size_name
+from pvvae.workflows.study.scaling.power_law import Repetition, grouped, repetitions
+from pvvae.workflows.study.scaling.power_law_analysis import (
+    ExponentDifference,
+    Scaling,
+    difference_of_exponents,
+    measure_scaling,
+    without_smallest,
+)
+from pvvae.workflows.study.scaling.power_law_sentences import (
+    difference_sentence,
+    doubling_lines,
+    law_sentences,
+    repetition_sentence,
+    summary_lines,
+)
+from pvvae.workflows.study.spec.entries import (
+    HELD_OUT,
+    RECONSTRUCTION,
+    Measure,
+    implied_controls,
+    references,
+)
+from pvvae.workflows.study.spec.study import Study
+
+COLOURS = 240
+"""Number of colours that the report's plots can refer to."""
+SUMMARY_LINES = 5
+"""Ours: with one plot, they fit the first screen."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class ScalingAnswer:
+    """Answer of a study of sizes."""
+
+    found: Mapping[str, Scaling]
+    """By curve; those that no law can be fitted to are left out."""
+    differences: Mapping[tuple[str, str], ExponentDifference]
+    repetitions: tuple[Repetition, ...]
+    sentences: tuple[str, ...]
+    doubts: Mapping[str, str]
+    """By curve, why it is no law of training. Its fit counts as degenerate."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Analysis:
+    """What the page, its Markdown and its data are written from."""
+
+    study: Study
+    command: str
+    """Makes all of it again."""
+    cells: tuple[Condition, ...]
+    foreign: tuple[Outcome, ...]
+    """Outcomes of arms that the study does not have."""
+    claims: tuple[Answered, ...]
+    laws: ScalingAnswer | None
+    """None for a study that is not of sizes."""
+    sooner: tuple[Sooner, ...]
+    compared: tuple[Compared, ...]
+    """At equal costs, where the study asks for quality against cost."""
+    related: Related | None
+    """None for a study that asks for no correlation."""
+    doubts: tuple[str, ...]
+    """Why the study cannot tell. With any, they are its whole answer."""
+    withheld: Mapping[str, str]
+    """By name, why a measure gets no verdict. The others keep theirs."""
+
+    def concludes(self, measure: str) -> bool:
+        """Whether conclusions may be drawn from a measure."""
+        return not self.doubts and measure not in self.withheld
+
+    @property
+    def sentences(self) -> list[str]:
+        """The answer, in order."""
+        drawn = [
+            *(compared.sentence for compared in self.compared),
+            *([self.related.sentence] if self.related else []),
+        ]
+        labels = {measure.name: measure.label for measure in self.study.columns}
+        return list(self.doubts) or [
+            *(self.laws.doubts.values() if self.laws else ()),
+            *(claim.sentence for claim in self.claims),
+            *(f"No verdict on {labels[name]}: {why}." for name, why in self.withheld.items()),
+            *shared_rate_sentences(self.study, self.cells, self.claims),
+            *(self.laws.sentences if self.laws else ()),
+            *(sooner.sentence for sooner in self.sooner if self.concludes(sooner.measure.name)),
+            *(drawn if self.concludes(self.study.answer.y) else ()),
+        ]
+
+    @property
+    def sweeps(self) -> list[Swept]:
+        """The sweeps that chose learning rates."""
+        return sweeps_of(self.study, self.cells)
+
+    @property
+    def opening(self) -> list[str]:
+        """The sentences at the top of the page: all of them, or the study's summary."""
+        if self.doubts or not self.study.answer.summary:
+            return self.sentences
+        found, doubts = (self.laws.found, self.laws.doubts) if self.laws else ({}, {})
+        curves = [[doubt] for doubt in doubts.values()] + [
+            self._doubling(name, law) + summary_lines(name, law, self.study, self.cells)
+            for name, law in found.items()
+            if name not in doubts
+        ]
+        # Every curve gets its first line; the remaining room goes to the first curves.
+        ranked = [lines[0] for lines in curves] + [line for lines in curves for line in lines[1:]]
+        kept = set(ranked[:SUMMARY_LINES])
+        lines = [line for lines in curves for line in lines if line in kept]
+        if self.study.answer.steps and self.concludes(self.study.answer.y):
+            lines += [sooner.sentence for sooner in self.sooner]
+        if not lines:
+            lines = list(dict.fromkeys([*self.sentences[:1], *self._savings, *self.sentences]))
+        return lines[:SUMMARY_LINES]
+
+    def _doubling(self, name: str, law: Scaling) -> list[str]:
+        """What twice the size would gain, and the first claim, if the study asks for that."""
+        if not self.study.answer.doubling:
+            return []
+        claims = [claim.sentence for claim in self.claims[:1]]
+        return doubling_lines(name, law, self.study, self.cells) + claims
+
+    @property
+    def _savings(self) -> list[str]:
+        """In a study of curves, the steps and hours that the first claim's arm saves."""
+        if self.study.answer.kind != "curves":
+            return []
+        return [
+            sooner.sentence
+            for first in self.claims[:1]
+            for sooner in self.sooner
+            if first.verdict == "better"
+            and sooner.measure == first.measure
+            and sooner.arm == arm_name(self.study.arm(first.claim.arm))
+            and sooner.against == arm_name(self.study.arm(first.claim.against))
+        ]
+
+    @property
+    def details(self) -> list[str]:
+        """The sentences that the opening leaves out."""
+        opening = self.opening
+        return [sentence for sentence in self.sentences if sentence not in opening]
+
+    def colour(self, cell: Condition) -> int:
+        """Number of a cell's colour: of its own, or in a study of sizes of its curve."""
+        answer = self.study.answer
+        if answer.kind == "benchmark":
+            curve = answer.curves.get(answer.curve_of(cell.arm) or "", (cell.name,))
+            return self._place(curve[0]) % COLOURS
+        by = answer.by
+        if self.laws is not None and by in cell.arm:
+            return self.colour_of_curve(cell.arm[by])
+        return self.cells.index(cell) % COLOURS
+
+    @property
+    def num_colours(self) -> int:
+        """How many colours the cells take."""
+        return 1 + max(map(self.colour, self.cells), default=0)
+
+    def colour_of_curve(self, name: str) -> int:
+        """Number of the colour of a curve of sizes, by its place among the values of its factor."""
+        if cells := self.study.answer.curves.get(name):
+            return self._place(cells[0]) % COLOURS
+        labels = list(self.study.factors.get(self.study.answer.by, {}))
+        return labels.index(name) % COLOURS if name in labels else 0
+
+    @property
+    def full_size(self) -> tuple[Condition, ...]:
+        """The cells, without those that only add a smaller size to a benchmark's curves."""
+        return tuple(cell for cell in self.cells if not self.study.answer.is_smaller(cell.arm))
+
+    def _place(self, name: str) -> int:
+        return [cell.name for cell in self.full_size].index(name)
+
+    @property
+    def ranked(self) -> list[Condition]:
+        """Rows of the table: the study's order, or in a conclusive benchmark the best first."""
+        if self.study.answer.kind != "benchmark" or not self.concludes(self.study.answer.y):
+            return list(self.cells)
+        measure = self.study.drawn
+        sign = -1 if measure.higher_is_better else 1
+
+        def score(cell: Condition) -> float:
+            values = cell.values(measure.name).values()
+            return sign * fmean(values) if values else math.inf
+
+        return sorted(self.cells, key=score)
+
+    @property
+    def whole(self) -> bool:
+        """Whether every run that was asked for is there and counts."""
+        return all(len(cell.sound) == len(cell.seeds) for cell in self.cells)
+
+    @property
+    def standing(self) -> str:
+        """How much of the study there is."""
+        return standing(self.cells)
+
+
+def analyse(study: Study, outcomes: Sequence[Outcome], *, command: str = "") -> Analysis:
+    """Answer a study by what there is of its outcomes, in whatever order."""
+    cells = cells_of(study, outcomes)
+    study = _with_stored_labels(study, cells)
+    kind = study.answer.kind
+    full = [cell for cell in cells if not study.answer.is_smaller(cell.arm)]
+    claims = answer_claims(study, cells)
+    withheld = withheld_measures(study, cells, claims)
+    claims = qualified(claims, study, cells, withheld)
+    return Analysis(
+        study=study,
+        command=command,
+        cells=tuple(cells),
+        foreign=tuple(foreign(study, outcomes)),
+        claims=tuple(claims),
+        laws=_laws(study, cells) if kind == "scaling" or study.answer.curves else None,
+        sooner=tuple(convergence(study, full)) if kind in ("curves", "benchmark") else (),
+        compared=tuple(compare_at_equal_costs(study, cells))
+        if kind in ("pareto", "curves")
+        else (),
+        related=relate(study, cells) if kind == "correlation" else None,
+        doubts=study_doubts(study, withheld, claims),
+        withheld=withheld,
+    )
+
+
+def _with_stored_labels(study: Study, cells: Sequence[Condition]) -> Study:
+    """The study with the words that its file leaves out and its metric plugins' runs stored."""
+    stored = {k: v for cell in cells for outcome in cell.sound for k, v in outcome.labels.items()}
+    measures = dict(study.measures)
+    for name in stored.keys() & measures.keys():
+        given, words = measures[name], stored[name]
+        measures[name] = replace(
+            given,
+            label=given.label or ("held-out " if given.of == "held_out" else "") + words["label"],
+            unit=words["unit"] if given.unit is None else given.unit,
+            better=given.better or ("higher" if words["better"] == "higher" else "lower"),
+        )
+    return replace(study, measures=measures) if stored else study
+
+
+def _laws(study: Study, cells: Sequence[Condition]) -> ScalingAnswer:
+    answer, measure = study.answer, study.drawn
+    label, size = measure.label, size_name(answer.x)
+    if measure.higher_is_better:
+        words = f"{label} rises as it gets better: a law of a loss is not fitted to it."
+        return ScalingAnswer(
+            found={}, differences={}, repetitions=(), sentences=(words,), doubts={}
+        )
+    groups = grouped(cells, answer)
+    found: dict[str, Scaling] = {}
+    sentences: list[str] = []
+    doubts = {name: doubt for name in groups if (doubt := curve_doubt(name, study, cells))}
+    for name, runs in groups.items():
+        try:
+            found[name] = measure_scaling(
+                runs, allow_pure=answer.summary, target=answer.targets.get(name)
+            )
+            if name not in doubts:
+                sentences.append(" ".join(law_sentences(name, found[name], loss=label, size=size)))
+        except ConfigError as error:
+            sentences.append(f"{name}: {error}.")
+    differences = {}
+    for one, other in pairwise(name for name in found if name not in doubts):
+        degenerate = [name for name in (one, other) if found[name].degenerate]
+        try:
+            differences[one, other] = difference_of_exponents(groups[one], groups[other])
+        except ConfigError as error:
+            sentences.append(f"{one} and {other}: {error}.")
+            continue
+        sentences.append(
+            difference_sentence(one, other, differences[one, other], degenerate=degenerate)
+        )
+    if answer.summary:
+        found = {n: without_smallest(law, target=answer.targets.get(n)) for n, law in found.items()}
+    for name in found.keys() & doubts.keys():
+        found[name] = replace(found[name], degenerate=(doubts[name],))
+    repeated = repetitions([c for c in cells if answer.curve_of(c.arm) is not None], answer.x)
+    sentences += [words] if (words := repetition_sentence(repeated, size=size)) else []
+    return ScalingAnswer(
+        found=found,
+        differences=differences,
+        repetitions=tuple(repeated),
+        sentences=tuple(sentences),
+        doubts=doubts,
+    )
+
+
+# --- The controls of a gFVD, and warnings where it may measure the decoder, not the denoiser.
+
+
+def measured_controls(analysis: Analysis) -> list[Measure]:
+    """The implied FVDs of reconstructions and against held-out clips that any cell has."""
+    return [
+        control.measure(name)
+        for name, control in implied_controls(analysis.study.measures).items()
+        if name.endswith((RECONSTRUCTION, HELD_OUT))
+        and any(cell.values(name) for cell in analysis.cells)
+    ]
+
+
+def control_warnings(analysis: Analysis) -> list[str]:
+    """Warnings about the denoiser's measures that the opening of the page does not cover."""
+    study, warnings = analysis.study, []
+    cells, deciding = judged_cells(study, analysis.cells), deciding_measures(study)
+    generated = [m for m in study.columns if m.untrained or m.value == "fvd"]
+    for measure in (measure for measure in generated if measure not in deciding):
+        if weak := [cell.name for cell in cells if is_unlearned(cell, measure)]:
+            warnings.append(
+                f"Warning: {measure.label} is not clearly better than at step 0 for "
+                f"{'; '.join(weak)}. There it may measure only the decoder."
+            )
+    if generated and not any(step_zero(cell, m) for cell in cells for m in generated):
+        warnings.append(
+            "Warning: this study has no untrained denoiser to compare with, so its gFVD may "
+            "measure only the decoder."
+        )
+    return warnings
+
+
+# --- Warnings about rows in which a change to the VAE did not take effect.
+
+LINEAR, DECIBELS = 0.95, 0.5
+"""Linear share above which, and change of PSNR below which, two VAEs count as alike. Ours: the
+paper's objective costs 2.0 dB."""
+
+
+def weak_row_warnings(analysis: Analysis) -> list[str]:
+    """Lines about such rows, in a study that reads the stage ``evaluate_effect``."""
+    names = {measure.value: measure.name for measure in analysis.study.columns}
+    return [*_without_motion(analysis, names), *_like_control(analysis, names)]
+
+
+def _without_motion(analysis: Analysis, names: Mapping[str, str]) -> list[str]:
+    if (name := names.get("predicted_motion_explained")) is None:
+        return []
+    study, warnings = analysis.study, []
+    for cell in analysis.cells:
+        if not _is_meant_to_predict(study, cell.arm, study.measures[name].stage):
+            continue
+        motion = cell.values(name).values()
+        lost = cell.values(names.get("psnr_lost", "")).values()
+        is_control = bool(lost) and not any(lost)
+        if motion and fmean(motion) < LEAST_MOTION and not is_control:
+            warnings.append(
+                f"Warning: the VAE of {cell.name} hardly predicts motion: its own prediction "
+                + plain_minus(f"explains {fmean(motion):z.2f}")
+                + ", where a frozen frame has 0. A lower prediction error may come from blurring, "
+                "so the row says little about prediction."
+            )
+    return warnings
+
+
+def _is_meant_to_predict(study: Study, arm: Arm, stage: str) -> bool:
+    """Whether the VAE that ``stage`` scores was trained on groups that were withheld from it."""
+    sets = study.sets(arm, stage)
+    trained = next(references(sets.get("predictor") or sets.get("vae")), stage)
+    objective = apply_values({}, study.sets(arm, trained)).get("objective") or {}
+    drops = objective.get("masking") or objective.get("max_drop_ratio") != 0
+    return bool(drops) and objective.get("weight_predicted") != 0
+
+
+def _like_control(analysis: Analysis, names: Mapping[str, str]) -> list[str]:
+    if not {"linear_share", "psnr_lost"} <= names.keys():
+        return []
+    warnings = []
+    for cell in analysis.cells:
+        shares, lost = (cell.values(names[key]).values() for key in ("linear_share", "psnr_lost"))
+        if not shares or not any(lost):  # a row that loses exactly nothing is the control
+            continue
+        if fmean(shares) >= LINEAR and abs(fmean(lost)) < DECIBELS:
+            warnings.append(
+                f"Warning: {cell.name} is barely different from its control: "
+                + plain_minus(f"PSNR changes by {-fmean(lost):+.2f} dB")
+                + f", and a linear map explains {fmean(shares):.0%} of its latents. The row says "
+                "little about its method."
+            )
+    return warnings

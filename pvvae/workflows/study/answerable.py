@@ -1,0 +1,71 @@
+"""Why a study could not answer its question even if every run succeeded."""
+
+import json
+from collections import Counter
+from collections.abc import Collection, Iterator
+from pathlib import Path
+
+from pvvae.config.codec import find_config, shipped_name
+from pvvae.config.reading import read_config_file
+from pvvae.errors import ConfigError
+from pvvae.workflows.study.scaling import power_law_analysis
+from pvvae.workflows.study.spec.law_study import LawStudy
+from pvvae.workflows.study.spec.study import Study, read_study
+from pvvae.workflows.study.statistics import correlation
+
+RELEASED = Path(__file__).parent / "spec" / "released_studies.json"
+"""The shipped studies of the releases that did not check this yet."""
+
+
+def shortcomings(study: Study, seeds: Collection[int]) -> list[str]:
+    """One line for each question that the study's cells and these seeds cannot answer."""
+    answer, found = study.answer, []
+    if isinstance(study, LawStudy):
+        found += [line for design in study.designs for line in design.shortcomings()]
+        if len(seeds) < 2:
+            found.append("seeds: a law needs intervals, which one seed cannot give; list two")
+    if answer.kind == "scaling" or answer.curves:
+        if study.drawn.higher_is_better:
+            found.append(
+                f"answer.y: a scaling law is fitted to a loss, but more {study.drawn.label} is "
+                "better; name a measure that falls"
+            )
+        sizes = Counter(name for arm in study.arms if (name := answer.curve_of(arm)) is not None)
+        least = power_law_analysis.FEWEST
+        found += [
+            f"answer: a scaling law needs {least} sizes, and curve {name!r} has {count}; add "
+            f"{least - count} more"
+            for name, count in sizes.items()
+            if count < least
+        ]
+    if len(seeds) < 2 and (study.claims or answer.kind == "correlation"):
+        what = "claims need" if study.claims else "a correlation needs"
+        found.append(f"seeds: {what} an interval, which one seed cannot give; list at least two")
+    elif answer.kind == "correlation" and len(study.arms) * len(seeds) < correlation.FEWEST:
+        found.append(f"answer: a correlation needs {correlation.FEWEST} runs; add cells or seeds")
+    return found
+
+
+def is_released(path: Path) -> bool:
+    """Whether a file is one of the studies that were shipped before this check."""
+    return shipped_name(path) in json.loads(RELEASED.read_text())
+
+
+def inherited_shortcomings(path: Path) -> set[str]:
+    """Those that the released studies which a file extends have themselves."""
+    found: set[str] = set()
+    for base in filter(is_released, _bases(path)):
+        try:
+            study = read_study(base)
+        except ConfigError:  # only a part of a study
+            continue
+        found.update(shortcomings(study, study.seeds))
+    return found
+
+
+def _bases(path: Path) -> Iterator[Path]:
+    names = read_config_file(path).get("extends") or []
+    for name in [names] if isinstance(names, str) else names:
+        base = find_config(name, path.parent)
+        yield base
+        yield from _bases(base)

@@ -1,0 +1,304 @@
+"""Testing a study's claims, by comparing two arms over paired seeds or by correlating two measures."""
+
+import math
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Literal
+
+from pvvae.workflows.study.cells import Condition, cell_of, left_out
+from pvvae.workflows.study.outcomes import arm_name
+from pvvae.workflows.study.spec.entries import ClaimEntry, Measure, references
+from pvvae.workflows.study.spec.study import Study
+from pvvae.workflows.study.statistics.correlation import LEVEL, Estimate, Relation, relation
+from pvvae.workflows.study.statistics.effects import Effect, P, paired_effect
+
+# --- What all seeds of an arm descend from, so that more seeds do not repeat it.
+
+WEIGHTS = ("vae", "latte", "init", "predictor")
+"""Keys of stages that name trained weights."""
+
+
+def unrepeated_runs(study: Study, one: Condition, other: Condition, stage: str) -> list[str]:
+    """The common stages before ``stage`` in which two arms differ: each has a single such run."""
+    return [
+        name
+        for name in _ancestors(study, one, other, stage)
+        if name != stage
+        and study.stages[name].config is not None  # commands prepare data, which is taken as given
+        and not study.stages[name].seeded
+        and any(
+            study.sets(one.arm, earlier) != study.sets(other.arm, earlier)
+            for earlier in _ancestors(study, one, other, name)
+        )
+    ]
+
+
+def differ_in_given_weights(study: Study, one: Condition, other: Condition, stage: str) -> bool:
+    """Whether, up to ``stage``, two arms differ in weights that the study does not train."""
+    for name in _ancestors(study, one, other, stage):
+        for key in WEIGHTS:
+            values = [study.sets(cell.arm, name).get(key) for cell in (one, other)]
+            if values[0] != values[1] and any(v and not [*references({key: v})] for v in values):
+                return True
+    return False
+
+
+def _ancestors(study: Study, one: Condition, other: Condition, stage: str) -> list[str]:
+    """``stage`` and all that it needs in either arm."""
+    found = [stage]
+    for name in found:
+        needed = {need for cell in (one, other) for need in references(study.sets(cell.arm, name))}
+        found.extend(sorted(needed - set(found)))
+    return found
+
+
+# --- Testing a study's claims: two arms compared over paired seeds.
+
+DIFFERENCES = ("dB", "%")
+"""Units that are ratios already: what changes them is a difference, not a share."""
+SHARES = ("motion_explained", "linear_share", "good_clips")
+"""Endings of the metrics for which the same holds."""
+SIGNED = ("_steadiness", "_text_gain", "_against_repeated", "_against_extrapolated")
+"""Last words of other metrics that can be zero or negative. A ratio of two such values is
+unstable near zero, even if all values of a study happen to be positive."""
+
+Verdict = Literal["better", "worse", "no effect", "open"]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Answered:
+    """A claim with its sentence and the numbers in it."""
+
+    claim: ClaimEntry
+    """The claim, with a value of every factor on both sides."""
+    measure: Measure
+    effect: Effect | None
+    verdict: Verdict
+    """``open`` where one seed or none has both arms, or the study cannot tell."""
+    sentence: str
+    gaps: tuple[str, ...]
+    """Seeds that are not in it, and why."""
+
+
+def answer_claims(study: Study, cells: Sequence[Condition]) -> list[Answered]:
+    """All claims of the study, in its order."""
+    measures = {measure.name: measure for measure in study.columns}
+    return [
+        _answer(study, claim, measures[claim.measure], compared_cells(study, claim, cells))
+        for claim in study.comparisons
+    ]
+
+
+def compared_cells(
+    study: Study, claim: ClaimEntry, cells: Sequence[Condition]
+) -> list[tuple[Condition, Condition]]:
+    """A claim's arm and the cell that it is compared with, at each value of ``claim.over``."""
+    places = [{}] if not claim.over else [{claim.over: v} for v in study.factors[claim.over]]
+    return [
+        (arm, against)
+        for place in places
+        if (arm := cell_of(cells, study.arm(claim.arm) | place)) is not None
+        and (against := cell_of(cells, study.arm(claim.against) | place)) is not None
+    ]
+
+
+def _answer(
+    study: Study, claim: ClaimEntry, measure: Measure, pairs: Sequence[tuple[Condition, Condition]]
+) -> Answered:
+    """Answer a claim from pairs of cells: one pair, or one at each value of ``claim.over``."""
+    effect = pooled_effect(measure, pairs, claim.over)
+    noun = f"pairs (seed, {claim.over})" if claim.over else "seeds"
+    gaps = tuple(
+        f"{arm_name(cell.arm)}, {gap}"
+        for pair in pairs
+        for cell in pair
+        for gap in cell.gaps(measure)
+    )
+    sentence = sentence_of(claim.subject, measure, effect, noun=noun)
+    if effect is not None and effect.interval is not None:
+        if once := [s for pair in pairs for s in unrepeated_runs(study, *pair, measure.stage)]:
+            effect = replace(effect, interval=None, bootstrap=None, standardised=None)
+            sentence = (
+                f"{claim.subject}: {measure.label} {_moved(effect, measure)}, with no interval: "
+                f"all seeds of an arm share one run of {once[0]}"
+            )
+        elif any(differ_in_given_weights(study, *pair, measure.stage) for pair in pairs):
+            sentence += "; for these weights only, which all seeds share"
+    if gaps:
+        both = len(effect.pairs) if effect is not None else 0
+        asked = sum(len(arm.seeds) for arm, _ in pairs)
+        sentence += f" ({both} of {asked} {noun} finished in both; {'; '.join(gaps)})"
+    return Answered(
+        claim=claim,
+        measure=measure,
+        effect=effect,
+        verdict=_verdict(measure, effect),
+        sentence=f"{sentence}.",
+        gaps=gaps,
+    )
+
+
+def pooled_effect(
+    measure: Measure, pairs: Sequence[tuple[Condition, Condition]], over: str
+) -> Effect | None:
+    """The effect in one pair of cells, or in one pair at each value of the factor ``over``."""
+    if not over:
+        return effect_of(measure, *(cell.comparable(measure) for cell in pairs[0]))
+    return effect_of(measure, *(_placed(side, measure, over) for side in zip(*pairs, strict=True)))
+
+
+def _placed(
+    cells: Iterable[Condition], measure: Measure, over: str
+) -> dict[tuple[int, str], float]:
+    """Values of cells by seed and by their value of the factor ``over``."""
+    return {
+        (seed, cell.arm[over]): value
+        for cell in cells
+        for seed, value in cell.comparable(measure).items()
+    }
+
+
+def effect_of(
+    measure: Measure, values: Mapping[P, float], others: Mapping[P, float]
+) -> Effect | None:
+    """The paired effect, as a share wherever that means something; None without a common seed."""
+    positive = all(value > 0 for value in (*values.values(), *others.values()))
+    is_ratio = measure.unit in DIFFERENCES or measure.value.endswith(SHARES)
+    is_signed = f"_{measure.value}".endswith(SIGNED)
+    return paired_effect(values, others, relative=positive and not (is_ratio or is_signed))
+
+
+def sentence_of(
+    subject: str, measure: Measure, effect: Effect | None, *, noun: str = "seeds"
+) -> str:
+    """What an effect says, without a full stop; ``noun`` is what its pairs are."""
+    if effect is None:
+        return f"{subject}: nothing can be said of {measure.label}, no seed has both arms"
+    if effect.interval is None:
+        return (
+            f"{subject}: {measure.label} {_moved(effect, measure)} with the one seed there is; one "
+            "seed shows nothing"
+        )
+    seeds = f"{effect.agreeing} of {len(effect.pairs)} {noun}"
+    if effect.seeds < len(effect.pairs):
+        seeds += f", interval over {effect.seeds} seeds"
+    if not effect.seen:
+        inside = f"{amount(effect.change, effect, measure)} {ends_of(effect, sign=1)}, {seeds}"
+        least = effect.detectable
+        found = f"; one of {amount(least, effect, measure)} could have been found" if least else ""
+        return f"{subject}: no effect on {measure.label} seen ({inside}){found}"
+    verb, sign = ("lowers", -1) if effect.change < 0 else ("raises", 1)
+    size = amount(abs(effect.change), effect, measure)
+    return f"{subject} {verb} {measure.label} by {size} {ends_of(effect, sign=sign)}, {seeds}"
+
+
+def _moved(effect: Effect, measure: Measure) -> str:
+    """What one pair does, in words."""
+    if effect.change == 0:
+        return "does not change"
+    way = "lower" if effect.change < 0 else "higher"
+    return f"is {amount(abs(effect.change), effect, measure)} {way}"
+
+
+def amount(change: float, effect: Effect, measure: Measure) -> str:
+    """A change with its unit, with as many digits as its interval bears."""
+    text = _digits(change, effect)
+    return f"{text}%" if effect.relative else f"{text} {measure.unit}".rstrip()
+
+
+def ends_of(effect: Effect, *, sign: int) -> str:
+    """The ends of its interval, of changes upwards (1) or downwards (-1)."""
+    ends = sorted(sign * end for end in effect.interval or ())
+    return f"[{', '.join(_digits(end, effect) for end in ends)}]"
+
+
+def _digits(change: float, effect: Effect) -> str:
+    """One digit of half the interval's width, and of whichever end is nearer to zero."""
+    scale = 100.0 if effect.relative else 1.0
+    ends = effect.interval or (effect.change, effect.change)
+    half = (ends[1] - ends[0]) / 2 or abs(effect.change)
+    sizes = [scale * size for size in (half, *map(abs, ends)) if size > 0]
+    places = max((-math.floor(math.log10(size)) for size in sizes), default=0)
+    return plain_minus(f"{scale * change:z.{min(max(places, 0), 4)}f}")  # z: no minus before zero
+
+
+def plain_minus(text: str) -> str:
+    """Real minus signs before digits."""
+    return re.sub(r"(?<![\w-])-(?=\d)", "−", text)
+
+
+def _verdict(measure: Measure, effect: Effect | None) -> Verdict:
+    if effect is None or effect.interval is None:
+        return "open"
+    if not effect.seen:
+        return "no effect"
+    return "better" if (effect.change > 0) == measure.higher_is_better else "worse"
+
+
+# --- Correlation of two measures over a study's runs (Figure 5a), in a sentence.
+
+
+@dataclass(frozen=True, kw_only=True)
+class Related:
+    """Runs of all arms, and what they have in common."""
+
+    found: Relation | None
+    """None with fewer than three runs, or where a measure is the same in all."""
+    runs: tuple[tuple[str, float, float], ...]
+    """Name of the cell, x and y of each run."""
+    sentence: str
+
+
+def relate(study: Study, cells: Sequence[Condition]) -> Related:
+    """Answer a study of kind correlation."""
+    labels = {measure.name: measure.label for measure in study.columns}
+    x, y = study.answer.x, study.answer.y
+    usable = tuple(
+        (cell.name, outcome)
+        for cell in cells
+        for outcome in cell.sound
+        if all(math.isfinite(outcome.values.get(each, math.nan)) for each in (x, y))
+    )
+    runs = tuple((name, outcome.values[x], outcome.values[y]) for name, outcome in usable)
+    seeds = [outcome.seed for _, outcome in usable]
+    omitted = "".join(left_out(cells, one) for one in study.columns if one.name in (x, y))
+    found = relation([x for _, x, _ in runs], [y for _, _, y in runs], units=seeds)
+    if found is None:
+        words = (
+            f"{labels[y]} and {labels[x]}: runs are too few ({len(runs)}), or too alike{omitted}."
+        )
+        return Related(found=None, runs=runs, sentence=words)
+    return Related(
+        found=found, runs=runs, sentence=f"{_sentence(found, labels[x], labels[y])}{omitted}."
+    )
+
+
+def is_seen(found: Relation) -> bool:
+    """Whether the correlation's interval excludes zero, and chance would rarely do as much."""
+    ends = found.pearson.interval
+    likely = found.chance <= 1.0 - LEVEL
+    return likely and ends is not None and not ends[0] <= 0.0 <= ends[1]
+
+
+def _sentence(found: Relation, x: str, y: str) -> str:
+    if is_seen(found):
+        said = f"{y} {'rises' if found.slope > 0 else 'falls'} with {x}"
+    else:
+        said = f"no relation of {y} to {x} is seen"
+    return (
+        f"{said}, over {found.runs} runs: correlation {_words(found.pearson)}, of ranks "
+        f"{_words(found.spearman)}{'' if is_seen(found) else _reach(found)}"
+    )
+
+
+def _reach(found: Relation) -> str:
+    """What a null result rules out."""
+    if found.detectable is None or found.detectable >= 0.995:
+        return "; these runs could not have found any short of a perfect one"
+    return f"; one of {found.detectable:.2f} could have been found"
+
+
+def _words(one: Estimate) -> str:
+    ends = "" if one.interval is None else " [{:.2f}, {:.2f}]".format(*one.interval)
+    return f"{one.value:.2f}{ends}"

@@ -1,0 +1,306 @@
+"""Comparing the arms of a study at equal cost, and by the steps that they need for equal quality."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from statistics import fmean
+
+from pvvae.metrics.score_catalog import SCORES
+from pvvae.workflows.study.answers.claims import compared_cells, effect_of, sentence_of
+from pvvae.workflows.study.cells import Condition, cell_of, left_out, looks, without_repeated_curves
+from pvvae.workflows.study.spec.entries import Measure
+from pvvae.workflows.study.spec.study import Study
+from pvvae.workflows.study.statistics.effects import Effect, paired_effect
+from pvvae.workflows.study.statistics.equal_cost import (
+    HOURS,
+    Equal,
+    at_equal_cost,
+    cost_of_reaching,
+    curves_of,
+    time_of_curves,
+)
+
+# --- The arms of a study at equal parameters, FLOPs or seconds, and their Pareto front.
+
+
+@dataclass(frozen=True, kw_only=True)
+class Cost:
+    """One key of ``Outcome.costs``."""
+
+    name: str
+    """In sentences, and above columns."""
+    factor: float
+    """From the outcome's unit to the one that is shown."""
+    unit: str
+    equal: bool = False
+    """Whether arms are compared where it is equal."""
+    higher_is_better: bool = False
+
+
+def _of_score(name: str, value: str, *, equal: bool = False) -> Cost:
+    """A cost that is a score of tables too, in their unit."""
+    entry = SCORES[value]
+    return Cost(
+        name=name,
+        factor=entry.scale,
+        unit=entry.unit,
+        equal=equal,
+        higher_is_better=entry.better == "higher",
+    )
+
+
+COSTS = {
+    "parameters": _of_score("parameters", "parameters", equal=True),
+    "flops": Cost(name="FLOPs", factor=1e-12, unit="TFLOPs", equal=True),
+    "seconds": Cost(name="wall-clock", factor=1 / 60, unit="min", equal=True),
+    "memory": _of_score("memory", "times.tmem"),
+    "speed": _of_score("speed", "times.tspeed"),
+}
+"""Costs that tables and plots show."""
+
+
+def cost_of(key: str) -> Cost:
+    """A known cost, or one that a study has named itself, in its own unit."""
+    return COSTS.get(key, Cost(name=key.replace("_", " "), factor=1.0, unit=key.replace("_", " ")))
+
+
+def shown(amount: float, key: str) -> str:
+    """A cost in its unit."""
+    cost = cost_of(key)
+    value = amount * cost.factor
+    return f"{value:,.0f} {cost.unit}" if value >= 1000 else f"{value:.3g} {cost.unit}"
+
+
+def title(key: str) -> str:
+    """A cost as the head of a column or of a plot has it."""
+    name = cost_of(key).name
+    return name[0].upper() + name[1:]
+
+
+CostPoint = tuple[float, ...]
+
+
+def front(points: Sequence[CostPoint], *, higher_is_better: Sequence[bool]) -> list[int]:
+    """Indices of the points that no other point dominates, in their order.
+
+    One dominates another if it is at least as good in every coordinate, and better in one; equal
+    points do not dominate each other.
+
+    Args:
+        points: one an arm.
+        higher_is_better: of each coordinate.
+    """
+    signs = [1.0 if higher else -1.0 for higher in higher_is_better]
+    gains = [tuple(s * x for s, x in zip(signs, point, strict=True)) for point in points]
+    return [i for i, gain in enumerate(gains) if not any(_beats(other, gain) for other in gains)]
+
+
+def _beats(one: CostPoint, other: CostPoint) -> bool:
+    pairs = list(zip(one, other, strict=True))
+    return all(a >= b for a, b in pairs) and any(a > b for a, b in pairs)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Compared:
+    """All at one cost."""
+
+    equal: Equal
+    effects: dict[str, Effect | None]
+    """Effect of each name against the first."""
+    sentence: str
+
+
+def compare_at_equal_costs(study: Study, cells: Sequence[Condition]) -> list[Compared]:
+    """By the answer's measure, at every cost that two arms or more are known by."""
+    measure, found = study.drawn, []
+    keys = [key for key, cost in COSTS.items() if cost.equal]
+    if study.answer.kind == "curves":  # parameters do not grow on the way
+        keys = ["flops", time_of_curves(cells, measure)]
+        cells = without_repeated_curves(cells, measure)
+    for key in keys:
+        curves = curves_of(cells, measure, key, by=study.answer.by)
+        if len(curves) > 1:
+            remark = _whose(cells, measure, key) + left_out(cells, measure)
+            found.append(_compared(measure, at_equal_cost(curves, key), remark=remark))
+    return found
+
+
+def _whose(cells: Sequence[Condition], measure: Measure, cost: str) -> str:
+    """Whether the time of other stages is in that of a curve: spread over its steps, it is not
+    when they were taken."""
+    several = any(looks(o, measure.name) and len(o.runs) > 1 for c in cells for o in c.sound)
+    own = cost == "flops" and any(measure.name in o.flops for c in cells for o in c.sound)
+    if several and (cost in HOURS or own):
+        return " (of the stage that was measured, without those before it)"
+    if cost != "seconds" or not several:
+        return ""
+    return " (of all stages together, spread evenly over the steps of the one that was measured)"
+
+
+def _compared(measure: Measure, equal: Equal, *, remark: str) -> Compared:
+    name = cost_of(equal.cost).name
+    if equal.at is None:
+        ranges = [
+            f"{named(who)} has {_range(*ends, equal.cost)}" for who, ends in equal.ranges.items()
+        ]
+        words = (
+            f"At equal {name}: not reached, no amount is common to all runs ({'; '.join(ranges)})"
+        )
+        words += f"{remark}."
+        return Compared(equal=equal, effects={}, sentence=words)
+    first, *others = equal.values
+    before = equal.values[first]
+    effects = {who: effect_of(measure, equal.values[who], before) for who in others}
+    said = [sentence_of(named(who), measure, effect) for who, effect in effects.items()]
+    at = f"At equal {name} ({shown(equal.at, equal.cost)}), against {named(first)}"
+    return Compared(equal=equal, effects=effects, sentence=f"{at}: {'; '.join(said)}{remark}.")
+
+
+def named(name: str) -> str:
+    """The name of an arm within a sentence: in quotation marks if it has a comma."""
+    return f"“{name}”" if "," in name else name
+
+
+def pareto_front(cells: Sequence[Condition], measure: Measure, cost: str) -> dict[str, bool]:
+    """Names of all cells that have both means, and whether none other beats them in both."""
+    points = {
+        cell.name: (_mean(cell.costs(cost)), _mean(cell.values(measure.name)))
+        for cell in cells
+        if cell.costs(cost) and cell.values(measure.name)
+    }
+    best = front(
+        list(points.values()),
+        higher_is_better=(cost_of(cost).higher_is_better, measure.higher_is_better),
+    )
+    return {name: i in best for i, name in enumerate(points)}
+
+
+def _range(low: float, high: float, cost: str) -> str:
+    return " to ".join(dict.fromkeys(shown(end, cost) for end in (low, high)))
+
+
+def _mean(values: dict[int, float]) -> float:
+    return sum(values.values()) / len(values)
+
+
+# --- How many fewer steps one arm needs to reach the other's final quality.
+# By seed: the steps after which the arm's curve first reaches the last value of the other's, beside
+# those after which the other's own curve first does. Looks that vary between steps cross a value by
+# chance, in both curves alike.
+
+
+@dataclass(frozen=True, kw_only=True)
+class Sooner:
+    """How many steps an arm takes to the value that another ends with."""
+
+    arm: str
+    against: str = ""
+    measure: Measure
+    effect: Effect | None
+    """Relative difference of the steps; None unless every seed has them."""
+    never: tuple[int, ...]
+    """Seeds that do not get as far."""
+    sentence: str
+
+
+def convergence(study: Study, cells: Sequence[Condition]) -> list[Sooner]:
+    """For every measure with curves: each arm against the baseline, then the claims' pairs."""
+    baseline = cell_of(cells, study.arm({}))
+    if baseline is None:
+        return []
+    claimed = [pair for claim in study.comparisons for pair in compared_cells(study, claim, cells)]
+    pairs = [*((cell, baseline) for cell in cells), *claimed]
+    found = []
+    for measure in [study.drawn] if study.answer.steps else study.columns:
+        own = {cell.name for cell in without_repeated_curves([baseline, *cells], measure)}
+        curves = {cell.name: cell.looks(measure.name) for cell in cells}
+        distinct = {
+            (cell.name, other.name): (cell, other)
+            for cell, other in pairs
+            if cell.name in own and curves[cell.name] != curves[other.name]
+        }
+        found += [
+            _sooner(measure, cell, other, every_seed=study.answer.steps)
+            for cell, other in distinct.values()
+            if curves[cell.name] and curves[other.name] and not _is_constant(other, measure)
+        ]
+    return found
+
+
+def _is_constant(cell: Condition, measure: Measure) -> bool:
+    """Whether a logged value is a baseline, such as the PCA's score, which is nothing to reach."""
+    curves = [[value for _, value in o.curves.get(measure.name, ())] for o in cell.sound]
+    return all(len(curve) > 1 and len(set(curve)) == 1 for curve in curves)
+
+
+def _sooner(measure: Measure, cell: Condition, baseline: Condition, *, every_seed: bool) -> Sooner:
+    own, theirs = cell.looks(measure.name), baseline.looks(measure.name)
+    taken, needed, never = {}, {}, []
+    ended = baseline.values(measure.name)  # one that ended in no number is no target
+    for seed in sorted(own.keys() & theirs.keys() & ended.keys()):
+        last = theirs[seed][-1][1]
+        higher = measure.higher_is_better
+        steps = cost_of_reaching(own[seed], last, higher_is_better=higher)
+        if steps is None:
+            never.append(seed)
+            if every_seed:  # the slower row sets the target, whichever of the two it is
+                last = own[seed][-1][1]
+                steps = cost_of_reaching(own[seed], last, higher_is_better=higher)
+        if steps is not None:
+            taken[seed] = steps
+            needed[seed] = cost_of_reaching(theirs[seed], last, higher_is_better=higher) or 0.0
+    # The seeds that get there are the fast ones, so their mean alone would flatter the arm.
+    effect = None if set(never) - taken.keys() else paired_effect(taken, needed, relative=True)
+    return Sooner(
+        arm=cell.name,
+        against=baseline.name,
+        measure=measure,
+        effect=effect,
+        never=tuple(never),
+        sentence=_sentence(measure, cell, baseline, effect, never, reached=len(taken))
+        + ("" if effect is None else _in_hours(measure, cell, baseline, seeds=list(taken)))
+        + left_out((cell, baseline), measure)
+        + ".",
+    )
+
+
+def _in_hours(measure: Measure, cell: Condition, baseline: Condition, *, seeds: list[int]) -> str:
+    """The mean training time that both take to that value, since steps need not cost the same."""
+    targets, means = baseline.looks(measure.name), []
+    for one in (cell, baseline):
+        hours = [
+            cost_of_reaching(
+                looks(outcome, measure.name, over_hours=True),
+                targets[outcome.seed][-1][1],
+                higher_is_better=measure.higher_is_better,
+            )
+            for outcome in one.sound
+            if outcome.seed in seeds
+        ]
+        if None in hours:
+            return ""
+        means.append(fmean(filter(None, hours)))
+    unit = time_of_curves((cell, baseline), measure)
+    return f"; that takes {means[0]:.3g} {unit}, against {means[1]:.3g}" if unit in HOURS else ""
+
+
+def _sentence(
+    measure: Measure,
+    cell: Condition,
+    baseline: Condition,
+    effect: Effect | None,
+    never: Sequence[int],
+    *,
+    reached: int,
+) -> str:
+    target = f"the last {measure.label} of {named(baseline.name)}"
+    seeds = f"seed{'s' if len(never) > 1 else ''} {', '.join(map(str, never))}"
+    if effect is None and not never:
+        return f"{named(cell.name)}: nothing can be said of the steps to {target}"
+    if never and reached and effect is None:
+        share = f"{reached} of {reached + len(never)} seeds"
+        return f"{named(cell.name)} reaches {target} with only {share} (not {seeds})"
+    if effect is None:
+        return f"{named(cell.name)} never reaches {target} ({seeds})"
+    steps = replace(measure, label=f"the steps to {target}", unit="")
+    short = f"; with {seeds} it falls short, so both are timed to its own last value there"
+    return sentence_of(named(cell.name), steps, effect) + (short if never else "")

@@ -1,0 +1,492 @@
+"""The page of a study of joint laws, with its plots, its tables and the size files that it advises."""
+
+import shlex
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import asdict
+from functools import partial
+from html import escape
+from pathlib import Path
+from statistics import fmean
+from typing import Any
+
+import matplotlib as mpl
+import numpy as np
+import yaml
+from matplotlib import ticker
+from matplotlib.figure import Figure
+
+from pvvae import config as codec
+from pvvae import formats
+from pvvae.config.codec import ROOT, find_config
+from pvvae.files import write_json, write_text
+from pvvae.run.data_seen import value_at
+from pvvae.run.fingerprints import digest_of
+from pvvae.workflows.pages.html_shell import Section, shell
+from pvvae.workflows.pages.svg import INK, STYLE, stand_in, svg_of, tick_label
+from pvvae.workflows.report.tables.formats import (
+    code_block,
+    csv_table,
+    html_table,
+    markdown_escaped,
+    markdown_table,
+    paragraph,
+    printed,
+)
+from pvvae.workflows.report.tables.grid import ABSENT, Grid, Line, Slot
+from pvvae.workflows.study.answers.doubts import CANNOT_TELL
+from pvvae.workflows.study.answers.learning_rates import law_edge_warnings, short_sweep_warnings
+from pvvae.workflows.study.cells import cells_of, standing
+from pvvae.workflows.study.outcomes import Outcome, arm_name, plain_name
+from pvvae.workflows.study.pages.plots import Plot, added_style, plot_file
+from pvvae.workflows.study.pages.tables import without_nan
+from pvvae.workflows.study.scaling.joint_law import Estimate, TrainingLaw
+from pvvae.workflows.study.scaling.joint_law_analysis import (
+    Advice,
+    LawAnalysis,
+    LawRun,
+    analyse_law,
+    measured_falls,
+)
+from pvvae.workflows.study.scaling.joint_law_sentences import (
+    count,
+    digits,
+    interval,
+    law_sentences,
+    percent,
+)
+from pvvae.workflows.study.spec.law_study import (
+    LOSS,
+    PCA,
+    PSNR,
+    STEPS,
+    TRUNK,
+    VALIDATION,
+    LawDesign,
+    LawStudy,
+)
+from pvvae.workflows.study.spec.variations import at_length, near_width
+
+# --- Plots of a joint law: the held-out loss over videos, parameters and tokens seen.
+
+SIZE = (3.9, 3.4)
+"""Inches; three plots in a row of the page."""
+DOTS = {"linestyle": "", "marker": "o", "markersize": 3.5, "markeredgewidth": 0}
+
+
+def law_plots(law: LawAnalysis) -> list[Plot]:
+    """Three plots; the law is drawn only if the loss falls with all three quantities."""
+    if not law.runs:
+        return []
+    panels = {
+        "videos": ("at the chosen length", "distinct videos", _over_videos),
+        "parameters": ("at the chosen length", "parameters", _over_parameters),
+        "tokens": ("of the widest fitted model", "tokens seen", _over_tokens),
+    }
+    return [_plot(law, key, *rest) for key, rest in panels.items()]
+
+
+def _plot(
+    law: LawAnalysis, key: str, title: str, x: str, panel: Callable[[Any, LawAnalysis], list[float]]
+) -> Plot:
+    name = f"law-{plain_name(law.design.name)}-{key}"
+    with mpl.rc_context(STYLE | {"svg.hashsalt": name}):
+        figure = Figure(figsize=SIZE)
+        axes = figure.add_axes((0.13, 0.13, 0.83, 0.7), xscale="log", yscale="log")
+        ticks = sorted(set(panel(axes, law)))
+        axes.set_xticks(ticks, [f"{x:,.0f}" if x < 1e4 else count(x) for x in ticks])
+        axes.set_xlabel(x, color=INK, labelpad=2)
+        low, high = axes.get_ylim()
+        wide = ticker.LogLocator(subs=(1.0, 2.0, 5.0))
+        axes.yaxis.set_major_locator(wide if high > 4 * low else ticker.MaxNLocator(5))
+        axes.yaxis.set_major_formatter(ticker.FuncFormatter(tick_label))
+        for axis in (axes.xaxis, axes.yaxis):
+            axis.set_minor_locator(ticker.NullLocator())
+        figure.legend(loc="upper center", ncols=3, frameon=False, fontsize=7, labelcolor=INK)
+        marks = "dot: a run"
+        if law.fitted is not None and not law.flat:
+            marks += "; line: the law" + ("; band: its interval" if law.identified else "")
+        return Plot(
+            name=name,
+            title=f"Held-out {law.design.loss} {title}",
+            svg=svg_of(figure, name),
+            marks=marks,
+        )
+
+
+def _best(law: LawAnalysis, parameters: float, videos: float) -> Callable[[TrainingLaw], float]:
+    """A law's loss at the best of the study's lengths."""
+    tokens = [outcome.data["tokens"] for outcome in law.runs[0].lengths]
+    return lambda one: float(one.loss(parameters, tokens, videos).min())
+
+
+def _line(
+    axes: Any,
+    law: LawAnalysis,
+    places: Sequence[float],
+    loss: Callable[[float], Callable[[TrainingLaw], float]],
+    colour: str,
+) -> None:
+    """The law and its band between the outer ``places``."""
+    if law.fitted is None or law.flat:
+        return
+    xs = np.geomspace(min(places), max(places), 24)
+    found = [law.fitted.positive(loss(x)) for x in xs]
+    axes.plot(xs, [one.value for one in found], color=colour, linewidth=1.2)
+    if law.identified:
+        low, high = ([one.low for one in found], [one.high for one in found])
+        axes.fill_between(xs, low, high, color=colour, alpha=0.16, linewidth=0)
+
+
+def _chosen(runs: Sequence[LawRun]) -> list[float]:
+    return [run.chosen.values[LOSS] for run in runs]
+
+
+def _over_videos(axes: Any, law: LawAnalysis) -> list[float]:
+    videos = [run.videos for run in law.runs]
+    for number, size in enumerate(dict.fromkeys(run.size for run in law.runs)):
+        runs, ink = [run for run in law.runs if run.size == size], stand_in(number)
+        label = f"width {size.width}"
+        axes.plot([run.videos for run in runs], _chosen(runs), color=ink, label=label, **DOTS)
+        _line(axes, law, videos, partial(_best, law, size.parameters), ink)
+    _reference(axes, law, lambda run: run.start, "step 0", "--")
+    _reference(axes, law, lambda run: run.chosen.values.get(PCA), "PCA", ":")
+    return videos + _withheld(axes, law, lambda parameters, videos: videos)
+
+
+def _reference(
+    axes: Any, law: LawAnalysis, value: Callable[[LawRun], float | None], name: str, dashes: str
+) -> None:
+    found: dict[float, list[float]] = {}
+    for run in sorted(law.runs, key=lambda run: run.videos):
+        if loss := value(run):
+            found.setdefault(run.videos, []).append(loss)
+    if found:
+        means = list(map(fmean, found.values()))
+        axes.plot(list(found), means, dashes, color=INK, linewidth=1.0, label=name)
+
+
+def _over_parameters(axes: Any, law: LawAnalysis) -> list[float]:
+    sizes = [float(run.size.parameters) for run in law.runs]
+    for videos, runs, style in _by_videos(law.runs):
+        axes.plot([run.size.parameters for run in runs], _chosen(runs), **style)
+        _line(axes, law, sizes, partial(_best, law, videos=videos), style["color"])
+    return sizes + _withheld(axes, law, lambda parameters, videos: parameters)
+
+
+def _over_tokens(axes: Any, law: LawAnalysis) -> list[float]:
+    widest = law.runs[-1].size
+
+    def at(videos: float, tokens: float) -> Callable[[TrainingLaw], float]:
+        return lambda one: float(one.loss(widest.parameters, tokens, videos))
+
+    for videos, runs, style in _by_videos([run for run in law.runs if run.size == widest]):
+        points = [run.point(one) for run in runs for one in run.lengths]
+        axes.plot([p.tokens for p in points], [p.loss for p in points], **style)
+        fitted = [one.data["tokens"] for run in runs for one in run.fitted]
+        _line(axes, law, fitted, partial(at, videos), style["color"])
+    return [one.data["tokens"] for one in law.runs[-1].lengths]
+
+
+def _by_videos(runs: Sequence[LawRun]) -> list[tuple[float, list[LawRun], dict[str, Any]]]:
+    """Each number of videos, its runs, and the style of their dots."""
+    return [
+        (
+            videos,
+            [run for run in runs if run.videos == videos],
+            DOTS | {"color": stand_in(number), "label": f"{videos:,.0f} videos"},
+        )
+        for number, videos in enumerate(sorted({run.videos for run in runs}))
+    ]
+
+
+def _withheld(axes: Any, law: LawAnalysis, place: Callable[[float, float], float]) -> list[float]:
+    """Draw the forecast and the withheld runs; where they stand."""
+    if (forecast := law.forecast) is None:
+        return []
+    x, loss = place(forecast.parameters, forecast.videos), forecast.loss
+    if forecast.identified:
+        axes.plot([x, x], [loss.low, loss.high], color=INK, linewidth=1.0)
+    axes.plot([x], [loss.value], "D", color=INK, markerfacecolor="none", label="forecast")
+    if law.withheld:
+        axes.plot([x] * len(law.withheld), _chosen(law.withheld), "x", color=INK, label="withheld")
+    return [x]
+
+
+# --- Tables of a joint law: its values, its forecast and its runs.
+
+FORMULA = "L = E + A n^−alpha + B t^−beta + C n^kappa t^delta v^−gamma"
+
+
+def law_grids(law: LawAnalysis) -> list[Grid]:
+    """Those that have rows."""
+    return [grid for make in (_values, _forecast, _runs) if (grid := make(law)).lines]
+
+
+def _grid(
+    title: str, head: Iterable[str], rows: Iterable[Iterable[str | Slot]], *remarks: str
+) -> Grid:
+    def line(cells: Iterable[str | Slot]) -> Line:
+        return Line(slots=tuple(Slot(text=c) if isinstance(c, str) else c for c in cells))
+
+    return Grid(
+        title=title,
+        groups=(),
+        head=line(head),
+        lines=tuple(map(line, rows)),
+        num_labels=1,
+        references="",
+        notes=(),
+        remarks=remarks,
+    )
+
+
+def _slot(estimate: Estimate, form: Callable[[float], str]) -> Slot:
+    return Slot(text=form(estimate.value), interval=interval(estimate, form))
+
+
+def _values(law: LawAnalysis) -> Grid:
+    if law.fitted is None:
+        return _grid("", (), ())
+    parameters, tokens, videos = law.fitted.law.largest
+
+    def form(value: float) -> str:
+        return f"{round(value, 6):.3g}"
+
+    return _grid(
+        "The law" if law.identified else "The law, which is not identified",
+        ("", *law.values),
+        [("Value", *(_slot(one, form) for one in law.values.values()))],
+        f"{FORMULA}, where n is the parameters over {parameters:,.0f}, t the tokens seen over "
+        f"{tokens:,.0f}, and v the distinct videos over {videos:,.0f}. A token is a latent cell.",
+        "Each run is fitted up to one length past the one that its validation clips chose.",
+    )
+
+
+def _forecast(law: LawAnalysis) -> Grid:
+    rows = []
+    for steps, expected in law.forecast.by_steps.items() if law.forecast else ():
+        lengths = (one for run in law.withheld for one in run.lengths)
+        found = [one.values[LOSS] for one in lengths if one.arm[STEPS] == steps]
+        error = percent(expected / fmean(found) - 1) if found else ABSENT
+        rows.append((steps, digits(expected), ", ".join(map(digits, found)) or ABSENT, error))
+    return _grid("The withheld run", ("Steps", "Forecast", "Result by seed", "Error"), rows)
+
+
+def _runs(law: LawAnalysis) -> Grid:
+    cells: dict[tuple[int, float], list[LawRun]] = {}
+    for run in (*law.runs, *law.withheld):
+        cells.setdefault((run.size.width, run.videos), []).append(run)
+    columns: dict[str, Callable[[LawRun], float | None]] = {
+        "Step 0": lambda run: run.start,
+        "PCA": lambda run: run.chosen.values.get(PCA),
+        "PSNR, dB": lambda run: run.chosen.values.get(PSNR),
+    }
+    columns = {name: of for name, of in columns.items() if any(map(of, law.runs))}
+
+    def row(runs: Sequence[LawRun]) -> list[str]:
+        first, choice = runs[0], runs[0].chosen.sweeps.get(TRUNK)
+        known = ([value for run in runs if (value := of(run))] for of in columns.values())
+        return [
+            f"{first.size.width}{' (withheld)' if first in law.withheld else ''}",
+            f"{first.size.parameters:,}",
+            ABSENT if choice is None else f"{choice.rate:g}",
+            f"{first.videos:,.0f}",
+            ", ".join(run.chosen.arm[STEPS] for run in runs),
+            ", ".join(digits(run.chosen.values[LOSS]) for run in runs),
+            *(digits(fmean(values)) if values else ABSENT for values in known),
+        ]
+
+    head = ("Width", "Parameters", "Rate", "Videos", "Steps by seed", "Loss by seed", *columns)
+    return _grid(
+        "Runs",
+        head,
+        map(row, cells.values()),
+        f"Steps are chosen on the validation clips, and the {law.design.loss} is that of the other "
+        "held-out clips.",
+    )
+
+
+def laws_csv(laws: Sequence[LawAnalysis]) -> str:
+    """A line for each length of each finished run."""
+    facts, measures = ("videos", "steps", "tokens"), (VALIDATION, LOSS, PCA, PSNR)
+    head = ("law", "withheld", "width", "parameters", "seed", "chosen", *facts, *measures)
+    rows: list[Sequence[object]] = [head]
+    for law in laws:
+        for run in (*law.runs, *law.withheld):
+            model = (law.design.name, run in law.withheld, run.size.width, run.size.parameters)
+            rows += [
+                (
+                    *model,
+                    one.seed,
+                    one is run.chosen,
+                    *(int(one.data[name]) for name in facts),
+                    *(one.values.get(name, "") for name in measures),
+                )
+                for one in run.lengths
+            ]
+    return csv_table(rows)
+
+
+# --- The advice of joint laws as size files, which ``pvvae pipeline size=FILE`` runs.
+
+BATCH = ("data.buckets", "data.slots", "batch", "slots")
+"""Keys that decide the tokens of a step."""
+HEADER = """\
+# A scaling law's advice for {hours:g} hours of training in {stages}.
+# Learning rates are extrapolated from the study's sweeps. Other stages keep their steps and rates.
+"""
+
+
+def write_sizes(study: LawStudy, laws: Sequence[LawAnalysis], folder: Path) -> list[str]:
+    """Write a size for each budget, with all laws that advise on it; return their commands.
+
+    A file is named after its content, so a later fit never changes what a pipeline is running.
+    """
+    variables = {name: str(value) for name, value in study.variables.items()}
+    if "size" not in variables:
+        return []
+    size, backbone = variables["size"], variables.get("backbone")
+    is_shipped = (ROOT / "sizes" / f"{size}.yaml").is_file()
+    base = f"configs/sizes/{size}.yaml" if is_shipped else str(find_config(size).resolve())
+    budgets: dict[float, dict[str, tuple[LawDesign, Advice]]] = {}
+    for law in laws:
+        for advice in law.advice:
+            budgets.setdefault(advice.hours, {}).setdefault(law.design.part, (law.design, advice))
+    commands = []
+    for hours, parts in sorted(budgets.items()):
+        network = parts["backbone"][0].network["name"] if "backbone" in parts else backbone
+        # A size's keys for one of the paper's networks win over its general ones.
+        is_papers = network in ("cnn", "vit") and backbone in (None, network)
+        section = f"networks.{network}" if is_papers else "set"
+        keys = {f"{section}.{k}": v for part in parts.values() for k, v in _keys(*part).items()}
+        data = codec.apply_values({"extends": base}, keys)
+        path = folder / f"size_{hours:g}h_{digest_of(data)[:6]}.yaml"
+        stages = " and as many in ".join(design.plain["stage"] for design, _ in parts.values())
+        if not path.exists():
+            text = yaml.safe_dump(data, sort_keys=False, default_flow_style=None)
+            write_text(path, HEADER.format(hours=hours, stages=stages) + text)
+        words = [f"{name}={value}" for name, value in (variables | {"size": path}).items()]
+        pipeline = f"configs/{network if is_papers else 'vit'}/pipeline.yaml"
+        commands.append(shlex.join(["pvvae", "pipeline", pipeline, *words]))
+    return commands
+
+
+def _keys(design: LawDesign, advice: Advice) -> dict[str, Any]:
+    """A backbone for all stages; the rest, such as batch and length, for the law's stage."""
+    plain = design.plain
+    network = {**design.network, **near_width(design.network, advice.width)}
+    network.pop("num_classes", None)  # a pipeline takes them from its videos
+    own = {key: value for key in BATCH if (value := value_at(plain, key)) is not None}
+    own |= at_length(plain, advice.built_steps)
+    own |= {f"optimizer.{key}": value for key, value in plain["optimizer"].items()}
+    own["optimizer.lr"] = advice.rate
+    keys = {f"{design.part}.{key}": value for key, value in network.items()}
+    if design.part == "denoiser":  # sizes set it for its stage, which wins over a general key
+        keys, own = {}, keys | own
+    return keys | {f"{plain['stage']}.{key}": value for key, value in own.items()}
+
+
+# --- The page of a study of joint laws: the answers, then each law's plots and tables.
+
+ADVISED = "Train the advised size"
+LEAD = (
+    "Dots are runs, and lines are the law. Bands and brackets are 90% intervals, which take the "
+    "law's form and the held-out clips as given. Hours are those of training steps, at the pace "
+    "that was measured in these runs."
+)
+
+
+def write_law_page(
+    study: LawStudy, outcomes: Sequence[Outcome], folder: Path, *, command: str = ""
+) -> Path:
+    """As ``write_study_page``, for a study with ``laws``."""
+    laws = [analyse_law(study, design, outcomes) for design in study.designs]
+    cells = cells_of(study, outcomes)
+    unsound = [o for cell in cells for o in cell.outcomes.values() if o.failed or o.stale]
+    notes = [f"{CANNOT_TELL}: {study.inconclusive.strip()}"] if study.inconclusive else []
+    notes += [f"Warning: {line}" for line in short_sweep_warnings(study)]
+    notes += [*law_edge_warnings(study, cells), standing(cells)]
+    problems = [f"{arm_name(o.arm)}, seed {o.seed}: {o.failed or o.stale}" for o in unsound]
+    plots = {law.design.name: law_plots(law) for law in laws}
+    for plot in (plot for row in plots.values() for plot in row):
+        write_text(folder / "plots" / f"{plot.name}.svg", plot_file(plot.svg))
+    advised = write_sizes(study, laws, folder)
+    plain = {"title": study.title, "command": command, "laws": [_plain(law) for law in laws]}
+    write_json(folder / "study.json", without_nan(plain) | {"pipelines": advised} | formats.stamp())
+    write_text(folder / "runs.csv", laws_csv(laws))
+    write_text(folder / "study.md", _markdown(study, laws, [*notes, *problems], advised, command))
+    train = "".join(f"<pre>{escape(line)}</pre>" for line in advised)
+    again = f"<pre>{escape(command)}</pre>" if command else ""
+    sections = [
+        *(_section(law, plots[law.design.name]) for law in laws),
+        Section(key="advised", head=ADVISED, body=train),
+        Section(key="problems", head="Failed or stale", body=_list(problems) if problems else ""),
+        Section(key="again", head="Make it again", body=again),
+    ]
+    colours = max(max(len(law.design.videos), len(law.design.models)) for law in laws)
+    header = (
+        f'{added_style(colours)}<div class="lead"><p>{printed(study.note)}</p></div>'
+        + "".join(f'<p class="notice">{printed(note)}</p>' for note in notes[:-1])
+        + f'<p class="caption">{printed(notes[-1])}</p>'
+    )
+    page = shell(sections, title=study.title, over="Study", heading=study.title, header=header)
+    write_text(folder / "index.html", page)
+    return folder / "index.html"
+
+
+def _section(law: LawAnalysis, plots: Sequence[Plot]) -> Section:
+    body = _list(law_sentences(law))
+    if plots:
+        figures = "".join(
+            f'<figure class="plot"><figcaption>{escape(plot.title)}</figcaption>{plot.svg}</figure>'
+            for plot in plots
+        )
+        body += (
+            f'<div class="grid plots thirds">{figures}</div><p class="caption">{escape(LEAD)}</p>'
+        )
+    for grid in law_grids(law):
+        body += f"<h3>{escape(grid.title)}</h3>{html_table(grid, look=['upright'])}"
+    return Section(key=f"law-{plain_name(law.design.name)}", head=law.design.name, body=body)
+
+
+def _list(sentences: Sequence[str]) -> str:
+    items = "".join(f"<li>{printed(sentence)}</li>" for sentence in sentences)
+    return f'<ul class="answers">{items}</ul>'
+
+
+def _markdown(
+    study: LawStudy,
+    laws: Sequence[LawAnalysis],
+    notes: Sequence[str],
+    advised: Sequence[str],
+    command: str,
+) -> str:
+    parts = [f"# {markdown_escaped(study.title)}", paragraph(study.note), *map(paragraph, notes)]
+    for law in laws:
+        answers = "\n".join(f"- {paragraph(sentence)}" for sentence in law_sentences(law))
+        parts += [
+            f"## {markdown_escaped(law.design.name)}",
+            answers,
+            *map(markdown_table, law_grids(law)),
+        ]
+    if advised:
+        parts += [f"## {ADVISED}", code_block("\n".join(advised), "sh"), "## Make it again"]
+    parts.append(code_block(command, "sh") if command else "")
+    return "\n\n".join(part.strip("\n") for part in parts if part) + "\n"
+
+
+def _plain(law: LawAnalysis) -> dict[str, Any]:
+    return {
+        "name": law.design.name,
+        "sentences": law_sentences(law),
+        "identified": law.identified,
+        "units": None if law.fitted is None else law.fitted.law.largest,
+        "values": {name: asdict(one) for name, one in law.values.items()},
+        "falls": {name: asdict(one) for name, one in law.falls.items()},
+        "measured_falls": measured_falls(law.sound),
+        "misfit": law.misfit and asdict(law.misfit),
+        "diverged": [asdict(one) for one in law.fitted.diverged] if law.fitted else [],
+        "next_runs": law.next_runs and asdict(law.next_runs),
+        "advice": [asdict(one) for one in law.advice],
+        "forecast": None if law.forecast is None else asdict(law.forecast),
+    }

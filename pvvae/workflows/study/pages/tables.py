@@ -1,0 +1,440 @@
+"""A study's tables: arms by measures, what they change, and every run."""
+
+import math
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import asdict, replace
+from typing import Any
+
+import numpy as np
+
+from pvvae.workflows.evaluate.timing.rounds import in_words
+from pvvae.workflows.report.tables.formats import csv_table
+from pvvae.workflows.report.tables.grid import ABSENT, Footnotes, Grid, Line, Slot
+from pvvae.workflows.study.analysis import Analysis, measured_controls
+from pvvae.workflows.study.answers.claims import amount, compared_cells, ends_of, pooled_effect
+from pvvae.workflows.study.answers.cost_comparison import COSTS, shown, title
+from pvvae.workflows.study.answers.doubts import step_zero
+from pvvae.workflows.study.cells import Condition, cell_of
+from pvvae.workflows.study.outcomes import Outcome, arm_name, plain_outcome
+from pvvae.workflows.study.spec.entries import ClaimEntry, Measure, ValueReference
+from pvvae.workflows.study.statistics.effects import mean_with_interval
+
+Pairs = Sequence[tuple[Condition, Condition]]
+"""Cells, each with the cell that it is compared with."""
+DATA = {"unique_samples": "Unique samples", "epochs": "Epochs", "steps": "Steps"}
+"""Keys of outcomes that tables show, as far as they are known."""
+PAPER = (
+    "The paper's own figures, of its sizes, data and clips: their directions may be compared with "
+    "those above, their numbers may not"
+)
+
+
+def data_columns(analysis: Analysis) -> dict[str, str]:
+    """``DATA``, and the source videos where a study counts them."""
+    return DATA | ({"videos": "Source videos"} if analysis.study.answer.x == "videos" else {})
+
+
+def _shown(analysis: Analysis) -> list[Measure]:
+    """The study's scores, without optional ones that finished runs lack and the paper has not."""
+    cells, figures = analysis.cells, analysis.study.paper.values()
+    return [
+        measure
+        for measure in analysis.study.scores
+        if not (measure.optional and any(cell.sound for cell in cells))
+        or any(cell.values(measure.name) for cell in cells)
+        or any(measure.name in row for row in figures)
+    ]
+
+
+def means_grid(analysis: Analysis) -> Grid:
+    """A row an arm, and below it its step 0: means over seeds with Student's 95% interval."""
+    study, notes = analysis.study, Footnotes()
+    unmeasured = [cost for cost in COSTS if not _is_measured(cost, analysis)]
+    costs = _known(analysis.cells, unmeasured, lambda outcome: outcome.costs)
+    data = _known(analysis.cells, tuple(data_columns(analysis)), lambda outcome: outcome.data)
+    controls = measured_controls(analysis)
+    columns = (*_shown(analysis), *controls)
+    places = {m.name: _places(m, analysis.cells) for m in columns}
+    lines = []
+    for cell in analysis.ranked:
+        slots = [Slot(text=cell.name, colour=analysis.colour(cell))]
+        slots += [_mean(cell, m, places[m.name], notes) for m in columns]
+        slots += [_cost(cell, cost, study.costs.get(cost)) for cost in costs]
+        slots += [_plain(_each(cell, lambda outcome: outcome.data, key)) for key in data]
+        lines.append(Line(slots=tuple(slots)))
+        starts = [_spread(step_zero(cell, m), places[m.name]) for m in columns]
+        if any(slot.text != ABSENT for slot in starts):
+            rest = [Slot(text=ABSENT)] * (len(costs) + len(data))
+            name = Slot(text=f"{cell.name} at step 0")
+            lines.append(Line(slots=(name, *starts, *rest), grey=not study.paper))
+    titles = [*(title(cost) for cost in costs), *(data_columns(analysis)[key] for key in data)]
+    return Grid(
+        title="",
+        groups=(),
+        head=Line(
+            slots=(
+                Slot(text=", ".join(study.factors)),
+                *(_head(measure) for measure in columns),
+                *(Slot(text=title) for title in titles),
+            )
+        ),
+        lines=(*lines, *_paper(analysis, len(controls) + len(titles))),
+        num_labels=1,
+        references=PAPER if study.paper else "",
+        notes=notes.listed(),
+        remarks=(),
+    )
+
+
+def changes_grid(analysis: Analysis) -> Grid | None:
+    """A row an arm: what it changes against the baseline, paired by seed; None without others."""
+    study = analysis.study
+    baseline = cell_of(analysis.cells, study.arm({}))
+    others = [cell for cell in analysis.cells if cell is not baseline]
+    if baseline is None or not others:
+        return None
+    return _changes(analysis, others, baseline)
+
+
+def changes_grids(analysis: Analysis) -> list[Grid]:
+    """The changes against the baseline, then against each other row that a claim compares with.
+
+    These tables keep a claim's figures on the page when its verdict is withheld.
+    """
+    study, first = analysis.study, changes_grid(analysis)
+    pairs = [(study.arm(c.arm), study.arm(c.against)) for c in study.comparisons if not c.over]
+    grids = [] if first is None else [first]
+    for against in analysis.cells:
+        rows = [cell for cell in analysis.cells if (cell.arm, against.arm) in pairs]
+        if rows and against.arm != study.arm({}):
+            grids.append(_changes(analysis, rows, against))
+    pooled = {repr((c.arm, c.against, c.over)): c for c in study.comparisons if c.over}
+    return grids + [_pooled_changes(analysis, claim) for claim in pooled.values()]
+
+
+def _pooled_changes(analysis: Analysis, claim: ClaimEntry) -> Grid:
+    """A claim's change at each value of the factor that it pools, and then over all of them."""
+    pairs, over = compared_cells(analysis.study, claim, analysis.cells), claim.over
+    arm, against = (arm_name({f: v for f, v in c.arm.items() if f != over}) for c in pairs[0])
+    lines = [_line_of_changes(analysis, pair[0].name, [pair]) for pair in pairs]
+    lines.append(_line_of_changes(analysis, f"{arm}, pooled over {over}", pairs, over))
+    return _grid_of_changes(analysis, lines, f"{against} with the same {over}")
+
+
+def _changes(analysis: Analysis, others: Sequence[Condition], baseline: Condition) -> Grid:
+    lines = [_line_of_changes(analysis, cell.name, [(cell, baseline)]) for cell in others]
+    return _grid_of_changes(analysis, lines, baseline.name)
+
+
+def _line_of_changes(analysis: Analysis, name: str, pairs: Pairs, over: str = "") -> Line:
+    slots = (_changed(m, pairs, over, bold=analysis.concludes(m.name)) for m in _shown(analysis))
+    return Line(slots=(Slot(text=name, colour=analysis.colour(pairs[0][0])), *slots))
+
+
+def _grid_of_changes(analysis: Analysis, lines: Sequence[Line], against: str) -> Grid:
+    head = (Slot(text=f"against {against}"), *map(_head, _shown(analysis)))
+    return Grid(
+        title="",
+        groups=(),
+        head=Line(slots=head),
+        lines=tuple(lines),
+        num_labels=1,
+        references="",
+        notes=(),
+        remarks=(),
+    )
+
+
+def runs_grid(analysis: Analysis) -> Grid:
+    """A row a cell and seed: its values as they are, time and machine; why it does not count."""
+    study, notes = analysis.study, Footnotes()
+    lines = []
+    for cell in analysis.cells:
+        name = Slot(text=cell.name, colour=analysis.colour(cell))
+        for seed in cell.seeds:
+            lines.append(_run(name, cell, seed, study.columns, notes))
+    head = (
+        Slot(text=", ".join(study.factors)),
+        Slot(text="Seed"),
+        Slot(text="State"),
+        *(_head(measure) for measure in study.columns),
+        Slot(text="Time"),
+        Slot(text="Machine"),
+    )
+    return Grid(
+        title="",
+        groups=(),
+        head=Line(slots=head),
+        lines=tuple(lines),
+        num_labels=3,
+        references="",
+        notes=notes.listed(),
+        remarks=(),
+    )
+
+
+def state_of(outcome: Outcome | None) -> str:
+    """State of an outcome in one word."""
+    if outcome is None:
+        return "not there yet"
+    return "failed" if outcome.failed else "stale" if outcome.stale else "finished"
+
+
+def _run(
+    name: Slot, cell: Condition, seed: int, measures: Sequence[Measure], notes: Footnotes
+) -> Line:
+    outcome = cell.outcomes.get(seed)
+    found = outcome or Outcome(arm=cell.arm, seed=seed)
+    why = [f"{cell.name}, seed {seed}: {text}" for text in (found.failed, found.stale) if text]
+    seconds = found.costs.get("seconds")
+    slots = (
+        name,
+        Slot(text=str(seed)),
+        Slot(text=state_of(outcome), marks=notes.marks(why)),
+        *(_value(found, measure) for measure in measures),
+        Slot(text=ABSENT if seconds is None else shown(seconds, "seconds"), timed=True),
+        Slot(text=found.machine or ABSENT),
+    )
+    return Line(slots=slots, grey=outcome is None or bool(found.failed or found.stale))
+
+
+def _value(outcome: Outcome, measure: Measure) -> Slot:
+    """A value as it is; a time or a speed with its spread and the machine's load, where known."""
+    value = outcome.values.get(measure.name, math.nan)
+    if not math.isfinite(value):
+        return Slot(text=ABSENT)
+    times = outcome.times.get(measure.stage, {}) if measure.clock else {}
+    ends = _rounds(measure, times)
+    between = f"[{ends[0]:.4g}, {ends[1]:.4g}]" if ends else ""
+    return Slot(text=f"{value:.6g}", interval=between, beside=in_words(times))
+
+
+def _rounds(measure: Measure, times: Mapping[str, float]) -> tuple[float, float] | None:
+    """Between what nine rounds of ten of one measurement lie, where that was kept."""
+    low, high = (times.get(f"{measure.clock}_{end}") for end in ("low", "high"))
+    return None if low is None or high is None else (low, high)
+
+
+def _load(cell: Condition, reading: ValueReference | None) -> str:
+    """How busy the machine was, for the seed that had least of it."""
+    times = cell.times(reading).values() if reading is not None else ()
+    return in_words(max(times, key=lambda one: one.get("others_cores", 0.0), default={}))
+
+
+def _head(measure: Measure) -> Slot:
+    arrow = "↑" if measure.higher_is_better else "↓"
+    return Slot(text=measure.label, arrow=arrow, unit=measure.unit)
+
+
+def _mean(cell: Condition, measure: Measure, places: int, notes: Footnotes) -> Slot:
+    values = list(cell.values(measure.name).values())
+    # An optional value may not apply to this row at all, so its absence needs no note.
+    expected = values or not (measure.optional and cell.sound)
+    marks = notes.marks([f"{cell.name}: {gap}" for gap in cell.gaps(measure) if expected])
+    if not values:
+        return Slot(text=ABSENT, marks=marks)
+    slot = _spread(cell.values(measure.name), places)
+    ends = cell.over_clips(measure.name)
+    if len(values) == 1 and (times := list(cell.times(measure).values())):
+        ends = _rounds(measure, times[0])
+    if ends:
+        slot = replace(slot, interval=f"[{ends[0]:z,.{places}f}, {ends[1]:z,.{places}f}]")
+    whole = len(values) == len(cell.seeds) or cell.is_shared(measure.name)
+    beside = ["" if whole else f"{len(values)} of {len(cell.seeds)} seeds", _load(cell, measure)]
+    return replace(slot, beside="; ".join(filter(None, beside)), marks=marks)
+
+
+def _spread(by_seed: Mapping[int, float], places: int) -> Slot:
+    """The mean over seeds, with its interval."""
+    if not by_seed:
+        return Slot(text=ABSENT)
+    mean, interval = mean_with_interval(np.array(list(by_seed.values())))
+    between = f"± {interval[1] - mean:z,.{places}f}" if interval else ""
+    return Slot(text=f"{mean:z,.{places}f}", interval=between)
+
+
+def _places(measure: Measure, cells: Sequence[Condition]) -> int:
+    """Two digits of the narrowest interval; without any, four of the smallest mean."""
+    found = [np.array(list(cell.values(measure.name).values())) for cell in cells]
+    means = [mean_with_interval(values) for values in found if len(values)]
+    widths = [interval[1] - mean for mean, interval in means if interval and interval[1] > mean]
+    shared = (cell.over_clips(measure.name) for cell in cells)
+    widths += [(ends[1] - ends[0]) / 2 for ends in shared if ends and ends[1] > ends[0]]
+    if widths:
+        return _decimals(min(widths), 2)
+    sizes = [abs(mean) for mean, _ in means if mean]
+    return _decimals(min(sizes), 4) if sizes else 0
+
+
+def _decimals(size: float, digits: int) -> int:
+    return min(max(digits - 1 - math.floor(math.log10(size)), 0), 4)
+
+
+def _changed(measure: Measure, pairs: Pairs, over: str, *, bold: bool) -> Slot:
+    effect = pooled_effect(measure, pairs, over)
+    if effect is None:
+        return Slot(text=ABSENT)
+    if not any(effect.changes):
+        return Slot(text="equal")
+    num = len(effect.pairs)
+    return Slot(
+        text=amount(effect.change, effect, measure),
+        interval=ends_of(effect, sign=1) if effect.interval else "",
+        beside=f"{effect.agreeing} of {num} {'pairs' if over else 'seeds'}"
+        if num > 1
+        else "one seed",
+        rank="best" if bold and effect.seen else None,
+    )
+
+
+def _cost(cell: Condition, cost: str, reading: ValueReference | None) -> Slot:
+    values = list(cell.costs(cost).values())
+    text = shown(sum(values) / len(values), cost) if values else ABSENT
+    return Slot(text=text, beside=_load(cell, reading), timed=cost in ("seconds", "speed"))
+
+
+def _plain(values: Sequence[float]) -> Slot:
+    ends = list(dict.fromkeys((min(values), max(values)))) if values else []
+    return Slot(
+        text="–".join(f"{end:,.4g}" if end < 1e4 else f"{end:,.0f}" for end in ends) or ABSENT
+    )
+
+
+ReadScores = Callable[[Outcome], Mapping[str, float]]
+
+
+def _each(cell: Condition, read: ReadScores, key: str) -> list[float]:
+    return [read(outcome)[key] for outcome in cell.sound if key in read(outcome)]
+
+
+def _known(cells: Sequence[Condition], names: Sequence[str], read: ReadScores) -> list[str]:
+    return [name for name in names if any(_each(cell, read, name) for cell in cells)]
+
+
+def _is_measured(cost: str, analysis: Analysis) -> bool:
+    """Whether the column of a measure says the same: a speed that is asked for as both."""
+    sound = [outcome for cell in analysis.cells for outcome in cell.sound]
+    return any(
+        all(cost in o.costs and o.costs[cost] == o.values.get(measure.name) for o in sound)
+        for measure in analysis.study.columns
+    )
+
+
+def _paper(analysis: Analysis, num_others: int) -> list[Line]:
+    rows = []
+    for name, figures in analysis.study.paper.items():
+        printed = [figures.get(measure.name) for measure in _shown(analysis)]
+        texts = [ABSENT if figure is None else f"{figure:,g}" for figure in printed]
+        slots = [Slot(text=text) for text in (name, *texts, *[ABSENT] * num_others)]
+        rows.append(Line(slots=tuple(slots), grey=True))
+    return rows
+
+
+# --- A study's results as files: JSON of all statistics, CSV of every run.
+
+
+def plain_analysis(analysis: Analysis) -> dict[str, Any]:
+    """Sentences, and the numbers behind them."""
+    plain = {
+        "title": analysis.study.title,
+        "standing": analysis.standing,
+        "sentences": analysis.sentences,
+        "doubts": analysis.doubts,
+        "withheld": dict(analysis.withheld),
+        "command": analysis.command,
+        "question": _plain_study(analysis),
+        "claims": [
+            asdict(claim) | {"measure": _plain_measure(claim.measure)} for claim in analysis.claims
+        ],
+        "laws": None
+        if analysis.laws is None
+        else {
+            "found": {name: asdict(found) for name, found in analysis.laws.found.items()},
+            "differences": [
+                {"from": one, "to": other, **asdict(difference)}
+                for (one, other), difference in analysis.laws.differences.items()
+            ],
+            "repetitions": [asdict(repetition) for repetition in analysis.laws.repetitions],
+        },
+        "sooner": [
+            asdict(sooner) | {"measure": _plain_measure(sooner.measure)}
+            for sooner in analysis.sooner
+        ],
+        "related": _plain_relation(analysis),
+        "compared": [asdict(compared) for compared in analysis.compared],
+        "runs": [_plain_run(outcome) for cell in analysis.cells for outcome in _all(cell.outcomes)],
+        "foreign": [_plain_run(outcome) for outcome in analysis.foreign],
+    }
+    finite: dict[str, Any] = without_nan(plain)
+    return finite
+
+
+def _plain_relation(analysis: Analysis) -> dict[str, Any] | None:
+    related = analysis.related
+    if related is None or related.found is None:
+        return None
+    found = related.found
+    low, high = (end.tolist() for end in found.band)
+    plain = asdict(found) | {"places": found.places.tolist(), "band": [low, high]}
+    return {"x": analysis.study.answer.x, "y": analysis.study.answer.y, **plain}
+
+
+def runs_csv(analysis: Analysis) -> str:
+    """A line a run, with whatever is known of it."""
+    factors, measures = list(analysis.study.factors), list(analysis.study.measures)
+    data = data_columns(analysis)
+    head = [*factors, "seed", "state", *measures, *data, *COSTS, "machine", "why"]
+    rows: list[Sequence[object]] = [head]
+    for cell in analysis.cells:
+        for outcome in _all(cell.outcomes):
+            why = outcome.failed or outcome.stale
+            rows.append(
+                [
+                    *(outcome.arm[factor] for factor in factors),
+                    outcome.seed,
+                    state_of(outcome),
+                    *(outcome.values.get(name, "") for name in measures),
+                    *(outcome.data.get(name, "") for name in data),
+                    *(outcome.costs.get(name, "") for name in COSTS),
+                    outcome.machine,
+                    why,
+                ]
+            )
+    return csv_table(rows)
+
+
+def without_nan(plain: Any) -> Any:
+    """JSON has no NaN and no infinity: what is no number is null."""
+    if isinstance(plain, Mapping):
+        return {key: without_nan(value) for key, value in plain.items()}
+    if isinstance(plain, list | tuple):
+        return [without_nan(value) for value in plain]
+    return None if isinstance(plain, float) and not math.isfinite(plain) else plain
+
+
+def _all(outcomes: Mapping[int, Outcome]) -> list[Outcome]:
+    return [outcome for _, outcome in sorted(outcomes.items())]
+
+
+def _plain_study(analysis: Analysis) -> dict[str, Any]:
+    """What was asked; how it is run stands in the study's file."""
+    study = analysis.study
+    return {key: getattr(study, key) for key in ("title", "folder", "arms", "seeds", "paper")} | {
+        "factors": {factor: list(values) for factor, values in study.factors.items()},
+        "baseline": study.arm({}),
+        "measures": [_plain_measure(measure) for measure in study.columns],
+        "claims": [asdict(claim) for claim in study.comparisons],
+        "answer": asdict(study.answer),
+        "command": analysis.command,
+        "note": study.note,
+    }
+
+
+def _plain_measure(measure: Measure) -> dict[str, Any]:
+    """What tables show of a measure."""
+    shown = ("name", "label", "unit", "higher_is_better")
+    return {key: getattr(measure, key) for key in shown}
+
+
+def _plain_run(outcome: Outcome) -> dict[str, Any]:
+    return plain_outcome(outcome) | {"name": arm_name(outcome.arm), "state": state_of(outcome)}

@@ -1,0 +1,241 @@
+"""What a study records as it runs: each run's time and failure, and the rate that a sweep chose."""
+
+import fcntl
+import json
+import math
+import os
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import IO, Any
+
+from pvvae import formats
+from pvvae.config.reading import expected_form, read_object
+from pvvae.errors import ConfigError
+from pvvae.files import names_in, raise_if_unwritable, write_json
+from pvvae.run.folder import is_finished, read_config, read_metrics
+from pvvae.workflows.study.outcomes import RateChoice
+from pvvae.workflows.study.spec.variations import Sweep
+
+# --- The journal of a study's runs: how long each took, and why one failed.
+# ``journal.jsonl`` has a line for every attempt that began, and one for every one that ended by
+# itself, or on Slurm saved at its time limit; of one that was killed there is the first alone. A
+# line that is not whole, of a kill, is no line. Jobs on several machines add to it: each under a
+# lock, where the file system has them.
+
+FILE = "journal.jsonl"
+BEGAN = "began"
+"""Only key of the line of an attempt that begins: its run's address."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Attempt:
+    """A line."""
+
+    address: str
+    stage: str
+    run: str
+    seconds: float
+    machine: str
+    failed: str = ""
+    """Why, if it did."""
+    stopped: bool = False
+    """Whether it was asked to stop, and the run goes on in another attempt."""
+
+
+class Journal:
+    """Attempts of one study, oldest first."""
+
+    def __init__(
+        self, folder: Path, *, shared: Mapping[Path, Collection[str]] | None = None
+    ) -> None:
+        """Read what is there.
+
+        Args:
+            folder: the study's.
+            shared: folders of other studies, and addresses of the runs that are taken from them:
+                what their journals say of those alone.
+        """
+        self._path = folder / FILE
+        self._attempts: dict[str, list[Attempt]] = {}
+        self._open: set[str] = set()  # addresses whose last attempt has not ended
+        self._cut: set[str] = set()  # those of which an earlier one never did
+        for line in _lines(self._path):
+            self._read(line)
+        for other, addresses in (shared or {}).items():
+            for line in _lines(other / FILE):
+                if line.get(BEGAN, line.get("address")) in addresses:
+                    self._read(line)
+
+    def begin(self, address: str) -> None:
+        """Note that an attempt at a run begins, on disk too."""
+        self._begin(address)
+        self._write({BEGAN: address})
+
+    def add(self, attempt: Attempt) -> None:
+        """Keep an attempt, on disk too."""
+        self._keep(attempt)
+        self._write(asdict(attempt))
+
+    def _write(self, line: Mapping[str, Any]) -> None:
+        try:
+            self._path.parent.mkdir(parents=True, exist_ok=True)
+            with self._path.open("ab+") as file:
+                with suppress(OSError):  # some network disks have no locks
+                    fcntl.flock(file, fcntl.LOCK_EX)
+                text = json.dumps({**line, **formats.stamp()}) + "\n"
+                file.write(("" if _whole(file) else "\n").encode() + text.encode())
+        except OSError as error:
+            raise_if_unwritable(error, self._path)
+            raise
+
+    def failed(self, address: str) -> str:
+        """Why the last attempt at a run failed; nothing if it did not."""
+        attempts = self._attempts.get(address)
+        return attempts[-1].failed if attempts else ""
+
+    def seconds(self, address: str) -> float:
+        """Seconds that all attempts at a run took; 0 where they are not known, as after a kill."""
+        if address in self._open | self._cut:
+            return 0.0
+        return sum(attempt.seconds for attempt in self._attempts.get(address, []))
+
+    def machine(self, addresses: Sequence[str]) -> str:
+        """Where these runs were made; nothing where that is not known."""
+        found = [a.machine for address in addresses for a in self._attempts.get(address, [])]
+        return "; ".join(dict.fromkeys(found))
+
+    def failures(self) -> list[Attempt]:
+        """The last attempts at runs that failed, unless another has begun since."""
+        last = (all_[-1] for address, all_ in self._attempts.items() if address not in self._open)
+        return [attempt for attempt in last if attempt.failed]
+
+    def finished(self) -> dict[str, float]:
+        """Seconds of the runs that came to their end, by address, where they are known."""
+        return {
+            address: total
+            for address, attempts in self._attempts.items()
+            if (total := self.seconds(address))
+            and not (attempts[-1].failed or attempts[-1].stopped)
+        }
+
+    def pace(self) -> dict[str, float]:
+        """Mean seconds of a run that came to its end, by stage."""
+        done: dict[str, list[float]] = {}
+        for address, total in self.finished().items():
+            done.setdefault(self._attempts[address][-1].stage, []).append(total)
+        return {stage: sum(seconds) / len(seconds) for stage, seconds in done.items()}
+
+    def _read(self, line: dict[str, Any]) -> None:
+        if BEGAN in line:
+            self._begin(line[BEGAN])
+            return
+        with suppress(TypeError):  # not a whole attempt
+            self._keep(Attempt(**line))
+
+    def _begin(self, address: str) -> None:
+        if address in self._open:
+            self._cut.add(address)
+        self._open.add(address)
+
+    def _keep(self, attempt: Attempt) -> None:
+        self._open.discard(attempt.address)
+        self._attempts.setdefault(attempt.address, []).append(attempt)
+
+
+def _lines(path: Path) -> Iterator[dict[str, Any]]:
+    """Whole lines of a journal."""
+    for line in path.read_text().splitlines() if path.is_file() else []:
+        try:
+            found = json.loads(line)
+        except ValueError:  # cut by a kill
+            continue
+        if isinstance(found, dict):
+            yield formats.check(found, path)
+
+
+def _whole(file: IO[bytes]) -> bool:
+    """Whether the last line was not cut by a kill; what follows a cut one would be lost with it."""
+    if file.seek(0, os.SEEK_END) == 0:
+        return True
+    file.seek(-1, os.SEEK_END)
+    return file.read(1) == b"\n"
+
+
+# --- Choosing a learning rate from the runs of a sweep, once.
+
+DIVERGED = "diverged: "
+"""How the journal's reason begins for a run that a high rate ended. A sweep goes on without it."""
+
+
+def stored_choice(sweep: Sweep) -> RateChoice | None:
+    """The choice, if it has been made.
+
+    Raises:
+        ConfigError: if its file is damaged.
+    """
+    path = Path(sweep.file)
+    if not path.is_file():
+        return None
+    with expected_form(path):
+        return RateChoice.of(formats.check(read_object(path), path))
+
+
+def choose(sweep: Sweep, journal: Journal) -> RateChoice:
+    """The stored choice; else make and store it. Jobs that do so at once make the same one.
+
+    Raises:
+        ConfigError: if a run is missing for another reason than its rate, or all have diverged.
+    """
+    if (stored := stored_choice(sweep)) is not None:
+        return stored
+    found = [
+        _score(Path(folder), journal.failed(address), prediction=sweep.prediction)
+        for address, folder in zip(sweep.addresses, sweep.folders, strict=True)
+    ]
+    scored = [(rate, *one) for rate, one in zip(sweep.rates, found, strict=True) if one]
+    if not scored:
+        raise ConfigError(
+            f"the sweep diverged at every rate, down to {sweep.rates[0]:g}; give it lower ones"
+        )
+    rate, measure, _ = max(scored, key=lambda one: one[2] if one[1] == "psnr" else -one[2])
+    choice = RateChoice(
+        rate=rate,
+        measure=measure,
+        steps=sweep.steps,
+        rates=sweep.rates,
+        scores=tuple(one and one[1] for one in found),
+    )
+    write_json(Path(sweep.file), asdict(choice) | formats.stamp(), shared=True)
+    return choice
+
+
+def _score(folder: Path, failed: str, *, prediction: bool) -> tuple[str, float] | None:
+    """The validation measure and its value at the step where a run ends; None if it diverged."""
+    names_in(folder)  # another node may have written it
+    if not is_finished(folder):
+        if failed.startswith(DIVERGED):
+            return None
+        raise ConfigError(
+            f"no learning rate can be chosen, because {folder} is not complete; look there for "
+            "the reason, then run the study again"
+        )
+    lines = [line for line in read_metrics(folder, "held_out") if line["step"]]
+    if not lines:
+        raise ConfigError(f"{folder}: has no validation; delete it, and run the study again")
+    name, best = ("psnr", max) if "psnr" in lines[-1] else ("flow", min)
+    if prediction and "prediction_mse" in lines[-1]:
+        name, best = "mean_mse", min
+        lines = [line | {name: _mean_mse(line)} for line in lines]
+    counted = lines if read_config(folder)["loop"].get("patience") else lines[-1:]
+    values = [v for line in counted if isinstance(v := line.get(name), float) and math.isfinite(v)]
+    return (name, best(values)) if values else None
+
+
+def _mean_mse(line: Mapping[str, Any]) -> float:
+    """Mean of the reconstruction and prediction errors of a validation, with pixels in [0, 1]."""
+    psnr, predicted = line["psnr"], line["prediction_mse"]
+    if not (isinstance(psnr, float) and isinstance(predicted, float)):
+        return math.nan
+    return (math.pow(10, -psnr / 10) + predicted) / 2

@@ -1,0 +1,577 @@
+"""What a study's outcomes say about a joint law: its fit, advice, forecast and next runs."""
+
+import hashlib
+import itertools
+import math
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass, replace
+from fractions import Fraction
+from functools import cache
+from pathlib import Path
+from statistics import fmean
+from typing import Any
+
+import numpy as np
+from scipy.optimize import nnls
+from scipy.special import fdtrc
+
+from pvvae import formats
+from pvvae.config.reading import expected_form, read_object
+from pvvae.files import write_json
+from pvvae.workflows.study.outcomes import Outcome, plain_name
+from pvvae.workflows.study.scaling.joint_law import (
+    EXPONENTS,
+    SCALES,
+    Estimate,
+    FittedLaw,
+    LawPoint,
+    TrainingLaw,
+    fit_training_law,
+)
+from pvvae.workflows.study.spec.entries import fractions
+from pvvae.workflows.study.spec.law_study import (
+    ALL_VIDEOS,
+    BRANCH,
+    FEWEST,
+    LOSS,
+    MODEL,
+    STEPS,
+    TRUNK,
+    VALIDATION,
+    VIDEOS,
+    LawDesign,
+    LawStudy,
+    ModelSize,
+)
+from pvvae.workflows.study.spec.variations import built_width, width_of
+
+# --- The finished runs of a joint law, and the length that their validation clips choose.
+
+
+@dataclass(frozen=True, kw_only=True)
+class LawRun:
+    """One model on one share of the videos with one seed, at all lengths."""
+
+    size: ModelSize
+    lengths: tuple[Outcome, ...]
+    """By rising steps."""
+
+    @property
+    def chosen(self) -> Outcome:
+        """The length with the lowest validation loss."""
+        return min(self.lengths, key=lambda outcome: outcome.values[VALIDATION])
+
+    @property
+    def videos(self) -> float:
+        """Distinct training videos."""
+        return self.chosen.data["videos"]
+
+    @property
+    def start(self) -> float | None:
+        """The held-out loss at step 0."""
+        return dict(self.chosen.curves.get(LOSS, ())).get(0.0)
+
+    @property
+    def fitted(self) -> tuple[Outcome, ...]:
+        """The lengths up to one past the chosen one, which shows where overfitting begins.
+
+        The law is not meant for a network that has long memorised its videos.
+        """
+        return self.lengths[: self.lengths.index(self.chosen) + 2]
+
+    def point(self, outcome: Outcome) -> LawPoint:
+        """One of its lengths as the fit takes it."""
+        return LawPoint(
+            parameters=self.size.parameters,
+            tokens=outcome.data["tokens"],
+            videos=outcome.data["videos"],
+            seed=outcome.seed,
+            loss=outcome.values[LOSS],
+            steps=int(outcome.arm[STEPS]),
+        )
+
+
+def law_runs(
+    design: LawDesign, outcomes: Sequence[Outcome], *, withheld: bool = False
+) -> list[LawRun]:
+    """The fitted or the withheld runs that have a valid outcome at every length."""
+    arms = [dict(arm) for arm in design.arms if (arm[MODEL] == design.withheld) == withheld]
+    found: dict[tuple[str, str, int], list[Outcome]] = {}
+    valid = (one for one in outcomes if dict(one.arm) in arms and _is_valid(one))
+    for one in sorted(valid, key=lambda one: (arms.index(dict(one.arm)), one.seed)):
+        found.setdefault((one.arm[MODEL], one.arm[VIDEOS], one.seed), []).append(one)
+    return [
+        LawRun(size=design.models[model], lengths=tuple(lengths))
+        for (model, _, _), lengths in found.items()
+        if tuple(int(one.arm[STEPS]) for one in lengths) == design.lengths_of(model)
+    ]
+
+
+def _is_valid(outcome: Outcome) -> bool:
+    losses = (outcome.values.get(name, math.nan) for name in (LOSS, VALIDATION))
+    return not (outcome.failed or outcome.stale) and all(0 < loss < math.inf for loss in losses)
+
+
+# --- What a joint law advises for a budget: size, steps, and the gain from twice the videos.
+
+SIZES = np.geomspace(1e-2, 1e4, 1500)
+"""The parameters that are considered, relative to the largest fitted model."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Pace:
+    """What training cost on the study's machine: hours per token, linear in the parameters."""
+
+    fixed: float
+    per_parameter: float
+    tokens_per_step: float
+    longest: float
+    """Hours of the costliest fitted run."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Advice:
+    """The best run on some videos within a budget."""
+
+    hours: float
+    videos: float
+    parameters: Estimate
+    steps: Estimate
+    width: int
+    """Of the nearest network that can be built."""
+    built_steps: int
+    """The best length of that network within the budget."""
+    rate: float
+    """Its learning rate."""
+    used: float
+    """Hours that it takes: less than the budget if it would overfit."""
+    loss: Estimate
+    gain: Estimate
+    """Share of the loss that twice the videos remove, within the same budget."""
+    beyond: dict[str, float]
+    """Parameters, steps and videos over the nearest fitted value; 1 within the fitted range."""
+
+
+def pace_of(runs: Sequence[LawRun]) -> Pace | None:
+    """The pace of the runs' measured steps; None if they were not timed."""
+    timed = [(run, run.lengths[-1]) for run in runs if run.lengths[-1].hours.get(LOSS)]
+    hours = np.array([max(one.hours[LOSS])[0] for _, one in timed])
+    if not timed or hours.min() <= 0:
+        return None
+    tokens = np.array([one.data["tokens"] for _, one in timed])
+    sizes = np.array([run.size.parameters for run, _ in timed], float)
+    terms = np.column_stack([tokens, tokens * sizes]) / hours[:, None]
+    units = terms.mean(axis=0)
+    fixed, slope = nnls(terms / units, np.ones(len(timed)))[0] / units
+    return Pace(
+        fixed=float(fixed),
+        per_parameter=float(slope),
+        tokens_per_step=float(tokens.sum() / sum(one.data["steps"] for _, one in timed)),
+        longest=float(hours.max()),
+    )
+
+
+def advise(
+    fitted: FittedLaw,
+    pace: Pace,
+    design: LawDesign,
+    runs: Sequence[LawRun],
+    *,
+    hours: float,
+    videos: float,
+) -> Advice:
+    """The size and length with the lowest loss."""
+
+    def tokens_for(law: TrainingLaw, parameters: Any, videos: float) -> Any:
+        affordable = hours / (pace.fixed + pace.per_parameter * parameters)
+        return np.minimum(affordable, law.best_tokens(parameters, videos))
+
+    @cache
+    def best(law: TrainingLaw, videos: float) -> tuple[float, float, float]:
+        """Parameters, tokens and loss."""
+        parameters = SIZES * law.largest[0]
+        tokens = tokens_for(law, parameters, videos)
+        losses = law.loss(parameters, tokens, videos)
+        at = int(np.argmin(losses))
+        return float(parameters[at]), float(tokens[at]), float(losses[at])
+
+    parameters, tokens, _ = best(fitted.law, videos)
+    amounts = np.array([(p.parameters, p.tokens, p.videos) for p in fitted.points])
+    wanted = np.array([parameters, tokens, videos])
+    beyond = wanted / np.clip(wanted, amounts.min(axis=0), amounts.max(axis=0))
+    width = built_width(design.network, design.width_near(parameters))
+    built = tokens_for(fitted.law, design.parameters_near(width), videos) / pace.tokens_per_step
+    return Advice(
+        hours=hours,
+        videos=videos,
+        parameters=fitted.positive(lambda law: best(law, videos)[0]),
+        width=width,
+        built_steps=max(1, int(built)),
+        rate=_rate(design, runs, width),
+        steps=fitted.positive(lambda law: best(law, videos)[1] / pace.tokens_per_step),
+        used=tokens * (pace.fixed + pace.per_parameter * parameters),
+        loss=fitted.positive(lambda law: best(law, videos)[2]),
+        gain=fitted.estimate(lambda law: 1 - best(law, 2 * videos)[2] / best(law, videos)[2]),
+        beyond=dict(zip(("parameters", "steps", "videos"), beyond.tolist(), strict=True)),
+    )
+
+
+def _rate(design: LawDesign, runs: Sequence[LawRun], width: int) -> float:
+    """A power of the width through the swept rates; it never rises, nor falls faster than 1 / w."""
+    swept = {run.size.width: one.rate for run in runs if (one := run.chosen.sweeps.get(TRUNK))}
+    if len(swept) < 2:
+        return float(design.plain["optimizer"]["lr"])
+    widths, rates = np.log(list(swept.items())).T
+    slope = np.clip(np.polyfit(widths, rates, 1)[0], -1, 0)
+    return float(f"{np.exp(rates.mean() + slope * (np.log(width) - widths.mean())):.2g}")
+
+
+# --- A law's forecast of its withheld run: a small file that is written before that run begins.
+
+
+@dataclass(frozen=True, kw_only=True)
+class Forecast:
+    """What the law expects of the withheld run, as a mean over its seeds."""
+
+    model: str
+    parameters: int
+    videos: int
+    steps: int
+    """The length that should be the best."""
+    loss: Estimate
+    """The held-out loss at the best length."""
+    by_steps: dict[str, float]
+    law: dict[str, float]
+    identified: bool
+    fitted_runs: str
+    """Digest of the runs that the law was fitted to."""
+
+
+def forecast_path(folder: Path, design: LawDesign) -> Path:
+    """Where a study keeps the forecast of one law."""
+    return folder / f"forecast-{plain_name(design.name)}.json"
+
+
+def make_forecast(
+    design: LawDesign, runs: Sequence[LawRun], fitted: FittedLaw, *, identified: bool
+) -> Forecast:
+    """The forecast from the fitted ``runs``. Its interval also covers the scatter of runs."""
+    parameters = design.models[design.withheld].parameters
+    videos = int(design.videos[-1] * int(runs[0].chosen.data[ALL_VIDEOS]))
+    lengths = design.lengths_of(design.withheld)
+    tokens = [
+        design.withheld_length * fmean(run.lengths[i].data["tokens"] for run in runs)
+        for i in range(len(lengths))
+    ]
+    losses = dict(zip(lengths, fitted.law.loss(parameters, tokens, videos), strict=True))
+    noise = fitted.error / math.sqrt(len({point.seed for point in fitted.points}))
+    return Forecast(
+        model=design.withheld,
+        parameters=parameters,
+        videos=videos,
+        steps=min(losses, key=losses.__getitem__),
+        loss=fitted.positive(lambda law: law.loss(parameters, tokens, videos).min(), noise=noise),
+        by_steps={str(steps): float(loss) for steps, loss in losses.items()},
+        law=dict(zip((*SCALES, *EXPONENTS), fitted.law.values, strict=True)),
+        identified=identified,
+        fitted_runs=runs_digest(runs),
+    )
+
+
+def runs_digest(runs: Sequence[LawRun]) -> str:
+    """The same for the same runs, wherever they lie."""
+    names = sorted(Path(one.runs.get(BRANCH, "")).name for run in runs for one in run.lengths)
+    return hashlib.sha256("\n".join(names).encode()).hexdigest()[:16]
+
+
+def write_forecast(path: Path, forecast: Forecast) -> None:
+    """Write it as JSON, in which an end of the interval that is unknown is null."""
+    loss = {k: v if math.isfinite(v) else None for k, v in asdict(forecast.loss).items()}
+    write_json(path, asdict(forecast) | {"loss": loss} | formats.stamp())
+
+
+def read_forecast(path: Path) -> Forecast | None:
+    """The forecast in ``path``; None if there is no such file.
+
+    Raises:
+        ConfigError: if it is damaged.
+    """
+    if not path.is_file():
+        return None
+    with expected_form(path):
+        plain = formats.check(read_object(path), path)
+        loss, by_steps = plain["loss"], plain["by_steps"]
+        high = math.inf if loss["high"] is None else float(loss["high"])
+        if not 0 < float(loss["value"]) < math.inf:
+            raise ValueError("loss.value must be above 0")
+        return Forecast(
+            model=str(plain["model"]),
+            parameters=int(plain["parameters"]),
+            videos=int(plain["videos"]),
+            steps=int(plain["steps"]),
+            loss=Estimate(float(loss["value"]), float(loss["low"]), high),
+            by_steps={steps: float(by_steps[steps]) for steps in sorted(by_steps, key=int)},
+            law={name: float(value) for name, value in plain["law"].items()},
+            identified=bool(plain["identified"]),
+            fitted_runs=str(plain["fitted_runs"]),
+        )
+
+
+# --- Where a joint law is wrong: the falls that were measured, and a test of lack of fit.
+
+SIGNIFICANCE = 0.01
+"""Ours: strict, since runs that share videos or initial weights are not quite independent."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Misfit:
+    """An F test of the law's errors against the differences between seeds."""
+
+    ratio: float
+    """Root mean square of the errors, over what the seeds' scatter alone would give."""
+    p: float
+
+    @property
+    def is_seen(self) -> bool:
+        """Whether the law's form does not describe the runs."""
+        return self.p < SIGNIFICANCE
+
+
+def misfit_of(fitted: FittedLaw) -> Misfit | None:
+    """None unless some runs differ only in their seed."""
+    cells: dict[tuple[float, float, int], list[float]] = defaultdict(list)
+    for point in fitted.points:
+        expected = fitted.law.loss(point.parameters, point.tokens, point.videos)
+        length = point.steps or round(point.tokens)
+        cells[point.parameters, point.videos, length].append(math.log(point.loss / expected))
+    repeated = {cell: errors for cell, errors in cells.items() if len(errors) > 1}
+    within = sum(len(errors) * float(np.var(errors)) for errors in repeated.values())
+    if not within:
+        return None
+    between = sum(len(errors) * float(np.mean(errors)) ** 2 for errors in repeated.values())
+    others = sum(map(len, repeated.values())) / len(repeated) - 1
+    # The lengths of a run share most of their training, so they count as one.
+    runs = len({cell[:2] for cell in repeated})
+    f = between * others / within
+    return Misfit(ratio=math.sqrt(f), p=float(fdtrc(runs, runs * others, f)))
+
+
+def measured_falls(runs: Sequence[LawRun]) -> dict[str, list[float]]:
+    """By axis and seed, the share by which the largest run's loss is below that of the run with
+    the least of that axis alone."""
+    found: dict[str, list[float]] = {"parameters": [], "steps": [], "videos": []}
+    grid = {(run.chosen.seed, run.size.parameters, run.videos): run for run in runs}
+    seeds, sizes, videos = (sorted({key[axis] for key in grid}) for axis in range(3))
+    for seed in seeds:
+        own = {(float(n), v): run for (s, n, v), run in grid.items() if s == seed}
+        if (largest := own.get((sizes[-1], videos[-1]))) is None:
+            continue
+        ends = {"parameters": (sizes[0], videos[-1]), "videos": (sizes[-1], videos[0])}
+        least = {axis: own[end].chosen for axis, end in ends.items() if end in own}
+        for axis, outcome in (least | {"steps": largest.lengths[0]}).items():
+            found[axis].append(1 - largest.chosen.values[LOSS] / outcome.values[LOSS])
+    return found
+
+
+# --- The further runs that should identify a joint law.
+
+MOST_SEEDS = 10
+"""Ours: beyond that, larger runs are the better use of the time."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class NextRuns:
+    """How to extend a study."""
+
+    words: tuple[str, ...]
+    """What to add to its command."""
+    runs: int
+    """Trainings that this adds to the law, without sweeps."""
+    suffices: bool
+    """Whether the intervals should then exclude zero, if the fitted exponents are right."""
+
+
+def next_runs(
+    study: LawStudy,
+    design: LawDesign,
+    runs: Sequence[LawRun],
+    fitted: FittedLaw,
+    weak: Mapping[str, str],
+) -> NextRuns:
+    """One smaller value on each ``weak`` axis, and as many seeds as its exponent then needs.
+
+    Smaller values cost least, and keep the withheld run as far away as it was.
+    """
+    entry, points = study.laws[design.name], fitted.points
+    tokens = [one.data["tokens"] for one in runs[0].lengths]
+    before = [sorted({p.parameters for p in points}), tokens, sorted({p.videos for p in points})]
+    after, lists = [list(values) for values in before], dict[str, list[Fraction]]()
+    widths, lengths = fractions("", entry.widths), fractions("", entry.lengths)
+    narrower = built_width(design.network, float(widths[0]) / 2 * (width_of(design.network) or 0))
+    if "parameters" in weak and narrower < min(size.width for size in design.models.values()):
+        lists["widths"] = [widths[0] / 2, *widths]
+        after[0].append(design.parameters_near(narrower))
+    if "steps" in weak and design.lengths[0] >= 4:
+        lists["lengths"] = [lengths[0] / 2, *lengths]
+        after[1].append(tokens[0] / 2)
+    fewer = int(design.videos[0] / 3 * int(runs[0].chosen.data[ALL_VIDEOS]))
+    if "videos" in weak and fewer:
+        lists["videos"] = [design.videos[0] / 3, *design.videos[:-1]]
+        after[2].append(fewer)
+
+    now, then = (
+        fitted.law.variances(np.array(list(itertools.product(*grid)))) for grid in (before, after)
+    )
+
+    def seeds_for(name: str) -> float:
+        one = fitted.estimate(lambda law: law[name])
+        reach = (one.high - one.value) / max(one.value, 1e-9)
+        return len(study.seeds) * reach**2 * then[name] / now[name]
+
+    needed, have = max(map(seeds_for, weak.values())), len(study.seeds)
+    suffices = bool(needed <= MOST_SEEDS)
+    seeds = max(math.ceil(needed) if suffices else have + 1, have + (not lists))
+    words = [f"laws.{design.name}.{k}=[{','.join(map(str, v))}]" for k, v in lists.items()]
+    if seeds > have:
+        more = range(max(study.seeds) + 1, max(study.seeds) + 1 + seeds - have)
+        words.append(f"seeds=[{','.join(map(str, (*study.seeds, *more)))}]")
+    anew = "lengths" in lists  # finished runs have no checkpoint to branch from so early
+    return NextRuns(
+        words=(*words, *["--rerun"] * anew),
+        runs=len(after[0]) * len(after[2]) * seeds - (0 if anew else len(runs)),
+        suffices=suffices,
+    )
+
+
+# --- Everything that a study's outcomes say about one joint law.
+
+AXES = {"parameters": "alpha", "steps": "beta", "videos": "gamma"}
+"""What the loss should fall with, and the exponent of each."""
+SMALLEST_FALL = 0.005
+"""Share of the loss that counts as no effect. Ours: a fit is never exactly flat."""
+BUDGETS = (1, 10, 100)
+"""Budgets to advise on, in multiples of the costliest fitted run, unless ``hours`` names some."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class LawAnalysis:
+    """One law; without ``fitted`` while too few runs have finished."""
+
+    design: LawDesign
+    runs: Sequence[LawRun]
+    planned: int
+    """Number of the runs to fit."""
+    withheld: Sequence[LawRun]
+    seeds: int
+    forecast: Forecast | None
+    fitted: FittedLaw | None = None
+    values: dict[str, Estimate]
+    """The law's scales and exponents."""
+    falls: dict[str, Estimate]
+    """For each of ``AXES``, the share by which the loss falls over its fitted range."""
+    misfit: Misfit | None = None
+    advice: Sequence[Advice] = ()
+    """Only of a law that is identified."""
+    next_runs: NextRuns | None = None
+    """Only of one that is not, although all its runs have finished."""
+
+    @property
+    def sound(self) -> list[LawRun]:
+        """The runs that have not diverged at their chosen length."""
+        diverged = self.fitted.diverged if self.fitted else ()
+        return [run for run in self.runs if run.point(run.chosen) not in diverged]
+
+    @property
+    def flat(self) -> list[str]:
+        """Those of ``AXES`` with which the loss is not shown to fall."""
+        return [axis for axis, fall in self.falls.items() if not fall.low > SMALLEST_FALL]
+
+    @property
+    def loose(self) -> list[str]:
+        """Those whose exponent is not determined."""
+        counts = self.counts
+        return [
+            axis
+            for axis, name in AXES.items()
+            if not self.values[name].low > 0 or counts[axis] < min(FEWEST.values())
+        ]
+
+    @property
+    def counts(self) -> dict[str, int]:
+        """The different values of each of ``AXES`` among the runs."""
+        return {
+            "parameters": len({run.size for run in self.runs}),
+            "steps": max((len(run.fitted) for run in self.runs), default=0),
+            "videos": len({run.videos for run in self.runs}),
+        }
+
+    @property
+    def identified(self) -> bool:
+        """Whether the runs determine how the loss falls with each of ``AXES``."""
+        return self.fitted is not None and not (self.flat or self.loose)
+
+    @property
+    def on_cpu(self) -> bool:
+        """Whether its hours are those of processes on a CPU."""
+        machines = {one for run in self.runs for one in run.chosen.machine.split("; ")}
+        return all(not one or "CPU" in one for one in machines)
+
+
+def analyse_law(study: LawStudy, design: LawDesign, outcomes: Sequence[Outcome]) -> LawAnalysis:
+    """Fit the law to all its finished runs but the withheld ones.
+
+    Raises:
+        ConfigError: if its forecast's file is damaged.
+    """
+    runs = law_runs(design, outcomes)
+    found = LawAnalysis(
+        design=design,
+        runs=runs,
+        planned=(len(design.models) - 1) * (len(design.videos) - 1) * len(study.seeds),
+        withheld=law_runs(design, outcomes, withheld=True),
+        seeds=len(study.seeds),
+        forecast=read_forecast(forecast_path(Path(study.folder), design)),
+        values={},
+        falls={},
+    )
+    if min(found.counts.values()) < 2:
+        return found
+    fitted = fit_training_law([run.point(one) for run in runs for one in run.fitted])
+    found = replace(
+        found,
+        fitted=fitted,
+        misfit=misfit_of(fitted),
+        values={name: _value(fitted, name) for name in (*SCALES, *EXPONENTS)},
+        falls={axis: _fall(fitted, number) for number, axis in enumerate(AXES)},
+    )
+    weak = {axis: name for axis, name in AXES.items() if axis in found.flat + found.loose}
+    if weak and fitted.left_out and len(runs) >= found.planned:
+        return replace(found, next_runs=next_runs(study, design, runs, fitted, weak))
+    if weak or (pace := pace_of(runs)) is None:
+        return found
+    budgets = study.hours or [float(f"{times * pace.longest:.2g}") for times in BUDGETS]
+    videos = runs[0].chosen.data[ALL_VIDEOS]
+    advice = [advise(fitted, pace, design, runs, hours=hours, videos=videos) for hours in budgets]
+    return replace(found, advice=advice)
+
+
+def _value(fitted: FittedLaw, name: str) -> Estimate:
+    found = fitted.estimate(lambda law: law[name])
+    return replace(found, low=max(found.low, 0.0))
+
+
+def _fall(fitted: FittedLaw, axis: int) -> Estimate:
+    """From the smallest fitted value of one axis to the largest, with the others at theirs."""
+    least = min((p.parameters, p.tokens, p.videos)[axis] for p in fitted.points)
+
+    def fall(law: TrainingLaw) -> float:
+        def within(parameters: float, tokens: float, videos: float) -> float:
+            """The loss of a run that stops before it overfits."""
+            best = max(law.best_tokens(parameters, videos), min(p.tokens for p in fitted.points))
+            return float(law.loss(parameters, min(tokens, best), videos))
+
+        smaller = [least if i == axis else most for i, most in enumerate(law.largest)]
+        return 1 - within(*law.largest) / within(*smaller)
+
+    return fitted.estimate(fall)

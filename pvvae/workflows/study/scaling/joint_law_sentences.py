@@ -1,0 +1,234 @@
+"""A joint law in words: whether it is identified, what it advises, and how its forecast fared."""
+
+import math
+import shlex
+from collections.abc import Callable, Sequence
+from statistics import fmean
+
+from pvvae.workflows.study.scaling.joint_law import Estimate
+from pvvae.workflows.study.scaling.joint_law_analysis import (
+    AXES,
+    Advice,
+    LawAnalysis,
+    LawRun,
+    measured_falls,
+    runs_digest,
+)
+from pvvae.workflows.study.spec.law_study import LOSS, PCA, STEPS, TRUNK
+
+AIM = 0.5
+"""Error that a forecast should stay within, as a share of the trivial forecast's. Ours."""
+RATE_GAP = 4
+"""Factor between two swept learning rates, beyond the ratio of the widths, that marks one of them
+as mistuned. Ours: it is two steps of the default grid."""
+
+
+def law_sentences(law: LawAnalysis) -> list[str]:
+    """The answer, most important first."""
+    if law.fitted is None:
+        return [
+            f"No law yet: {len(law.runs)} of {law.planned} runs have all their lengths, and a fit "
+            "needs two widths, two numbers of videos and two lengths."
+        ]
+    found = [*_identification(law), *_fit(law)]
+    if len(law.runs) < law.planned:
+        found.append(f"This is provisional: {len(law.runs)} of {law.planned} runs are in the fit.")
+    found += [_advice(law, advice) for advice in law.advice]
+    if law.identified and not law.advice:
+        found.append("The runs' steps were not timed, so there is no advice for a budget.")
+    return [*found, *_forecast(law)]
+
+
+def _identification(law: LawAnalysis) -> list[str]:
+    assert law.fitted is not None
+    if law.identified:
+        return []
+    opening = "The runs do not identify the law, so it gives no advice"
+    if not law.fitted.left_out:
+        return [f"{opening}: one seed gives no intervals. Add a second."]
+    if law.flat:
+        why = f"the held-out {law.design.loss} does not clearly fall with {listed(law.flat)}"
+    else:
+        names = listed([f"{axis} ({AXES[axis]})" for axis in law.loose])
+        why = f"they do not determine the exponent of {names}"
+    if (more := law.next_runs) is None:
+        return [f"{opening}: {why}. Finish its runs first."]
+    outlook = (
+        "should identify it, if the fitted exponents are right"
+        if more.suffices and not law.flat
+        else "may identify it, but the effect is so small that it may need a larger size"
+    )
+    adding = f"add {shlex.join(more.words)} to the command"
+    return [f"{opening}: {why}.", f"{more.runs} further runs {outlook}: {adding}."]
+
+
+def _fit(law: LawAnalysis) -> list[str]:
+    """What was measured beside what the law gives, and where they part."""
+    assert law.fitted is not None
+    measured = measured_falls(law.sound)
+    falls = [
+        f"{ranged(fall, percent)} with {axis} "
+        f"(measured: {', '.join(map(percent, measured[axis])) or 'not yet'})"
+        for axis, fall in law.falls.items()
+    ]
+    misses = f"The law misses a run by {percent(law.fitted.error)} (root mean square)."
+    if (misfit := law.misfit) is not None:
+        verdict = (
+            "its form is wrong, so distrust it" if misfit.is_seen else "this test shows no misfit"
+        )
+        misses += (
+            f" Its errors are {misfit.ratio:.1f} times what the seeds' scatter explains "
+            f"(p = {misfit.p:.1g}): {verdict}."
+        )
+    outside = [
+        axis
+        for axis, fall in law.falls.items()
+        if measured[axis] and (min(measured[axis]) > fall.high or max(measured[axis]) < fall.low)
+    ]
+    if outside:
+        misses += f" It misses every seed's fall with {listed(outside)} by more than its interval."
+    labels = {float(size.parameters): label for label, size in law.design.models.items()}
+    steps: dict[str, list[str]] = {}
+    for point in law.fitted.diverged:
+        name = f"{labels[point.parameters]} on {point.videos:,.0f} videos, seed {point.seed}"
+        steps.setdefault(name, []).append(f"{point.steps:,}")
+    return [
+        f"Over the fitted range, the law's held-out {law.design.loss} falls by {listed(falls)}.",
+        misses,
+        *(
+            f"{name}, is left out at {listed(lengths)} steps: its loss is far above the law, as "
+            "after a divergence."
+            for name, lengths in steps.items()
+        ),
+    ]
+
+
+def _advice(law: LawAnalysis, advice: Advice) -> str:
+    unit = "process-hours on this CPU" if law.on_cpu else "GPU-hours"
+    early = advice.used < 0.9 * advice.hours
+    stops = f" That takes only {advice.used:.2g} of the hours; more steps would overfit."
+    return (
+        f"With these {advice.videos:,.0f} videos and {advice.hours:,g} {unit}, train "
+        f"{ranged(advice.parameters, count)} parameters for "
+        f"{ranged(advice.steps, count)} steps, to a loss of "
+        f"{ranged(advice.loss, digits)}.{stops if early else ''} Twice the videos would lower that "
+        f"by {ranged(advice.gain, percent)}. {_reach(advice)} The nearest network that can "
+        f"be built has width {advice.width:,}, and gets {advice.built_steps:,} steps."
+    )
+
+
+def _reach(advice: Advice) -> str:
+    """How far the advised run and its gain lie outside the fitted runs."""
+    outside = [
+        f"{float(f'{times:.2g}'):,g} times the {'most' if times > 1 else 'fewest'} {axis}"
+        for axis, times in advice.beyond.items()
+        if abs(times - 1) >= 0.05
+    ]
+    run = f"extrapolates to {listed(outside)}" if outside else "lies within the fitted range"
+    twice = f"{2 * advice.beyond['videos']:.2g} times the most videos"
+    return f"That run {run}; the gain extrapolates to {twice}."
+
+
+def _forecast(law: LawAnalysis) -> list[str]:
+    forecast, runs = law.forecast, law.withheld
+    assert law.fitted is not None
+    if forecast is None:
+        if runs:
+            return ["No forecast was written before the withheld run, so that run tests nothing."]
+        return ["The forecast is written once all fitted runs have finished."]
+    parameters, _, videos = law.fitted.law.largest
+    times = law.design.withheld_length
+    longer = f", {times} times the steps" if times > 1 else ""
+    said = (
+        f"Forecast for the withheld {forecast.model}, with {forecast.parameters / parameters:.1f} "
+        f"times the parameters{longer} and {forecast.videos / videos:.1f} times the videos of any "
+        f"fitted run: {ranged(forecast.loss, digits)} at {forecast.steps:,} steps"
+        f"{'' if forecast.identified else ', by a law that was not identified'}."
+    )
+    other = forecast.fitted_runs != runs_digest(law.runs)
+    notes = ["The forecast was made from other runs than those that are fitted here."] * other
+    if not runs:
+        return [f"{said} Commit it, then repeat the command with withheld=true.", *notes]
+    result = fmean(run.chosen.values[LOSS] for run in runs)
+    largest = _largest_runs(law)
+    error = forecast.loss.value / result - 1
+    trivial = fmean(run.chosen.values[LOSS] for run in largest)
+    aim = "meets" if abs(error) <= AIM * abs(trivial / result - 1) else "misses"
+    mistuned = _mistuned(largest[0], runs[0])
+    verdict = "" if mistuned else f", so the law {aim} the aim of half that error"
+    if pca := runs[0].chosen.values.get(PCA):
+        notes.insert(0, f"As a forecast, the PCA's {digits(pca)} is {_off(pca / result - 1)}.")
+    steps = sorted({int(run.chosen.arm[STEPS]) for run in runs})
+    inside = "inside" if forecast.loss.low <= result <= forecast.loss.high else "outside"
+    within = f", and the result is {inside} its interval" if forecast.loss.high < math.inf else ""
+    return [
+        *mistuned,
+        f"{said} Result of {len(runs)} of {law.seeds} seeds: {digits(result)} at "
+        f"{listed([f'{one:,}' for one in steps])} steps. The forecast is {_off(error)}{within}. "
+        f"The trivial forecast, the largest fitted run's {digits(trivial)}, is "
+        f"{_off(trivial / result - 1)}{verdict}.",
+        *notes,
+    ]
+
+
+def _largest_runs(law: LawAnalysis) -> list[LawRun]:
+    """The runs of the widest fitted network on the most videos, one for each seed."""
+    largest = max((run.size.parameters, run.videos) for run in law.sound)
+    return [run for run in law.sound if (run.size.parameters, run.videos) == largest]
+
+
+def _mistuned(fitted: LawRun, withheld: LawRun) -> list[str]:
+    """A sentence if the two runs' learning rates differ by more than their widths can explain."""
+    if not (TRUNK in fitted.chosen.sweeps and TRUNK in withheld.chosen.sweeps):
+        return []
+    rates = [run.chosen.sweeps[TRUNK].rate for run in (fitted, withheld)]
+    gap = max(rates) / min(rates)
+    if gap <= RATE_GAP * withheld.size.width / fitted.size.width:
+        return []
+    return [
+        "The test of the forecast is inconclusive: the largest fitted run had a learning rate of "
+        f"{rates[0]:g}, and the withheld run {rates[1]:g}. Their widths do not explain a factor of "
+        f"{gap:.0f}, so one of them was probably mistuned, and the errors below say little about "
+        "the law."
+    ]
+
+
+def _off(error: float) -> str:
+    return f"{percent(abs(error))} too {'high' if error > 0 else 'low'}"
+
+
+def ranged(estimate: Estimate, form: Callable[[float], str]) -> str:
+    """A value, with its interval if that is finite."""
+    ends = interval(estimate, form)
+    return f"{form(estimate.value)} {ends}".strip()
+
+
+def interval(estimate: Estimate, form: Callable[[float], str]) -> str:
+    """``[low, high]``; empty if there is none."""
+    if not math.isfinite(estimate.high):
+        return ""
+    return f"[{form(estimate.low)}, {form(estimate.high)}]"
+
+
+def percent(share: float) -> str:
+    """A share, with one decimal."""
+    return f"{round(100 * share, 1) + 0.0:.1f}%".replace("-", "−")
+
+
+def digits(value: float) -> str:
+    """A loss, with the digits that a forecast within 1% needs."""
+    return f"{value:.4g}"
+
+
+def count(value: float) -> str:
+    """Parameters or steps, with two digits."""
+    rounded = float(f"{value:.2g}")
+    for unit, letter in ((1e9, "B"), (1e6, "M")):
+        if rounded >= unit:
+            return f"{rounded / unit:,g}{letter}"
+    return f"{rounded:,.0f}"
+
+
+def listed(parts: Sequence[str]) -> str:
+    """``a, b and c``."""
+    return " and ".join(filter(None, (", ".join(parts[:-1]), *parts[-1:])))

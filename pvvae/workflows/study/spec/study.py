@@ -1,0 +1,548 @@
+"""Reading and checking a study's file."""
+
+import itertools
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Annotated, Any
+
+from arch.ranges import Count, Number, Positive, Range, Seed
+from pvvae import config as codec
+from pvvae.errors import ConfigError
+from pvvae.workflows.study.outcomes import Arm, arm_name, plain_name
+from pvvae.workflows.study.spec.entries import (
+    FLOPS,
+    RATE_OF,
+    Answer,
+    ClaimEntry,
+    LawEntry,
+    Measure,
+    MeasureEntry,
+    Sets,
+    StageEntry,
+    ValueReference,
+    budget_of,
+    known,
+    references,
+)
+
+# --- The keys of a study's file.
+
+
+@dataclass(frozen=True, kw_only=True)
+class DeclaredStudy:
+    """What a study's file says, true or not: :class:`~pvvae.workflows.study.spec.study.Study` is checked."""
+
+    title: str
+    """Title of the page."""
+    folder: str
+    """Output folder for the study's results, its report page and all its runs."""
+    stages: dict[str, StageEntry]
+    factors: dict[str, dict[str, dict[str, Sets]]] = field(default_factory=dict)
+    """The variables of the experiment, as config overrides nested by factor, value and stage; each
+    combination of values is one experimental condition (cell)."""
+    measures: dict[str, MeasureEntry] = field(default_factory=dict)
+    laws: dict[str, LawEntry] = field(default_factory=dict)
+    """Joint scaling laws by name, in place of ``factors`` and ``measures``; null removes one."""
+    hours: tuple[Positive, ...] = ()
+    """Compute budgets, in GPU-hours, for which the scaling laws give recommendations; by default,
+    multiples of the cost of their most expensive run."""
+    withheld: bool = False
+    """Whether to train the larger held-out runs that test the scaling laws' forecasts; each
+    forecast must have been written first."""
+    variables: dict[str, Any] = field(default_factory=dict)
+    """Defaults of ``videos``, ``size`` and ``backbone``, which then work as in the paper's
+    pipelines, and of variables of the study's own. A stage's key may have the value ``{NAME}`` of
+    one of those, or ``{train}`` or ``{held_out}`` for the prepared videos."""
+    with_variables: dict[str, Any] = field(default_factory=dict)
+    """Overrides of this study file that apply whenever the command line sets a variable or a
+    stage's key; a null entry removes a stage, a factor's value, a measure or a Slurm option. It
+    lets a study on the paper's data run on other videos, or at another size."""
+    with_size: dict[str, dict[str, Any]] = field(default_factory=dict)
+    """Overrides of this study file for each value of ``size=``, applied after ``with_variables``
+    and in the same way. It gives a study other stages, rows or measures at that size."""
+    with_balls: dict[str, Any] = field(default_factory=dict)
+    """Overrides of this study file for ``videos=toy:balls``, which take the place of those in
+    ``with_size``."""
+    optional: dict[str, dict[str, Any]] = field(default_factory=dict)
+    """Named overrides of this study file, such as a further row, that ``include`` turns on."""
+    include: str | tuple[str, ...] = ()
+    """The name, or a list of the names, of the parts of ``optional`` to apply."""
+    added: dict[str, Any] = field(default_factory=dict)
+    """Overrides of this study file that apply last, unless the study has begun without them. A
+    file can so gain a measurement without making finished runs stale."""
+    sizes: dict[str, dict[str, Sets]] = field(default_factory=dict)
+    """Overrides of the stages' configs for each value of ``size=``, nested by size and stage. Those
+    under a name such as ``cnn_tiny`` apply in addition, where ``backbone=`` or a factor chooses
+    that network, and those under ``tiny_muon`` where ``optimizer=`` chooses that optimizer."""
+    count_optimizer: bool = False
+    """Whether budgets (``flops``) and reported FLOPs include the optimizer's matrix products. With
+    small batches, Muon's can exceed the network's own. A study whose budgets were first counted
+    without them keeps that count."""
+    seeds: tuple[Seed, ...] = (0, 1, 2)
+    """Random seeds; each experimental condition (cell) runs once per seed."""
+    baseline: dict[str, str] = field(default_factory=dict)
+    """The baseline value of each factor, against which its other values are compared; by default
+    the first."""
+    cells: tuple[dict[str, str], ...] = ()
+    """The experimental conditions to run, each given as a value per factor; an empty list runs
+    every combination. A factor that a cell omits takes its baseline value."""
+    costs: dict[str, ValueReference] = field(default_factory=dict)
+    """Cost columns to report for each condition in addition to its run time, such as parameters or
+    memory."""
+    data: str | None = None
+    """Name of the stage whose numbers of samples, epochs and steps are reported for each
+    condition."""
+    claims: tuple[ClaimEntry, ...] = ()
+    answer: Answer = Answer(kind="table")
+    paper: dict[str, dict[str, Annotated[float, Range(-1e12, 1e12)]]] = field(default_factory=dict)
+    """Published results to show for comparison, nested by factor value and measure."""
+    note: str = ""
+    """A text for the page, below the title."""
+    inconclusive: str = ""
+    """A known reason why the design cannot answer its question. It is printed before the runs, and
+    opens the page in place of all conclusions."""
+    shares: tuple[str, ...] = ()
+    """Folders of other studies whose finished runs are reused where this study needs an identical
+    run."""
+    pipelines: tuple[str, ...] = ()
+    """Folders of pipelines whose finished runs are reused where this study needs an identical
+    run."""
+    retries: Number = 1
+    """How often a run that failed is tried again. Ours: once tells bad luck from a mistake."""
+    at_once: Count = 1
+    """Runs at the same time on this machine."""
+    tune: bool = False
+    """Whether training runs start with the fastest measured speed options. These are measured once
+    for each stage, network and kind of GPU, and those that the study sets are kept."""
+    slurm: dict[str, Any] = field(default_factory=dict)
+    """Options for sbatch, plus ``at_once``, the maximum number of array tasks that run at the same
+    time."""
+    plugins: tuple[str, ...] = ()
+    """Python files that register networks or parts of the objective, for all stages."""
+
+    def arm(self, chosen: str | Mapping[str, str]) -> dict[str, str]:
+        """A value of every factor, in their order.
+
+        Raises:
+            ConfigError: for a factor or a value that is not there.
+        """
+        if isinstance(chosen, str):
+            if len(self.factors) != 1:
+                raise ConfigError(
+                    f"{chosen!r}: ambiguous with several factors; write {{FACTOR: {chosen}}}"
+                )
+            chosen = {next(iter(self.factors)): chosen}
+        for factor, label in chosen.items():
+            known(factor, self.factors, "factor")
+            known(label, self.factors[factor], f"value of factor {factor!r}")
+        first = {factor: next(iter(values)) for factor, values in self.factors.items()}
+        return {name: {**first, **self.baseline, **chosen}[name] for name in self.factors}
+
+    @property
+    def arms(self) -> tuple[Arm, ...]:
+        """All cells, in order."""
+        if self.cells:
+            return tuple(self.arm(cell) for cell in self.cells)
+        products = itertools.product(*self.factors.values())
+        return tuple(dict(zip(self.factors, labels, strict=True)) for labels in products)
+
+    @property
+    def columns(self) -> tuple[Measure, ...]:
+        """All measures, in order."""
+        return tuple(entry.measure(name) for name, entry in self.measures.items())
+
+    @property
+    def scores(self) -> tuple[Measure, ...]:
+        """The measures, without those that only give another one's step 0."""
+        starts = {entry.untrained for entry in self.measures.values()}
+        return tuple(measure for measure in self.columns if measure.name not in starts)
+
+    @property
+    def drawn(self) -> Measure:
+        """The measure of an answer that is more than a table."""
+        return next(measure for measure in self.columns if measure.name == self.answer.y)
+
+    @property
+    def comparisons(self) -> tuple[ClaimEntry, ...]:
+        """All claims, with a value of every factor on both sides."""
+        return tuple(
+            replace(claim, arm=self.arm(claim.arm), against=self.arm(claim.against))
+            for claim in self.claims
+        )
+
+    def sets(self, arm: Arm, stage: str) -> Sets:
+        """What a cell sets in a stage: the stage's own keys, then the factors'."""
+        merged = dict(self.stages[stage].set)
+        for factor, label in arm.items():
+            merged |= self.factors[factor][label].get(stage, {})
+        return merged
+
+    def has_budget(self, stage: str) -> bool:
+        """Whether the steps of a stage follow from FLOPs in any cell."""
+        values = (value for values in self.factors.values() for value in values.values())
+        stated = [self.stages[stage].set, *(value.get(stage, {}) for value in values)]
+        return bool(self.stages[stage].flops or any(sets.get(FLOPS) for sets in stated))
+
+    @property
+    def shared(self) -> tuple[Path, ...]:
+        """Folders of those that it shares runs with; a base may name the study itself."""
+        own = Path(self.folder).resolve()
+        return tuple(Path(other) for other in self.shares if Path(other).resolve() != own)
+
+    @property
+    def read(self) -> tuple[str, ...]:
+        """Stages in which something is read."""
+        readings = [*self.measures.values(), *self.costs.values()]
+        return tuple(dict.fromkeys(reading.stage for reading in readings))
+
+
+def labelled(cell: str | Mapping[str, Any]) -> str | dict[str, str]:
+    """A cell that an override names, with text for the labels that YAML read as numbers."""
+    return cell if isinstance(cell, str) else {f: str(label) for f, label in cell.items()}
+
+
+# --- Validation of a study's file before anything is run.
+
+DATA = ("unique_samples", "epochs", "steps", "videos")
+"""Keys of an outcome's ``data``."""
+MOST_CELLS, MOST_TRIALS = 10_000, 100_000
+"""Cells of a study, and cells times seeds. Ours: hundreds of times those of any shipped study."""
+
+
+def check_study(study: DeclaredStudy) -> None:
+    """Refuse names of what is not there, factors that undo one another, and empty studies.
+
+    Raises:
+        ConfigError: saying where.
+    """
+    if study.laws and not study.factors:  # it is checked again when its laws have become factors
+        _check_stages(study)
+        _check_laws(study)
+        return
+    _check_whole(study)
+    check_size(study, len(study.seeds))
+    _check_stages(study)
+    _check_overlaps(study)
+    _check_questions(study)
+    _check_cells(study)
+
+
+def check_size(study: DeclaredStudy, num_seeds: int) -> None:
+    """Refuse a study that is too large to expand, without expanding it.
+
+    Raises:
+        ConfigError: with its size and the limit.
+    """
+    cells = len(study.cells) or math.prod(map(len, study.factors.values()))
+    if cells > MOST_CELLS:
+        count = f"{cells:,}" if cells < 10**15 else f"about 10^{math.log10(cells):.0f}"
+        raise ConfigError(
+            f"factors: {count} cells, and a study may have {MOST_CELLS:,}; use fewer values, or "
+            "list the combinations to run under `cells`"
+        )
+    if cells * num_seeds > MOST_TRIALS:
+        raise ConfigError(
+            f"seeds: {cells:,} cells x {num_seeds:,} seeds, and a study may have {MOST_TRIALS:,} "
+            "in all; use fewer of either"
+        )
+
+
+@contextmanager
+def _at(where: str) -> Iterator[None]:
+    """Say where it was that something is refused."""
+    try:
+        yield
+    except ConfigError as error:
+        raise ConfigError(f"{where}: {error}") from None
+
+
+def _check_whole(study: DeclaredStudy) -> None:
+    if not (study.stages and study.factors and study.measures and study.seeds):
+        raise ConfigError("a study needs at least one stage, factor, measure and seed")
+    for factor, values in study.factors.items():
+        if not values:
+            raise ConfigError(f"factors.{factor}: has no values")
+
+
+def _check_laws(study: DeclaredStudy) -> None:
+    for name, law in study.laws.items():
+        with _at(f"laws.{name}.stage"):
+            known(law.stage, [n for n, one in study.stages.items() if one.config], "stage")
+        with _at(f"laws.{name}.subset"):
+            known(law.subset, references(study.stages[law.stage].set), "stage that it reads")
+
+
+def _check_stages(study: DeclaredStudy) -> None:
+    """Every stage that is named is there."""
+    for name, entry in study.stages.items():
+        if not name.isidentifier():
+            raise ConfigError(f"stages.{name}: a name has letters, digits and _, got {name!r}")
+        with _at(f"stages.{name}.set"):
+            _check_keys(study, entry, entry.set)
+            for other in references(entry.set):
+                known(other, study.stages, "stage")
+        with _at(f"stages.{name}.after"):
+            for other in entry.after:
+                known(other, study.stages, "stage")
+        with _at(f"stages.{name}.sweep.by"):
+            for factor in (entry.sweep and entry.sweep.by) or ():
+                known(factor, study.factors, "factor")
+    for size, changes in study.sizes.items():
+        with _at(f"sizes.{size}"):
+            if not study.variables:
+                raise ConfigError("needs `variables`, such as variables: {size: full}")
+            for stage, keys in changes.items():
+                known(stage, study.stages, "stage")
+                _check_keys(study, study.stages[stage], keys)
+    for factor, values in study.factors.items():
+        for label, changes in values.items():
+            with _at(f"factors.{factor}.{label}"):
+                for stage, keys in changes.items():
+                    for named in (stage, *references(keys)):
+                        known(named, study.stages, "stage")
+                    _check_keys(study, study.stages[stage], keys)
+
+
+def _check_keys(study: DeclaredStudy, entry: StageEntry, keys: Sets) -> None:
+    """Folder and seed are the study's to set; budgets and borrowed rates can be worked out."""
+    for key, value in keys.items():
+        if key == FLOPS and entry.config:
+            budget_of(value)
+        if key == RATE_OF and entry.config and value is not None:
+            if entry.sweep is None or not isinstance(value, str | dict):
+                raise ConfigError(f"{key}: names a cell, as a claim does, in a stage with `sweep`")
+            with _at(key):
+                study.arm(labelled(value))
+        if key == "run":
+            raise ConfigError("run: a study names its runs' folders itself")
+        if key == "seed" and entry.seeded:
+            raise ConfigError(
+                "seed: is one of the study's `seeds`; a stage that is `common` to all has its own"
+            )
+
+
+def _check_overlaps(study: DeclaredStudy) -> None:
+    """Two factors may not set one key, nor a key and a part of it: a cell would have only one."""
+    for one, other in itertools.combinations(study.factors, 2):
+        for (stage, key), (stage_too, key_too) in itertools.product(
+            _touched(study, one), _touched(study, other)
+        ):
+            if stage == stage_too and _overlap(key, key_too):
+                raise ConfigError(
+                    f"factors {one!r} and {other!r} both set {key} of stage {stage!r}; a cell "
+                    "would have only one of them"
+                )
+
+
+def _touched(study: DeclaredStudy, factor: str) -> list[tuple[str, str]]:
+    """Stages and their keys that the values of a factor set, each once."""
+    values = study.factors[factor].values()
+    found = ((stage, key) for value in values for stage, keys in value.items() for key in keys)
+    return list(dict.fromkeys(found))
+
+
+def _overlap(one: str, other: str) -> bool:
+    return f"{one}.".startswith(f"{other}.") or f"{other}.".startswith(f"{one}.")
+
+
+def _check_questions(study: DeclaredStudy) -> None:
+    """What is read, claimed and drawn is there."""
+    with _at("baseline"):
+        study.arm(study.baseline)
+    for what, readings in (("measures", study.measures), ("costs", study.costs)):
+        for name, reading in readings.items():
+            with _at(f"{what}.{name}.stage"):
+                known(reading.stage, study.stages, "stage")
+    for name, measure in study.measures.items():
+        if measure.untrained is not None:
+            with _at(f"measures.{name}.untrained"):
+                known(measure.untrained, study.measures, "measure")
+    if study.data is not None:
+        with _at("data"):
+            known(study.data, study.stages, "stage")
+    for number, claim in enumerate(study.claims):
+        with _at(f"claims[{number}]"):
+            _check_claim(study, claim)
+    with _at("answer"):
+        _check_answer(study)
+
+
+def _check_claim(study: DeclaredStudy, claim: ClaimEntry) -> None:
+    known(claim.measure, study.measures, "measure")
+    if claim.over:
+        _check_over(study, claim)
+    if study.arm(claim.arm) == study.arm(claim.against):
+        raise ConfigError(
+            f"compares {arm_name(study.arm(claim.arm))!r} with itself; `against` is the baseline "
+            "unless the claim names another"
+        )
+    _check_sides(study, claim)
+
+
+def _check_sides(study: DeclaredStudy, claim: ClaimEntry) -> None:
+    """Refuse a claim unless the study runs both of its sides, at each value it is asked over."""
+    cells = [arm_name(arm) for arm in study.arms]
+    places = [{claim.over: value} for value in study.factors[claim.over]] if claim.over else [{}]
+    for where in ("arm", "against"):
+        with _at(where):
+            for place in places:
+                known(arm_name({**study.arm(getattr(claim, where)), **place}), cells, "cell")
+
+
+def _check_over(study: DeclaredStudy, claim: ClaimEntry) -> None:
+    known(claim.over, study.factors, "factor")
+    for where in ("arm", "against"):
+        chosen = getattr(claim, where)
+        if isinstance(chosen, str) or claim.over in chosen:
+            raise ConfigError(
+                f"{where}: cannot choose a value of {claim.over!r}, because `over` pools all of "
+                "them; write it as {FACTOR: VALUE} with another factor, or remove `over`"
+            )
+
+
+def _check_answer(study: DeclaredStudy) -> None:
+    """What is drawn is there, and a law is of one factor's values."""
+    answer = study.answer
+    if answer.y or answer.kind != "table":
+        known(answer.y, study.measures, "measure")
+    if answer.by:
+        known(answer.by, study.factors, "factor")
+    if answer.summary and not answer.y:
+        raise ConfigError("summary: needs a measure to plot; name it as y")
+    if answer.doubling and not (answer.kind == "scaling" and answer.summary):
+        raise ConfigError("doubling: is part of a law's summary; set kind: scaling, summary: true")
+    for curve in answer.targets:
+        known(curve, filter(None, dict.fromkeys(map(answer.curve_of, study.arms))), "curve")
+    costs = (*study.costs, "seconds", "flops")
+    if answer.kind == "pareto" and answer.x:  # without it, all known costs are drawn
+        known(answer.x, costs, "cost")
+    if answer.kind == "correlation":
+        known(answer.x, study.measures, "measure")
+    if answer.curves:
+        if answer.kind != "benchmark":
+            raise ConfigError("curves: only a benchmark has them; set kind: benchmark, or use by")
+        known(answer.x, (*DATA, *costs), "size")
+        cells = list(itertools.chain(*answer.curves.values()))
+        for cell in cells:
+            known(cell, map(arm_name, study.arms), "cell")
+            if cells.count(cell) > 1:
+                raise ConfigError(f"curves: {cell!r} is listed twice; put it on one curve")
+    if answer.kind == "scaling":
+        known(answer.x, (*DATA, *costs), "size")
+        varying = [f for f in study.factors if len({arm[f] for arm in study.arms}) > 1]
+        sizes = [factor for factor in varying if factor != answer.by]
+        if len(sizes) > 1:
+            raise ConfigError(
+                f"by: a law needs the sizes of one factor, but {' and '.join(map(repr, sizes))} "
+                "would make one curve; name one of them"
+            )
+
+
+def _check_cells(study: DeclaredStudy) -> None:
+    """No two cells have one file, and the paper's figures are of cells."""
+    for number, cell in enumerate(study.cells):
+        with _at(f"cells[{number}]"):
+            study.arm(cell)
+    files: dict[str, str] = {}
+    for arm in study.arms:
+        name = arm_name(arm)
+        other = files.setdefault(plain_name(name), name)
+        if other != name:
+            raise ConfigError(
+                f"cells {other!r} and {name!r} would share the file {plain_name(name)}; rename a "
+                "value"
+            )
+    if len(files) < len(study.arms):
+        raise ConfigError("cells: a cell is listed twice")
+    for name in study.paper:
+        with _at("paper"):
+            known(name, files.values(), "cell")
+
+
+# --- Reading a study's file: stages, factors, measures and claims.
+#     stages:
+#       images: {config: configs/cnn/image_pretrain.yaml}
+#       vae: {config: configs/cnn/predictive.yaml, set: {init: $images}}
+#       ...
+#     factors:
+#       dropping:
+#         none: {vae: {objective.max_drop_ratio: 0.0}}
+#         all: {}
+#     measures:
+#       psnr: {stage: rebuilt, value: psnr}
+#       gfvd: {stage: generated, value: fvd}
+# ``$images`` is the run folder of stage ``images``, and makes ``vae`` wait for it. A stage may be a
+# ``command`` of pvvae, in which ``{run}`` is its folder and any key of its ``set`` may stand. A
+# study that ``extends`` another gives up a key of it by null: ``costs: null``.
+
+MADE_BY_LAWS = ("factors", "cells", "measures", "claims", "answer")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Study(DeclaredStudy):
+    """A study whose file holds together."""
+
+    def __post_init__(self) -> None:
+        check_study(self)
+
+
+def read_study(
+    path: Path,
+    overrides: Sequence[str] = (),
+    *,
+    adapted: bool = False,
+    size: str | None = None,
+    on_balls: bool = False,
+) -> Study:
+    """A study's file; nothing of what it names is opened.
+
+    ``adapted`` applies ``with_variables``, and ``size`` its entry of ``with_size``. ``on_balls``
+    applies ``with_balls`` instead of that entry, if the file has it.
+
+    Raises:
+        ConfigError: for anything wrong with it.
+    """
+    data = codec.read_yaml(path)
+    if adapted:
+        data = _merged(data, data.get("with_variables"))
+    if on_balls and data.get("with_balls"):
+        data = _merged(data, data["with_balls"])
+    elif isinstance(by_size := data.get("with_size"), Mapping):
+        data = _merged(data, by_size.get(size))
+    wanted = codec.apply_overrides(data, overrides).get("include") or []
+    for name in map(str, wanted if isinstance(wanted, list) else [wanted]):
+        parts = codec.decode(dict[str, Any], data.get("optional") or {}, f"{path}: optional")
+        if name not in parts:
+            remedy = f"choose from {', '.join(parts)}" if parts else "leave it out"
+            raise ConfigError(f"{path}: include: there is no optional part {name!r}; {remedy}")
+        data = _merged(data, parts[name])
+    if data.get("added"):
+        data = _merged(data, codec.apply_overrides(data, overrides).get("added"))
+    data = codec.apply_overrides(data, overrides)
+    data["laws"] = _without_nulls(data.get("laws"), 1)
+    if data.get("laws") and any(data.get(key) for key in MADE_BY_LAWS):
+        raise ConfigError(f"{path}: laws: make their own {', '.join(MADE_BY_LAWS)}; remove those")
+    if "factors" not in data and not data.get("laws"):
+        raise ConfigError(f"{path}: not a study: it has no factors; see configs/studies")
+    try:
+        # null is absent: a study can give up what the one that it extends has.
+        return codec.decode(Study, {key: v for key, v in data.items() if v is not None})
+    except ConfigError as error:
+        raise ConfigError(f"{path}: {error}") from None
+
+
+def _merged(data: dict[str, Any], changes: Any) -> dict[str, Any]:
+    if not isinstance(changes, Mapping):
+        return data
+    merged = codec.merge(data, changes)
+    depths = {"stages": 1, "measures": 1, "costs": 1, "slurm": 1, "factors": 3}
+    return {key: _without_nulls(value, depths.get(key, 0)) for key, value in merged.items()}
+
+
+def _without_nulls(value: Any, depth: int) -> Any:
+    if not (depth and isinstance(value, Mapping)):
+        return value
+    return {k: _without_nulls(part, depth - 1) for k, part in value.items() if part is not None}

@@ -1,0 +1,35 @@
+import numpy as np
+import pytest
+import torch
+from scipy.ndimage import gaussian_filter
+
+from pvvae.workflows.evaluate.futures import predicted_flow_errors, predicted_motion
+
+SEEN = 5
+
+
+def panning():
+    texture = gaussian_filter(np.random.default_rng(0).standard_normal((3, 64, 96)), (0, 2, 2))
+    frames = [texture[:, :, t : t + 64] for t in range(17)]
+    return torch.tensor(np.stack(frames, axis=1)[None] / abs(texture).max()).float()
+
+
+def score(predicted, x):
+    row = predicted_flow_errors(predicted, x, seen=SEEN)
+    return predicted_motion([row], seed=0)["predicted_motion_explained"]
+
+
+def test_a_blur_lowers_the_error_but_explains_no_motion():
+    x = panning()
+    frozen = x[:, :, SEEN - 1 : SEEN].expand_as(x)
+    blurred = torch.tensor(gaussian_filter(frozen.numpy(), (0, 0, 0, 6, 6)))
+    errors = [(made - x)[:, :, SEEN:].square().mean() for made in (blurred, frozen)]
+    assert errors[0] < 0.7 * errors[1]
+    assert score(blurred, x).value == pytest.approx(0, abs=0.01)
+    assert "hardly predicts motion" in score(blurred, x).note
+    assert (score(x, x).value, score(x, x).note) == (1, None)
+
+
+def test_too_few_predicted_frames_give_no_score():
+    x = panning()[:, :, :9]
+    assert predicted_motion([predicted_flow_errors(x, x, seen=SEEN)], seed=0) == {}
