@@ -25,7 +25,9 @@ GROUPS = {
     "compare": ("study", "evaluate", "metrics", "compare", "analyze", "probe"),
     "check a machine": ("plan", "dry_run", "doctor", "bench", "weights", "completion"),
 }
-"""Modules of ``launchers.commands``, under the headings of the help."""
+"""The commands under each heading of the help."""
+FOLDERS = dict(zip(GROUPS, ("training", "using", "comparing", "checking"), strict=True))
+"""The folder of ``launchers/commands`` that has a module for each command of a heading."""
 COMMANDS = tuple(name for names in GROUPS.values() for name in names)
 
 START = """\
@@ -139,9 +141,10 @@ def parser() -> Parser:
     commands = whole.add_subparsers(
         required=True, metavar="COMMAND", parser_class=Parser, prog="pvvae"
     )
-    for name in COMMANDS:
-        # By name: some commands give others, and must be able to import this file.
-        importlib.import_module(f"launchers.commands.{name}").add(commands)
+    for group, names in GROUPS.items():
+        for name in names:
+            # They are imported by name because some run other commands, and so import this file.
+            importlib.import_module(f"launchers.commands.{FOLDERS[group]}.{name}").add(commands)
     summaries = {choice.dest: choice.help for choice in commands._choices_actions}
     whole.usage = "pvvae [-h] [--version] COMMAND ..."
     whole.epilog = "".join(_listed(group, summaries) for group in GROUPS)

@@ -19,14 +19,15 @@ from typing import Any
 
 from arch.ranges import Positive
 from launchers.arguments import number
-from launchers.machines.allocation import count_step_gpus, processes_per_node, settle_allocation
-from launchers.machines.job_ends import NOTES, noting_end
-from launchers.machines.local import UNFINISHED, exit_status
-from launchers.machines.nodes import (
+from launchers.jobs.local import UNFINISHED, exit_status
+from launchers.shipped_configs import config_named
+from launchers.slurm.client import amounts_in, hostnames, job_fields, node_names, patiently, told
+from launchers.slurm.nodes import (
     LAUNCH,
     MOST_EXCLUDED,
     REPEATED,
     avoided,
+    count_step_gpus,
     examine_nodes,
     exclude,
     failed_first,
@@ -34,20 +35,12 @@ from launchers.machines.nodes import (
     node_environment,
     not_yet_avoided,
     note_failed,
+    processes_per_node,
+    settle_allocation,
     step_environment,
 )
-from launchers.machines.queue import DESK, claim, queued_jobs
-from launchers.machines.shipped_configs import config_named
-from launchers.slurm_client import (
-    amounts_in,
-    hostnames,
-    job_fields,
-    node_names,
-    patiently,
-    told,
-)
-from launchers.studies.array_task import ArrayTask, read_array_task
-from launchers.studies.attempt import MISTAKE
+from launchers.slurm.queue import DESK, NOTES, claim, noting_end, queued_jobs
+from launchers.studies.attempt import MISTAKE, ArrayTask, read_array_task
 from launchers.tuning.group import Group
 from pvvae.accelerator import VISIBLE, refusing_old_driver, settle_accelerator
 from pvvae.config import read_overrides
@@ -98,7 +91,7 @@ def main(words: Sequence[str] | None = None) -> int:
 
 
 def _measure(arguments: argparse.Namespace) -> int:
-    from launchers.tuning.overrides_file import measure_into_file
+    from launchers.tuning.choice import measure_into_file
 
     _id()
     nodes = _nodes()

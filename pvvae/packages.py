@@ -12,7 +12,7 @@ from pathlib import Path
 
 HOME = Path(__file__).absolute().parents[1]
 SIBLINGS = ("arch", "stages", "launchers")
-PINNING = ("pvvae.launch", "launchers.__main__", "pvvae.utf8")
+PINNING = ("pvvae.launch", "launchers.__main__", "stages.__main__", "pvvae.utf8")
 """Modules that are imported before :func:`pin` is called, and do not need ``arch`` until then."""
 
 
@@ -31,7 +31,11 @@ class ClashGuard:
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
         """Raise an ImportError if ``arch`` is not ours."""
-        if self._passed or not name.startswith(("pvvae.", "launchers.")) or name in PINNING:
+        if (
+            self._passed
+            or not name.startswith(("pvvae.", "stages.", "launchers."))
+            or name in PINNING
+        ):
             return None
         if problem := _overwritten("arch") or _shadowed("arch"):
             raise ImportError(problem)

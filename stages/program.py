@@ -38,8 +38,14 @@ LIKE = "like"
 
 def names() -> tuple[str, ...]:
     """The project's stages, by file name."""
-    found = (module.name for module in pkgutil.iter_modules(stages.__path__))
-    return tuple(name for name in found if name not in _NOT_STAGES)
+    return tuple(sorted(_modules()))
+
+
+def _modules() -> dict[str, str]:
+    """The module of each of the project's stages, which may lie in a subfolder."""
+    found = (one.name for one in pkgutil.walk_packages(stages.__path__, "stages.") if not one.ispkg)
+    by_name = {module.rpartition(".")[2]: module for module in found}
+    return {name: module for name, module in by_name.items() if name not in _NOT_STAGES}
 
 
 def load(path: Path, overrides: Sequence[str]) -> tuple[Callable[[Any], None], Any]:
@@ -220,7 +226,7 @@ def resolved(config: Any) -> dict[str, Any]:
 
 def config_class(name: str) -> type[Any]:
     """The config class of a stage, by the stage's name."""
-    config: type[Any] = importlib.import_module(f"stages.{name}").Config
+    config: type[Any] = importlib.import_module(_modules()[name]).Config
     return config
 
 
@@ -237,7 +243,7 @@ def stage_module(plain: Mapping[str, Any], path: Path) -> ModuleType:
         ConfigError: if there is no such stage, or a plugin cannot be imported.
     """
     name, plugins = str(plain.get("stage")), plain.get("plugins") or ()
-    shipped = importlib.import_module(f"stages.{name}") if name in names() else None
+    shipped = importlib.import_module(_modules()[name]) if name in names() else None
     codec.load_plugins(plain)
     own = next((Path(one) for one in plugins if Path(one).stem == name), None)
     module = None if own is None else load_plugin(own)

@@ -2,7 +2,7 @@
 
 import functools
 
-from launchers.commands.configs import runnable_configs
+from launchers.commands.training.configs import runnable_configs
 from launchers.studies.request import read
 from pvvae import config as codec
 from pvvae.config.codec import ROOT

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 import yaml
 
-from launchers.commands.configs import runnable_configs
+from launchers.commands.training.configs import runnable_configs
 from launchers.recipe.overfit import JUDGED
 from launchers.tables.generation import GenerationTable
 from launchers.tables.reconstruction import ReconstructionTable

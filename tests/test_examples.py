@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from launchers import cli
-from launchers.commands.configs import FEATURED
-from launchers.machines.command import StageCommand
-from launchers.machines.pipeline import read_pipeline
-from launchers.machines.shipped_configs import successor
+from launchers.commands.training.configs import FEATURED
+from launchers.jobs.command import StageCommand
+from launchers.pipelines.pipeline import read_pipeline
+from launchers.shipped_configs import successor
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.pretrained.box import open_box, shipped_folders

@@ -84,7 +84,9 @@ def test_the_code_that_runs_and_reads_stages_knows_none_by_its_name() -> None:
     names |= {"evaluate_", "measure_", "show_"}
     found = set()
     for path, tree in sources().items():
-        if str(path).startswith(("pvvae/", "launchers/machines/")):
+        if str(path).startswith(
+            ("pvvae/", "launchers/jobs/", "launchers/slurm/", "launchers/pipelines/")
+        ):
             for node in ast.walk(tree):
                 is_name = isinstance(node, ast.Constant) and node.value in names
                 text = ast.unparse(node) if isinstance(node, ast.Compare) else ""

@@ -35,7 +35,7 @@ CHECK_THEN_RUN = """
 import os, urllib.request
 from contextlib import suppress
 from arch.peers.diffusers import ImageVAEConfig
-from launchers.machines.hub_models import hub_problems
+from launchers.pipelines.problems import hub_problems
 from pvvae.pretrained.box import located
 from pvvae.pretrained.text_encoder import TextConfig, TextEncoder, encoder_size
 

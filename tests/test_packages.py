@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from launchers import cli
-from launchers.commands.configs import runnable_configs
-from launchers.machines.pipeline import read_pipeline
+from launchers.commands.training.configs import runnable_configs
+from launchers.pipelines.pipeline import read_pipeline
 from pvvae import __version__
 from pvvae.data.video.video import write_video
 from pvvae.run.folder import read_metrics
@@ -155,7 +155,7 @@ def test_a_former_path_can_be_the_first_import(tmp_path):
 
 def test_the_launcher_of_one_process_imports_no_torch(tmp_path):
     code = (
-        "import sys; from launchers import cli; from launchers.machines import single; "
+        "import sys; from launchers import cli; from launchers.jobs import single; "
         "single.run_command = lambda line: 0; "
         "print(cli.main('train configs/own/cpu.yaml --processes 1'.split()), "
         "'torch' in sys.modules)"

@@ -1,7 +1,6 @@
 """Every numeric key of every config has a declared range, and nonsense is refused by its path."""
 
 import dataclasses
-import importlib
 import math
 from collections.abc import Iterator
 from pathlib import Path
@@ -48,8 +47,12 @@ ZERO = {
 }
 """Keys of which 0 means something in every class that has them, but for those in ``NEEDED``."""
 NEEDED = {"ViTConfig.encoder_blocks", "ViTConfig.decoder_blocks", "HeldOutConfig.clips"}
-NEEDED |= {"SceneSet.clips", "SampleFVDConfig.known", "stages.evaluate_continuation.Config.known"}
-NEEDED |= {"stages.evaluate_effect.Config.known", "stages.extract_latents.Config.known"}
+NEEDED |= {
+    "SceneSet.clips",
+    "SampleFVDConfig.known",
+    "stages.evaluations.evaluate_continuation.Config.known",
+}
+NEEDED |= {"stages.evaluations.evaluate_effect.Config.known", "stages.extract_latents.Config.known"}
 NEEDED |= {"RAEConfig.encoder_blocks", "RAEConfig.decoder_blocks"}
 FIRST = {"SampleFVDConfig.num", "SpeedConfig.warmup", "SampleFigure.frames"}
 FIRST |= {"MixtureConfig.weights", "LocalCorrelationConfig.threshold"}
@@ -84,7 +87,7 @@ def reached(config: type[Any], seen: dict[type[Any], None]) -> dict[type[Any], N
 def everything() -> list[type[Any]]:
     found: dict[type[Any], None] = {}
     for stage in program.names():
-        reached(importlib.import_module(f"stages.{stage}").Config, found)
+        reached(program.config_class(stage), found)
     for family in registry.families():
         for name in registry.names(family):
             reached(registry.lookup(family, name), found)

@@ -20,8 +20,8 @@ import torch
 from arch.interop.packages import import_torchvision
 from launchers import cli
 from launchers.cli import parse
-from launchers.machines import local
-from launchers.machines.pipeline import read_pipeline
+from launchers.jobs import local
+from launchers.pipelines.pipeline import read_pipeline
 from pvvae.pretrained.runs import vae_config
 from pvvae.vae.config import VAETrainingConfig
 from stages import program

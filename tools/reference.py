@@ -25,8 +25,8 @@ from typing import Any, get_args, get_origin, get_type_hints
 
 from arch import registry
 from launchers import cli
-from launchers.machines.pipeline import PipelineFile
-from launchers.machines.shipped_configs import config_named
+from launchers.pipelines.pipeline import PipelineFile
+from launchers.shipped_configs import config_named
 from launchers.tables.generation import GenerationTable
 from launchers.tables.reconstruction import ReconstructionTable
 from pvvae.workflows.study.spec.study import Study

@@ -1,12 +1,15 @@
-"""``optimizer=NAME``: another optimizer for the VAE and Latte. The discriminator keeps AdamW."""
+"""The variables ``optimizer=`` and ``recipe=fast``, which change how the networks are trained."""
 
 from collections.abc import Mapping
 from typing import Any
 
 from arch import registry
+from launchers.recipe.clip_keys import buckets
 from launchers.recipe.keys import Stage
 from launchers.recipe.sizes import Size
 from pvvae.errors import ConfigError
+
+# --- ``optimizer=NAME``: another optimizer for the VAE and Latte. The discriminator keeps AdamW.
 
 PAPERS = "adamw"
 
@@ -53,3 +56,36 @@ def with_optimizer(stage: Stage, name: str, size: Size, keys: Mapping[str, Any])
     width = network_width(stage.plain)
     rate = {"optimizer.lr": "auto"} if width and optimizer.rate_at_width(width) else {}
     return stage.with_sets({"optimizer.name": name} | rate)
+
+
+# --- ``recipe=fast``: savings that change the numbers, but not the steps or the clips.
+
+LPIPS_FRAMES = 4
+"""Frames of a clip that LPIPS compares. Ours: each of 17 frames is in about every fourth step."""
+
+
+def with_cheaper_pixels(stage: Stage) -> Stage:
+    """A VAE's stage with LPIPS in bf16 and on a few frames, and a loader that keeps up with it."""
+    if not buckets(stage):
+        return stage
+    sets: dict[str, Any] = {"objective.lpips_precision": "bf16", "data.resize": "swscale"}
+    has_videos = any(bucket["frames"] > 1 for bucket in buckets(stage))
+    if has_videos and stage.plain.get("objective", {}).get("lpips_frames") is None:
+        sets["objective.lpips_frames"] = LPIPS_FRAMES
+    return stage.with_sets(sets)
+
+
+def with_larger_slots(stage: Stage, gpus: Mapping[str, int]) -> Stage:
+    """Merge the stage's micro-batches until each of its ``gpus`` has one, if they divide evenly."""
+    if stage.kind not in gpus:
+        return stage
+    config = stage.load()
+    slots = config.data.slots if buckets(stage) else config.slots
+    fewer, rest = divmod(gpus[stage.kind], config.sequence_parallel)
+    if rest or slots <= fewer or slots % fewer:
+        return stage
+    sets: dict[str, Any] = {"slots": fewer}
+    if buckets(stage):
+        larger = [{**one, "batch": one["batch"] * slots // fewer} for one in buckets(stage)]
+        sets = {"data.slots": fewer, "data.buckets": larger}
+    return stage.with_sets(sets)

@@ -13,8 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from launchers import cli
-from launchers.recipe.listing import list_sources
-from launchers.recipe.prepared import prepared_elsewhere
+from launchers.recipe.prepared import list_sources, prepared_elsewhere
 from pvvae.addresses import is_remote
 from pvvae.data.shards.index import PACKED_INDEX, ShardIndex
 from pvvae.errors import ConfigError

@@ -1,5 +1,6 @@
 """From variables such as ``videos=`` and ``size=`` to the overrides of each stage."""
 
+import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -9,13 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from launchers.recipe import balls, clip_keys
-from launchers.recipe.camera import CAMERA_MOTION, camera_sets
-from launchers.recipe.fast import with_cheaper_pixels, with_larger_slots
-from launchers.recipe.keys import Stage, check_values, keys_for, with_keys
-from launchers.recipe.latent import LATENT, check_latents, latent_label, read_latent, with_latent
-from launchers.recipe.optimizer import chosen_optimizer, rates_of_another, with_optimizer
-from launchers.recipe.own_data import OwnData
-from launchers.recipe.resolutions import (
+from launchers.recipe.clip_keys import (
     RESOLUTION,
     as_variable,
     clip_resolutions,
@@ -29,8 +24,27 @@ from launchers.recipe.resolutions import (
     with_resolution,
     without_unfilled,
 )
-from launchers.recipe.sizes import LADDER, MOST_GPUS, Size, read_size, size_label
+from launchers.recipe.keys import Stage, check_values, keys_for, with_keys
+from launchers.recipe.latent import LATENT, check_latents, latent_label, read_latent, with_latent
+from launchers.recipe.optimizer import (
+    chosen_optimizer,
+    rates_of_another,
+    with_cheaper_pixels,
+    with_larger_slots,
+    with_optimizer,
+)
+from launchers.recipe.own_data import OwnData
+from launchers.recipe.sizes import (
+    CAMERA_MOTION,
+    LADDER,
+    MOST_GPUS,
+    Size,
+    camera_sets,
+    read_size,
+    size_label,
+)
 from pvvae import config as codec
+from pvvae.config import read_overrides
 from pvvae.config.codec import ROOT, find_config
 from pvvae.config.overrides import dotted
 from pvvae.data.video.crops import ENLARGEMENT
@@ -40,6 +54,7 @@ from stages import program
 
 if TYPE_CHECKING:
     from arch.interface import Backbone, BackboneConfig
+
 
 VARIABLES = (
     "videos", "images", "size", "backbone", LATENT, RESOLUTION, "text", "recipe", "optimizer",
@@ -476,3 +491,26 @@ def _with_channels(stage: Stage, channels: int, recipe: Recipe) -> Stage:
     if denoiser.get("latent_channels") == channels:
         return stage
     return stage.with_sets({"denoiser.latent_channels": channels})
+
+
+# --- The words of a pipeline's or study's command line that are meant for its recipe.
+
+
+@dataclass(frozen=True)
+class RecipeRequest:
+    """Variables such as ``videos=`` and ``size=``, and keys of the stages."""
+
+    variables: dict[str, str]
+    """Text as typed, not YAML: a folder may be called "2024" or "a: b"."""
+    keys: dict[str, Any]
+
+    @classmethod
+    def read(cls, words: Sequence[str], *, also: Sequence[str] = ()) -> "RecipeRequest":
+        """Sort ``name=value`` words; ``also`` names further variables."""
+        pairs = [word.partition("=") for word in words]
+        variables = {
+            name: os.path.expanduser(value)
+            for name, equals, value in pairs
+            if equals and (is_variable(name, value) or name in also)
+        }
+        return cls(variables, read_overrides(["".join(p) for p in pairs if p[0] not in variables]))

@@ -6,10 +6,10 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
-from launchers.machines.command import ConsoleCommand, StageCommand, typed
-from launchers.machines.job_graph import Graph, Job, command_job, writers_among
-from launchers.machines.job_states import by_progress
-from launchers.studies.array_task import array_task
+from launchers.jobs.command import ConsoleCommand, StageCommand, typed
+from launchers.jobs.graph import Graph, Job, command_job, writers_among
+from launchers.pipelines.states import by_progress
+from launchers.studies.attempt import array_task
 from launchers.studies.request import StudyRequest
 from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError

@@ -3,12 +3,11 @@
 import sys
 import time
 
-from launchers.machines.job_runner import Runner
+from launchers.jobs.runner import Runner
 from launchers.studies.attempt import ENDED, MISTAKE, Ended, attempt, machine
-from launchers.studies.flops import TrainingFlops
 from launchers.studies.jobs import StudyGraph
 from launchers.studies.request import StudyRequest
-from launchers.studies.show import estimate
+from launchers.studies.show import TrainingFlops, estimate
 from pvvae.errors import ConfigError
 from pvvae.run.processes import lock_folder
 from pvvae.workflows.study.runs.gathering import settle

@@ -1,26 +1,38 @@
 """A study's file, read and expanded: every config decoded by its stage, nothing run yet."""
 
 import itertools
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from launchers.machines.command import Command, ConsoleCommand, StageCommand, typed
-from launchers.machines.skip_unreadable import skipping_unreadable, take_skip_unreadable
-from launchers.studies.cell_sets import ADAMW, BUDGETS, CellSets, optimizer_names
-from launchers.studies.pipeline_runs import PipelineRuns
-from launchers.studies.resolver import Resolver, command_words, config_path
-from launchers.studies.words import has_variables
+from launchers.jobs.command import Command, ConsoleCommand, StageCommand, typed
+from launchers.pipelines.annotations import skipping_unreadable, take_skip_unreadable
+from launchers.studies.resolver import (
+    ADAMW,
+    BUDGETS,
+    CellSets,
+    Resolver,
+    as_in_study,
+    command_words,
+    config_path,
+    optimizer_names,
+)
+from launchers.studies.variables import has_variables
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.data.latents.clip_timing import comparable_sets
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.metrics.score_catalog import PLUGIN_PREFIX
+from pvvae.run.completeness import lost_weights
 from pvvae.run.data_seen import value_at
-from pvvae.run.declarations import interface_of
+from pvvae.run.declarations import interface_of, read_provenance
+from pvvae.run.folder import is_finished, read_config
+from pvvae.run.outdated import changes_under
+from pvvae.run.resume import MIGRATED, bound
+from pvvae.workflows.plan.measured import is_option
 from pvvae.workflows.study.outcomes import read_outcomes
 from pvvae.workflows.study.runs.journal import Journal, stored_choice
 from pvvae.workflows.study.spec.entries import CONFIG, referred
@@ -35,6 +47,43 @@ from pvvae.workflows.study.spec.expansion import (
 from pvvae.workflows.study.spec.law_study import LawStudy
 from pvvae.workflows.study.spec.study import Study, read_study
 from pvvae.workflows.study.spec.variations import RATE, with_sweep_stages
+
+# --- Finished runs of pipelines, which a study takes in place of equal runs of its own.
+
+
+class PipelineRuns:
+    """The finished runs that lie directly in some folders."""
+
+    def __init__(self, folders: Iterable[str]) -> None:
+        self._runs: dict[Path, Mapping[str, Any]] = {}
+        for path in sorted(p for folder in folders for p in Path(folder).glob("*/config.yaml")):
+            with suppress(ConfigError):  # a run that cannot be decoded matches nothing
+                if is_finished(run := path.parent) and MIGRATED not in read_provenance(run):
+                    self._runs[run] = as_in_study(read_config(run), path)
+
+    def find(self, plain: Mapping[str, Any]) -> Path | None:
+        """A complete, up-to-date run with this config, seed and inputs, if there is one."""
+        for folder, stored in self._runs.items():
+            if (
+                _is_equal(plain, stored)
+                and (stored.get("controls") or not plain.get("controls"))
+                and not lost_weights(folder)
+                and not changes_under(folder, scored=True)
+            ):
+                return folder
+        return None
+
+
+def _is_equal(plain: Mapping[str, Any], stored: Mapping[str, Any]) -> bool:
+    if "denoiser" in plain and "denoiser" in stored:  # a study leaves some keys to the latents
+        left = {"latent_channels", "groups", "num_classes"} - plain["denoiser"].keys()
+        denoiser = {key: value for key, value in stored["denoiser"].items() if key not in left}
+        stored = {**stored, "denoiser": denoiser}
+    found = codec.differences(bound(stored), bound(plain))
+    return all(stored.get("tuning") and is_option(line.partition(": ")[0]) for line in found)
+
+
+# --- A study's file, read and expanded: every config decoded by its stage, nothing run yet.
 
 COMMANDS_WITH_RESULTS = ("pvvae probe ",)
 """Prefixes of the commands that write results.json."""
@@ -243,7 +292,7 @@ def _read(
     study = replace(study, count_optimizer=sets_of.count_optimizer, note=note)
     cells = _chosen([c for c in whole.cells if c.seed in chosen], only)
     if isinstance(study, LawStudy):
-        from launchers.studies.withheld import cells_to_run, missing_forecasts
+        from launchers.studies.laws import cells_to_run, missing_forecasts
 
         cells = cells_to_run(study, cells)
         problems += missing_forecasts(study, cells)

@@ -1,19 +1,45 @@
-"""Resolving the configs and commands of a study's stages under each cell's overrides."""
+"""Resolving the configs of a study's stages under the overrides of each cell."""
 
+import difflib
+import hashlib
 import io
+import json
+import re
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import redirect_stdout
 from pathlib import Path
 from typing import Any
 
 from launchers import cli
-from launchers.machines.shipped_configs import config_named
+from launchers.shipped_configs import config_named
 from pvvae import config as codec
-from pvvae.errors import ConfigError
-from pvvae.workflows.study.spec.entries import CONFIG, Sets, StageEntry
+from pvvae import formats
+from pvvae.config.reading import read_object
+from pvvae.errors import ConfigError, quoted
+from pvvae.run.declarations import interface_of
+from pvvae.run.interface import NETWORKS
+from pvvae.workflows.study.outcomes import Arm, arm_name
+from pvvae.workflows.study.spec.entries import (
+    BASELINE,
+    CONFIG,
+    FLOPS,
+    RATE_OF,
+    Sets,
+    StageEntry,
+    budget_of,
+    references,
+)
 from pvvae.workflows.study.spec.expansion import ASSUMED, without_added_defaults
 from pvvae.workflows.study.spec.study import Study
+from pvvae.workflows.study.spec.variations import (
+    at_length,
+    near_width,
+    validation_interval,
+    width_of,
+)
+
+# --- Resolving the configs and commands of a study's stages under each cell's overrides.
 
 
 def config_path(entry: StageEntry, sets: Sets) -> Path:
@@ -106,3 +132,195 @@ class Resolver:
             raise ConfigError(
                 f"command: {entry.command!r} asks for help and runs nothing"
             ) from None
+
+
+# --- The overrides of each cell in each stage, with relative values and FLOP budgets resolved.
+
+RELATIVE = re.compile(r"\{(?:(?P<times>\d*\.?\d+) *\* *|(?=\w+\.))(?P<key>[A-Za-z_][\w.]*)\}")
+"""A value such as ``{0.5 * backbone.width}``, ``{0.2 * vae.steps}`` or ``{samples.num}``."""
+WIDTH = "backbone.width"
+"""A relative value may use this key for a CNN too, where it scales all levels."""
+HEADS = "backbone.heads"
+"""A CNN has no heads, so a relative value for this key is ignored beside a relative width."""
+ADAMW = "adamw"
+BUDGETS = "budgets.json"
+"""In a study's folder: the FLOPs that its budgets were counted with. Counting takes seconds, and a
+later release may count otherwise, which would change the steps of a study that has begun."""
+UNCOUNTED = ("run", "seed", "init", "optimizer", "plugins", "loop")
+"""Keys that the networks' FLOPs do not depend on."""
+OPTIMIZER = "+optimizer:"
+"""In the name of a stored count, the mark of the optimizers' FLOPs."""
+
+
+def is_relative(value: Any) -> bool:
+    """Whether a value refers to that of a key."""
+    return isinstance(value, str) and RELATIVE.fullmatch(value) is not None
+
+
+class CellSets:
+    """The overrides of every cell and stage, as the stage takes them."""
+
+    def __init__(
+        self, study: Study, resolver: Resolver, stated: Callable[[Arm, str], Sets]
+    ) -> None:
+        """``stated`` returns the overrides as the study's file and its variables give them."""
+        self._study, self._resolver, self._stated = study, resolver, stated
+        self._known: dict[tuple[str, ...], Sets] = {}
+        self._open: set[tuple[str, ...]] = set()
+        path = Path(study.folder, BUDGETS)
+        stored = read_object(path) if path.is_file() else {}
+        self.counts: dict[str, float] = formats.check(stored, path)
+        """What :data:`BUDGETS` should hold."""
+        begun_without = bool(self.counts) and not any(OPTIMIZER in name for name in self.counts)
+        self.count_optimizer = study.count_optimizer and not begun_without
+        """The study's key, unless the study has begun with counts that leave the optimizer out."""
+
+    def __call__(self, arm: Arm, stage: str) -> Sets:
+        """The overrides of one cell in one stage.
+
+        Raises:
+            ConfigError: for a relative value or a budget that cannot be worked out.
+        """
+        key = (stage, *arm.values())
+        if key in self._open:
+            raise ConfigError("relative values refer to one another in a circle")
+        if key not in self._known:
+            self._open.add(key)
+            try:
+                self._known[key] = self._within_budget(arm, stage)
+            except ConfigError as error:
+                if len(self._open) > 1:  # the cell that asked names the place
+                    raise
+                raise ConfigError(f"cell {arm_name(arm)!r}, stage {stage!r}: {error}") from None
+            finally:
+                self._open.discard(key)
+        return self._known[key]
+
+    def _unbudgeted(self, arm: Arm, stage: str) -> tuple[Sets, Any]:
+        """The overrides with their relative values filled in, and the budget."""
+        stated, entry = self._stated(arm, stage), self._study.stages[stage]
+        if entry.command is not None:
+            sets, budget = stated, None
+        else:
+            sets = {key: value for key, value in stated.items() if key not in (FLOPS, RATE_OF)}
+            budget = budget_of(stated.get(FLOPS, entry.flops))
+        fixed = {key: value for key, value in sets.items() if not is_relative(value)}
+        relative = {key: value for key, value in sets.items() if key not in fixed}
+        # A factor's multiples start from what the stage or its size has set for the same keys.
+        fixed |= {k: v for k, v in entry.set.items() if k in relative and not is_relative(v)}
+        # Without a width of its own the stage has its file's, which a size's heads may not divide.
+        known = {key: value for key, value in fixed.items() if key != HEADS or WIDTH in fixed}
+        cnn = _cnn_of(self._resolver.whole(stage, known)) if WIDTH in relative else {}
+        if cnn and HEADS in relative:
+            del relative[HEADS], sets[HEADS]
+        sets = sets | {k: self._value(k, v, arm, stage, fixed) for k, v in relative.items()}
+        if cnn:
+            sets |= {f"backbone.{k}": v for k, v in near_width(cnn, sets.pop(WIDTH)).items()}
+        return sets, budget
+
+    def _value(self, key: str, text: str, arm: Arm, stage: str, fixed: Sets) -> Any:
+        found = RELATIVE.fullmatch(text)
+        assert found is not None
+        first, *path = found["key"].split(".")
+        other = first if path and first in self._study.stages else stage
+        path = path if path and first in self._study.stages else [first, *path]
+        value: Any = fixed if other == stage else self(arm, other)
+        if self._study.stages[other].config is not None:
+            value = self._resolver.whole(other, value)
+            if ".".join(path) == WIDTH and (cnn := _cnn_of(value)):
+                value = {"backbone": {"width": width_of(cnn)}}
+        for part in path:
+            if not isinstance(value, Mapping) or part not in value:
+                there = list(value) if isinstance(value, Mapping) else []
+                near = difflib.get_close_matches(part, there, n=1)
+                hint = f"; did you mean {near[0]!r}?" if near else ""
+                raise ConfigError(f"{key}: {text}: stage {other!r} has no key {part!r}{hint}")
+            value = value[part]
+        if found["times"] is None:
+            return value
+        if isinstance(value, bool) or not isinstance(value, int | float):
+            raise ConfigError(f"{key}: {text}: can only multiply a number, got {quoted(value)}")
+        product = float(found["times"]) * value
+        return round(product) if isinstance(value, int) else product
+
+    def _within_budget(self, arm: Arm, stage: str) -> Sets:
+        sets, budget = self._unbudgeted(arm, stage)
+        if budget is None:
+            return sets
+        plain = self._resolver.whole(stage, sets)
+        if interface_of(plain).output not in NETWORKS:
+            raise ConfigError(f"{FLOPS}: is for stages that train, and {plain['stage']} does not")
+        if budget == BASELINE:
+            baseline = self._study.arm({})
+            if arm == baseline:
+                return sets
+            budget = self._flops(baseline, stage, self(baseline, stage))
+        steps = round(plain["steps"] * budget / (own := self._flops(arm, stage, sets)))
+        if steps < 1:
+            one = own / plain["steps"]
+            raise ConfigError(f"{FLOPS}: {budget:.3g} is less than a step, which takes {one:.3g}")
+        if steps == plain["steps"]:
+            return sets
+        changes = at_length(plain, steps) | validation_interval(plain, steps)
+        return {key: value for key, value in sets.items() if key not in changes} | changes
+
+    def _flops(self, arm: Arm, stage: str, sets: Sets) -> float:
+        """FLOPs of all steps of a stage with these overrides."""
+        from launchers.planned_items import coming_latents
+        from pvvae.workflows.plan.compute import optimizer_flops, slot_flops, step_flops
+        from pvvae.workflows.plan.stage import stage_of
+        from stages import program
+
+        plain = self._resolver.whole(stage, sets)
+        earlier = self._encoders(arm, plain.get("latents"))
+        content = [_counted(one) for one in (plain, *earlier.values())]
+        name = hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:16]
+        names = [name]
+        if self.count_optimizer:
+            names.append(name + OPTIMIZER + ",".join(optimizer_names(plain)))
+        if not self.counts.keys() >= set(names):
+            path = Path(stage)
+            config, grid = program.decode(plain, path)[1], None
+            if "denoiser" in plain:
+                made = {at: program.decode(one, path)[1] for at, one in earlier.items()}
+                config, grid = coming_latents(config, path, made)
+            frozen, team = interface_of(plain).output == "decoder", config.sequence_parallel
+            work = stage_of(config, freeze_encoder=frozen, processes=team, grid=grid)
+            if name not in self.counts:
+                slots = [slot_flops(work, bucket) for bucket in work.buckets]
+                each = step_flops(work, slots, processes=team).all_processes
+                self.counts[name] = work.steps * each
+            if self.count_optimizer:
+                self.counts[names[-1]] = optimizer_flops(work)
+        return sum(self.counts[one] for one in names)
+
+    def _encoders(self, arm: Arm, value: Any) -> dict[Path, Mapping[str, Any]]:
+        """The configs that decide the shape of a denoiser's latents, by their references."""
+        found = {}
+        for stage in references(value):
+            if self._study.stages[stage].config is not None:
+                plain = self._resolver.whole(stage, self(arm, stage))
+                found[Path(f"${stage}").absolute()] = plain
+                found |= self._encoders(arm, plain.get("vae"))
+        return found
+
+
+def optimizer_names(plain: Mapping[str, Any]) -> list[str]:
+    """The names of the optimizers in a stage's resolved config."""
+    sections = (plain.get(key) for key in ("optimizer", "discriminator_optimizer"))
+    return [section.get("name", ADAMW) for section in sections if section]
+
+
+def _cnn_of(plain: Mapping[str, Any]) -> Mapping[str, Any]:
+    backbone = plain.get("backbone") or {}
+    return backbone if backbone.get("name") == "cnn" else {}
+
+
+def _counted(plain: Mapping[str, Any]) -> dict[str, Any]:
+    """A config without the keys that leave its FLOPs as they are."""
+    rest = {key: value for key, value in plain.items() if key not in UNCOUNTED}
+    if other := rest.get("discriminator_optimizer"):  # budgets of 0.4.0 were stored without a name
+        rest["discriminator_optimizer"] = {k: v for k, v in other.items() if k != "name"}
+    # The budgets of 0.5.0 were stored without this key.
+    data = {k: v for k, v in plain.get("data", {}).items() if k != "held_out_camera_motion"}
+    return rest | {"data": {**data, "train": None, "held_out": None}}

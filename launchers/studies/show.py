@@ -1,17 +1,151 @@
 """Printing a study's plan: cells, shared runs, expected time, commands."""
 
+import functools
+import json
+import math
+import statistics
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any
 
 from launchers.closing import counted
-from launchers.machines.command import typed
-from launchers.run_status import hours
+from launchers.jobs.command import typed
+from launchers.status.runs import hours
 from launchers.studies.request import StudyRequest, taken
-from launchers.studies.time_left import expected_seconds
-from pvvae.errors import one_line
+from pvvae import config as codec
+from pvvae import formats
+from pvvae.config.reading import read_object
+from pvvae.errors import ConfigError, one_line
+from pvvae.files import write_json
+from pvvae.run.declarations import interface_of
+from pvvae.run.interface import NETWORKS
 from pvvae.workflows.study.runs.gathering import is_done
 from pvvae.workflows.study.runs.staleness import why_another
-from pvvae.workflows.study.spec.expansion import Task
+from pvvae.workflows.study.spec.expansion import Task, Trial
+from pvvae.workflows.study.spec.law_study import network_key
+
+# --- Total training FLOPs of a study's runs, shared runs counted once.
+
+FILE = "flops.json"
+"""In a study's folder: address to FLOPs."""
+
+
+class TrainingFlops:
+    """What cells cost in FLOPs, as ``pvvae plan`` counts them, and optionally the optimizers'."""
+
+    def __init__(self, folder: Path, *, count_optimizer: bool = False) -> None:
+        self._path, self._count_optimizer = folder / FILE, count_optimizer
+        stored = read_object(self._path) if self._path.is_file() else {}
+        self._known: dict[str, float] = formats.check(stored, self._path)
+
+    def of(self, cell: Trial) -> float | None:
+        """FLOPs of a cell's training in all stages; its runs are complete.
+
+        None where a run's config is not one that this version can read.
+        """
+        suffix = "+optimizer" if self._count_optimizer else ""
+        tasks = {task.address + suffix: task for task in cell.runs.values()}
+        found = {}
+        for name, task in tasks.items():
+            if name not in self._known:
+                try:
+                    found[name] = flops_of(task, count_optimizer=self._count_optimizer)
+                except ConfigError:
+                    return None
+        if found:
+            self._known |= found
+            write_json(self._path, self._known | formats.stamp(), shared=True)
+        return sum(self._known[name] for name in tasks)
+
+
+def flops_of(task: Task, *, count_optimizer: bool = False) -> float:
+    """FLOPs of a complete run's training; 0 if it trains nothing.
+
+    Raises:
+        ConfigError: if its config cannot be read.
+    """
+    if (output := interface_of(task.plain).output) not in NETWORKS:
+        return 0.0
+    from pvvae.workflows.plan.compute import total_flops
+    from stages import program
+
+    _, config = program.load(task.folder / "config.yaml", ())
+    return total_flops(config, freeze_encoder=output == "decoder", count_optimizer=count_optimizer)
+
+
+# --- How long a study's remaining runs may take, from the finished runs that are most like them.
+
+
+def expected_seconds(
+    left: Sequence[Task], finished: Sequence[tuple[Task, float]]
+) -> list[float | None]:
+    """The expected seconds of each remaining run; None if its stage has no finished run.
+
+    The finished runs that are nearest in size are scaled to it. They predict it better than all
+    sizes together would, since small networks use a machine less fully than large ones.
+    """
+    took: dict[str, dict[float, list[float]]] = {}  # by stage and size
+    stages = {task.stage for task in left}
+    for task, seconds in finished:
+        if task.stage in stages:
+            took.setdefault(task.stage, {}).setdefault(size_of(task), []).append(seconds)
+    return [_scaled(size_of(t), took[t.stage]) if t.stage in took else None for t in left]
+
+
+def _scaled(size: float, took: Mapping[float, Sequence[float]]) -> float:
+    nearest = min(took, key=lambda other: abs(math.log(other / size)))
+    return statistics.fmean(took[nearest]) * size / nearest
+
+
+def size_of(task: Task) -> float:
+    """A number that grows with a run's work: steps x inputs of a step x parameters.
+
+    Counting FLOPs would be more exact, but takes seconds for each network.
+    """
+    plain = task.plain
+    if not interface_of(plain).trains:
+        return float(num) if type(num := plain.get("num")) is int and num > 0 else 1.0
+    key = network_key(plain)
+    parameters = _parameters(key, json.dumps(plain.get(key), sort_keys=True))
+    return float(max(_own_steps(plain), 1) * _inputs(plain) * parameters)
+
+
+def _own_steps(plain: Mapping[str, Any]) -> int:
+    """A branch starts from a checkpoint of its trunk, and takes only the steps of its cooldown."""
+    steps, optimizer = int(plain["steps"]), plain.get("optimizer", {})
+    if plain.get("branch") and optimizer.get("schedule") == "cooldown":
+        from pvvae.engine.settings import OptimizerConfig  # imports torch
+
+        # A task's config leaves out the keys that a later release added, at their defaults.
+        return round(float(optimizer.get("cooldown", OptimizerConfig.cooldown)) * steps)
+    return steps
+
+
+def _inputs(plain: Mapping[str, Any]) -> float:
+    """The pixels of a VAE's step, or the clips of a denoiser's."""
+    if not (buckets := plain.get("data", {}).get("buckets")):
+        return float(plain.get("slots", 1) * plain.get("batch", 1))
+    pixels = [one["batch"] * one["frames"] * one["height"] * one["width"] for one in buckets]
+    return float(plain["data"]["slots"] * sum(pixels) / len(pixels))
+
+
+@functools.cache
+def _parameters(key: str, network: str) -> int:
+    import torch
+
+    from arch.interface import BackboneConfig, DenoiserConfig
+
+    family: Any = DenoiserConfig if key == "denoiser" else BackboneConfig
+    try:
+        with torch.device("meta"), torch.random.fork_rng(devices=[]):
+            built = codec.decode(family, json.loads(network), key).build()
+    except Exception:  # a network that cannot be built without memory may still train
+        return 1
+    return max(int(sum(parameter.numel() for parameter in built.parameters())), 1)
+
+
+# --- Printing a study's plan: cells, shared runs, expected time, commands.
 
 
 def plan_lines(asked: StudyRequest, *, commands: bool) -> Iterator[str]:

@@ -8,7 +8,7 @@ import numpy as np
 
 from launchers import cli
 from launchers.recipe import Recipe
-from launchers.recipe.listing import list_sources
+from launchers.recipe.prepared import list_sources
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.subset import parse_fraction
 from pvvae.errors import ConfigError

@@ -5,16 +5,18 @@ from pathlib import Path
 from typing import Any
 
 from arch.ranges import Length, Pixels
-from launchers.machines.command import Command, shared_stage
+from launchers.jobs.command import Command, shared_stage
 from launchers.tables.plan import (
     SPEED,
+    Clips,
+    Opened,
     PlannedRow,
+    RebuildingSubject,
     TableConfig,
     TablePlan,
     check_folders,
+    open_subject,
 )
-from launchers.tables.subjects import Opened, RebuildingSubject, open_subject
-from launchers.tables.substitutes import Clips
 from pvvae.errors import ConfigError
 from pvvae.workflows.evaluate.clip_set import FILE as MANIFEST
 from pvvae.workflows.report.tables.comparison_figure import FigureConfig, check_inside

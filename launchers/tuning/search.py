@@ -1,26 +1,234 @@
-"""Trying options one after another, each on top of the best so far."""
+"""The search for the fastest options: which are tried, in what order, and at what cost."""
 
+import json
 import sys
+import tempfile
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import torch
+from torch import nn
 
-from launchers.tuning.budget import MINUTES, pays
+from arch.layers.attention import Call
+from arch.layers.attention.kernels import KERNELS, choose
+from launchers.tuning import worker
 from launchers.tuning.group import Group
-from launchers.tuning.options import Option, options_for
-from launchers.tuning.trials import SECONDS, Trials, trials_of
 from launchers.tuning.worker import NO_MEMORY
+from pvvae import config as codec
+from pvvae import distributed
 from pvvae.config.overrides import write_override
-from pvvae.errors import ConfigError
+from pvvae.engine import LEVELS
+from pvvae.errors import ConfigError, one_line
+from pvvae.files import names_in, write_text
+from pvvae.run.run import HANG_SECONDS
 from pvvae.training.monitoring.throughput import RESERVED
+from pvvae.vae.config import VAETrainingConfig
 from pvvae.workflows.evaluate.timing.speed import processor_name
-from pvvae.workflows.plan.measured import Measurement, Row, options_of, remember, work_of
+from pvvae.workflows.plan.measured import (
+    Measurement,
+    Row,
+    network_of,
+    options_of,
+    remember,
+    work_of,
+)
 from pvvae.workflows.plan.table import GIB, columns
-from pvvae.workflows.plan.trials.synthetic_data import Training
-from pvvae.workflows.plan.trials.trial import Trial, beyond_rounding
+from pvvae.workflows.plan.trials.synthetic_data import Training, on_made_up_data
+from pvvae.workflows.plan.trials.trial import Trial, beyond_rounding, for_trials
+from stages import decoder_finetune, program
+
+# --- What tuning costs, and whether a stage is long enough to earn that back.
+
+MINUTES = 10.0
+"""Time limit of the search. The trials of ``torch.compile`` and of the loader run even after it."""
+SAVING = 0.15
+"""Share of a stage's time that tuning is expected to save, from plans of the paper's stages."""
+
+
+def shared_steps(config: Training) -> int:
+    """The steps of all runs that would use this run's choice."""
+    return max(config.steps, (config.tuning and config.tuning.steps) or 0)
+
+
+def pays(config: Training, *, hours: float) -> bool:
+    """Whether the expected saving exceeds the search, if this run alone takes ``hours``."""
+    return SAVING * hours * shared_steps(config) / config.steps >= MINUTES / 60
+
+
+def choice_name(config: Training) -> str:
+    """How the folder of its choice begins; the kind of GPU follows."""
+    return f"{program.resolved(config)['stage']}-{network_of(config)}"
+
+
+def pending_search(config: object) -> str | None:
+    """The name of the choice that a run asks for, if none of that name is stored."""
+    if not isinstance(config, Training) or config.tuning is None:
+        return None
+    name = choice_name(config)
+    return None if any(Path(config.tuning.folder).glob(f"{name}-*/choice.json")) else name
+
+
+# --- The options that leave the method unchanged, and which values of each are worth a trial.
+
+HEAD = 64
+"""A head size that every kernel takes; the trial shows whether it takes the network's."""
+
+
+@dataclass(frozen=True)
+class Option:
+    """Alternatives to what a config has, of which at most one is kept."""
+
+    candidates: list[dict[str, Any]]
+    always: bool = False
+    """Whether it is tried even if the time is up."""
+    of_loader: bool = False
+    """Whether it can only shorten the wait for data."""
+
+
+def options_for(config: Training, group: Group) -> Iterator[Option]:
+    """In the order of trying. Compiling comes late, since every later trial pays for it."""
+    engine, values, on_gpu = config.engine, options_of(config), torch.cuda.is_available()
+    with torch.device("meta"):
+        network = (
+            config.backbone if isinstance(config, VAETrainingConfig) else config.denoiser
+        ).build()
+    fewer = LEVELS[: LEVELS.index(engine.activation_checkpointing)]
+    yield Option([{"engine.activation_checkpointing": level} for level in fewer])
+    stages: list[dict[str, Any]] = [{"engine.zero_stage": zero} for zero in (0, 1, 2)]
+    if group.size > 1:  # ZeRO 3 sends the most, and gains only by hiding it
+        stages.append({"engine.zero_stage": 3, "engine.overlap": True})
+    yield Option(stages)
+    if group.size > 1:
+        yield Option([{"engine.overlap": not engine.overlap}])
+    if on_gpu and network.segments:  # on a CPU it takes minutes, and bypasses our kernels
+        yield Option([{"engine.compile": not engine.compile}], always=True)
+    if any(isinstance(module, nn.Conv3d) for module in network.modules()):
+        yield Option([{"engine.memory_format": None if engine.memory_format else "channels_first"}])
+    for key, value in values.items():
+        if key.endswith("attention_backend") and on_gpu:
+            yield Option([{key: name} for name in _other_kernels(value, config)])
+    for key, value in values.items():
+        if key.endswith("workers"):
+            spare = distributed.visible_cores() // group.processes - 1
+            more = sorted({min(max(2 * value, 2), spare), min(max(4 * value, 8), spare)})
+            yield Option([{key: n} for n in more if n > value], always=True, of_loader=True)
+
+
+def _other_kernels(backend: Any, config: Training) -> list[str]:
+    dtype = torch.bfloat16 if config.engine.precision == "bf16" else torch.float32
+    call = Call.on(distributed.device(), dtype, HEAD, learns=True)
+    used = choose(backend, call)[0]
+    return [name for name, one in KERNELS.items() if name != used and one.obstacle(call) is None]
+
+
+# --- Trials of one stage, each in processes of its own: what one leaves behind is no measure.
+
+SECONDS = 8.0
+"""Of the timed steps. Ours: 30 to 100 steps at the paper's size."""
+LEAST_PATIENCE = 30.0
+SLOWER = 20
+"""A step hangs if it takes that many seconds, and this many times the first trial's slowest."""
+COMPILING = ("compile", "attention_backend")
+
+
+@dataclass(kw_only=True)
+class Trials:
+    """Takes trials. The first that succeeds is what the others are held against."""
+
+    config: Training
+    """As the trials have it, without their options."""
+    freeze_encoder: bool
+    group: Group
+    folder: Path
+    """For their files; all nodes see it."""
+    seconds: float
+    made_up: str
+    """Why the data is made up; empty if it is the stage's own."""
+    first: Trial | None = None
+
+    def with_sets(self, sets: Mapping[str, Any]) -> Training:
+        """The config of a trial.
+
+        Raises:
+            ConfigError: if the options cannot be combined.
+        """
+        plain = codec.apply_values(codec.encode(self.config), sets)
+        config: Training = codec.decode(type(self.config), plain)
+        return config
+
+    def take(self, sets: Mapping[str, Any]) -> Trial | str:
+        """A trial with these options; in words, why it failed."""
+        folder = Path(tempfile.mkdtemp(dir=self.folder))
+        config = self.with_sets({**sets, "run": str(folder / "run")})
+        patience = config.watch.hang_seconds or HANG_SECONDS
+        compiles = config.engine.compile or any(key.endswith(COMPILING) for key in sets)
+        if self.first is not None and not compiles:
+            patience = min(patience, max(LEAST_PATIENCE, SLOWER * self.first.slowest))
+        request = {
+            "config": codec.encode(config),
+            "freeze_encoder": self.freeze_encoder,
+            "seconds": self.seconds,
+            "steps": None if self.first is None else self.first.steps,
+            "patience": patience,
+        }
+        write_text(folder / worker.REQUEST, json.dumps(request))
+        status = self.group.run(worker.__name__, [str(folder)], log=self.log)
+        names = names_in(folder)  # other nodes have written them
+        if worker.RESULT in names:
+            found = Trial(**json.loads((folder / worker.RESULT).read_text()))
+            self.first = self.first or found
+            return found
+        if worker.HUNG in self.log.read_text(errors="replace"):
+            return f"hangs: a step took more than {patience:.0f} s"
+        if worker.FAILURE in names and status == 1:
+            return (folder / worker.FAILURE).read_text()
+        return f"crashes with {f'signal {-status}' if status < 0 else f'status {status}'}"
+
+    @property
+    def log(self) -> Path:
+        """What the processes of the last trial printed."""
+        return self.folder / "trial.log"
+
+
+@contextmanager
+def trials_of(
+    config: Training, group: Group, *, within: Path | None = None, seconds: float = SECONDS
+) -> Iterator[Trials]:
+    """Prepare trials on the stage's own data, or on made-up data if that is not there.
+
+    Args:
+        config: of a stage that trains.
+        group: its processes.
+        within: a folder that all nodes see, for files that are removed afterwards.
+        seconds: of the timed steps.
+
+    Raises:
+        ConfigError: for a config that these processes cannot run.
+    """
+    config.check_processes(group.size)
+    with tempfile.TemporaryDirectory(prefix=".pvvae-trials-", dir=within) as name:
+        folder, made_up = Path(name).absolute(), ""
+        prepared = for_trials(config, folder)
+        try:
+            prepared.check(group.size)
+        except ConfigError as error:
+            made_up = one_line(error).partition(";")[0]
+            prepared = on_made_up_data(prepared, folder, processes=group.size)
+        yield Trials(
+            config=prepared,
+            freeze_encoder=isinstance(config, decoder_finetune.Config),
+            group=group,
+            folder=folder,
+            seconds=seconds,
+            made_up=made_up,
+        )
+
+
+# --- Trying options one after another, each on top of the best so far.
 
 TOO_SHORT = "The stage is too short for a search to pay, so no option was tried."
 GAIN = 0.02

@@ -9,7 +9,7 @@ import pytest
 import torch
 from torch import Tensor, nn
 
-from launchers.lab.gpu_checks.shipped_networks import shipped_backbone
+from launchers.lab.gpu_checks.comparing import shipped_backbone
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.workflows.plan.counting import cast_parameters
 from tests.arch.published_wan import WAN22

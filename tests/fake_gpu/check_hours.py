@@ -15,7 +15,7 @@ from torch._inductor import compile_fx, config, scheduler
 from torch.utils._pytree import tree_leaves, tree_map_only
 
 from launchers.recipe import Stage, apply_recipe
-from launchers.recipe.fast import with_cheaper_pixels
+from launchers.recipe.optimizer import with_cheaper_pixels
 from launchers.recipe.sizes import MOST_GPUS
 from pvvae.config.codec import ROOT
 from pvvae.training.monitoring.throughput import DEVICES, usable

@@ -6,12 +6,12 @@ from pathlib import Path
 import pytest
 import torch
 
-from launchers.machines.command import StageCommand
-from launchers.machines.job_costs import place_of, stage_cost
-from launchers.machines.nodes import gpus_per_node
-from launchers.machines.pipeline import read_pipeline
+from launchers.jobs.command import StageCommand
+from launchers.pipelines.costs import place_of, stage_cost
+from launchers.pipelines.pipeline import read_pipeline
 from launchers.planned_items import coming_latents
 from launchers.recipe.sizes import LADDER
+from launchers.slurm.nodes import gpus_per_node
 from pvvae.config.codec import ROOT
 from pvvae.engine import EngineConfig
 from pvvae.engine.optimizers.muon import MuonConfig

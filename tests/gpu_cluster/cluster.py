@@ -11,7 +11,7 @@ import sys
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from launchers.machines.queue import DESK, job_of
+from launchers.slurm.queue import DESK, job_of
 from tests.gpu_cluster.node import CLUSTER, SETTINGS, TAKEN, VIOLATIONS
 from tests.launchers.slurm_cluster import Cluster, install, until
 

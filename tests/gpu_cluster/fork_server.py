@@ -26,7 +26,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 STARTUP = Path(__file__).with_name("startup")
 PRELOADED = (
-    *("deepspeed", "deepspeed.launcher.launch", "launchers.cli", "launchers.machines.job_launch"),
+    *("deepspeed", "deepspeed.launcher.launch", "launchers.cli", "launchers.pipelines.launch"),
     *("deepspeed.compile.backend", "scipy.stats", "pvvae.workflows.plan.trials.dry_run"),
     *(
         "pvvae.engine",

@@ -6,9 +6,9 @@ import re
 import pytest
 import yaml
 
-from launchers.machines.site import read_site
-from launchers.machines.site_fit import over_limit
-from launchers.machines.slurm import options
+from launchers.slurm.batches import options
+from launchers.slurm.site import read_site
+from launchers.slurm.site_fit import over_limit
 from tests.gpu_cluster.cluster import SIMULATED, Site
 from tests.launchers.slurm_cluster import until
 

@@ -6,10 +6,10 @@ from unittest import mock
 
 import pytest
 
-from launchers import job, slurm_client
-from launchers.doctor.machine import devices
-from launchers.doctor.machine.examine import data
-from launchers.machines import nodes
+from launchers import job
+from launchers.doctor import devices
+from launchers.doctor.examine import data
+from launchers.slurm import client, nodes
 
 OUTGOING = 32_768
 """First port that Linux gives to connections that begin here."""
@@ -57,7 +57,7 @@ def test_a_fault_on_every_node_requeues_a_few_times_and_then_the_run_starts(
     monkeypatch.setenv("SLURM_JOB_ID", "1")
     monkeypatch.setenv("SLURM_JOB_PARTITION", "gpu")
     monkeypatch.setattr(nodes, "told", lambda command: "")
-    monkeypatch.setattr(slurm_client, "told", lambda command: "")
+    monkeypatch.setattr(client, "told", lambda command: "")
     (tmp_path / job.DESK).mkdir()
     with mock.patch.multiple(
         job,

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from launchers import cli
-from launchers.machines.local import explain, module_command, run_command, stage_command
+from launchers.jobs.local import explain, module_command, run_command, stage_command
 from pvvae.data.shards.index import ShardIndex
 from pvvae.run import checkpoints
 from pvvae.run.folder import read_metrics

@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 from launchers import cli
-from launchers.machines.nodes import SWITCH
-from launchers.machines.queue import job_of, read_jobs
+from launchers.slurm.nodes import SWITCH
+from launchers.slurm.queue import job_of, read_jobs
 from tests.launchers.recipe.conftest import write_videos
 from tests.launchers.slurm_cluster import Cluster, until
 from tests.processes import ROOT

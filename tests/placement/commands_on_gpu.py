@@ -13,7 +13,7 @@ from pvvae.workflows.lab.demo import networks
 from pvvae.workflows.plan import reconstruction
 from tests import simulated_gpu
 from tests.arch.peers.tiny_diffusers import save_tiny
-from tests.launchers.machines.pipelines import run_stages_here
+from tests.launchers.pipelines.pipelines import run_stages_here
 from tests.launchers.squares import moving_squares
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.small_box import small_box

@@ -9,9 +9,11 @@ import torch
 
 from arch.layers.attention import attention, kernels
 from launchers import cli
-from launchers.lab.gpu_checks import attention_kernels, checkpoint_pause, large_clips
+from launchers.lab.gpu_checks import inference
+from launchers.lab.gpu_checks import kernels as kernels_module
 from launchers.lab.gpu_checks import muon as muon_check
-from launchers.lab.gpu_checks.check_commands import TINY_LATTE, TINY_SPEEDS
+from launchers.lab.gpu_checks import training as training_module
+from launchers.lab.gpu_checks.checks import TINY_LATTE, TINY_SPEEDS
 from launchers.lab.gpu_checks.measurements import MODULES, measurement_named
 from pvvae import distributed
 from pvvae.config import encode
@@ -244,10 +246,10 @@ def test_the_doctor_measures(name, monkeypatch):
     at_cpu_sizes(module, monkeypatch)
     monkeypatch.setitem(speed.SIDES, "cuda", 64)
     monkeypatch.delitem(kernels.KERNELS, "flex")  # needs Triton
-    monkeypatch.setattr(large_clips, "_exported", lambda *_: 0.0)  # export needs a CUDA build
-    monkeypatch.setattr(checkpoint_pause, "stop", lambda: None)  # later tests need the group
+    monkeypatch.setattr(inference, "_exported", lambda *_: 0.0)  # export needs a CUDA build
+    monkeypatch.setattr(training_module, "stop", lambda: None)  # later tests need the group
     for constant, small in {"MANY": 8, "GROUPS": (2,), "ROUNDS": 1}.items():
-        monkeypatch.setattr(attention_kernels, constant, small)
+        monkeypatch.setattr(kernels_module, constant, small)
     assert list(measurement_named(name)())
 
 

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from launchers.machines import local
-from tests.launchers.machines.fake_slurm import fake  # noqa: F401
+from launchers.jobs import local
+from tests.launchers.slurm.fake_slurm import fake  # noqa: F401
 from tests.processes import run_python
 from tests.releases.record import HERE, RELEASES
 

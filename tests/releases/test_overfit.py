@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from launchers import cli
-from launchers.machines.queue import JOBS, read_jobs
-from launchers.machines.submission import revive
+from launchers.slurm.queue import JOBS, read_jobs
+from launchers.slurm.submission import revive
 from pvvae.workflows.plan.measured import read_measurement
 from pvvae.workflows.prepare.easy_clips import PickedClips
 from pvvae.workflows.report.runs.page import report_page
-from tests.launchers.machines.pipelines import run_stages_here
+from tests.launchers.pipelines.pipelines import run_stages_here
 from tests.releases.logs import assert_same_training
 from tests.releases.record_overfit import FOLDER, PIPELINE, RECORDED, RUNS
 

@@ -16,7 +16,7 @@ from pvvae.run.declarations import interface_of
 from pvvae.run.interface import TRAIN
 from pvvae.workflows.report.runs.page import report_page
 from stages import program
-from tests.launchers.machines.pipelines import run_stages_here
+from tests.launchers.pipelines.pipelines import run_stages_here
 from tests.releases.logs import assert_same_training
 from tests.releases.record import interrupt
 from tests.releases.record_reruns import FIRST, FOLDER, LAST, PACK, PLUGIN, RECORDED

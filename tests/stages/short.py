@@ -5,7 +5,7 @@ from typing import Any
 
 import torch
 
-from launchers.machines.command import Command, StageCommand
+from launchers.jobs.command import Command, StageCommand
 from stages import program
 from tests.tiny import CONFIGS
 

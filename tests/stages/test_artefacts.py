@@ -8,7 +8,7 @@ import pytest
 from launchers.cli import main
 from pvvae.config.codec import encode
 from pvvae.workflows.report import build_report
-from stages import evaluate_reconstruction as stage
+from stages.evaluations import evaluate_reconstruction as stage
 from tests.stages.cuts import Killed, dying
 
 pytestmark = pytest.mark.usefixtures("group", "measured_fast")

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from launchers import cli
-from launchers.machines.pipeline import read_pipeline, run_pipeline
+from launchers.pipelines.pipeline import read_pipeline, run_pipeline
 from pvvae.config.codec import ROOT
 from pvvae.config.reading import read_object
 from pvvae.diffusers import PVPipeline

@@ -9,9 +9,9 @@ import pytest
 from PIL import Image
 
 from launchers import cli
-from launchers.machines.command import StageCommand
-from launchers.machines.job_graph import jobs_of
-from launchers.machines.job_states import clear_outdated, with_states
+from launchers.jobs.command import StageCommand
+from launchers.jobs.graph import jobs_of
+from launchers.pipelines.states import clear_outdated, with_states
 from pvvae.data.latents.shards import LatentDataset
 from pvvae.errors import ConfigError
 from pvvae.run.folder import is_finished

@@ -8,8 +8,8 @@ import pytest
 import torch
 
 from launchers import cli
-from launchers.machines.command import StageCommand
-from launchers.machines.pipeline import read_pipeline
+from launchers.jobs.command import StageCommand
+from launchers.pipelines.pipeline import read_pipeline
 from pvvae import config as codec
 from pvvae.data.clips import TrainingClips
 from pvvae.metrics import fvd

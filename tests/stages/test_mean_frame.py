@@ -2,7 +2,7 @@
 
 import pytest
 
-from stages import evaluate_reconstruction as stage
+from stages.evaluations import evaluate_reconstruction as stage
 
 
 def test_the_mean_frame_is_taken_from_a_sample_of_a_large_training_set(

@@ -12,7 +12,7 @@ from pvvae.errors import ConfigError
 from pvvae.pretrained.vae_source import fresh_vae, open_vae
 from pvvae.run.processes import STOP_FILE_VARIABLE, Stopped
 from stages import program
-from stages import show_clips as show_clips_module
+from stages.evaluations import show_clips as show_clips_module
 from tests.arch.checkout import write_checkout
 from tests.launchers.conftest import packed, vae_run, videos
 from tests.stages.cuts import dying

@@ -11,7 +11,7 @@ import pytest
 
 from arch import vit
 from launchers import cli
-from launchers.machines.command import StageCommand
+from launchers.jobs.command import StageCommand
 from pvvae.data.video.video import write_video
 from pvvae.denoiser import generator
 from pvvae.errors import ConfigError

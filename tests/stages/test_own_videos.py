@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from launchers import cli
-from launchers.machines.pipeline import read_pipeline
+from launchers.pipelines.pipeline import read_pipeline
 from pvvae.config.codec import ROOT
 from pvvae.data.video.video import write_video
 from tests.stages.flat_project import clips, train

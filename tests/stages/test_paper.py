@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 import torch
 
-from launchers.machines.command import StageCommand
-from launchers.machines.pipeline import read_pipeline, run_pipeline
+from launchers.jobs.command import StageCommand
+from launchers.pipelines.pipeline import read_pipeline, run_pipeline
 from pvvae.config.codec import ROOT
 from pvvae.data.latents.metadata import encoder_digest
 from pvvae.denoiser.latte_latents import latte_scale

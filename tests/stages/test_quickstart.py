@@ -8,9 +8,9 @@ import pytest
 import torch
 
 from launchers import cli
-from launchers.commands.demo import TRAINED_ON
-from launchers.machines.command import StageCommand
-from launchers.machines.pipeline import read_pipeline
+from launchers.commands.using.demo import TRAINED_ON
+from launchers.jobs.command import StageCommand
+from launchers.pipelines.pipeline import read_pipeline
 from pvvae.pretrained import box as box_module
 from pvvae.pretrained.box import open_box
 from pvvae.pretrained.denoisers import denoiser_config

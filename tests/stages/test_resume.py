@@ -22,7 +22,8 @@ from pvvae.run.items import ItemResults
 from pvvae.run.processes import STOP_FILE_VARIABLE, Stopped
 from pvvae.run.progress import ItemProgress
 from pvvae.vae.trainer import VAETrainer
-from stages import evaluate_reconstruction, extract_latents, generate
+from stages import extract_latents, generate
+from stages.evaluations import evaluate_reconstruction
 from tests.stages.cuts import Killed, dying, metrics, results
 from tests.stages.short import STAGES, run_stage
 

@@ -10,7 +10,7 @@ import torch
 import yaml
 
 from launchers import cli
-from launchers.commands import sample as command
+from launchers.commands.using import sample as command
 from pvvae.config.codec import ROOT
 from pvvae.data.video.video import write_video
 from pvvae.denoiser import trainer
@@ -21,7 +21,7 @@ from pvvae.denoiser.sampling import Labels
 from pvvae.denoiser.step_zero import untrained_denoiser
 from pvvae.pretrained import generator_files
 from pvvae.run.folder import read_config
-from stages.evaluate_generation import _sampling
+from stages.evaluations.evaluate_generation import _sampling
 from tests.stages.flat_project import clips, flat, pack, sample, train
 
 pytestmark = pytest.mark.usefixtures("project")

@@ -9,7 +9,8 @@ import pytest
 from pvvae.errors import ConfigError
 from pvvae.toy.shapes import GROUND
 from pvvae.workflows.evaluate.futures import repeated
-from stages import evaluate_shape_futures, program
+from stages import program
+from stages.evaluations import evaluate_shape_futures
 from tests.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")

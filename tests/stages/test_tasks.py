@@ -13,8 +13,8 @@ import torch
 from arch import registry
 from arch.interface import BackboneConfig
 from launchers import cli
-from launchers.machines.command import StageCommand
-from launchers.machines.pipeline import read_pipeline
+from launchers.jobs.command import StageCommand
+from launchers.pipelines.pipeline import read_pipeline
 from pvvae.autoencoder import Autoencoder
 from pvvae.config.reading import read_object
 from pvvae.data.clips import TrainingClips

@@ -34,7 +34,7 @@ from pvvae.workflows.plan.flops import slot_counter
 from pvvae.workflows.plan.stage import stage_of
 from pvvae.workflows.report.runs.page import report_page
 from stages import program
-from tests.launchers.machines.pipelines import run_stages_here
+from tests.launchers.pipelines.pipelines import run_stages_here
 from tests.processes import run_group
 from tests.pvvae.metrics.small_i3d import small_i3d
 from tests.releases.record import interrupt

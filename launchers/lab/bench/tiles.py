@@ -1,24 +1,287 @@
-"""The cost of tiles: the options of all its measurements, and PSNR at the seams."""
+"""The cost of tiles in PSNR, time and memory."""
 
 import argparse
+import math
+import os
+import re
+import statistics
+import subprocess
+import sys
 import time
-from collections.abc import Mapping
-from itertools import islice
+from collections.abc import Callable, Mapping
+from functools import partial
+from itertools import cycle, islice
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any
 
 from arch.ranges import Count, Length, Number, Pixels
-from launchers.arguments import existing_file, number
-from launchers.lab.bench import tile_memory, tile_sizes, tile_speed
-from launchers.lab.bench.models import declare_models
-from launchers.memory_budget import memory_size
-from pvvae.errors import ConfigError
+from launchers.arguments import clip_of, existing_file, number
+from launchers.lab.bench.models import builder, declare_models
+from launchers.tile_options import memory_size
+from pvvae.errors import ConfigError, said_of
 
 if TYPE_CHECKING:
     from torch import Tensor
 
+    from arch.interface import Backbone
     from pvvae.autoencoder.long_video import Frames
+    from pvvae.autoencoder.tiling import Tiling
     from pvvae.model import PredictiveVAE
+
+
+# --- The peak memory of ``pvvae reconstruct`` on full HD video, with a budget and without one.
+
+GIB = 2**30
+HEIGHT, WIDTH = 1080, 1920
+LOOP = 25
+"""Frames of the given video that are scaled and repeated."""
+
+
+def measure_memory(arguments: argparse.Namespace) -> dict[str, Any]:
+    """Run the command in a process of its own for each length."""
+    runs = {}
+    with TemporaryDirectory() as folder:
+        video, out = Path(folder, "in.mp4"), Path(folder, "out.mp4")
+        for length in arguments.lengths:
+            _write_looped(arguments.video, video, length)
+            words = [str(video), str(out), "--run", str(arguments.run), "--overwrite"]
+            budget = f"{arguments.memory / 2**20:f}MiB"
+            runs[f"{length} frames"] = _measured([*words, "--memory", budget])
+            if arguments.unlimited:
+                runs[f"{length} frames, no budget"] = _measured(words)
+    first, *others = runs
+    ratios = {
+        f"{name}/{first} peak memory": runs[name]["peak_bytes"] / runs[first]["peak_bytes"]
+        for name in others
+    }
+    protocol = {"run": str(arguments.run), "size": [HEIGHT, WIDTH], "budget": arguments.memory}
+    return {"ratios": ratios, "runs": runs, "protocol": protocol}
+
+
+def memory_table(result: Mapping[str, Any]) -> list[str]:
+    """The result as lines for a terminal."""
+    return [f"budget: {result['protocol']['budget'] / GIB:.2f} GiB"] + [
+        f"{name}: {of['peak_bytes'] / GIB:.2f} GiB, {of['cpu_seconds']:.0f} CPU seconds, "
+        f"{of['psnr']:.2f} dB, {of['cuts'] or 'nothing shrunk to fit'}"
+        for name, of in result["runs"].items()
+    ]
+
+
+def _write_looped(source: Path, path: Path, frames: int) -> None:
+    """Write the beginning of ``source`` in full HD, forwards and backwards, as fast as possible."""
+    import av
+
+    from pvvae.data.video.video import iterate_video
+
+    pictures = [
+        av.VideoFrame.from_ndarray(frame, format="rgb24").reformat(WIDTH, HEIGHT, "yuv420p")
+        for frame in islice(iterate_video(source), LOOP)
+    ]
+    with av.open(str(path), "w") as container:
+        stream = container.add_stream("libx264", rate=25, options={"preset": "ultrafast"})
+        stream.height, stream.width = HEIGHT, WIDTH
+        for number, picture in enumerate(islice(cycle(pictures + pictures[::-1]), frames)):
+            picture.pts = number
+            container.mux(stream.encode(picture))
+        container.mux(stream.encode(None))
+
+
+def _measured(words: list[str]) -> dict[str, Any]:
+    """The operating system's account of one command, and the peak that it reports itself."""
+    command = [sys.executable, "-m", "launchers", "reconstruct", *words]
+    with subprocess.Popen(
+        command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+    ) as process:
+        assert process.stdout is not None
+        said = process.stdout.read()
+        _, status, usage = os.wait4(process.pid, 0)
+    if status or not (psnr := re.search(r"frames, PSNR ([\d.]+)", said)):
+        last = said.strip().rpartition("\n")[2] or "it was killed"
+        raise ConfigError(f"pvvae reconstruct failed: {last.removeprefix('pvvae: ')}")
+    cuts, peak = (re.search(line, said) for line in (r"as with (--.*)", r"peak memory: (.*?),"))
+    return {
+        "peak_bytes": usage.ru_maxrss * 1024,
+        "reported_peak": peak and peak[1],
+        "cpu_seconds": usage.ru_utime + usage.ru_stime,
+        "psnr": float(psnr[1]),
+        "cuts": cuts and cuts[1],
+    }
+
+
+# --- The PSNR of a VAE with its default tiles, beside other sizes and overlaps.
+
+BATCH = 8
+
+
+def measure_sizes(arguments: argparse.Namespace) -> dict[str, Any]:
+    """Reconstruct the first clip of the video, or of each MP4 file in a folder."""
+    import numpy as np
+    import torch
+
+    from pvvae import distributed
+    from pvvae.autoencoder.long_video import Rebuilder, helpful_tiling, valid_length
+    from pvvae.autoencoder.tiling import Tiling
+    from pvvae.data.video.video import iterate_video
+    from pvvae.model import PredictiveVAE
+    from pvvae.pretrained.runs import load_vae, trained_sizes, vae_config
+
+    vae, sizes = load_vae(arguments.run), trained_sizes(arguments.run)
+    valid_length(vae, arguments.frames, "--frames")
+    videos = sorted(arguments.video.glob("*.mp4")) or [arguments.video]
+    clips = [np.stack(list(islice(iterate_video(one), arguments.frames))) for one in videos]
+    defaults = [helpful_tiling(vae.to(distributed.device()), sizes, clip) for clip in clips]
+
+    def psnrs(network: "PredictiveVAE", tiling: "Tiling | None", *, default: bool) -> list[float]:
+        found = []
+        for clip, chosen in zip(clips, defaults, strict=True):
+            tiles = chosen if default else tiling
+            network = network.to(distributed.device()).eval()
+            rebuilder = Rebuilder(network, frames=arguments.frames, tiling=tiles, batch=BATCH)
+            found.append(statistics.mean(psnr for _, psnr in rebuilder.scored(clip)))
+        return found
+
+    stride, tilings = vae.backbone.stride.space, []
+    with said_of("--sizes"):
+        for size in arguments.sizes:
+            overlaps = sorted({size * quarters // 4 // stride * stride for quarters in range(3)})
+            tilings += [Tiling.of(size, overlap, stride=stride) for overlap in overlaps]
+    rows = {"default": psnrs(vae, None, default=True), "no tiles": psnrs(vae, None, default=False)}
+    rows |= {str(tiling): psnrs(vae, tiling, default=False) for tiling in tilings}
+    best = max(map(statistics.mean, rows.values()))
+    torch.manual_seed(0)
+    rows["untrained"] = psnrs(
+        PredictiveVAE(vae_config(arguments.run)[0].build()), None, default=True
+    )
+    rows["baseline"] = psnrs(load_vae(arguments.baseline), None, default=False)
+    rows |= _in_python(arguments.run, clips, arguments.frames)
+    protocol = {"trained_sizes": sizes, "clips": [list(clip.shape[:3]) for clip in clips]}
+    protocol |= {"videos": [video.name for video in videos]}
+    below = best - statistics.mean(rows["default"])
+    return {"ratios": {}, "psnr": rows, "default_below_best": below, "protocol": protocol}
+
+
+def _in_python(run: Path, clips: "list[Frames]", frames: int) -> dict[str, list[float]]:
+    """The PSNRs with the tiles of ``enable_tiling()``, for the whole VAE and for its decoder."""
+    from pvvae import distributed
+    from pvvae.autoencoder import Autoencoder
+    from pvvae.autoencoder.long_video import psnr_of_levels
+
+    tiled, whole = (Autoencoder.from_run(run).to(distributed.device()) for _ in range(2))
+    tiled.enable_tiling()
+    whole.disable_tiling()
+
+    def psnr(encoder: Autoencoder, clip: "Frames") -> float:
+        recon = tiled.decode_video(encoder.encode_video(clip, frames=frames, normalized=False))
+        return statistics.mean(map(psnr_of_levels, recon, clip))
+
+    encoders = {"enable_tiling()": tiled, "enable_tiling(), latents of whole frames": whole}
+    return {name: [psnr(one, clip) for clip in clips] for name, one in encoders.items()}
+
+
+def sizes_table(result: Mapping[str, Any]) -> list[str]:
+    """The result as lines for a terminal."""
+    lines = ["     mean  least gain over no tiles"]
+    for name, of in result["psnr"].items():
+        least = min(one - whole for one, whole in zip(of, result["psnr"]["no tiles"], strict=True))
+        lines.append(f"{statistics.mean(of):6.2f} dB  {least:+z6.2f} dB  {name}")
+    return [*lines, f"the default is {result['default_below_best']:.2f} dB below the best"]
+
+
+# --- The speed of tiled decoding, beside the tiled decoding of a VAE of diffusers.
+
+
+def measure_speed(arguments: argparse.Namespace) -> dict[str, Any]:
+    """Decode random latents with fresh weights. The first pass measures memory, and warms up."""
+    import torch
+
+    from pvvae import distributed
+    from pvvae.run.progress import say
+    from pvvae.workflows.evaluate.timing.rounds import interleaved, timed
+    from pvvae.workflows.evaluate.timing.speed import device_name, now, processor_name
+
+    clip = frames, height, width = clip_of(arguments.clip)
+    if max(height, width) <= arguments.tile:
+        raise ConfigError("--tile: the picture is no larger than a tile")
+    builds = {name: builder(name, (1, 3, *clip)) for name in arguments.models}
+    decoders, facts = {}, {}
+    with torch.no_grad():
+        for name, build in builds.items():
+            say(f"building {name}")
+            model = build().eval()
+            model.discard(model.encoder)
+            model.to(distributed.device())
+            cells = (side // model.stride.space for side in (height, width))
+            shape = (1, model.latent_channels, model.latent_frames(frames), *cells)
+            z = torch.randn(shape, device=distributed.device())
+            with said_of(f"--tile: {name}"):
+                decode, tiling = _tiled_decoding(model, arguments.tile, (height, width))
+            decoders[name] = partial(decode, z)
+            facts[name] = {"tiles": str(tiling)} | _memory(model, decoders[name], z)
+        # On a CPU that other programs share, only this process's own time is comparable.
+        clock = now if distributed.device().type == "cuda" else time.process_time
+        say(f"{arguments.rounds} rounds of {', '.join(decoders)}")
+        timers = {name: timed(decoder, clock=clock) for name, decoder in decoders.items()}
+        for name, laps in interleaved(timers, warmup=0, rounds=arguments.rounds).items():
+            facts[name]["seconds"] = laps
+    *ours, other = facts
+    seconds = {name: statistics.median(of["seconds"]) for name, of in facts.items()}
+    ratios = {}
+    for name in ours:
+        ratios[f"{name}/{other}"] = seconds[other] / seconds[name]
+        ratios[f"{name}/{other} peak memory"] = (
+            facts[name]["peak_bytes"] / facts[other]["peak_bytes"]
+        )
+    protocol = {"clip": list(clip), "device": device_name(), "processor": processor_name()}
+    return {"ratios": ratios, "models": facts, "protocol": protocol}
+
+
+def speed_table(result: Mapping[str, Any]) -> list[str]:
+    """The result as lines for a terminal."""
+    return [
+        f"{name}: {statistics.median(of['seconds']):.3g} s, {of['peak_bytes'] / GIB:.2f} GiB "
+        f"({of['weight_bytes'] / GIB:.2f} for weights), {of['tiles']}"
+        for name, of in result["models"].items()
+    ]
+
+
+def _tiled_decoding(
+    model: "Backbone", tile: int, frame: tuple[int, int]
+) -> "tuple[Callable[[Tensor], Tensor], Tiling]":
+    """The tiled decoding of diffusers for its Wan VAEs, and ours for all others.
+
+    diffusers cuts its last tiles short. Ours have one size, so they are evened out as
+    ``reconstruct`` does it: the same overlap, and no tile larger than ``tile``. Small tiles are
+    batched as in ``reconstruct`` too.
+    """
+    from arch.peers.diffusers import Peer
+    from pvvae import distributed
+    from pvvae.autoencoder.tiling import Tiling, decode_tiles, even_tiling
+    from pvvae.workflows.plan.reconstruction import BATCHED_PIXELS
+
+    tiling = Tiling.of(tile, None, stride=model.stride.space)
+    step = tile - tiling.overlap
+    if isinstance(model, Peer) and type(model.network).__name__ == "AutoencoderKLWan":
+        model.network.enable_tiling(tile, tile, step, step)
+        return model.decode, tiling
+    rows, columns = (max(-(-(side - tiling.overlap) // step), 1) for side in frame)
+    tiling = even_tiling(frame, (rows, columns), tiling.overlap, stride=model.stride.space)
+    batch = max(BATCHED_PIXELS[distributed.device().type] // math.prod(tiling.shape), 1)
+    return partial(decode_tiles, model, tiling=tiling, batch=batch), tiling
+
+
+def _memory(model: "Backbone", decode: "Callable[[], Tensor]", z: "Tensor") -> dict[str, Any]:
+    """Bytes of the decoder's weights, and the peak of all tensors with them."""
+    from pvvae.workflows.plan.storages import LiveStorages
+
+    held = [*model.parameters(), *model.buffers()]
+    with LiveStorages([*held, z]) as live:
+        decode()
+    weights = sum(tensor.nbytes for tensor in held)
+    return {"weight_bytes": weights, "peak_bytes": weights + live.peak}
+
+
+# --- The cost of tiles: the options of all its measurements, and PSNR at the seams.
 
 HELP = "what cutting pictures into tiles costs, in dB, memory and time"
 EXAMPLE = """\
@@ -42,14 +305,14 @@ speed: Tiled decoding with fresh weights, each model beside the last one. Wan's 
 of diffusers. On a CPU the seconds are CPU time.
 """
 MEASURES = {
-    "sizes": tile_sizes.measure_sizes,
-    "memory": tile_memory.measure_memory,
-    "speed": tile_speed.measure_speed,
+    "sizes": measure_sizes,
+    "memory": measure_memory,
+    "speed": measure_speed,
 }
 TABLES = {
-    "sizes": tile_sizes.sizes_table,
-    "memory": tile_memory.memory_table,
-    "speed": tile_speed.speed_table,
+    "sizes": sizes_table,
+    "memory": memory_table,
+    "speed": speed_table,
 }
 NEAR = 16
 """Pixels to both sides of an edge. Ours: a latent cell, which is all of an overlap of 32."""

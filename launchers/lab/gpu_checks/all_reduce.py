@@ -6,9 +6,9 @@ from collections.abc import Iterator
 import torch
 import torch.distributed as dist
 
-from launchers.doctor.machine.bytes_in_words import in_bytes
-from launchers.lab.gpu_checks.figure import Figure
+from launchers.doctor.findings import in_bytes
 from launchers.lab.gpu_checks.process_group import join_group, told_by_group
+from launchers.lab.gpu_checks.results import Figure
 
 SIZES = {"cpu": (2**16, 2**20, 2**24), "cuda": (2**20, 2**25, 2**30)}
 """Bytes. Ours: from what is all latency to more than a bucket of ZeRO's."""

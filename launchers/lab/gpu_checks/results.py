@@ -1,14 +1,94 @@
-"""Results of checks by kind of machine, saved after each so that the command can be resumed."""
+"""The declaration of a check, its measured figures, and the files and pages that keep them."""
 
 import dataclasses
 import platform
+import re
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
+from typing import Literal
 
-from launchers.lab.gpu_checks.gpu_check import CheckResult
 from pvvae.config.reading import read_json
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
+
+# --- A measured number and the bound that it must keep; or why there can be none.
+
+NOT_POSSIBLE = 4
+"""Exit status of a measurement that this machine cannot make."""
+
+
+class NotPossibleError(Exception):
+    """Says what a measurement needs that is not here."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Figure:
+    """A value of a check."""
+
+    name: str
+    value: float
+    unit: str = ""
+    most: float | None = None
+    """What the value may be at most; None is a figure without a bound."""
+
+    @property
+    def right(self) -> bool:
+        """Whether the bound is kept; NaN keeps none."""
+        return self.most is None or self.value <= self.most
+
+    @property
+    def line(self) -> str:
+        """Name, value and bound in one line."""
+        bound = ""
+        if self.most is not None:
+            bound = f" ({'within' if self.right else 'beyond'} {self.most:.4g})"
+        return f"{self.name} {self.value:.4g}{self.unit and ' ' + self.unit}{bound}"
+
+
+# --- The declaration of one check of docs/gpus.md, and its result.
+
+Words = tuple[str, ...]
+"""A program and its words: ``bench ...``, ``pytest ...`` or ``measure FUNCTION MODULE``."""
+State = Literal["pass", "fail", "unfinished", "not possible here"]
+
+
+@dataclass(frozen=True, kw_only=True)
+class GpuCheck:
+    """A question to a machine, and the programs that answer it; exit status 0 is a pass."""
+
+    name: str
+    asks: str
+    bound: str
+    """What must hold."""
+    source: str
+    """Where the bound is from."""
+    on_gpu: tuple[Words, ...] = ()
+    """Programs on a GPU; none where ``wants`` says what a GPU alone is not enough for."""
+    on_cpu: tuple[Words, ...] = ()
+    """The programs at tiny sizes, without a GPU; none where that would say nothing."""
+    gpus: int = 1
+    """GPUs that ``on_gpu`` wants."""
+    wants: str = "a GPU"
+    """What is missing where there is no program."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class CheckResult:
+    """How a check came out on one kind of machine."""
+
+    state: State
+    figure: str
+    """What was measured, or why nothing was."""
+    bound: str
+    source: str
+    seconds: float
+    machine: str
+    cpu_seconds: float = 0.0
+    """Time of all cores: the cost where others use the machine too. 0 in results of before."""
+
+
+# --- Results of checks by kind of machine, saved after each so that the command can be resumed.
 
 CPUS = Path("/proc/cpuinfo")
 
@@ -69,3 +149,47 @@ def _write(path: Path, found: Mapping[str, Mapping[str, CheckResult]]) -> None:
         for kind, checks in found.items()
     }
     write_json(path, plain)
+
+
+# --- Pages of results: one for each kind of machine, with the checks that never ran there.
+
+HEAD = """\
+# Checks on {kind}
+
+Made by `pvvae doctor --accelerator --pages FOLDER`. {ran} of {all} checks have run here.
+"""
+TINY = """\
+Networks are tiny on a CPU: a pass says that the program works, and nothing of a GPU.
+"""
+
+
+def pages(
+    checks: Sequence[GpuCheck], found: Mapping[str, Mapping[str, CheckResult]]
+) -> dict[str, str]:
+    """Markdown by file name, for each machine; a check without a result never ran there."""
+    return {
+        re.sub(r"[^a-z0-9]+", "-", kind.lower()).strip("-") + ".md": _page(checks, kind, results)
+        for kind, results in found.items()
+    }
+
+
+def _page(checks: Sequence[GpuCheck], kind: str, found: Mapping[str, CheckResult]) -> str:
+    ran = sum(
+        check.name in found and found[check.name].state in ("pass", "fail") for check in checks
+    )
+    head = HEAD.format(kind=kind, ran=ran, all=len(checks))
+    rows = [
+        "| check | came out | figure | must hold | bound from | s | s of cores |",
+        "|---|---|---|---|---|--:|--:|",
+        *(_row(check, found.get(check.name)) for check in checks),
+    ]
+    return head + (TINY if kind.startswith("CPU") else "") + "\n" + "\n".join(rows) + "\n"
+
+
+def _row(check: GpuCheck, found: CheckResult | None) -> str:
+    if found is None:
+        cells = [check.name, "never", "", check.bound, check.source, "", ""]
+    else:
+        spent = [f"{found.seconds:.0f}", f"{found.cpu_seconds:.0f}"]
+        cells = [check.name, found.state, found.figure, found.bound, found.source, *spent]
+    return "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |"

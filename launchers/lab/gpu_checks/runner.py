@@ -11,12 +11,18 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from launchers.lab.gpu_checks.device_checks import COMPUTING
-from launchers.lab.gpu_checks.figure import NOT_POSSIBLE
-from launchers.lab.gpu_checks.gpu_check import CheckResult, GpuCheck, State, Words
-from launchers.lab.gpu_checks.inference_checks import USING
-from launchers.lab.gpu_checks.results import forget_results, keep_result, machine, read_results
-from launchers.lab.gpu_checks.training_checks import TRAINING
+from launchers.lab.gpu_checks.checks import COMPUTING, TRAINING, USING
+from launchers.lab.gpu_checks.results import (
+    NOT_POSSIBLE,
+    CheckResult,
+    GpuCheck,
+    State,
+    Words,
+    forget_results,
+    keep_result,
+    machine,
+    read_results,
+)
 from pvvae.errors import ConfigError, one_line
 from pvvae.run.processes import hold_lifeline
 

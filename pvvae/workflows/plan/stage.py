@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Protocol
 from torch import nn
 
 from arch.interface import Backbone, Network, frozen_in
+from arch.registry import file_name
 from pvvae.data.schedule import Bucket, BucketPer, SlotDraw
 from pvvae.data.usage import crops_planes
 from pvvae.engine import LEVELS, EngineConfig, Recomputed
@@ -111,7 +112,7 @@ def stage_of(
         ConfigError: for a stage that trains nothing, or more processes than a step has clips.
     """
     if not is_training(config):
-        name = type(config).__module__.removeprefix("stages.")
+        name = file_name(type(config))
         raise ConfigError(
             f"stage {name} trains nothing; name a config of image_pretrain, predictive, "
             "decoder_finetune or latte (`pvvae plan` also takes extract_latents and generate)"

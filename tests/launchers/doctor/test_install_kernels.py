@@ -8,17 +8,18 @@ import torch
 
 from arch.layers.attention import kernels
 from arch.layers.attention.kernels import Call
-from launchers import cli, slurm_client
+from launchers import cli
+from launchers.doctor import attention
 from launchers.doctor import install_kernels as installer
-from launchers.doctor.machine import attention
-from launchers.doctor.machine.wanted import Wanted
+from launchers.doctor.findings import Wanted
+from launchers.slurm import client
 from tests.processes import ROOT
 
 
 @pytest.fixture
 def install(monkeypatch, tmp_path):
     monkeypatch.setattr(sys, "prefix", str(tmp_path))
-    monkeypatch.setattr(slurm_client, "told", lambda *_, **__: "")
+    monkeypatch.setattr(client, "told", lambda *_, **__: "")
 
     def run(major, *names, verifies=True, nvcc="13", installed=(), sound=True, release="2.13.0"):
         commands = []
@@ -135,7 +136,7 @@ def test_a_login_node_installs_for_the_named_gpu_and_verifies_nothing(install, o
     ],
 )
 def test_the_gpu_is_read_from_slurm_if_all_nodes_agree(install, listed, commands, monkeypatch):
-    monkeypatch.setattr(slurm_client, "told", lambda *_, **__: listed)
+    monkeypatch.setattr(client, "told", lambda *_, **__: listed)
     assert install(None) == (0 if commands else 2, commands)
 
 

@@ -3,8 +3,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from launchers.machines.command import StageCommand
-from launchers.machines.pipeline import read_pipeline
+from launchers.jobs.command import StageCommand
+from launchers.pipelines.pipeline import read_pipeline
 from pvvae.config.codec import ROOT
 from pvvae.data.video.video import write_video
 from stages import program

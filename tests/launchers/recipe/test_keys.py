@@ -1,6 +1,6 @@
 import pytest
 
-from launchers.machines.pipeline import read_pipeline
+from launchers.pipelines.pipeline import read_pipeline
 from pvvae import config as codec
 from pvvae.config.codec import ROOT
 from pvvae.errors import ConfigError

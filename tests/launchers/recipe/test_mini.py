@@ -9,7 +9,7 @@ import pytest
 import torch
 
 from launchers import cli
-from launchers.machines.command import StageCommand
+from launchers.jobs.command import StageCommand
 from launchers.studies.request import read
 from pvvae.config.codec import ROOT
 from pvvae.data.video.pixels import to_pixels, to_uint8

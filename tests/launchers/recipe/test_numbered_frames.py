@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 
 from launchers import cli
-from launchers.machines.command import StageCommand
-from launchers.machines.job_costs import Place, job_costs
-from launchers.machines.model_commands import model_commands
+from launchers.jobs.command import StageCommand
+from launchers.pipelines.costs import Place, job_costs
+from launchers.pipelines.pipeline import model_commands
 from pvvae.data.clips import TrainingClips
 from pvvae.data.held_out import HeldOutClips
 from pvvae.data.shards.index import ShardIndex

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from launchers.machines.pipeline import read_pipeline
+from launchers.pipelines.pipeline import read_pipeline
 from launchers.studies.request import read
 from pvvae.config.codec import ROOT
 from pvvae.data.held_out import held_out_clips

@@ -5,7 +5,7 @@ import pytest
 from PIL import Image
 
 from launchers import cli
-from launchers.machines.command import StageCommand
+from launchers.jobs.command import StageCommand
 from pvvae.data.shards.index import ShardIndex
 from tests.launchers.recipe.conftest import configs_of, paper, write_videos
 

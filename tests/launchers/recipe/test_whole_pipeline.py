@@ -4,7 +4,7 @@ from pathlib import Path
 import pytest
 
 from launchers import cli
-from launchers.machines.command import StageCommand
+from launchers.jobs.command import StageCommand
 from tests.launchers.recipe.conftest import paper, write_videos
 from tests.stages.flat_project import train
 

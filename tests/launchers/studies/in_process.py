@@ -1,8 +1,8 @@
 """Running a study's real stages in the process of the test."""
 
 from launchers import cli
-from launchers.machines import job_runner
-from launchers.machines.command import ConsoleCommand
+from launchers.jobs import runner
+from launchers.jobs.command import ConsoleCommand
 from launchers.studies import local
 from launchers.studies.attempt import MISTAKE, Ended, last_word
 from pvvae.errors import ConfigError
@@ -12,7 +12,7 @@ from stages import program
 
 def run_in_this_process(monkeypatch):
     monkeypatch.setattr(local, "attempt", in_this_process)
-    monkeypatch.setattr(job_runner, "ThreadPoolExecutor", AtOnce)
+    monkeypatch.setattr(runner, "ThreadPoolExecutor", AtOnce)
 
 
 def in_this_process(task, asked, *, processes, environment):
@@ -46,6 +46,6 @@ class AtOnce:
         return False
 
     def submit(self, function, *arguments, **options):
-        future = job_runner.Future()
+        future = runner.Future()
         future.set_result(function(*arguments, **options))
         return future

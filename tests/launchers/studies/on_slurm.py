@@ -1,23 +1,24 @@
 """A study's job graph, as Slurm would get it."""
 
-from launchers.machines import job_table, slurm
-from launchers.machines.job_costs import Place, job_costs
+from launchers.pipelines import costs
+from launchers.pipelines.costs import Place, job_costs
+from launchers.slurm import batches
 from launchers.studies.jobs import StudyGraph
 from pvvae.training.monitoring.throughput import DEVICES
 
 
 def arrays(asked):
-    return slurm.plan(StudyGraph.of(asked))[:-1]
+    return batches.plan(StudyGraph.of(asked))[:-1]
 
 
 def script(asked):
-    return slurm.script(slurm.plan(graph := StudyGraph.of(asked)), graph)
+    return batches.script(batches.plan(graph := StudyGraph.of(asked)), graph)
 
 
 def submit(asked):
-    slurm.submit(slurm.plan(graph := StudyGraph.of(asked)), graph)
+    batches.submit(batches.plan(graph := StudyGraph.of(asked)), graph)
 
 
 def cluster_estimate(asked):
     place = Place(device=DEVICES["h800"], slurm=asked.study.slurm, is_known=False)
-    return job_table.cluster_estimate(job_costs(StudyGraph.of(asked), place), place)
+    return costs.cluster_estimate(job_costs(StudyGraph.of(asked), place), place)

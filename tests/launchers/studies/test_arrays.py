@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from launchers import cli
-from launchers.machines.queue import JOBS, read_jobs
+from launchers.slurm.queue import JOBS, read_jobs
 from launchers.studies.request import StudyRequest
 from pvvae.errors import ConfigError
 from pvvae.files import write_json

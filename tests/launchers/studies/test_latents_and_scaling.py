@@ -7,8 +7,8 @@ import torch
 
 from arch.interface import BackboneConfig
 from arch.layers.trunk import TransformerBlock
-from launchers.machines import job_costs
-from launchers.studies.array_task import array_task
+from launchers.pipelines import costs
+from launchers.studies.attempt import array_task
 from pvvae import config as codec
 from pvvae.denoiser import latent_shape
 from pvvae.errors import ConfigError
@@ -70,7 +70,7 @@ def test_the_estimate_counts_every_training_run_at_the_plan_s_rate(monkeypatch):
     def cost(config, path, machines, earlier, **_):
         return Cost(hours=config.steps / 1000 / machines.processes)
 
-    monkeypatch.setattr(job_costs, "stage_cost", cost)
+    monkeypatch.setattr(costs, "stage_cost", cost)
     line = cluster_estimate(ask("full/scaling.yaml"))
     # 90 runs of at most 100,000 steps, and the encoder's 50,000.
     assert re.search(r"123 jobs in 5 arrays; the 91 that train take at most 9,050 GPU-hours", line)
@@ -80,6 +80,6 @@ def test_a_config_that_cannot_be_counted_yet_does_not_fail_the_dry_run(monkeypat
     def missing(*_, **__):
         raise ConfigError("teacher: no such run folder")
 
-    monkeypatch.setattr(job_costs, "stage_cost", missing)
+    monkeypatch.setattr(costs, "stage_cost", missing)
     line = cluster_estimate(ask("full/scaling.yaml"))
     assert line.endswith("5 arrays; the GPU-hours are unknown: teacher: no such run folder")

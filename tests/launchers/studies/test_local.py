@@ -12,9 +12,8 @@ import pytest
 import yaml
 
 from launchers import cli
-from launchers.machines.job_runner import THREADS
-from launchers.studies import flops as flops_module
-from launchers.studies import local
+from launchers.jobs.runner import THREADS
+from launchers.studies import local, show
 from launchers.studies.attempt import Ended
 from launchers.studies.local import run_study
 from launchers.studies.request import StudyRequest
@@ -221,7 +220,7 @@ def test_quality_against_cost_knows_the_flops_of_all_training(
         counted.append(task.name)
         return 8.0 if task.stage == "images" else 0.5
 
-    monkeypatch.setattr(flops_module, "flops_of", flops)
+    monkeypatch.setattr(show, "flops_of", flops)
     run(ask(seeds=[0]))
     assert not counted
     plain["answer"] = {"kind": "pareto", "y": "psnr"}

@@ -11,13 +11,12 @@ import pytest
 
 from arch.interface import BackboneConfig
 from launchers import cli
-from launchers.machines.command import StageCommand
-from launchers.machines.pipeline import read_pipeline
+from launchers.jobs.command import StageCommand
+from launchers.pipelines.pipeline import read_pipeline
 from launchers.recipe.sizes import LADDER, read_size
-from launchers.studies.laws import with_laws
+from launchers.studies.laws import missing_forecasts, with_laws, write_forecasts
 from launchers.studies.request import read
 from launchers.studies.variables import read_with_variables
-from launchers.studies.withheld import missing_forecasts, write_forecasts
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.run.folder import read_config, read_metrics

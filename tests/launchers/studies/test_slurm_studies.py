@@ -10,8 +10,8 @@ import pytest
 import yaml
 
 from launchers import cli
-from launchers.machines.queue import JOBS, job_of, read_jobs
-from launchers.slurm_client import told
+from launchers.slurm.client import told
+from launchers.slurm.queue import JOBS, job_of, read_jobs
 from launchers.studies.request import StudyRequest
 from pvvae.files import write_json
 from pvvae.run.folder import read_config

@@ -8,8 +8,7 @@ import pytest
 import yaml
 
 from launchers import cli
-from launchers.studies.array_task import array_task, read_array_task
-from launchers.studies.attempt import MISTAKE, last_word
+from launchers.studies.attempt import MISTAKE, array_task, last_word, read_array_task
 from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError
 from pvvae.files import write_json

@@ -5,10 +5,10 @@ from pathlib import Path
 import pytest
 
 from launchers import cli
-from launchers.machines.command import StageCommand
-from launchers.machines.pipeline import read_pipeline
+from launchers.jobs.command import StageCommand
+from launchers.pipelines.pipeline import read_pipeline
 from launchers.recipe.sizes import LADDER
-from launchers.studies import cell_sets
+from launchers.studies import resolver
 from launchers.studies.request import read
 from pvvae.denoiser import latent_shape
 from pvvae.errors import ConfigError
@@ -57,7 +57,7 @@ def ask(waves):
 @pytest.mark.parametrize("size", [*LADDER, "mini"])
 @pytest.mark.parametrize("name", [*NAMES, "backbones"])
 def test_every_study_expands_at_every_size_with_text_and_own_data(ask, name, size, monkeypatch):
-    monkeypatch.setattr(cell_sets.CellSets, "_flops", lambda *_: 1e15)  # counting takes minutes
+    monkeypatch.setattr(resolver.CellSets, "_flops", lambda *_: 1e15)  # counting takes minutes
     asked = ask(name, f"size={size}", "text=true")
     assert not asked.study.paper and asked.folder.name.endswith(size)
     for task in asked.expansion.tasks.values():
@@ -68,7 +68,7 @@ def test_every_study_expands_at_every_size_with_text_and_own_data(ask, name, siz
 
 @pytest.mark.parametrize(("size", "width", "heads"), [("tiny", 256, 4), ("base", 768, 6)])
 def test_model_sizes_are_multiples_of_the_chosen_size(ask, size, width, heads, monkeypatch):
-    monkeypatch.setattr(cell_sets.CellSets, "_flops", lambda *_: 1e15)
+    monkeypatch.setattr(resolver.CellSets, "_flops", lambda *_: 1e15)
     cells = ask("model_size", f"size={size}").expansion.cells
     for stage in ("images", "vae", "decoder"):
         networks = [cell.runs[stage].plain["backbone"] for cell in cells]
@@ -78,7 +78,7 @@ def test_model_sizes_are_multiples_of_the_chosen_size(ask, size, width, heads, m
 
 
 def test_model_sizes_scale_the_channels_of_a_cnn(ask, monkeypatch):
-    monkeypatch.setattr(cell_sets.CellSets, "_flops", lambda *_: 1e15)
+    monkeypatch.setattr(resolver.CellSets, "_flops", lambda *_: 1e15)
     cells = ask("model_size", "size=base", "backbone=cnn").expansion.cells
     for stage in ("images", "vae", "decoder"):
         for key in ("encoder_channels", "decoder_channels"):

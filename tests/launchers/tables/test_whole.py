@@ -12,7 +12,7 @@ import yaml
 from arch.interface import PeerConfig
 from arch.peers.diffusers import Peer
 from arch.registry import lookup
-from launchers.machines.command import Command, StageCommand
+from launchers.jobs.command import Command, StageCommand
 from launchers.tables.make import as_pipeline, make_table, read_table
 from pvvae import config as codec
 from pvvae.metrics import fvd

@@ -2,7 +2,7 @@ from pathlib import Path
 
 import pytest
 
-from launchers.tuning.trials import Trials
+from launchers.tuning.search import Trials
 from pvvae.config import read_yaml
 from pvvae.config.overrides import write_override
 from pvvae.workflows.plan.trials.trial import Trial

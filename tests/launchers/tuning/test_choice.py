@@ -7,11 +7,10 @@ import pytest
 import torch
 import yaml
 
-from launchers.machines.command import StageCommand
-from launchers.machines.job_costs import Place, job_costs
-from launchers.machines.job_table import job_table
-from launchers.machines.pipeline import read_pipeline
-from launchers.studies.array_task import array_task
+from launchers.jobs.command import StageCommand
+from launchers.pipelines.costs import Place, job_costs, job_table
+from launchers.pipelines.pipeline import read_pipeline
+from launchers.studies.attempt import array_task
 from launchers.studies.request import read
 from launchers.tuning import choice
 from launchers.tuning.group import Group

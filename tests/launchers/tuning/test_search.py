@@ -6,12 +6,11 @@ import pytest
 import torch
 
 from launchers import cli
-from launchers.machines import job_problems
+from launchers.pipelines import problems
+from launchers.tuning import search as search_module
 from launchers.tuning import search as searching
-from launchers.tuning import trials
 from launchers.tuning.group import Group
-from launchers.tuning.options import Option
-from launchers.tuning.search import measure, table
+from launchers.tuning.search import Option, measure, table
 from launchers.tuning.worker import NO_MEMORY
 from pvvae import distributed
 from pvvae.errors import ConfigError
@@ -98,8 +97,8 @@ def test_without_a_gpu_it_says_so_and_tries_nothing_that_cannot_fit(scripted, mo
     taken = scripted(without_recomputing_is_fastest)
     words = ["plan", str(CONFIG), *SMALL, "run=runs/a", "--measure"]
     with monkeypatch.context() as full:
-        full.setattr(job_problems, "available", lambda: 2**10)
-        full.setattr(job_problems, "_free_swap", lambda: 0)
+        full.setattr(problems, "available", lambda: 2**10)
+        full.setattr(problems, "_free_swap", lambda: 0)
         assert cli.main(words) == 2
     (line,) = capsys.readouterr().err.splitlines()
     assert "no GPU here, and on CPUs it needs" in line and "on a GPU node" in line
@@ -161,7 +160,7 @@ def test_a_trial_meets_every_number_of_dropped_groups_before_it_is_timed(tmp_pat
 @pytest.mark.matrix
 @pytest.mark.timeout(900)
 def test_two_processes_reject_a_wrong_option_and_survive_a_crash_and_a_hang(monkeypatch):
-    monkeypatch.setattr(trials, "LEAST_PATIENCE", 10.0)
+    monkeypatch.setattr(search_module, "LEAST_PATIENCE", 10.0)
     ways = [{"backbone.way": way} for way in ("wrong", "crash", "hang")]
     right = {"backbone.way": "lean", ZERO: 3, "engine.overlap": True, RECOMPUTED: "all"}
     found = search(*PLANTED, options=lambda *_: [Option([*ways, right])], seconds=0.0)

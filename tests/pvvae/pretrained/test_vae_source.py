@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from launchers.lab.analysed import sources_of
+from launchers.lab.analysis_options import sources_of
 from launchers.lab.bench.models import builder
-from launchers.tables.subjects import SubjectEntry, open_subject
+from launchers.tables.plan import SubjectEntry, open_subject
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.pretrained.box import located
@@ -21,7 +21,7 @@ from tests.tiny import CONFIGS
 
 FROM_HUB = """
 import os
-from launchers.machines.hub_models import hub_problems
+from launchers.pipelines.problems import hub_problems
 from pvvae.pretrained.vae_source import open_vae, peer_of
 from pvvae.run.fingerprints import fingerprint
 

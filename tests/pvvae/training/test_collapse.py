@@ -7,7 +7,7 @@ import random
 import pytest
 import torch
 
-from launchers.run_status import status_of
+from launchers.status.runs import status_of
 from pvvae.errors import ConfigError
 from pvvae.run.declarations import STOPS_COLLAPSE, read_provenance
 from pvvae.run.folder import checkpoint_folders, is_finished, read_metrics, step_of_folder

@@ -19,12 +19,12 @@ from pvvae.workflows.study.statistics.correlation import (
     FEWEST,
     XY,
     Estimate,
-    Floats,
     correlation,
     estimated,
     leave_one_out,
     ranked,
 )
+from pvvae.workflows.study.statistics.effects import Floats
 
 # --- Which statistic of a VAE predicts the quality of samples, over the runs of any studies.
 # FVD has another level in every study, and in every seed another draw of the same denoiser. So runs

@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest
 
-from launchers.lab.bench import tile_memory, tiles
+from launchers.lab.bench import tiles
 from pvvae.data.video.video import write_video
 from pvvae.errors import ConfigError
 from tests.launchers.squares import FPS, moving_squares
@@ -58,8 +58,8 @@ def test_sizes_are_compared_with_the_default_and_with_controls(tmp_path: Path):
 
 
 def test_memory_is_that_of_the_command_s_own_process(vae_run: Path, video: Path, monkeypatch):
-    monkeypatch.setattr(tile_memory, "HEIGHT", 32)
-    monkeypatch.setattr(tile_memory, "WIDTH", 48)
+    monkeypatch.setattr(tiles, "HEIGHT", 32)
+    monkeypatch.setattr(tiles, "WIDTH", 48)
     found = result(vae_run, video, "--measure", "memory", "--lengths", "6")
     assert 2**26 < found["runs"]["6 frames"]["peak_bytes"] < found["protocol"]["budget"] == 2**32
     assert "nothing shrunk to fit" in tiles.table(found)

@@ -3,9 +3,9 @@
 import importlib
 from collections.abc import Iterator
 
-from launchers.lab.gpu_checks import figure
-from launchers.lab.gpu_checks.figure import NOT_POSSIBLE, Figure, NotPossibleError
+from launchers.lab.gpu_checks import results
 from launchers.lab.gpu_checks.measurements import MODULES, main, measurement_named, summary
+from launchers.lab.gpu_checks.results import NOT_POSSIBLE, Figure, NotPossibleError
 
 
 def test_the_last_line_names_what_is_wrong_or_all_or_the_nearest_to_its_bound() -> None:
@@ -21,7 +21,7 @@ def test_what_this_machine_lacks_is_the_last_line_and_no_failure(monkeypatch, ca
         yield Figure(name="one:", value=1.0)
         raise NotPossibleError("wants two")
 
-    monkeypatch.setattr(figure, "measure", measure, raising=False)
+    monkeypatch.setattr(results, "measure", measure, raising=False)
     monkeypatch.setitem(MODULES, "measure", "figure")
     assert main("measure") == NOT_POSSIBLE
     assert capsys.readouterr().out == "one: 1\nwants two\n"

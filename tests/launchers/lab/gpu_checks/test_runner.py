@@ -9,9 +9,7 @@ from pathlib import Path
 import psutil
 
 from launchers.lab.gpu_checks import runner as module
-from launchers.lab.gpu_checks.figure import NOT_POSSIBLE
-from launchers.lab.gpu_checks.gpu_check import GpuCheck, Words
-from launchers.lab.gpu_checks.results import machine, read_results
+from launchers.lab.gpu_checks.results import NOT_POSSIBLE, GpuCheck, Words, machine, read_results
 from launchers.lab.gpu_checks.runner import give, named, programs_here
 from tests.processes import ROOT
 

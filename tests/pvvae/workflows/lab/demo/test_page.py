@@ -5,7 +5,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from launchers.commands.demo import TRAINED_ON
+from launchers.commands.using.demo import TRAINED_ON
 from pvvae.errors import ConfigError
 from pvvae.pretrained.box import open_box
 from pvvae.workflows.lab.demo.clips import FRAMES, SIDE, real_clips

@@ -1,0 +1,390 @@
+"""``pvvae probe``: flow, next frame and point tracks read from frozen features (Table 3)."""
+
+import argparse
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from arch.ranges import Count, Length, Number, Positive, Several, Share, Steps
+from launchers.arguments import (
+    GOES_ON,
+    RunCommand,
+    add_command,
+    folder_here,
+    number,
+    rows_and_columns,
+)
+from launchers.lab.analysis_options import add_clips, claim_pages, clips_of, sources_of, vaes_of
+
+if TYPE_CHECKING:
+    from launchers.arguments import Commands, Parser
+    from pvvae.metrics.results import Results
+    from pvvae.workflows.lab.data_sets import Split
+    from pvvae.workflows.lab.probes.features import FeatureSource
+    from pvvae.workflows.lab.probes.tasks import ProbeTask
+    from pvvae.workflows.lab.probes.training import ProbeQuestion
+
+# --- Arguments and steps shared by commands that train probes.
+
+WRITTEN = ["index.html", "analysis.json", "results.json", "table.md", "table.tex"]
+
+
+def add_trained(commands: "Commands", name: str, *, help: str, more: str, run: RunCommand) -> None:
+    """Declare a probe with a trained head."""
+    probe = add_command(
+        commands,
+        name,
+        help=help,
+        more=more,
+        run=run,
+        interrupted=GOES_ON,
+        made="{out}/index.html",
+    )
+    add_clips(probe, out=name, num=100, shown=False)
+    # An estimate of flow is no truth, and of the next frame none is needed.
+    probe.set_defaults(flow="dis" if name == "next-frame" else None, probe=name)
+    probe.add_argument(
+        "--train",
+        type=folder_here,
+        required=True,
+        metavar="CLIPS",
+        help="training clips for the probe heads",
+    )
+    probe.add_argument(
+        "--train-num",
+        type=number(Several),
+        default=1000,
+        metavar="N",
+        help="number of clips to fit heads on; default: 1000",
+    )
+    probe.add_argument(
+        "--block",
+        nargs="+",
+        type=number(Count),
+        default=[],
+        metavar="N",
+        help="denoiser block whose features are probed, counted from 1; of several, the best is "
+        "used; default: the middle (14 of 28)",
+    )
+    probe.add_argument(
+        "--time",
+        nargs="+",
+        type=number(Share),
+        metavar="T",
+        help="noise level of the denoiser; of several, the best is used; default: 0.2",
+    )
+    probe.add_argument("--pixels", action="store_true", help="probe raw pixels too")
+    probe.add_argument(
+        "--seeds",
+        type=number(Count),
+        default=3,
+        metavar="N",
+        help="probe heads per feature source; default: 3",
+    )
+    probe.add_argument(
+        "--steps",
+        type=number(Steps),
+        default=2000,
+        metavar="N",
+        help="training steps per head; default: 2000",
+    )
+    probe.add_argument(
+        "--batch",
+        type=number(Count),
+        default=8,
+        metavar="N",
+        help="batch size for training a probe head; default: 8",
+    )
+    probe.add_argument(
+        "--width", type=number(Count), default=64, metavar="N", help="width of a head; default: 64"
+    )
+    probe.add_argument(
+        "--lr",
+        type=number(Positive),
+        default=1e-3,
+        metavar="RATE",
+        help="learning rate of a head; default: 0.001",
+    )
+    add_shown(probe)
+
+
+def add_shown(probe: "Parser") -> None:
+    """Declare how many clips a page shows."""
+    probe.add_argument(
+        "--shown", type=number(Number), default=6, metavar="N", help="clips on the page; default: 6"
+    )
+
+
+def claim_probe(arguments: argparse.Namespace) -> None:
+    """Take the folder that the answer goes to.
+
+    Raises:
+        ConfigError: if something else is there.
+    """
+    claim_pages(arguments, f"probe {arguments.probe}", WRITTEN)
+
+
+def probed_sources(arguments: argparse.Namespace) -> "list[list[FeatureSource]]":
+    """What is probed of each RUN, and the pixels if they are asked for.
+
+    Raises:
+        ConfigError: if a network cannot be had, has no such block, or does not take the clips.
+    """
+    from pvvae.workflows.lab.probes.features import DEFAULT_TIME, PixelFeatures, open_sources
+
+    found = [
+        open_sources(
+            label,
+            run,
+            blocks=tuple(arguments.block),
+            times=tuple(arguments.time or [DEFAULT_TIME]),
+            seed=arguments.seed,
+        )
+        for label, run in sources_of(arguments.runs).items()
+    ]
+    for source in (source for each in found for source in each):
+        source.check(arguments.frames, *rows_and_columns("--size", arguments.size))
+    pixels: list[FeatureSource] = [PixelFeatures(found[0][0].stride)] if arguments.pixels else []
+    return [*found, *([pixels] if pixels else [])]
+
+
+def question_of(arguments: argparse.Namespace, task: "ProbeTask") -> "ProbeQuestion":
+    """What is asked, of which clips.
+
+    Raises:
+        ConfigError: if there are no clips that can be used.
+    """
+    from pvvae.workflows.lab.probes.head import HeadConfig
+    from pvvae.workflows.lab.probes.training import ProbeQuestion
+
+    parts: tuple[Split | None, Split | None] = (None, None)
+    if arguments.train.resolve() == arguments.clips.resolve():
+        parts = ("learned", "tested")
+    of_train = {"clips": arguments.train, "num": arguments.train_num}
+    train = argparse.Namespace(**vars(arguments) | of_train)
+    return ProbeQuestion(
+        task=task,
+        train=clips_of(train, part=parts[0]),
+        test=clips_of(arguments, part=parts[1]),
+        head=HeadConfig(
+            width=arguments.width, steps=arguments.steps, batch=arguments.batch, lr=arguments.lr
+        ),
+        seeds=arguments.seeds,
+        shown=arguments.shown,
+    )
+
+
+def write_results(found: "Sequence[Results]", out: Path) -> None:
+    """Write OUT/results.json, which studies read, where it is of one network alone.
+
+    Raises:
+        ConfigError: if the disk is full or refuses.
+    """
+    from pvvae.metrics.results import FILE
+
+    if len(found) == 1:
+        found[0].write(out / FILE)
+
+
+def report(
+    sources: "Sequence[Sequence[FeatureSource]]", question: "ProbeQuestion", out: Path
+) -> int:
+    """Probe, write page and tables, and say where.
+
+    Raises:
+        ConfigError: if clips or sources do not fit, or a file cannot be written.
+    """
+    from pvvae.workflows.lab.latents.analysis import forget
+    from pvvae.workflows.lab.probes.pages import write_page
+    from pvvae.workflows.lab.probes.training import probe_trained
+
+    found = probe_trained(sources, question, out)
+    text, page = write_page(found, question, out)
+    write_results([one.results for one in found], out)
+    forget(out)
+    print(text)
+    print(page)
+    return 0
+
+
+# --- ``pvvae probe``: flow, next frame and point tracks read from frozen features (Table 3).
+
+TRACERS = """\
+examples:
+  pvvae data scenes --out scenes --clips 100 --size 64x64 --frames 17
+  pvvae probe tracers box:lapped_cnn box:lapped_cnn_twin --clips scenes --size 64x64
+
+No head and nothing is trained: a spot is laid on a point of the last frame that the encoder sees,
+the predictive decoder goes on with it and without, and the point is where the two differ. Clips
+are those of `pvvae data scenes`, or tapvid_davis.pkl: there the way of points is known. AUC over 0
+to 10 pixels and TAP-Vid's δ-average, both at 256 x 256, of all points and of those that move,
+beside points that stay and points that keep their true velocity.
+
+Writes OUT/index.html, OUT/analysis.json, OUT/table.md, OUT/table.tex, and OUT/results.json of one
+RUN. Killed and given again, the command goes on from OUT/measured.
+"""
+TRACKING = """\
+examples:
+  pvvae data scenes --out scenes/train --clips 1000 --seed 1 --size 64x64 --frames 17
+  pvvae data scenes --out scenes/held_out --clips 200 --seed 2 --size 64x64 --frames 17
+  pvvae probe tracking box:lapped_cnn_latte box:lapped_cnn \\
+    --train scenes/train --clips scenes/held_out --size 64x64
+
+How well points of the first frame can be followed by frozen features (Table 3): of a block of a
+trained Latte, of a VAE's latents alone, or of the pixels. A head of 3D convolutions and pixel
+shuffle is fitted on the clips of --train and tested on those of --clips, beside points that stay,
+and beside the same features without a head: the most alike place, by soft-argmax. Clips are those
+of `pvvae data scenes`, or tapvid_davis.pkl. AUC over 0 to 10 pixels and TAP-Vid's metrics, at
+256 x 256.
+
+Writes OUT/index.html, OUT/analysis.json, OUT/table.md, OUT/table.tex, and OUT/results.json of one
+RUN. Killed and given again, the command goes on from the features and heads in OUT/measured, and
+finds the same numbers.
+"""
+FLOW = """\
+examples:
+  pvvae data scenes --out scenes/train --clips 1000 --seed 1 --size 64x64 --frames 17
+  pvvae data scenes --out scenes/held_out --clips 200 --seed 2 --size 64x64 --frames 17
+  pvvae probe flow runs/lapped/cpu/vae --train scenes/train --clips scenes/held_out --size 64x64
+  pvvae probe flow box:lapped_cnn_latte --block 1 2 3 --time 0.1 0.5 --pixels \\
+    --train scenes/train --clips scenes/held_out --size 64x64
+
+How well the flow of every frame to the next can be read off frozen features (Table 3): of a block
+of a trained Latte that sees a clip's latents with some noise, of a VAE's latents alone, or of the
+pixels. A head of 3D convolutions and pixel shuffle is fitted on the clips of --train and tested on
+those of --clips, beside no motion, the mean flow and OpenCV's DIS. Both are clips of
+`pvvae data scenes`, or one folder of Sintel, split by scenes: there the truth is known. Of several
+blocks or times, the best is chosen on a fifth of --train.
+
+Writes OUT/index.html, OUT/analysis.json, OUT/table.md, OUT/table.tex, and OUT/results.json of one
+RUN. Killed and given again, the command goes on from the features and heads in OUT/measured, and
+finds the same numbers.
+"""
+NEXT_FRAME = """\
+example:
+  pvvae probe next-frame box:lapped_cnn_latte runs/lapped/cpu/vae \\
+    --train data/lapped_cpu/train --clips data/lapped_cpu/held_out --size 64x64
+
+How well the frame after those seen can be read off frozen features (Table 3): of a block of a
+trained Latte that sees their latents with some noise, of a VAE's latents alone, or of the pixels.
+Those seen are one group less than a clip has. A head of 3D convolutions and pixel shuffle is fitted
+on the clips of --train and tested on those of --clips, beside the last frame repeated, the mean
+colour, and the VAE's own reconstruction of the whole clip. Squared error of pixels in [0, 1].
+
+Writes OUT/index.html, OUT/analysis.json, OUT/table.md, OUT/table.tex, and OUT/results.json of one
+RUN. Killed and given again, the command goes on from the features and heads in OUT/measured, and
+finds the same numbers.
+"""
+EXAMPLE = """\
+examples:
+  pvvae data scenes --out scenes --clips 100 --size 64x64 --frames 17
+  pvvae probe tracers box:lapped_cnn --clips scenes --size 64x64
+"""
+
+
+def add(commands: "Commands") -> None:
+    """Declare the command and what it probes."""
+    probe = add_command(
+        commands,
+        "probe",
+        help="probe frozen features for flow, tracking and the next frame",
+        more=EXAMPLE,
+        run=lambda _: 0,
+        interrupted=GOES_ON,
+    )
+    inner = probe.add_subparsers(required=True, metavar="WHAT", parser_class=type(probe))
+    add_trained(inner, "flow", help="probe frozen features for optical flow", more=FLOW, run=_flow)
+    add_trained(
+        inner,
+        "next-frame",
+        help="probe frozen features for the next frame",
+        more=NEXT_FRAME,
+        run=_next_frame,
+    )
+    add_trained(
+        inner,
+        "tracking",
+        help="probe frozen features for point tracking",
+        more=TRACKING,
+        run=_tracking,
+    )
+    tracers = add_command(
+        inner,
+        "tracers",
+        help="track points with the predictive decoder alone",
+        more=TRACERS,
+        run=_tracers,
+        interrupted=GOES_ON,
+        made="{out}/index.html",
+    )
+    add_clips(tracers, out="tracers", num=100, shown=False)
+    tracers.set_defaults(flow=None)
+    tracers.add_argument(
+        "--observed",
+        type=number(Length),
+        metavar="N",
+        help="number of frames that the encoder sees before predicting the rest; default: about "
+        "half of the clip",
+    )
+    tracers.add_argument(
+        "--points",
+        type=number(Count),
+        default=32,
+        metavar="N",
+        help="maximum number of tracked points per scene; default: 32",
+    )
+    add_shown(tracers)
+
+
+def _flow(arguments: argparse.Namespace) -> int:
+    claim_probe(arguments)
+
+    from pvvae.workflows.lab.probes.tasks import FlowTask
+
+    sources = probed_sources(arguments)
+    return report(sources, question_of(arguments, FlowTask()), arguments.out)
+
+
+def _next_frame(arguments: argparse.Namespace) -> int:
+    claim_probe(arguments)
+
+    from pvvae.workflows.lab.probes.features import frames_seen
+    from pvvae.workflows.lab.probes.tasks import NextFrameTask
+
+    sources = probed_sources(arguments)
+    observed = frames_seen([each[0] for each in sources], arguments.frames)
+    return report(sources, question_of(arguments, NextFrameTask(observed)), arguments.out)
+
+
+def _tracking(arguments: argparse.Namespace) -> int:
+    claim_probe(arguments)
+
+    from pvvae.workflows.lab.probes.tracking import TrackingTask
+
+    sources = probed_sources(arguments)
+    return report(sources, question_of(arguments, TrackingTask()), arguments.out)
+
+
+def _tracers(arguments: argparse.Namespace) -> int:
+    claim_pages(arguments, "probe tracers", WRITTEN)
+
+    from pvvae.workflows.lab.latents.analysis import forget
+    from pvvae.workflows.lab.probes.pages import write_tracer_page
+    from pvvae.workflows.lab.probes.tracers import TracerConfig, probe_tracers
+
+    sources, clips = vaes_of(arguments), clips_of(arguments)
+    found = probe_tracers(
+        sources,
+        clips,
+        arguments.out,
+        observed=arguments.observed,
+        points=arguments.points,
+        config=TracerConfig(),
+        shown=arguments.shown,
+    )
+    text, page = write_tracer_page(found, clips, arguments.out)
+    write_results([one.results for one in found], arguments.out)
+    forget(arguments.out)
+    print(text)
+    print(page)
+    return 0

@@ -1,0 +1,323 @@
+"""``pvvae study``: runs a study's file and writes its page."""
+
+import argparse
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING, TextIO
+
+from arch.ranges import Count, Seed
+from launchers.arguments import GOES_ON, add_command, add_no_check, add_overrides, number
+from launchers.outputs import add_overwrite, claim_folder
+from launchers.shipped_configs import announce_successor, config_named
+from pvvae.errors import ConfigError
+
+if TYPE_CHECKING:
+    from launchers.arguments import Commands
+    from launchers.studies.request import StudyRequest
+
+EXAMPLE = """\
+examples:
+  pvvae study configs/studies/prediction.yaml videos=DIR size=mini     a rehearsal on a CPU
+  pvvae study configs/studies/prediction.yaml videos=DIR size=small    the paper's claim on DIR
+  pvvae study configs/studies/backbones.yaml videos=DIR size=small     CNN against Transformer
+  pvvae study configs/studies/scaling_law.yaml videos=DIR size=small   which size, how many steps
+  pvvae study configs/studies/table4.yaml --dry-run          lists cells, runs, time and commands
+  pvvae study configs/studies/table4.yaml --at-once 2        runs it; run it again to continue
+  pvvae study configs/studies/table4.yaml --slurm slurm.partition=gpu slurm.at_once=8
+  pvvae study configs/studies/table4.yaml --seeds 0 1 2 3    a fourth seed, nothing repeated
+  pvvae study configs/studies/table4.yaml --report           the page, from what is there
+  pvvae study configs/studies/data_size.yaml pipeline=runs/vit_base
+
+The file lists stages, factors that change them, seeds, and what is measured. A cell is one
+combination of factors. Runs that cells have in common are run once, or taken from the folders under
+`shares` and `pipelines`. A run that fails is tried again; if it still fails, its cells are marked,
+and the others continue. The page is FOLDER/index.html.
+
+The paper's studies take videos=, images=, size=, backbone=, latent=, text=, recipe=, optimizer=,
+fps=, frames=, prepare.X= and keys of stages, as its pipelines do: see `pvvae pipeline --help`. Only
+size=overfit is for pipelines alone. A factor can set latent too, as in {vae: {latent: t4s8c16}}.
+
+A cell stays finished if its runs are deleted and its file in FOLDER/outcomes is kept.
+
+If you change a config afterwards, the outcomes that depend on it are stale. --rerun runs these
+cells again (--seeds and --only limit which ones), --accept keeps them, marked.
+"""
+
+
+def add(commands: "Commands") -> None:
+    """Declare the command."""
+    study = add_command(
+        commands,
+        "study",
+        help="run an ablation over several seeds and write its report",
+        more=EXAMPLE,
+        run=_study,
+        interrupted=GOES_ON,
+        made="{folder}/index.html",
+        then=("pvvae report {folder}",),
+    )
+    study.add_argument(
+        "file", type=config_named, metavar="FILE", help="the study to run, one of configs/studies"
+    )
+    add_overrides(study)
+    study.add_argument(
+        "--seeds",
+        type=number(Seed),
+        nargs="+",
+        metavar="N",
+        help="seeds to run, in place of those in the file",
+    )
+    study.add_argument(
+        "--only",
+        action="append",
+        metavar="CELL",
+        help="run only the experimental conditions (cells) whose name contains this text; can be "
+        "repeated",
+    )
+    study.add_argument(
+        "--at-once",
+        type=number(Count),
+        metavar="N",
+        help="number of runs at the same time; default: what the file says",
+    )
+    study.add_argument(
+        "--processes", type=number(Count), metavar="N", help="number of processes for each run"
+    )
+    study.add_argument("--slurm", action="store_true", help="submit runs as arrays of jobs")
+    study.add_argument(
+        "--dry-run", action="store_true", help="print what would be done; do nothing"
+    )
+    study.add_argument(
+        "--report",
+        action="store_true",
+        help="write the report from the existing results, without running anything",
+    )
+    study.add_argument(
+        "--out",
+        type=Path,
+        metavar="FOLDER",
+        help="with --report: write the page there, and nothing into the study's folder",
+    )
+    study.add_argument(
+        "--pilot",
+        action="store_true",
+        help="run even if there are too few sizes or seeds to draw a conclusion",
+    )
+    stale = study.add_mutually_exclusive_group()
+    stale.add_argument(
+        "--rerun", action="store_true", help="rerun the conditions whose config has changed"
+    )
+    stale.add_argument(
+        "--accept",
+        action="store_true",
+        help="keep the old results of conditions whose config has changed, marked as stale",
+    )
+    add_no_check(study)
+    add_overwrite(study)
+
+
+def _study(arguments: argparse.Namespace) -> int:
+    from launchers.studies.request import read, taken
+    from launchers.studies.show import plan_lines
+    from pvvae.config.overrides import write_override
+    from pvvae.files import can_write
+    from pvvae.workflows.study.answers.learning_rates import short_sweep_warnings
+    from pvvae.workflows.study.spec.expansion import RUNS
+
+    announce_successor(arguments.file)
+    overrides = list(arguments.overrides)
+    if arguments.at_once is not None:
+        overrides.append(write_override("at_once", arguments.at_once))
+    asked = read(arguments.file, overrides, seeds=arguments.seeds, only=arguments.only)
+    if arguments.out is not None and not arguments.report:
+        raise ConfigError("--out: is for --report; to run the study elsewhere, give folder=...")
+    arguments.folder = out = arguments.out or asked.folder
+    if arguments.out is not None:
+        arguments.then = ()
+    warnings: list[str] = []
+    if not arguments.report:
+        flaw = asked.study.inconclusive.strip()
+        flaws = [f"this study cannot tell: {flaw}"] if flaw else []
+        if asked.problems and not arguments.dry_run:
+            raise ConfigError("; ".join(asked.problems))
+        warnings = [*flaws, *asked.problems, *asked.notes, *short_sweep_warnings(asked.study)]
+        warnings += _shortcomings(asked, pilot=arguments.pilot)
+        asked = _without_stored(asked, sys.stderr if arguments.slurm else sys.stdout)
+        if arguments.slurm or not arguments.dry_run:
+            # With --slurm, the output may be a script.
+            _warn(warnings, sys.stderr if arguments.slurm else sys.stdout)
+        if asked.study.variables and not arguments.dry_run:
+            from launchers.studies.variables import reopen_preparations
+
+            reopen_preparations(list(asked.expansion.tasks.values()))
+    elif not (asked.is_begun or any(taken(asked.study, asked.whole).values())):
+        raise ConfigError(
+            f"{asked.folder}: no run or outcome of this study is there, so there is nothing to "
+            "report; check `folder`, or run the study without --report"
+        )
+    if arguments.slurm:
+        _examine(asked if arguments.dry_run else _fresh(asked, arguments), arguments)
+        return 0
+    if arguments.dry_run or not arguments.report:
+        print("\n".join(plan_lines(asked, commands=arguments.dry_run)), flush=True)
+    if arguments.dry_run:
+        _examine(asked, arguments)
+        _warn(warnings, sys.stdout)  # last, since the plan may have hundreds of lines
+        again = asked.again.replace("{", "{{").replace("}", "}}")  # it is used as a template
+        arguments.made, arguments.then = "nothing was run", (again,)
+        return 0
+    if arguments.report and arguments.out is None and not can_write(out):
+        raise ConfigError(f"{out}: cannot be written; name a folder for the page with --out")
+    is_own = out.resolve() == asked.folder.resolve()
+    claim_folder(
+        out,
+        "pvvae study of this folder" if is_own else f"pvvae study of {asked.folder.resolve()}",
+        names=("index.html", "study.json", "study.md", "runs.csv", "plots/*.svg"),
+        overwrite=arguments.overwrite,
+        ours=is_own and (out / RUNS).is_dir(),
+    )
+    if arguments.report:
+        return _report(asked, out=arguments.out)
+    fresh = _fresh(asked, arguments)
+    _examine(fresh, arguments)
+    return _run(fresh, asked, arguments)
+
+
+def _warn(lines: list[str], file: TextIO) -> None:
+    for line in lines:
+        print(f"warning: {line}", file=file)
+
+
+def _without_stored(asked: "StudyRequest", file: TextIO) -> "StudyRequest":
+    """The request without the cells that are finished, although their runs are not here."""
+    from dataclasses import replace
+
+    from launchers.closing import counted
+    from pvvae.workflows.study.outcomes import OUTCOMES
+    from pvvae.workflows.study.runs.gathering import stored_cells
+    from pvvae.workflows.study.spec.expansion import Expansion
+
+    stored = stored_cells(asked.study, asked.whole.cells)
+    cells = tuple(cell for cell in asked.expansion.cells if cell.name not in stored)
+    if count := len(asked.expansion.cells) - len(cells):
+        print(
+            f"keeping {counted(count, 'outcome')} whose runs are not here; to train such a cell "
+            f"again, delete its file in {asked.folder / OUTCOMES}",
+            file=file,
+        )
+    return replace(asked, expansion=Expansion(cells=cells))
+
+
+def _examine(asked: "StudyRequest", arguments: argparse.Namespace) -> None:
+    """Check the study's jobs; then submit them or get them ready, unless this is a dry run."""
+    from launchers.pipelines.costs import cluster_estimate, place_of
+    from launchers.pipelines.launch import examine, launch_on_slurm
+    from launchers.studies.jobs import StudyGraph
+
+    alone = 1 if asked.study.at_once > 1 and not arguments.dry_run else None
+    processes = None if arguments.slurm else arguments.processes or alone
+    graph = StudyGraph.of(asked, on_slurm=arguments.slurm, processes=processes)
+    jobs = (launch_on_slurm if arguments.slurm else examine)(graph, arguments)
+    place = place_of(graph, slurm=arguments.slurm, dry_run=True)
+    if arguments.dry_run and place.slurm and any(one.gpus for one in jobs):
+        print(f"# {cluster_estimate(jobs, place)}")
+    elif not (arguments.dry_run or arguments.slurm):
+        graph.get_ready()
+
+
+def _shortcomings(asked: "StudyRequest", *, pilot: bool) -> list[str]:
+    """Why the study cannot answer its questions. Only pilots, released and begun ones may run.
+
+    Raises:
+        ConfigError: with the first reason, if the study is none of those.
+    """
+    from pvvae.workflows.study.answerable import inherited_shortcomings, is_released, shortcomings
+
+    # --seeds may run a part of the file's seeds now, and the others later.
+    found = shortcomings(asked.study, {*asked.study.seeds, *asked.reported.seeds})
+    if found and not (pilot or asked.is_begun or is_released(asked.path)):
+        inherited = inherited_shortcomings(asked.path)
+        if own := [line for line in found if line not in inherited]:
+            raise ConfigError(f"{asked.path}: {own[0]}, or run it anyway with --pilot")
+    return found
+
+
+def _fresh(asked: "StudyRequest", arguments: argparse.Namespace) -> "StudyRequest":
+    """The study without the stale cells that ``--accept`` keeps.
+
+    Raises:
+        ConfigError: if there are stale cells, and neither --rerun nor --accept is given.
+    """
+    from dataclasses import replace
+
+    from pvvae.workflows.study.runs.gathering import stale_cells
+    from pvvae.workflows.study.spec.expansion import Expansion
+
+    stale = stale_cells(asked.study, asked.whole.cells)
+    if not stale or arguments.rerun:
+        return asked
+    if not arguments.accept:
+        name, why = next(iter(stale.items()))
+        more = f" and {len(stale) - 1} more" if len(stale) > 1 else ""
+        raise ConfigError(
+            f"{arguments.file}: the study has changed since cell {name!r}{more} was run: {why}; "
+            "--rerun runs such cells again if they are asked for, --accept leaves them, marked as "
+            "stale"
+        )
+    cells = tuple(cell for cell in asked.expansion.cells if cell.name not in stale)
+    return replace(asked, expansion=Expansion(cells=cells))
+
+
+def _run(fresh: "StudyRequest", asked: "StudyRequest", arguments: argparse.Namespace) -> int:
+    from launchers.jobs.local import check_machines
+    from launchers.studies.local import run_study
+
+    processes = check_machines(processes=arguments.processes, hostfile=None)
+    if asked.study.at_once > 1 and arguments.processes is None:
+        processes = 1
+    status = run_study(fresh, at_once=asked.study.at_once, processes=processes)
+    if status in (0, 1):
+        _report(asked, mark=True)
+    return status
+
+
+def _report(asked: "StudyRequest", *, mark: bool = False, out: Path | None = None) -> int:
+    """Write the outcomes of runs that have ended, and the page.
+
+    Stale outcomes are marked as such on the page, and with ``mark`` also on disk. With ``out``,
+    only the page is written, to that folder.
+    """
+    from launchers.studies.show import TrainingFlops
+    from pvvae.addresses import is_remote
+    from pvvae.workflows.study.analysis import analyse
+    from pvvae.workflows.study.cells import cells_of, standing
+    from pvvae.workflows.study.outcomes import file_name, read_outcomes, write_outcome
+    from pvvae.workflows.study.pages.page import write_study_page
+    from pvvae.workflows.study.runs.gathering import found_now
+    from pvvae.workflows.study.spec.law_study import LawStudy
+
+    arithmetic = TrainingFlops(out or asked.folder, count_optimizer=asked.study.count_optimizer)
+    found = {file_name(one.arm, one.seed): one for one in read_outcomes(asked.folder)}
+    # The configs follow from the videos, so without them nothing can be called stale.
+    videos = str(asked.study.variables.get("videos") or "")
+    is_elsewhere = bool(videos) and not mark and not is_remote(videos) and not Path(videos).exists()
+    if is_elsewhere:
+        print(f"{videos} is not here, so the outcomes are not checked against the study's file")
+    for cell in () if is_elsewhere else asked.whole.cells:
+        outcome = found_now(asked.study, cell, asked.journal, flops=arithmetic.of)
+        if outcome is None:
+            continue
+        found[file_name(cell.arm, cell.seed)] = outcome
+        if out is None and (mark or not outcome.stale):
+            write_outcome(asked.folder, outcome)
+    outcomes = [found[name] for name in sorted(found)]
+    if not mark:  # counted by outcomes, which are kept when their runs are deleted
+        print(f"{asked.study.title}: {standing(cells_of(asked.reported, outcomes))}")
+    if isinstance(study := asked.reported, LawStudy) and out is None:
+        from launchers.studies.laws import write_forecasts
+
+        write_forecasts(study, asked.whole.cells, outcomes)
+    if asked.study.answer.doubling:
+        print(*analyse(asked.reported, outcomes).opening, sep="\n")
+    print(write_study_page(asked.reported, outcomes, out or asked.folder, command=asked.again))
+    return 0

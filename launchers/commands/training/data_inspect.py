@@ -1,0 +1,171 @@
+"""``pvvae data inspect``: a page about the contents of shards."""
+
+import argparse
+import shlex
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from launchers.arguments import add_command, folder_anywhere
+from launchers.outputs import add_overwrite, claim_folder
+from launchers.shipped_configs import config_named
+from pvvae.addresses import is_remote
+
+if TYPE_CHECKING:
+    from launchers.arguments import Commands
+    from pvvae.data.clips import DataConfig
+    from pvvae.data.schedule import MoreData
+    from pvvae.data.shards.index import ShardIndex
+    from pvvae.workflows.plan.compute import SlotFlops
+    from pvvae.workflows.plan.stage import Stage
+    from pvvae.workflows.report.data_set import PricedBucket
+
+MORE = """\
+examples:
+  pvvae data inspect data/lapped_cpu
+  pvvae data inspect data/lapped_cpu --config configs/lapped/cpu/vae.yaml    which clips it can use
+  pvvae data inspect s3://bucket/mine/train
+
+The page shows clips, lengths, sizes, rates, aspects, classes, captions, cuts, black bars, repeated
+frames, what looks the same, and what was left out and why. It is written to OUT/index.html.
+"""
+
+
+def add(commands: "Commands") -> None:
+    """Declare the command."""
+    inspect = add_command(
+        commands,
+        "inspect",
+        help="write an HTML report of a data set",
+        more=MORE,
+        run=_run,
+        made="{out}/index.html",
+        then=("pvvae configs", "pvvae train CONFIG {sides}"),
+    )
+    inspect.add_argument(
+        "folder",
+        type=folder_anywhere,
+        metavar="FOLDER",
+        help="folder of prepared clips, or its URL",
+    )
+    inspect.add_argument(
+        "--config",
+        type=config_named,
+        metavar="CONFIG",
+        help="training config; the report shows which clips fit its buckets",
+    )
+    inspect.add_argument(
+        "--out",
+        type=Path,
+        default=Path("inspected"),
+        metavar="OUT",
+        help="folder for the page; default: inspected",
+    )
+    add_overwrite(inspect)
+
+
+def _run(arguments: argparse.Namespace) -> int:
+    made_by = f"pvvae data inspect of {_place(arguments.folder)}"
+    claim_folder(arguments.out, made_by, names=["index.html"], overwrite=arguments.overwrite)
+
+    from pvvae.workflows.report.data_set import data_facts_of, write_page
+
+    folders = {Path(folder).name: folder for folder in _sides(arguments.folder)}
+    arguments.sides = shlex.join(
+        f"data.{'held_out' if name == 'held_out' else 'train'}={folder}"
+        for name, folder in folders.items()
+    )
+    parts = [data_facts_of(folder, name=name) for name, folder in folders.items()]
+    for part in parts:
+        for line in (part.captions, *part.flaws):
+            print(f"{part.name}: {line}")
+    if arguments.config is None:
+        print(write_page(parts, arguments.out))
+        return 0
+    arguments.then = ("pvvae train {config} {sides}",)
+    data, buckets, balance = _priced(arguments.config)
+    page = write_page(
+        parts,
+        arguments.out,
+        buckets=buckets,
+        balance=balance,
+        stride=data.frame_stride,
+        fps=data.fps,
+        folders=_mixed(data, parts[0].index),
+    )
+    print(page)
+    return 0
+
+
+def _sides(folder: Path | str) -> list[Path | str]:
+    """What is trained on and what is held out, if both lie in a folder here; else itself."""
+    if is_remote(folder):
+        return [folder]
+    sides = [Path(folder) / name for name in ("train", "held_out")]
+    return [side for side in sides if side.is_dir()] or [folder]
+
+
+def _place(folder: Path | str) -> str:
+    """One name of a folder, however it was written."""
+    return str(folder).rstrip("/") if is_remote(folder) else str(Path(folder).resolve())
+
+
+def _priced(path: Path) -> "tuple[DataConfig, list[PricedBucket], str]":
+    """What a training stage says of its clips, its buckets with their FLOPs, and a sentence about
+    how evenly those lie on processes.
+
+    Raises:
+        ConfigError: if the config trains on no clips.
+    """
+    from pvvae.errors import ConfigError
+    from pvvae.vae.config import VAETrainingConfig
+    from pvvae.workflows.plan.compute import slot_flops
+    from pvvae.workflows.plan.stage import stage_of
+    from pvvae.workflows.report.data_set import PricedBucket
+    from stages import decoder_finetune, program
+
+    _, config = program.load(path, [])
+    if not isinstance(config, VAETrainingConfig):
+        raise ConfigError(f"{path}: has no buckets of clips; name a config that trains a VAE")
+    freeze = isinstance(config, decoder_finetune.Config)
+    stage = stage_of(config, freeze_encoder=freeze, processes=config.sequence_parallel)
+    flops = [slot_flops(stage, bucket) for bucket in stage.buckets]
+    buckets = [
+        PricedBucket(bucket, of.total) for bucket, of in zip(stage.buckets, flops, strict=True)
+    ]
+    return config.data, buckets, _balance(stage, flops) if stage.slots > 1 else ""
+
+
+def _balance(stage: "Stage", flops: "list[SlotFlops]") -> str:
+    """How evenly FLOPs lie on as many processes as can share the slots whole."""
+    from pvvae.workflows.plan.compute import step_flops
+    from pvvae.workflows.report.data_set import balance
+
+    processes = stage.slots * stage.team
+    own, one_bucket = (
+        step_flops(each, flops, processes=processes).most_over_mean(processes=processes)
+        for each in (stage, replace(stage, bucket_per="step"))
+    )
+    return balance(own, one_bucket=one_bucket)
+
+
+def _mixed(data: "DataConfig", shown: "ShardIndex") -> "list[tuple[MoreData, ShardIndex]]":
+    """The folders that a config draws from; what is inspected takes the place of ``data.train``,
+    unless it is another of them.
+
+    Raises:
+        ConfigError: if one of the others has no shards.
+    """
+    from pvvae.data.schedule import MoreData
+    from pvvae.data.shards.index import ShardIndex
+
+    own, here = (
+        [MoreData(train=data.train, weight=data.weight), *(data.more or ())],
+        _place(shown.where),
+    )
+    if all(_place(folder.train) != here for folder in own):
+        own[0] = MoreData(train=shown.where, weight=data.weight)
+    return [
+        (folder, shown if _place(folder.train) == here else ShardIndex.open(folder.train))
+        for folder in own
+    ]

@@ -1,0 +1,119 @@
+"""The checks of a cluster: InfiniBand, locked memory, and defaults of Slurm that end long runs."""
+
+import resource
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+
+import torch
+
+from launchers.doctor.findings import Finding, Wanted, in_bytes, register_check
+from launchers.slurm.client import Fields, configuration, partitions_in, settings_in
+from pvvae.errors import ConfigError
+
+# --- InfiniBand ports, and the limit on locked memory that NCCL needs to use them.
+
+ADAPTERS = Path("/sys/class/infiniband")
+LOCKED = 2**30
+"""Bytes that count as enough. Ours: usual defaults are 64 KiB to 64 MiB."""
+
+
+@register_check("infiniband")
+def infiniband(wanted: Wanted) -> Iterator[Finding]:
+    """Ports and locked memory of a GPU node. They can only be wrong for a run on several nodes."""
+    if not torch.cuda.is_available():
+        return
+    ports = sorted(ADAPTERS.glob("*/ports/*"))
+    active = [port for port in ports if "ACTIVE" in (port / "state").read_text()]
+    fault = False if wanted.nodes > 1 else None
+    if not active:
+        yield Finding(
+            name="infiniband",
+            found=f"none of {len(ports)} ports is active" if ports else "no adapter",
+            right=fault if ports else None,
+            advice="between nodes NCCL will use TCP, which is slower",
+        )
+        return
+    yield Finding(name="infiniband", found=f"{len(active)} of {len(ports)} ports are active")
+    limit = resource.getrlimit(resource.RLIMIT_MEMLOCK)[0]
+    found = "unlimited" if limit == resource.RLIM_INFINITY else in_bytes(limit)
+    if limit == resource.RLIM_INFINITY or limit >= LOCKED:
+        yield Finding(name="locked memory", found=found)
+    else:
+        yield Finding(
+            name="locked memory",
+            found=f"{found}, too little for NCCL over InfiniBand",
+            right=fault,
+            advice="run `ulimit -l unlimited` first, or submit with `sbatch --propagate=NONE`",
+        )
+
+
+# --- Slurm: whether it answers, and defaults that would end a long run.
+
+PATIENCE = 3.0
+"""Seconds that a controller has to answer. Ours: the whole command has ten."""
+
+
+@register_check("slurm")
+def slurm(wanted: Wanted) -> Iterator[Finding]:
+    """The cluster's defaults; nothing where there is no Slurm."""
+    if shutil.which("scontrol") is None:
+        yield Finding(name="slurm", found="none here", right=None)
+        return
+    try:
+        settings, partitions = configuration(timeout=PATIENCE)
+    except ConfigError as error:
+        yield Finding(
+            name="slurm",
+            found=f"installed, and does not answer: {error}",
+            right=None,
+            advice="no matter unless you mean to use sbatch from here",
+        )
+        return
+    yield from defaults(settings, partitions)
+
+
+def defaults(settings: str, partitions: str) -> Iterator[Finding]:
+    """Lines about what Slurm gives a job that does not ask.
+
+    Args:
+        settings: what ``scontrol show config`` prints.
+        partitions: what ``scontrol --oneliner show partition`` prints.
+    """
+    cluster = settings_in(settings)
+    requeues = cluster.get("JobRequeue") != "0"
+    yield Finding(
+        name="slurm: requeue",
+        found="a job may queue itself again"
+        if requeues
+        else "JobRequeue=0: jobs are not queued again",
+        right=True if requeues else None,
+        advice=""
+        if requeues
+        else "launchers/slurm.sbatch asks for it with --requeue; if the "
+        "cluster forbids it, give the same line again after each time limit",
+    )
+    first = next((p for p in partitions_in(partitions) if p.get("Default") == "YES"), None)
+    if not first:
+        yield Finding(
+            name="slurm: partition",
+            found="no default",
+            right=None,
+            advice="name one: sbatch --partition=..., or slurm.partition=... of a pipeline",
+        )
+        return
+    name, time, most = (first.get(key, "") for key in ("PartitionName", "DefaultTime", "MaxTime"))
+    yield Finding(
+        name="slurm: partition",
+        found=f"{name}: {'no default time' if time == 'NONE' else time}, at most {most}; "
+        f"memory of a job {_memory(first, cluster)}",
+        advice="pipelines and studies set both; give --time and --mem to an sbatch of your own",
+    )
+
+
+def _memory(partition: Fields, settings: Fields) -> str:
+    for fields in (partition, settings):
+        for key in ("DefMemPerNode", "DefMemPerCPU", "DefMemPerGPU"):
+            if (found := fields.get(key, "")) not in ("", "UNLIMITED"):
+                return f"{found} MB ({key})"
+    return "unlimited"

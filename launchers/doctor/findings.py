@@ -1,0 +1,101 @@
+"""What a machine is checked against, the result of a check, and the list of checks."""
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from pvvae.run.run import RunConfig
+
+# --- Bytes as people read them.
+
+UNITS = ("B", "KiB", "MiB", "GiB", "TiB")
+
+
+def in_bytes(number: float) -> str:
+    """``3.0 MiB`` for 3145728."""
+    for unit in UNITS[:-1]:
+        if abs(number) < 1024:
+            return f"{number:.0f} B" if unit == "B" else f"{number:.1f} {unit}"
+        number /= 1024
+    return f"{number:.1f} {UNITS[-1]}"
+
+
+# --- Requirements that the machine is checked against.
+
+SHARED_MEMORY = Path("/dev/shm")
+"""Where Linux keeps what processes share; torch's data workers hand over their batches there."""
+RUNS = Path("runs")
+"""Where the shipped configs have their run folders."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Wanted:
+    """What is asked of one node; what is None was not asked for."""
+
+    run: Path = RUNS
+    """Folder that will be written, there or not."""
+    shared_memory: Path = SHARED_MEMORY
+    processes: int | None = None
+    """On this node; None is one for each GPU, or one."""
+    nodes: int = 1
+    """Nodes that run a stage together."""
+    config: "RunConfig | None" = None
+    """The stage's; None is no config."""
+    workers: int | None = None
+    """Data workers of each process; None is no config."""
+    batch_bytes: int = 0
+    """Bytes of the largest batch that a worker hands over."""
+    parts: frozenset[str] | None = None
+    """Optional parts that a config needs, such as "compiler" or "flash-attn"; None is no config."""
+    weights: tuple[str, ...] | None = None
+    """Names in the catalog of weights that are needed; None is no config."""
+    device_bytes: int | None = None
+    """Bytes of a GPU that one process needs."""
+    host_bytes: int | None = None
+    """Bytes of the node's memory that all its processes need."""
+    disk_bytes: int | None = None
+    """Bytes that the run folder will hold."""
+    hours: float | None = None
+    """How long the run takes by ``pvvae plan``."""
+
+    def needs(self, part: str) -> bool:
+        """Whether a config needs the part."""
+        return self.parts is not None and part in self.parts
+
+
+# --- The result of a check of the machine, and the list of checks.
+
+
+@dataclass(frozen=True, kw_only=True)
+class Finding:
+    """One line: what was looked at, what was found, whether it is right, what to do."""
+
+    name: str
+    found: str
+    right: bool | None = True
+    """None where it cannot be said, or nothing here depends on it."""
+    advice: str = ""
+    """What to do; empty where there is nothing to do."""
+
+
+CheckMachine = Callable[[Wanted], Iterator[Finding]]
+"""Looks at one side of the machine; quick, changes nothing, and leaves no file behind."""
+CHECKS: dict[str, CheckMachine] = {}
+"""By name, in the order in which they are made."""
+
+
+def register_check(name: str) -> Callable[[CheckMachine], CheckMachine]:
+    """Function decorator: make a check one of those that ``pvvae doctor`` makes.
+
+    Raises:
+        ValueError: if the name is taken by another check.
+    """
+
+    def add(check: CheckMachine) -> CheckMachine:
+        if CHECKS.setdefault(name, check) is not check:
+            raise ValueError(f"check {name!r} is already in {CHECKS[name].__module__}")
+        return check
+
+    return add

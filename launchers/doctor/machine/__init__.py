@@ -1,1 +1,0 @@
-"""Checks of a machine before a run."""

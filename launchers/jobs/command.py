@@ -1,0 +1,216 @@
+"""Commands as typed values, from which pipelines, tables, studies and Slurm jobs are built.
+
+Only this module converts between a command and its command line, so no other code has to join or
+split arguments.
+"""
+
+import argparse
+import contextlib
+import os
+import shlex
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from launchers import cli
+from launchers.jobs.local import check_machines, explain, run_to_end
+from launchers.jobs.single import is_single, run_single
+from launchers.shipped_configs import as_typed
+from pvvae import config as codec
+from pvvae.config.codec import ROOT
+from pvvae.config.overrides import write_override
+from pvvae.errors import ConfigError
+from pvvae.launch import python_module
+from pvvae.run.progress import log_line
+from pvvae.run.resume import is_done
+from stages import program
+
+
+@dataclass(frozen=True, kw_only=True)
+class StageCommand:
+    """``pvvae train``: a stage's config, what is changed in it, and how many processes run it."""
+
+    config: Path
+    sets: Mapping[str, Any] = field(default_factory=dict)
+    """Values by ``key.path``, in the order in which they are applied."""
+    processes: int | None = None
+    """Processes on each machine. None uses as many GPUs as can share a step, or one CPU process."""
+    hostfile: Path | None = None
+
+    @property
+    def overrides(self) -> list[str]:
+        """One ``key.path=value`` word for each change."""
+        return [write_override(key, value) for key, value in self.sets.items()]
+
+    @property
+    def words(self) -> tuple[str, ...]:
+        """Words of the command as one would type it, without ``pvvae``."""
+        number = [] if self.processes is None else ["--processes", str(self.processes)]
+        hosts = [] if self.hostfile is None else ["--hostfile", str(self.hostfile)]
+        return ("train", as_typed(self.config), *self.overrides, *number, *hosts)
+
+    def load(self) -> Any:
+        """The stage's config.
+
+        Raises:
+            ConfigError: for anything wrong with the file or with a change.
+        """
+        return program.resume(self.config, self.sets).config
+
+    @property
+    def done(self) -> bool:
+        """Whether its run is finished."""
+        config = self.load()
+        return is_done(Path(config.run), program.resolved(config))
+
+    def processes_for(self, config: Any) -> int:
+        """Processes on this machine: as many as asked for, or the most that a step has clips for.
+
+        Raises:
+            ConfigError: if this machine cannot run that many.
+        """
+        most = check_machines(processes=self.processes, hostfile=self.hostfile)
+        if self.processes is not None or self.hostfile is not None:
+            return most
+        from pvvae.workflows.plan.stage import check_shares
+
+        for number in range(most, 1, -1):
+            with contextlib.suppress(ConfigError):
+                check_shares(config, number)
+                if number < most:
+                    idle = f"{number} of {most} GPUs can share a step of this config"
+                    print(f"pvvae: {idle}; the others stay idle", file=sys.stderr)
+                return number
+        return 1
+
+    @property
+    def is_tuned(self) -> bool:
+        """Whether its config asks to measure and use the fastest options."""
+        return bool(codec.apply_values(codec.read_yaml(self.config), self.sets).get("tuning"))
+
+    def tuned(
+        self, *, processes: int, environment: Mapping[str, str] | None = None
+    ) -> "StageCommand":
+        """The command with the options that were chosen for it, which may take minutes to measure.
+
+        Raises:
+            ConfigError: if they cannot be measured.
+        """
+        if not self.is_tuned:
+            return self
+        if self.hostfile is not None:
+            raise ConfigError(
+                "tune: measures on this machine or on Slurm; leave it or --hostfile out"
+            )
+        from launchers.tuning.choice import tuned
+        from launchers.tuning.group import Group
+
+        group = Group(processes=processes, environment={**os.environ, **(environment or {})})
+        return replace(self, sets={**self.sets, **tuned(self.load(), group)})
+
+    def run(self) -> int:
+        """Run or resume the stage, and return its exit status.
+
+        Raises:
+            ConfigError: for an invalid config or number of processes.
+        """
+        is_alone = self.hostfile is None and is_single(self.processes)
+        if "torch" not in sys.modules and is_alone and not self.is_tuned:
+            return run_single(self.config, self.sets, self.overrides)
+        stage = program.resume(self.config, self.sets)
+        config = stage.config
+        processes = self.processes_for(config)
+        folder = Path(config.run)
+        if stage.already_finished():
+            return 0
+        if self.hostfile is None:
+            config.check(processes)
+        overrides = self.tuned(processes=processes).overrides
+        status = run_to_end(
+            folder, self.config, overrides, processes=processes, hostfile=self.hostfile
+        )
+        explain(status, folder)
+        return status
+
+
+@dataclass(frozen=True, kw_only=True)
+class ConsoleCommand:
+    """Any ``pvvae`` command other than ``train``. It has no run folder."""
+
+    words: tuple[str, ...]
+    """The arguments after ``pvvae``."""
+
+    @cached_property
+    def arguments(self) -> argparse.Namespace:
+        """Its options as typed values."""
+        return cli.parse(self.words)
+
+    @property
+    def packs(self) -> bool:
+        """Whether it makes shards of the user's videos or images."""
+        return self.kind in ("data prepare", "data pack")
+
+    @property
+    def kind(self) -> str:
+        """Such as ``report`` or ``data prepare``."""
+        return " ".join(self.words[: 2 if self.words[0] == "data" else 1])
+
+    def run(self) -> int:
+        """Run the command in this process, and return its exit status."""
+        return cli.main(self.words)
+
+    @property
+    def line(self) -> list[str]:
+        """The command line that runs it in a new process."""
+        return [*python_module("launchers"), *self.words]
+
+
+Command = StageCommand | ConsoleCommand
+Give = Callable[[Command], int]
+"""A function that runs a command and returns its exit status."""
+
+
+def typed(command: Command) -> str:
+    """The command as one would type it."""
+    return shlex.join(["pvvae", *command.words])
+
+
+def read_command(words: Sequence[str]) -> Command:
+    """Parse the arguments that follow ``pvvae``.
+
+    Raises:
+        ConfigError: for an unknown command or option.
+    """
+    arguments = cli.parse(words)
+    if words[0] == "train" and not arguments.dry:
+        return StageCommand(
+            config=arguments.config,
+            sets=codec.read_overrides(arguments.overrides),
+            processes=arguments.processes,
+            hostfile=arguments.hostfile,
+        )
+    return ConsoleCommand(words=tuple(words))
+
+
+def shared_stage(
+    stage: str, run: Path, sets: Mapping[str, Any], *, processes: int | None
+) -> StageCommand:
+    """A stage from its config under configs/shared, in the run folder ``run``."""
+    return StageCommand(
+        config=ROOT / "shared" / f"{stage}.yaml",
+        sets={"run": str(run), **sets},
+        processes=processes,
+    )
+
+
+def give_status(command: Command) -> int:
+    """Run a command and return its exit status. A user error prints one line and returns 2."""
+    try:
+        return command.run()
+    except ConfigError as error:
+        print(f"pvvae: {error}", file=sys.stderr)
+        log_line(f"pvvae: {error}")
+        return 2

@@ -1,0 +1,477 @@
+"""The measurements of ``pvvae bench data``: decoding, the cost of clips and indexes, and faults."""
+
+import io
+import os
+import resource
+import shutil
+import time
+from collections.abc import Callable, Sequence
+from contextlib import redirect_stderr
+from dataclasses import replace
+from functools import lru_cache
+from multiprocessing import get_context
+from pathlib import Path
+from statistics import median
+from typing import Any
+
+import av
+import cv2
+import numpy as np
+import torch
+from av.video.reformatter import VideoReformatter
+from numpy.typing import NDArray
+
+from launchers.lab.bench.ratio import Ratio, in_turn
+from pvvae import distributed
+from pvvae.data.clips import DataConfig, SentClips, TrainingClips
+from pvvae.data.latents.shards import (
+    LatentDataset,
+    channel_statistics,
+    shard_path,
+    write_index,
+    write_shard,
+    write_statistics,
+)
+from pvvae.data.loader import Batches, ClipReader
+from pvvae.data.schedule import Bucket, FittingSamples, Samples, Schedule, SlotDraw
+from pvvae.data.shards.index import ShardIndex
+from pvvae.data.shards.samples import Contents, Shard, save_contents
+from pvvae.data.shards.tars import write_tar
+from pvvae.data.video.conversion import EXACT
+from pvvae.workflows.prepare.pack import pack
+
+# --- Three ways to decode the same clips from shards, with equally many processes.
+
+VIDEOS, SIDE, GROUP, FRAMES = 8, 256, 30, 17
+"""Ours: enough files to differ, the paper's side, a key frame each second, the paper's clip."""
+
+LapTimes = tuple[float, float]
+"""Seconds by the clock, and of this process and its children on cores."""
+
+
+def make_videos(folder: Path, *, frames: int, videos: int = VIDEOS) -> Path:
+    """Videos of ``encode_videos``, as files in shards."""
+    encode_videos(folder / "videos", frames=frames, videos=videos)
+    pack(folder / "videos", folder / "shards", frames=FRAMES, short_side=SIDE, store="file")
+    return folder / "shards"
+
+
+def encode_videos(folder: Path, *, frames: int, videos: int, side: int = SIDE) -> Path:
+    """Smooth noise that slides, as H.264 in MP4."""
+    folder.mkdir(parents=True)
+    options = {"g": str(GROUP), "preset": "ultrafast"}
+    for number in range(videos):
+        coarse = np.random.default_rng(number).integers(0, 255, (16, 16, 3), np.uint8)
+        picture = coarse.repeat(side // 16, 0).repeat(side // 16, 1)
+        with av.open(str(folder / f"{number}.mp4"), "w") as container:
+            stream = container.add_stream("libx264", rate=30, options=options)
+            stream.height = stream.width = side
+            for i in range(frames):
+                frame = av.VideoFrame.from_ndarray(np.roll(picture, i, axis=1), format="rgb24")
+                container.mux(stream.encode(frame))
+            container.mux(stream.encode(None))
+    return folder
+
+
+def loader(shards: Path | str, clips: int, workers: int) -> LapTimes:
+    """Ours: batches of bytes in this process."""
+    index = ShardIndex.open(shards)
+    return timed(lambda: read_clips(index, clips, workers))
+
+
+def read_clips(index: ShardIndex, clips: int, workers: int) -> None:
+    """Have the loader read ``clips`` clips in batches of four."""
+    bucket = Bucket(frames=FRAMES, height=SIDE, width=SIDE, batch=4)
+    schedule = Schedule([bucket], slots=1, steps=clips // 4, num_samples=len(index), seed=0)
+    samples = FittingSamples(Samples([index]), seed=0)
+    reader = ClipReader(
+        samples, seed=0, stride=1, fps=None, min_scale=1.0, flip=0.5, resize="pillow"
+    )
+
+    def choose(draw: SlotDraw) -> NDArray[np.int64]:
+        return schedule.sample_ids(draw.positions)
+
+    for batch in Batches(schedule, reader, choose, [0]).read_ahead(0, workers=workers):
+        assert batch.clips.shape == (4, FRAMES, SIDE, SIDE, 3)
+
+
+def bare(shards: Path, clips: int, workers: int) -> LapTimes:
+    """PyAV from the key frame before each clip, to arrays that stay there; colours as ours."""
+    starts = np.random.default_rng(0).random(clips).tolist()
+    tasks = [(shards, i, start) for i, start in enumerate(starts)]
+
+    def read() -> None:
+        with get_context("fork").Pool(workers) as pool:
+            assert sum(pool.imap_unordered(_decode, tasks)) == clips * FRAMES
+            pool.close()
+            pool.join()
+
+    return timed(read)
+
+
+@lru_cache(1)
+def _index(shards: Path) -> ShardIndex:
+    return ShardIndex.open(shards)
+
+
+def _decode(task: tuple[Path, int, float]) -> int:
+    """Number of frames decoded of a clip that begins at a share of its video."""
+    shards, i, begin = task
+    index = _index(shards)
+    with av.open(io.BytesIO(index.read(i % len(index)))) as container:
+        stream = container.streams.video[0]
+        stream.codec_context.thread_count = 1
+        first = int(begin * (stream.frames - FRAMES + 1))
+        at = round(first / 30 / stream.time_base)
+        container.seek(at, stream=stream)
+        found: list[np.ndarray] = []
+        reformatter = VideoReformatter()
+        for frame in container.decode(stream):
+            if frame.pts is not None and frame.pts >= at:
+                rgb = reformatter.reformat(frame, format="rgb24", interpolation=EXACT, threads=1)
+                found.append(rgb.to_ndarray())
+            if len(found) == FRAMES:
+                break
+    return len(found)
+
+
+def webdataset(shards: Path, clips: int, workers: int) -> LapTimes:
+    """webdataset's pipeline and torch's loader: the first frames of each file, whole files read."""
+    from torch.utils.data import DataLoader
+    from webdataset import WebDataset
+
+    paths = [str(path) for path in sorted(shards.glob("[!.]*.tar"))]
+    data = WebDataset(paths, shardshuffle=False, empty_check=False).map(_first).repeat()
+
+    def read() -> None:
+        seen = 0
+        for batch in DataLoader(data, batch_size=4, num_workers=workers):
+            seen += len(batch)
+            if seen >= clips:
+                return
+
+    return timed(read)
+
+
+def _first(sample: dict[str, bytes]) -> np.ndarray:
+    with av.open(io.BytesIO(sample["mp4"])) as container:
+        whole = [frame.to_ndarray(format="rgb24") for frame in container.decode(video=0)]
+    return np.stack(whole[:FRAMES])
+
+
+def timed(work: Callable[[], object]) -> LapTimes:
+    """What some work takes."""
+    began, worked = time.perf_counter(), _cores()
+    work()
+    return time.perf_counter() - began, _cores() - worked
+
+
+def _cores() -> float:
+    """Seconds of this process, and of its children that have ended."""
+    used = [resource.getrusage(who) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN)]
+    return sum(of.ru_utime + of.ru_stime for of in used)
+
+
+# --- The CPU time of a training clip, beside that of release 0.6.0 (commit 73809de2).
+# That release's encoding and reading are still in the product, for the data and runs that it began.
+
+SIZES = {"base": (128, 256), "full": (256, 512)}
+"""The sides of each size's video buckets. A pipeline stores its videos at the larger one."""
+CLIP_FRAMES = 17
+CLIPS_PER_SAMPLE = 4
+"""Clips whose mean time is one sample. Ours: they start at different distances from a key frame."""
+
+
+def clip_costs(video: Path, folder: Path, *, blocks: int) -> list[dict[str, Any]]:
+    """A row for each bucket, and for each way to store ``video``; shards are made in ``folder``.
+
+    ``ratio`` is ``now_ms / before_ms``. ``levels`` is the mean absolute difference, of 255, between
+    both ways of reading the same shards. Where the shards differ too, ``levels_of_encodings`` is
+    that between the clips that were timed, which includes the noise of two compressions.
+    """
+    rows = []
+    for size, sides in SIZES.items():
+        old, new = folder / f"{size}-old", folder / size
+        for out in (old, new):
+            pack(video, out, short_side=max(sides), store="video", fast_decode=out is new)
+        kinds = {"prepared": new, "prepared by 0.6.0": old}
+        for side in sides:
+            found = _compared(old, list(kinds.values()), side=side, blocks=blocks)
+            rows += [
+                {"name": f"{size}, {side} pixels, {kind}", **row}
+                for kind, row in zip(kinds, found, strict=True)
+            ]
+    files = folder / "files"
+    pack(video, files, store="file", min_side=0, check="headers")
+    for side in SIZES["full"]:
+        if side <= min(ShardIndex.open(files).column(name)[0] for name in ("height", "width")):
+            (row,) = _compared(files, [files], side=side, blocks=blocks)
+            rows.append({"name": f"full, {side} pixels, original file", **row})
+    return rows
+
+
+class _TimedReader:
+    """Reads clips as a data worker does, from the tar file to their place in a batch."""
+
+    def __init__(self, shards: Path, *, side: int, planar: bool) -> None:
+        samples = FittingSamples(Samples([ShardIndex.open(shards)]), seed=0)
+        self._reader = ClipReader(
+            samples,
+            seed=0,
+            stride=1,
+            fps=None,
+            min_scale=1.0,
+            flip=0.5,
+            resize="pillow",
+            planar=planar,
+        )
+        self._bucket = Bucket(frames=CLIP_FRAMES, height=side, width=side, batch=1)
+        self._out = np.empty((CLIP_FRAMES, side, side, 3), np.uint8)
+        self.seconds: list[float] = []
+
+    def read(self, position: int) -> None:
+        began = time.process_time()
+        self._reader.read(position % len(self._reader.samples), position, self._bucket, self._out)
+        self.seconds.append(time.process_time() - began)
+
+    def levels_from(self, other: "_TimedReader") -> float:
+        return cv2.norm(self._out.ravel(), other._out.ravel(), cv2.NORM_L1) / self._out.size
+
+
+def _compared(
+    old: Path, folders: Sequence[Path], *, side: int, blocks: int
+) -> list[dict[str, Any]]:
+    """Today's reading of each of ``folders`` beside the release's of ``old``, clip by clip."""
+    before = {shards: _TimedReader(shards, side=side, planar=False) for shards in folders}
+    now = {shards: _TimedReader(shards, side=side, planar=True) for shards in folders}
+    readers, levels = [*before.values(), *now.values()], []
+    for position in range(1 + blocks * CLIPS_PER_SAMPLE):  # the first clip warms up
+        for reader in readers[:: 1 if position % 2 else -1]:
+            reader.read(position)
+        levels.append([[now[one].levels_from(before[of]) for of in (one, old)] for one in folders])
+    rows = []
+    for shards, (same, across) in zip(folders, np.mean(levels, axis=0).tolist(), strict=True):
+        ratio = Ratio.of(before[old].seconds[1:], now[shards].seconds[1:], block=CLIPS_PER_SAMPLE)
+        rows.append(
+            {
+                "before_ms": 1000 * ratio.first,
+                "now_ms": 1000 * ratio.second,
+                "ratio": ratio.value,
+                "quartiles": ratio.quartiles,
+                "levels": same,
+                "levels_of_encodings": None if shards == old else across,
+            }
+        )
+    return rows
+
+
+# --- What a batch costs the training process, and what indexes of large sets cost to open.
+
+LINKS = 30_000
+"""Names of one file. Ours: ext4 allows 65,000."""
+FEWER = 10**5
+"""Samples of a set that is beside a large one; its order is sorted once and kept."""
+LATE = 10**6
+"""Steps that a long run has taken when it goes on."""
+SLOTS, WARM, DRAWS = 16, 8, 408
+"""Slots of a step, the paper's; steps that do not count, and all. Ours: a tenth of a second."""
+STEPS_PER_SAMPLE = 8
+"""Steps whose mean is a sample. Ours: some draws compute what those after them find."""
+
+
+def batch_costs() -> dict[str, float]:
+    """Milliseconds of this process for 4 clips of 17 x 256 x 256, which come as bytes."""
+    clips = np.random.default_rng(0).integers(0, 255, (4, 17, 256, 256, 3), np.uint8)
+    torch.set_num_threads(1)
+    device = distributed.device()
+
+    def on_device() -> float:
+        began = time.process_time()
+        SentClips(clips, device).pixels()
+        return 1000 * (time.process_time() - began)
+
+    return {f"batch to floats on {device.type}, cpu ms": _middle(on_device)}
+
+
+def index_costs(folder: Path, samples: int) -> dict[str, float]:
+    """Opening an index of made-up samples of one tar, its first draw, and what it holds."""
+    folder.mkdir()
+    write_tar(folder / "0.tar", [("0", {"npy": b"0"})])
+    numbers = np.arange(samples)
+    same = {"offset": 512, "size": 1, "start": 0, "frames": 17, "height": 256, "width": 256}
+    columns = {
+        "key": np.char.zfill(numbers.astype("S9"), 9),
+        "shard": np.zeros(samples, np.int64),
+        "extension": np.full(samples, b"npy"),
+        **{name: np.full(samples, value) for name, value in same.items()},
+        "label": np.full(samples, -1),
+        "source": np.char.zfill(numbers.astype("S9"), 9),
+        "fps": np.full(samples, 25.0),
+    }
+    shard = Shard(name="0.tar", size=(folder / "0.tar").stat().st_size, sha256="")
+    contents = Contents(shards=(shard,), classes=(), columns=columns)
+    save_contents(folder / "index.json", contents, settings={})
+    del columns, contents, numbers
+    before, began, worked = _private(), time.perf_counter(), time.process_time()
+    index = ShardIndex.open(folder)
+    opened, used = time.perf_counter() - began, time.process_time() - worked
+    bucket = Bucket(frames=17, height=256, width=256, batch=4)
+    plan = Schedule([bucket], slots=16, steps=10, num_samples=len(index), seed=0)
+    plan.sample_ids(plan.draw(1, 0).positions[:0])  # nothing, so that imports are done
+    began, worked = time.perf_counter(), time.process_time()
+    first = plan.sample_ids(plan.draw(0, 0).positions)
+    drawn, drew = time.perf_counter() - began, time.process_time() - worked
+    index.sample(int(first[0]))
+    return {
+        f"open {samples:,} samples, s": opened,
+        f"open {samples:,} samples, cpu s": used,
+        "first draw, ms": 1000 * drawn,
+        "first draw, cpu ms": 1000 * drew,
+        "private memory, MB": (_private() - before) / 1e6,
+    }
+
+
+def late_costs(shards: Path, *, workers: int) -> dict[str, float]:
+    """Until a run that goes on after LATE steps has its first batch, read by ``workers``."""
+    bucket = Bucket(frames=17, height=256, width=256, batch=4)
+    config = DataConfig(train=str(shards), slots=SLOTS, buckets=(bucket,), workers=workers)
+    began, worked = time.perf_counter(), time.process_time()
+    clips = TrainingClips(config, steps=LATE + 1000, seed=0)
+    batches = clips.iterate(LATE, [0])
+    next(batches)
+    return {
+        f"first batch after {LATE:,} steps, s": time.perf_counter() - began,
+        f"first batch after {LATE:,} steps, cpu s": time.process_time() - worked,
+    }
+
+
+def draw_costs(samples: int) -> Ratio:
+    """Draws from ``samples`` beside those from FEWER, in turn, when both have drawn before.
+
+    Their seconds on a core: what else runs makes single draws of microseconds worthless.
+    """
+    bucket = Bucket(frames=17, height=256, width=256, batch=4)
+    plans = [
+        Schedule([bucket], slots=SLOTS, steps=DRAWS, num_samples=count, seed=0)
+        for count in (samples, FEWER)
+    ]
+
+    def draw(plan: Schedule, step: int) -> float:
+        began = time.process_time()
+        for slot in range(SLOTS):
+            plan.sample_ids(plan.draw(step, slot).positions)
+        return time.process_time() - began
+
+    laps = [[draw(plan, step) for plan in plans] for step in range(DRAWS)][WARM:]
+    return Ratio.of([lap[0] for lap in laps], [lap[1] for lap in laps], block=STEPS_PER_SAMPLE)
+
+
+def latent_costs(folder: Path, shards: int) -> dict[str, float]:
+    """Opening a folder of latents of many files, most of them names of others."""
+    folder.mkdir()
+    mean, label = torch.zeros(1, 4, 1, 2, 2), torch.tensor([0])
+    write_shard(shard_path(folder, 0), mean=mean, logvar=mean, labels=label)
+    # What is known of one is known of all: to look at each would take minutes.
+    write_statistics(folder, replace(channel_statistics(folder), clips=shards), classes=["a"])
+    write_index(folder, [label] * shards, shape=mean.shape[1:])
+    for number in range(1, shards):
+        path = shard_path(folder, number)
+        if number % LINKS:
+            os.link(shard_path(folder, number - number % LINKS), path)
+        else:
+            write_shard(path, mean=mean, logvar=mean, labels=label)
+    began, worked = time.perf_counter(), time.process_time()
+    latents = LatentDataset(folder)
+    latents.missing()  # a training looks for files that are gone before it begins
+    latents[shards - 1]
+    return {
+        f"open {shards:,} latent shards, s": time.perf_counter() - began,
+        f"open {shards:,} latent shards, cpu s": time.process_time() - worked,
+    }
+
+
+def _private() -> int:
+    """Bytes that this process shares with no other and no file."""
+    lines = Path("/proc/self/smaps_rollup").read_text().splitlines()
+    sizes = dict(line.split(":", 1) for line in lines[1:])
+    return sum(int(sizes[name].split()[0]) for name in ("Private_Dirty",)) * 1024
+
+
+def _middle(measure: Callable[[], float], *, times: int = 7) -> float:
+    """The median of some measurements, after one that does not count."""
+    measure()
+    return median(measure() for _ in range(times))
+
+
+# --- What trouble costs the data loader: broken clips, a stalled disk, shards that are elsewhere.
+
+CLIPS = 100
+"""Clips of the set of which one is broken: each is read once a lap."""
+
+
+class _NamedError(Exception):
+    """The clip that is waited for was named."""
+
+
+class _Terminal(io.StringIO):
+    """Raises at the loader's line about a clip that does not come."""
+
+    def write(self, text: str) -> int:
+        if text.startswith("waiting for data"):
+            raise _NamedError
+        return super().write(text)
+
+
+def trouble_costs(folder: Path, *, workers: int, blocks: int) -> dict[str, Ratio]:
+    """The loader with one clip of a hundred broken, and through a warm cache, to it without.
+
+    Args:
+        folder: for the data; made.
+        workers: processes that read.
+        blocks: laps of each.
+    """
+    whole = make_videos(folder / "whole", frames=34, videos=CLIPS)
+    broken = folder / "broken"
+    shutil.copytree(whole, broken)
+    index = ShardIndex.open(broken)
+    sample = index.sample(0)
+    with (broken / index.shards[sample.shard].name).open("r+b") as tar:
+        tar.seek(sample.offset + sample.size // 2)
+        tar.write(b"\0" * 100)
+    kept = os.environ.get("PVVAE_CACHE")
+    os.environ["PVVAE_CACHE"] = str(folder / "cache")
+    try:
+        ways: dict[str, Callable[[], LapTimes]] = {
+            "whole": lambda: loader(whole, CLIPS, workers),
+            "1% broken": lambda: loader(broken, CLIPS, workers),
+            "warm cache": lambda: loader(f"file://{whole.resolve()}", CLIPS, workers),
+        }
+        laps = in_turn(ways, blocks)
+    finally:
+        os.environ.pop("PVVAE_CACHE")
+        if kept is not None:
+            os.environ["PVVAE_CACHE"] = kept
+    rival = laps.pop("whole")
+    return {
+        f"loader, {name}/without{' cpu' if clock else ''}": Ratio.of(
+            [lap[clock] for lap in own], [lap[clock] for lap in rival], block=1
+        )
+        for name, own in laps.items()
+        for clock in (0, 1)
+    }
+
+
+def seconds_to_name_a_stall(folder: Path) -> float:
+    """From the first read of a file that never answers to the line that names the clip."""
+    shards = make_videos(folder, frames=34)
+    index = ShardIndex.open(shards)
+    for shard in index.shards:
+        (shards / shard.name).unlink()
+        os.mkfifo(shards / shard.name)  # who opens it waits for a writer
+    began = time.perf_counter()
+    try:
+        with redirect_stderr(_Terminal()):
+            read_clips(index, 4, 1)
+    except _NamedError:
+        return time.perf_counter() - began
+    raise AssertionError("a pipe without a writer gives no clip")

@@ -1,0 +1,172 @@
+"""Training steps without the training loop, and their timing in turn with steps inside it."""
+
+import time
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Protocol
+
+import torch
+from torch import Tensor
+
+from pvvae import distributed
+from pvvae.denoiser.config import build_denoiser
+from pvvae.denoiser.loss import denoising_loss, with_terms
+from pvvae.denoiser.trainer import DenoiserTrainer
+from pvvae.engine.processes import bare_engine
+from pvvae.run import checkpoints
+from pvvae.training.trainer import Trainer
+from pvvae.vae.config import build_discriminator, build_vae
+from pvvae.vae.losses import discriminator_loss
+from pvvae.vae.objective import Objective, reconstruct
+from pvvae.vae.regularized import regularized
+from pvvae.vae.trainer import VAETrainer
+
+# --- Training steps without the training loop: data, forward, backward and DeepSpeed's step.
+# What belongs to a step is in them: clips from the same loader, drops and noise, every loss of Eq.
+# 1, the adaptive weight. What watches over it is not: whether numbers are finite on all processes,
+# the order of gradients, averages, norms, latents, means, the log, the clock.
+
+
+class Bare(Protocol):
+    """Steps of the networks that a trainer trains, on the same clips with the same draws."""
+
+    def step(self, step: int) -> Tensor:
+        """The next step, from 0; a loss (), to compare with the trainer's."""
+
+
+class BareVAE:
+    """VAE, discriminator, LPIPS and adaptive weight as in ``VAETrainer``, on one slot."""
+
+    def __init__(self, trainer: VAETrainer) -> None:
+        """Networks of their own, equal to the trainer's before its first step."""
+        config = trainer.config
+        assert config.discriminator is not None and len(trainer.slots) == 1
+        self._draw, self._weights = trainer.forward.draw, config.objective
+        self._batches = trainer.data.iterate(0, trainer.slots)
+        vae = regularized(build_vae(config), config.objective.active_regularizers, seed=config.seed)
+        self._objective = Objective(
+            config.objective, head=vae.backbone.head, device=distributed.device()
+        )
+        self._generator = bare_engine(vae, config=config.engine, optimizer=config.optimizer)
+        self._discriminator = bare_engine(
+            build_discriminator(config),
+            config=config.discriminator_engine,
+            optimizer=config.discriminator_optimizer,
+        )
+
+    def step(self, step: int) -> Tensor:
+        """Both networks; the mean squared error ()."""
+        (batch,) = next(self._batches)
+        slot = reconstruct(self._generator, self._draw(batch), self._weights, dtype=batch.x.dtype)
+        gradients = self._objective.slot_gradients(slot, self._discriminator.module)
+        assert gradients.at_head is not None
+        gradients = gradients.scaled(self._objective.scale(distributed.sum_(gradients.at_head)))
+        self._generator.backward(self._objective.backward_loss(slot, gradients)[0])
+        self._generator.step()
+        real, fake = self._discriminator(torch.cat([slot.target, slot.recon.detach()])).chunk(2)
+        loss = discriminator_loss(real, fake, self._weights.gan_loss).mean()
+        self._discriminator.backward(loss)
+        self._discriminator.step()
+        return gradients.losses["mse"]
+
+
+class BareDenoiser:
+    """The denoiser as in ``DenoiserTrainer``, on one slot."""
+
+    def __init__(self, trainer: DenoiserTrainer) -> None:
+        """A network of its own, equal to the trainer's before its first step."""
+        config = trainer.config
+        assert len(trainer.slots) == 1
+        self._noised, self._weights = trainer.noised, config.active_loss
+        self._batches = trainer.latents.iterate(0, trainer.slots)
+        self._engine = bare_engine(
+            with_terms(build_denoiser(config), config.loss, seed=config.seed),
+            config=config.engine,
+            optimizer=config.optimizer,
+        )
+
+    def step(self, step: int) -> Tensor:
+        """One network; the flow loss ()."""
+        loss = denoising_loss(self._engine, self._noised(next(self._batches)), self._weights)
+        self._engine.backward(loss)
+        self._engine.step()
+        return loss.detach()
+
+
+# --- Timing two implementations in alternation, so that the machine's noise affects both.
+
+
+@dataclass(frozen=True)
+class Lap:
+    """A moment, or the time between two."""
+
+    seconds: float
+    """Time by the clock on the wall."""
+    cpu: float
+    """Seconds of this process's threads on a core: what other programs take is not in it, nor is
+    waiting."""
+
+    def __sub__(self, earlier: "Lap") -> "Lap":
+        return Lap(self.seconds - earlier.seconds, self.cpu - earlier.cpu)
+
+
+class Alternating:
+    """A trainer for ``run_loop`` that lets a bare step go before each of its own.
+
+    From the end of a bare step to the call for the next one is what the loop makes of one step,
+    whatever it does besides it. Both clocks start and stop when all processes are there.
+    """
+
+    def __init__(self, trainer: Trainer, bare: Bare, *, loss: str) -> None:
+        """``loss`` is what the trainer calls the loss that ``bare`` returns."""
+        self._trainer, self._bare, self._loss = trainer, bare, loss
+        self.wait, self.work = trainer.wait, trainer.work
+        self.quarantine = trainer.quarantine
+        self.laps: dict[str, list[Lap]] = {"bare": [], "loop": []}
+        """Time of each step; the loop's last step has none."""
+        self.first: dict[str, Tensor] = {}
+        """Losses () of the first step, this process's part, by who took it."""
+        self._began: Lap | None = None
+
+    def start(self, step: int, *, rollbacks: int) -> None:
+        """Get the trainer ready."""
+        self._trainer.start(step, rollbacks=rollbacks)
+
+    def step(self, step: int) -> dict[str, Tensor] | None:
+        """A bare step, then the trainer's."""
+        if self._began is not None:
+            self.laps["loop"].append(_now() - self._began)
+        began = _now()
+        bare = self._bare.step(step)
+        self._began = _now()
+        self.laps["bare"].append(self._began - began)
+        values = self._trainer.step(step)
+        if values is not None and not self.first:
+            part = bare / distributed.world_size()  # a mean over this process's clips
+            self.first = {"bare": part, "loop": values[self._loss]}
+        return values
+
+    def rates(self, step: int) -> dict[str, Any]:
+        """The trainer's values that are not means."""
+        return self._trainer.rates(step)
+
+    def norms(self, step: int) -> dict[str, float]:
+        """Gradient norms of the trainer."""
+        return self._trainer.norms(step)
+
+    def evaluate(self, step: int) -> dict[str, float]:
+        """Nothing: an evaluation is no part of a step."""
+        return {}
+
+    def snapshot(self) -> checkpoints.Write:
+        """The trainer's snapshot."""
+        return self._trainer.snapshot()
+
+    def load(self, folder: Path) -> None:
+        """Load a checkpoint into the trainer."""
+        self._trainer.load(folder)
+
+
+def _now() -> Lap:
+    distributed.barrier()
+    return Lap(time.perf_counter(), time.process_time())

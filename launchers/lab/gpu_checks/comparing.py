@@ -1,0 +1,94 @@
+"""Comparing two ways to run a shipped network, in their numbers and in their time."""
+
+import statistics
+from collections.abc import Callable, Iterable, Mapping
+from typing import Protocol, TypeVar
+
+import torch
+from torch import Tensor, nn
+
+from arch.interface import BackboneConfig, DenoiserConfig
+from launchers.lab.gpu_checks.results import Figure
+from pvvae import config as codec
+from pvvae import distributed
+from pvvae.config.codec import ROOT
+from pvvae.workflows.evaluate.timing.rounds import interleaved, timed
+from pvvae.workflows.evaluate.timing.speed import now
+from pvvae.workflows.plan.trials.trial import TIMES
+
+# --- Whether two ways to compute the same differ by no more than rounding.
+# Both are held against double precision. The error of the usual way is the measure: it knows the
+# precision, the depth of the network and the device.
+
+DTYPES = {"cuda": torch.bfloat16, "cpu": torch.float32}
+"""What networks are trained in, by device."""
+
+
+def within_rounding(
+    name: str, found: Iterable[Tensor], *, usual: Iterable[Tensor], exact: Iterable[Tensor]
+) -> Figure:
+    """The error of ``found``, with that of ``usual`` as its bound; all are the same tensors."""
+    right = list(exact)
+    most = TIMES * error(usual, right)
+    return Figure(name=f"{name}, error:", value=error(found, right), most=most)
+
+
+def error(found: Iterable[Tensor], exact: Iterable[Tensor]) -> float:
+    """Root mean square of the difference over that of ``exact``, the worst of all tensors."""
+    errors = [
+        (one.to(other) - other).norm() / other.norm()
+        for one, other in zip(found, exact, strict=True)
+    ]
+    return float(torch.stack(errors).max())  # NaN if any is
+
+
+# --- Seconds of several pieces of work, done in turn, so that the machine's noise affects all.
+
+ROUNDS = 5
+
+
+def median_seconds(works: Mapping[str, Callable[[], object]]) -> dict[str, float]:
+    """The median time of each, after a round that is not counted."""
+    timers = {name: timed(work, clock=now) for name, work in works.items()}
+    spent = interleaved(timers, warmup=1, rounds=ROUNDS)
+    return {name: statistics.median(seconds) for name, seconds in spent.items()}
+
+
+# --- Networks of the shipped configs, with fresh weights of which none is silent.
+
+NOISE = 0.02
+"""Standard deviation of what is added to weights: that of a fresh linear layer."""
+NetworkT = TypeVar("NetworkT", bound=nn.Module)
+BuiltT = TypeVar("BuiltT", bound=nn.Module, covariant=True)
+
+
+class NetworkConfig(Protocol[BuiltT]):
+    """What every network's config can do."""
+
+    def build(self) -> BuiltT:
+        """The network, with fresh weights from torch's current generator."""
+
+
+def shipped_backbone(name: str) -> BackboneConfig:
+    """The backbone of a folder of ``configs``, such as ``tiny/cnn``."""
+    plain = codec.read_yaml(ROOT / name / "backbone.yaml")["backbone"]
+    return codec.decode(BackboneConfig, plain, "backbone")
+
+
+def shipped_denoiser(name: str) -> DenoiserConfig:
+    """The denoiser of a folder of ``configs``, such as ``tiny/latte``."""
+    plain = codec.read_yaml(ROOT / name / "denoiser.yaml")["denoiser"]
+    return codec.decode(DenoiserConfig, plain, "denoiser")
+
+
+def fresh(config: NetworkConfig[NetworkT]) -> NetworkT:
+    """The network on this machine's device, with the same weights at every call.
+
+    Noise is added to them, so that branches which begin as the identity take part.
+    """
+    torch.manual_seed(0)
+    with distributed.device(), torch.no_grad():
+        network = config.build()
+        for weights in network.parameters():
+            weights.add_(NOISE * torch.randn_like(weights))
+    return network

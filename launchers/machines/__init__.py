@@ -1,1 +1,0 @@
-"""How stages reach their machines: local processes, pipelines, Slurm."""

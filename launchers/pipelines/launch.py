@@ -1,0 +1,105 @@
+"""Starting a job graph: checking it, printing its table of jobs, and submitting it."""
+
+import argparse
+import copy
+import sys
+from contextlib import redirect_stdout
+from dataclasses import replace
+from typing import TextIO
+
+from launchers.jobs.graph import Graph
+from launchers.pipelines.costs import JobCost, job_costs, job_table, place_of
+from launchers.pipelines.problems import Problem, problems_of
+from launchers.slurm import batches as batches_module
+from launchers.slurm.queue import need_sbatch
+from launchers.slurm.resources import Options
+from launchers.slurm.site import Site, read_site
+from launchers.slurm.site_check import check_driver, check_requests
+from launchers.slurm.site_fit import fitted
+from pvvae.errors import ConfigError
+
+
+def examine(
+    graph: Graph, arguments: argparse.Namespace, *, file: TextIO | None = None
+) -> list[JobCost]:
+    """Print the table of jobs and all problems, unless ``--no-check`` is given.
+
+    Raises:
+        ConfigError: if a job would fail, unless this is a dry run.
+    """
+    dry_run = arguments.dry_run
+    if arguments.no_check:
+        if graph.problems and not dry_run:  # without the data, its commands are a guess
+            raise ConfigError("; ".join(graph.problems))
+        return []
+    with redirect_stdout(sys.stderr):  # checks may print
+        refusal = graph.refusal()
+        place = place_of(graph, slurm=arguments.slurm, dry_run=dry_run)
+        jobs = job_costs(graph, place)
+        problems = problems_of(graph, jobs, place, fetch=not (dry_run or refusal))
+    certain = [] if dry_run else [one.text for one in problems if one.is_certain]
+    if len(certain) == 1:
+        raise ConfigError(certain[0])
+    if not certain:
+        is_script = arguments.slurm and dry_run
+        print(*job_table(jobs, place), sep="\n", file=sys.stderr if is_script else file, flush=True)
+    for problem in [*problems, *([Problem(refusal)] if refusal and dry_run else [])]:
+        print(f"{'problem' if problem.is_certain else 'warning'}: {problem.text}", file=sys.stderr)
+    if certain:
+        raise ConfigError(f"nothing was started, because of the {len(certain)} problems above")
+    return jobs
+
+
+def launch_on_slurm(graph: Graph, arguments: argparse.Namespace) -> list[JobCost]:
+    """Check a graph and submit it. A dry run prints an equivalent shell script instead."""
+    if not arguments.dry_run and not graph.problems:
+        need_sbatch()
+    batches_module.check(graph)
+    site = read_site()
+    given = graph.slurm
+    graph, notes = _within_limits(graph, site)
+    if site is not None and not (arguments.no_check or graph.problems or graph.refusal()):
+        _ask_slurm(graph, site, given=given, dry_run=arguments.dry_run)
+    for note in notes:
+        print(f"pvvae: {note}", file=sys.stderr)
+    jobs = examine(graph, arguments)
+    costs = {one.job.name: one.cost for one in jobs if one.gpus}
+    batches = batches_module.plan(graph, costs=costs, site=site)
+    if arguments.dry_run:
+        print("\n".join(batches_module.script(batches, graph)), flush=True)
+        arguments.made = ""  # a script, and nothing else
+    else:
+        graph.get_ready()
+        batches_module.submit(batches, graph, site=site)
+        arguments.made, arguments.then = "the jobs are submitted", ("pvvae status {folder}",)
+    return jobs
+
+
+def _within_limits(graph: Graph, site: Site | None) -> tuple[Graph, list[str]]:
+    """The graph with options that the site allows, and lines that say what was changed."""
+    options, notes = fitted(graph.slurm, site)
+    return (graph if options == graph.slurm else replace(graph, slurm=options)), notes
+
+
+def _ask_slurm(graph: Graph, site: Site, *, given: Options, dry_run: bool) -> None:
+    """Refuse what could never run on the site. A dry run only names the problem.
+
+    This comes before the other checks, which may download weights for an hour.
+    """
+    if any(job.problem for job in graph.jobs):
+        return  # the other checks name them all
+
+    def plan(options: Options) -> list[batches_module.Batch]:
+        other = copy.copy(graph)  # unlike replace, this keeps the jobs, which are slow to load
+        vars(other)["slurm"] = fitted(options, site)[0]
+        return batches_module.plan(other, site=site)
+
+    batches = plan(given)
+    try:
+        check_requests(batches, site, given=given, plan=plan)
+    except ConfigError as error:
+        if not dry_run:
+            raise
+        print(f"problem: {error}", file=sys.stderr)
+    if not dry_run:
+        check_driver(batches)

@@ -1,0 +1,554 @@
+"""A pipeline: a list of ``pvvae`` commands that run one after another.
+
+    commands:
+      - pvvae train configs/lapped/cpu/vae.yaml
+      - pvvae report runs/lapped/cpu
+
+Every command resumes where it stopped, so a killed pipeline does too. ``slurm:`` may hold options
+of sbatch, for :mod:`launchers.slurm.batches`. A pipeline that needs the bundled weights names a
+fallback under ``without_box:``, which is suggested if they are missing.
+:mod:`launchers.pipelines.pipeline` applies the overrides of the command line.
+"""
+
+import hashlib
+import os
+import platform
+import re
+import shlex
+import time
+import traceback
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field, fields, replace
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from launchers.jobs.command import (
+    Command,
+    ConsoleCommand,
+    Give,
+    StageCommand,
+    give_status,
+    read_command,
+    typed,
+)
+from launchers.jobs.graph import Graph, Job, jobs_of
+from launchers.jobs.runner import Runner
+from launchers.pipelines.annotations import skipping_unreadable, take_skip_unreadable
+from launchers.pipelines.states import clear_outdated, lacking, with_states
+from launchers.recipe import Recipe, Stage, apply_recipe, recipe_name, with_keys
+from launchers.recipe.overfit import JUDGE, for_optimizer, overfit_recipe
+from launchers.recipe.recipe import RecipeRequest
+from launchers.recipe.sizes import Size, read_size
+from launchers.slurm.queue import last_line
+from pvvae import config as codec
+from pvvae.config.overrides import dotted
+from pvvae.errors import ConfigError, one_line
+from pvvae.files import write_json
+from pvvae.run.folder import is_finished
+from pvvae.run.outdated import why_outdated
+from pvvae.run.processes import STOPPED
+from pvvae.run.progress import LOG, PLACE, log_line
+from pvvae.workflows.study.runs.journal import FILE as JOURNAL
+from pvvae.workflows.study.runs.journal import Attempt, Journal
+from stages import program
+
+# --- The commands that a pipeline suggests at its end, for using its folder as a model.
+
+
+def model_commands(graph: Graph) -> list[str]:
+    """The commands that work with the runs directly inside the graph's folder."""
+    folder = graph.folder
+    outputs = [job.interface.output for job in graph.jobs if Path(job.name).parent == folder]
+    name = f"./{folder}" if str(folder).startswith("-") else str(folder)
+    commands = []
+    if outputs.count("denoiser") == 1:
+        commands += [["sample", "--run", name], ["export", name, f"{name}/generator"]]
+    if (outputs.count("decoder") or outputs.count("video_vae")) == 1:
+        commands.append(["reconstruct", "IN.mp4", "OUT.mp4", "--run", name])
+    return [shlex.join(["pvvae", *words]) for words in commands]
+
+
+# --- A pipeline's commands, changed by the variables and keys on its command line.
+
+FOLDER = "folder"
+RESOURCES = ("nodes", "gpus-per-node", "cpus-per-task", "time")
+"""Options of sbatch that a size replaces."""
+CONTROLLED = ("reconstruction_scores", "generation_scores")
+"""Scores that get a control at step 0, since the paper has no figures for other data or sizes."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Adapted:
+    """The paper's pipeline as the user asked for it."""
+
+    commands: list[Command]
+    folder: Path
+    variables: Mapping[str, str]
+    recipe: Recipe
+    result: str | None = None
+    """The page to look at in the end, if it differs from the pipeline's own."""
+
+
+def with_words(
+    commands: Sequence[Command], words: Sequence[str], *, variables: Sequence[str]
+) -> list[Command]:
+    """Apply ``key.path=value`` overrides to any pipeline. ``variables`` only improve error hints.
+
+    Raises:
+        ConfigError: for a key that no stage has, or a value that one refuses.
+    """
+    keys = codec.read_overrides(words)
+    return _commands(commands, with_keys(_stages(commands), keys, variables=variables))
+
+
+def adapt(
+    commands: Sequence[Command],
+    words: Sequence[str],
+    *,
+    folder: Path,
+    has_gpus: Callable[[Size], bool],
+) -> Adapted:
+    """Apply variables and overrides to the paper's commands, whose runs are in ``folder``.
+
+    Raises:
+        ConfigError: for a wrong variable, key or value.
+    """
+    request = RecipeRequest.read(words, also=[FOLDER])
+    variables, keys = request.variables, request.keys
+    chosen = for_optimizer({k: v for k, v in variables.items() if k != FOLDER}, keys)
+    stages, target = _stages(commands), folder
+    size = read_size(chosen.get("size") or "full")
+    if chosen:
+        target = folder.with_name(recipe_name(stages, chosen))
+    if chosen and not size.overfit:  # that test measures step 0 itself
+        stages = [_with_controls(stage, size) for stage in stages]
+    if FOLDER in variables:
+        if not variables[FOLDER]:
+            raise ConfigError(f"{FOLDER}: needs a value; leave it out for {target}")
+        target = Path(variables[FOLDER])
+    stages = [_moved_stage(stage, folder, target) for stage in stages]
+    if size.overfit:
+        recipe = overfit_recipe(stages, chosen, keys, folder=target, has_gpus=has_gpus(size))
+        pick, last = (StageCommand(config=recipe.stages[end].config) for end in (0, -1))
+        commands = [pick, *commands, last]
+    else:
+        recipe = apply_recipe(stages, chosen, keys)
+    rest = [
+        ConsoleCommand(words=tuple(moved(word, folder, target) for word in command.words))
+        if isinstance(command, ConsoleCommand)
+        else command
+        for command in _commands(commands, recipe.stages)
+    ]
+    return Adapted(
+        commands=[*map(read_command, recipe.preparations), *rest],
+        folder=target,
+        variables=variables,
+        recipe=recipe,
+        result=str(target / JUDGE / "index.html") if size.overfit else None,
+    )
+
+
+def moved(text: str, old: Path, new: Path) -> str:
+    """Move a path from inside ``old`` to inside ``new``. Any other text is returned unchanged."""
+    if old == new or not Path(text).is_relative_to(old):
+        return text
+    path = str(new / Path(text).relative_to(old))
+    return f"./{path}" if path.startswith("-") else path
+
+
+def _with_controls(stage: Stage, size: Size) -> Stage:
+    """Turn an evaluation's controls on, unless its line, its file or the size has chosen."""
+    is_chosen = "controls" in stage.plain or size.keys(None).keys() & {
+        "controls", f"{stage.kind}.controls",
+    }  # fmt: skip
+    return (
+        stage.with_sets({"controls": True})
+        if stage.output in CONTROLLED and not is_chosen
+        else stage
+    )
+
+
+def _moved_stage(stage: Stage, old: Path, new: Path) -> Stage:
+    texts = {key: text for key, text in dotted(stage.plain).items() if isinstance(text, str)}
+    paths = {key: moved(text, old, new) for key, text in texts.items()}
+    return stage.with_sets({key: path for key, path in paths.items() if path != texts[key]})
+
+
+def _stages(commands: Sequence[Command]) -> list[Stage]:
+    return [Stage(one.config, one.sets) for one in commands if isinstance(one, StageCommand)]
+
+
+def _commands(commands: Sequence[Command], stages: Sequence[Stage]) -> list[Command]:
+    """``commands`` with the overrides of ``stages``, each of which is checked."""
+    for stage in stages:
+        stage.load()
+    sets = (stage.sets for stage in stages)
+    return [
+        replace(one, sets=next(sets)) if isinstance(one, StageCommand) else one for one in commands
+    ]
+
+
+# --- A pipeline: a list of ``pvvae`` commands that run one after another.
+
+LOGS = "logs"
+INTERRUPTED = (130, 143, STOPPED)
+"""Exit statuses of commands that were asked to stop."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class PipelineFile:
+    """Keys of a pipeline's file."""
+
+    folder: str
+    """Folder of the pipeline's logs, and usually of its runs."""
+    result: str
+    """Path of the pipeline's main output, such as its report page."""
+    commands: tuple[str, ...]
+    """Commands as one would type them."""
+    slurm: dict[str, Any] = field(default_factory=dict)
+    """Options of sbatch for every job."""
+    without_box: str | None = None
+    """Fallback pipeline if the bundled weights are missing; null if this one needs none."""
+    variables: dict[str, str | None] = field(default_factory=dict)
+    """Defaults for the words ``{name}`` in the commands, which ``name=value`` on the command line
+    replaces; a null one must be given."""
+    sized: bool = False
+    """Whether the pipeline consists of the paper's stages, and therefore accepts the variables
+    ``videos=``, ``images=``, ``size=``, ``backbone=``, ``text=``, ``recipe=`` and ``folder=``."""
+    tune: bool = False
+    """Whether each training stage first benchmarks its speed options, once, and then uses the
+    fastest."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Pipeline(Graph):
+    """Commands that were read from a pipeline's file, or made for a table."""
+
+    commands: list[Command]
+    result: str
+    """What to look at in the end."""
+    without_box: str | None = None
+    """Fallback pipeline if the bundled weights are missing; None if this one needs none."""
+    variables: Mapping[str, str] = field(default_factory=dict)
+    notes: tuple[str, ...] = ()
+    """Messages for the user about settings that were changed to suit the data."""
+    again: tuple[str, ...] = ()
+    """The user's command, without ``pvvae``, ``--rerun`` and ``--accept``."""
+    rerun: bool = False
+    accept: bool = False
+    retrain: bool = False
+    have_run: int = 0
+    """How many of its jobs this process has dealt with."""
+
+    @cached_property
+    def jobs(self) -> list[Job]:
+        """One for each command."""
+        jobs = jobs_of(self.commands)
+        return with_states(jobs, accept=self.accept, retrain=self.retrain, have_run=self.have_run)
+
+    def refusal(self) -> str:
+        """A line on outdated trainings, with the commands that replace and that keep them."""
+        again = shlex.join(["pvvae", *(self.again or ("pipeline", str(self.path)))])
+        anew = f"train anew with `{again} --rerun`"
+        for line in lacking(self.jobs):
+            return f"--accept: {line}; {anew}"
+        outdated = [job for job in self.jobs if job.needs_consent]
+        if self.rerun or self.retrain or not outdated:
+            return ""
+        first = next(job for job in self.jobs if job.state == "outdated")
+        first = first if first.preparation else outdated[0]
+        can_keep = not any(lacking(replace(self, accept=True).jobs))
+        return (
+            f"{first.folder}: {one_line(first.why, 200)}, which outdates the weights of "
+            f"{', '.join(job.label for job in outdated)}; {anew}"
+            + f", or keep what is trained with `{again} --accept`"
+            * can_keep
+        )
+
+    def get_ready(self) -> None:
+        """Clear the folders of outdated runs, and bring earlier runs back.
+
+        Raises:
+            ConfigError: if this would replace trained weights without the user's consent.
+        """
+        if line := self.refusal():
+            raise ConfigError(line)
+        clear_outdated(self.jobs)
+        (self.folder / LOGS / JOURNAL).unlink(missing_ok=True)  # it holds only the last failure
+        super().get_ready()
+
+
+def run_pipeline(
+    pipeline: Pipeline | Path,
+    *,
+    give: Give = give_status,
+    before: Callable[[Pipeline], object] = lambda pipeline: None,
+) -> int:
+    """Run the unfinished commands of a pipeline. Returns the first failing status, or 0.
+
+    Args:
+        pipeline: a pipeline, or the path of its YAML file.
+        give: runs a command, and returns its exit status.
+        before: called before the first command, unless nothing is left to do.
+
+    Raises:
+        ConfigError: if the file is no pipeline, or as ``get_ready``.
+    """
+    pipeline = read_pipeline(pipeline) if isinstance(pipeline, Path) else pipeline
+    path, result, done_file = pipeline.path, pipeline.result, pipeline.folder / "pipeline.json"
+    digest = _digest(path, pipeline.commands)
+    done = done_file.exists() and f'"{digest}"' in done_file.read_text() and Path(result).exists()
+    done = done and not pipeline.retrain
+    # A variable may name a folder that has new files.
+    if done and not pipeline.variables and all(map(_stays_done, pipeline.commands)):
+        print(f"Nothing left to do: every command of {path} is done. See {result}")
+        return 0
+    before(pipeline)
+    began = time.monotonic()
+    pipeline.get_ready()
+    done_file.unlink(missing_ok=True)
+    if status := InOrder(pipeline, give).run():
+        return status
+    if not pipeline.accept:
+        write_json(done_file, {"digest": digest})
+    if uses := model_commands(pipeline):
+        print("To use the trained models:", *uses, sep="\n  ")
+    print(f"Done in {(time.monotonic() - began) / 60:.1f} min. See {result}")
+    return 0
+
+
+def _stays_done(command: Command) -> bool:
+    """Whether a command that has succeeded is still up to date. This does not import torch."""
+    if isinstance(command, ConsoleCommand):
+        return not command.packs
+    if not command.config.is_file():
+        return True
+    folder = program.run_folder(command.config, command.sets)
+    return is_finished(folder) and not why_outdated(folder)
+
+
+class InOrder(Runner[int]):
+    """Runs a pipeline's jobs one after another in this terminal, until one fails."""
+
+    def __init__(self, pipeline: Pipeline, give: Give) -> None:
+        # A job that is finished now may be outdated by its turn.
+        super().__init__([replace(job, state="new") for job in pipeline.jobs])
+        self._pipeline, self._give, self._began = pipeline, give, time.monotonic()
+        self._must_recheck = False
+
+    def begin(self, number: int) -> int | None:
+        """Skip what is finished. Runs whose inputs were made again are examined first."""
+        job = self._pipeline.jobs[number]
+        if self._must_recheck and job.plain and job.state not in ("new", "outdated"):
+            self._pipeline, self._must_recheck = replace(self._pipeline, have_run=number), False
+            self._pipeline.get_ready()
+            job = self._pipeline.jobs[number]
+        # Only a recipe names the folder after the packing options, so others must check them.
+        packs_again = job.preparation and job.state == "finished" and self._pipeline.gpu is None
+        return 0 if job.done and not packs_again else None
+
+    def attempt(self, number: int, environment: dict[str, str]) -> int:
+        """Show the job's name and progress; its command and its steps go to its log."""
+        job, place = self._pipeline.jobs[number], f"{number + 1}/{len(self.jobs)}"
+        minutes = (time.monotonic() - self._began) / 60
+        name = job.name.removeprefix(f"{self._pipeline.folder}/") if job.plain else job.label
+        print(f"[{place}, {minutes:.1f} min] {one_line(name)}", flush=True)
+        self._must_recheck |= not job.changes
+        with _exported({PLACE: place, LOG: str(self._log(number).absolute())}):
+            log_line(typed(job.command))
+            began = time.monotonic()
+            try:
+                status = self._give(job.command)
+            except Exception:
+                log_line(traceback.format_exc())
+                self._note_failure(number, 1, began=began)
+                raise
+        if status and status not in INTERRUPTED:
+            self._note_failure(number, status, began=began)
+        return status
+
+    def _note_failure(self, number: int, status: int, *, began: float) -> None:
+        """Record a failure as a study does, for ``pvvae status`` and the bundle."""
+        job, log = self.jobs[number], self._log(number)
+        attempt = Attempt(
+            address=log.stem,
+            stage=job.plain.get("stage", ""),
+            run=job.name if isinstance(job.command, StageCommand) else f"pvvae {job.label}",
+            seconds=time.monotonic() - began,
+            machine=platform.node(),
+            failed=f"{last_line(log)} (status {status}, see {log.absolute()})",
+        )
+        with suppress(ConfigError, OSError):  # a full disk may be the failure
+            Journal(log.parent).add(attempt)
+
+    def end(self, number: int, result: int) -> int:
+        """Stop at a failure."""
+        self.order.end(number, failed=bool(result))
+        job, page = self.jobs[number], Path(self._pipeline.result)
+        if result and job.plain and page.is_relative_to(job.name) and page.is_file():
+            print(f"See {page}", flush=True)
+        elif result:
+            where = f"Stopped at {one_line(job.label)}, whose log is {self._log(number)}."
+            print(f"{where} Run the pipeline again to continue.", flush=True)
+        return result
+
+    def _log(self, number: int) -> Path:
+        return self._pipeline.folder / LOGS / f"{number + 1:02d}_{self.jobs[number].file_name}.log"
+
+
+@contextmanager
+def _exported(variables: Mapping[str, str]) -> Iterator[None]:
+    before = {name: os.environ[name] for name in variables if name in os.environ}
+    os.environ.update(variables)
+    try:
+        yield
+    finally:
+        for name in variables:
+            del os.environ[name]
+        os.environ.update(before)
+
+
+def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool = False) -> Pipeline:
+    """A pipeline's file.
+
+    Args:
+        path: the pipeline's YAML.
+        overrides: ``name=value`` for its variables, its own keys and the keys of its stages.
+        on_slurm: whether it will be submitted, and not run on this machine.
+
+    Raises:
+        ConfigError: if the file cannot be read as a pipeline, or has words that no command has; or
+            for an override that nothing takes.
+    """
+    data = codec.read_yaml(path)
+    overrides, skips = take_skip_unreadable(overrides)
+    declared = data.get("variables")
+    names = list(declared) if isinstance(declared, Mapping) else []
+    # A variable's value is text as typed, not YAML: a folder may be called "2024" or "a: b".
+    pairs = [word.partition("=") for word in overrides]
+    given = {name: value for name, _, value in pairs if name in names}
+    own_keys = {one.name for one in fields(PipelineFile)} - {"folder" if data.get("sized") else ""}
+    words = ["".join(pair) for pair in pairs if pair[0] not in names]
+    own = [word for word in words if re.split("[.=]", word)[0] in own_keys]
+    others = [word for word in words if word not in own]
+    data = codec.apply_overrides(data, own)
+    del data["plugins"]
+    try:
+        file = codec.decode(PipelineFile, data)
+    except ConfigError as error:
+        raise ConfigError(f"{path}: {error}") from None
+    try:
+        lines = [shlex.split(line) for line in file.commands]
+    except ValueError as error:
+        raise ConfigError(f"{path}: a command has {str(error).lower()}") from None
+    variables = _variables(path, file.variables | given)
+    lines = [[_filled(word, variables) for word in words] for words in lines]
+    for words in lines:
+        if words[:1] != ["pvvae"]:
+            raise ConfigError(
+                f"{path}: every command must begin with pvvae, got {shlex.join(words)!r}"
+            )
+    _check_box(file.without_box)
+    pipeline = Pipeline(
+        path=path,
+        commands=[read_command(words[1:]) for words in lines],
+        folder=Path(file.folder),
+        result=file.result,
+        slurm=file.slurm,
+        without_box=file.without_box,
+        variables=variables,
+    )
+    if others:
+        stated = codec.apply_overrides({"slurm": {}}, own)["slurm"]
+        pipeline = _adapted(pipeline, others, sized=file.sized, slurm=stated, on_slurm=on_slurm)
+    if skips:
+        commands = list(map(skipping_unreadable, pipeline.commands))
+        pipeline = replace(pipeline, commands=commands, skips_unreadable=True)
+    return _tuned(pipeline) if file.tune else pipeline
+
+
+def _tuned(pipeline: Pipeline) -> Pipeline:
+    from launchers.tuning.choice import tuning_sets  # with torch
+
+    def tuned(command: Command) -> Command:
+        if not isinstance(command, StageCommand):
+            return command
+        stage = str(codec.apply_values(codec.read_yaml(command.config), command.sets).get("stage"))
+        more = tuning_sets(stage, [command.sets], folder=pipeline.folder)
+        return replace(command, sets={**command.sets, **more})
+
+    return replace(pipeline, commands=list(map(tuned, pipeline.commands)))
+
+
+def _adapted(
+    pipeline: Pipeline,
+    words: Sequence[str],
+    *,
+    sized: bool,
+    slurm: Mapping[str, Any],
+    on_slurm: bool,
+) -> Pipeline:
+    """The pipeline with the user's ``words``; the options in ``slurm`` win over those of a size."""
+    import torch  # which most pipelines begin without
+
+    from launchers.recipe.sizes import MOST_GPUS, Size
+    from launchers.slurm.resources import asks_for_gpus, over_defaults
+
+    def has_gpus(size: Size) -> bool:
+        return asks_for_gpus({**size.slurm, **slurm}) if on_slurm else torch.cuda.is_available()
+
+    if not sized:
+        commands = with_words(pipeline.commands, words, variables=[*pipeline.variables])
+        return replace(pipeline, commands=commands)
+    found = adapt(pipeline.commands, words, folder=pipeline.folder, has_gpus=has_gpus)
+    options, recipe = pipeline.slurm, found.recipe
+    if "size" in found.variables:
+        kept = {name: value for name, value in options.items() if name not in RESOURCES}
+        options = over_defaults(kept | recipe.slurm, slurm)
+    elif MOST_GPUS in recipe.slurm:
+        options = codec.merge({MOST_GPUS: recipe.slurm[MOST_GPUS]}, options)
+    return replace(
+        pipeline,
+        commands=found.commands,
+        folder=found.folder,
+        result=found.result or moved(pipeline.result, pipeline.folder, found.folder),
+        slurm=options,
+        variables={**pipeline.variables, **found.variables},
+        gpu=recipe.gpu,
+        notes=tuple(recipe.notes),
+        problems=tuple(recipe.problems),
+    )
+
+
+def _variables(path: Path, values: Mapping[str, str | None]) -> dict[str, str]:
+    for name, value in values.items():
+        if not value:
+            raise ConfigError(f"{path}: needs a value for {name}; add {name}=... to the command")
+    return {name: os.path.expanduser(value) for name, value in values.items() if value}
+
+
+def _filled(word: str, variables: Mapping[str, str]) -> str:
+    return re.sub(r"\{(\w+)\}", lambda found: variables.get(found[1], found[0]), word)
+
+
+def _check_box(without: str | None) -> None:
+    """If the bundled weights are needed and missing, raise an error that names the fallback."""
+    if without is None:
+        return
+    from pvvae.pretrained.box import open_box  # with torch, which most pipelines begin without
+
+    try:
+        open_box()
+    except ConfigError as error:
+        raise ConfigError(f"{error}; `pvvae pipeline {without}` starts from nothing") from None
+
+
+def _digest(path: Path, commands: Sequence[Command]) -> str:
+    """A digest of the commands, and of every YAML file beside or below the pipeline's."""
+    files = sorted(path.resolve().parent.rglob("[!.]*.yaml"))
+    content = hashlib.sha256(repr([["pvvae", *command.words] for command in commands]).encode())
+    for file in files:
+        content.update(file.read_bytes())
+    return content.hexdigest()

@@ -1,0 +1,357 @@
+"""Inside a job: the GPUs and processes of each node, and the check that excludes bad nodes."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from launchers.jobs.local import LAUNCHER, exit_status
+from launchers.slurm.client import gpus_of_node, job_fields, told
+from launchers.slurm.queue import DESK
+from pvvae.accelerator import GIVEN, VISIBLE, settle_accelerator
+from pvvae.config.reading import read_json
+from pvvae.denoiser.config import DenoiserTrainingConfig
+from pvvae.errors import ConfigError, one_line
+from pvvae.files import names_in
+from pvvae.run.declarations import interface_of
+from pvvae.vae.config import VAETrainingConfig
+
+# --- Checking the nodes of a Slurm job before the first step, and excluding bad ones.
+
+SWITCH = "PVVAE_DOCTOR"
+"""Setting this variable to 0 skips the check of a job's nodes. ``slurm.doctor: false`` sets it."""
+PROCESSES = "PVVAE_PROCESSES"
+"""The number of processes that a job starts on each node."""
+EXAMINE = (
+    '"$0" -m pvvae.launch launchers doctor "$@" --json '
+    '> "$PVVAE_FOUND/$SLURMD_NODENAME.json"; exit 0'
+)
+"""The script that runs ``pvvae doctor`` on each node and writes one file for each. It always exits
+with 0, so that one node's fault does not end the other nodes' checks."""
+LAUNCH = f"""\
+[ -z "${{{VISIBLE}+x}}" ] || export {GIVEN}="${VISIBLE}"
+"$0" -m {LAUNCHER} --node_rank "$SLURM_NODEID" "$@"; status=$?
+[ $status = 0 ] || echo "$SLURMD_NODENAME $status" >> "$PVVAE_FAILED"
+exit $status
+"""
+"""The script that starts DeepSpeed's launcher on each node with Slurm's GPUs, and logs failures."""
+PATIENCE = 600.0
+"""Seconds that the nodes have to answer. Ours: the doctor takes ten, but importing torch can take
+minutes when all nodes read one file system at once, which is no node's fault."""
+REPEATED = 2
+"""A node is excluded once it has been the first to fail this often. Ours: one failure may be
+chance, or a mistake that any node would have shown."""
+MOST_EXCLUDED = 3
+"""A run may exclude this many nodes, or as many as it runs on if that is more. Ours: a fault that
+appears on more nodes belongs to the cluster or to the job."""
+ENDING = 60.0
+"""Seconds that srun has to end its step before it is killed."""
+OWN = ("driver", "doctor", "attention: sdpa")
+"""The doctor's checks that blame a node even if the job has no other node to compare it with."""
+RATES = ("read rate", "write rate")
+"""The doctor's checks that never exclude a node, since they depend on the load on the disk."""
+NOTED = ("cudnn",)
+"""The doctor's checks whose advice a job prints even if they find no fault."""
+REQUESTS = (
+    *("SLURM_CPU_BIND", "SLURM_CPUS_PER_", "SLURM_EXPORT_ENV"),
+    *("SLURM_GPU", "SLURM_MEM_", "SLURM_TRES_"),
+)
+"""Prefixes of the variables that srun reads as options. A job that another job submitted inherits
+that one's variables, which contradict its own. Without them, a step gets all of its job's
+resources."""
+COUNT = re.compile(r"(\d+)(?:-(\d+))?")
+"""Numbers of nodes as sbatch takes them: 2, or 1-2."""
+
+
+def node_environment(run: Path) -> dict[str, str]:
+    """The variables that tell the scripts on the nodes where to write their findings."""
+    desk = (run / DESK).resolve()
+    return {"PVVAE_FOUND": str(desk / "found"), "PVVAE_FAILED": str(desk / "failed_now")}
+
+
+def step_environment(more: Mapping[str, str]) -> dict[str, str]:
+    """The environment for srun, without variables that would request resources."""
+    kept = {name: value for name, value in os.environ.items() if not name.startswith(REQUESTS)}
+    return {**kept, **more}
+
+
+def examine_nodes(
+    nodes: Sequence[str], srun: Sequence[str], words: Sequence[str], run: Path
+) -> dict[str, str]:
+    """Check the job's nodes and log all faults. Returns the nodes to exclude, with the reasons.
+
+    Args:
+        nodes: the names of the job's nodes.
+        srun: the words that begin one task on each node.
+        words: the arguments of ``pvvae doctor``.
+        run: the run folder.
+    """
+    if os.environ.get(SWITCH, "1") == "0":
+        return {}
+    environment = node_environment(run)
+    folder = Path(environment["PVVAE_FOUND"])
+    folder.mkdir(parents=True, exist_ok=True)
+    for path in folder.glob("*.json"):
+        path.unlink()
+    command = [*srun, "bash", "-c", EXAMINE, sys.executable, *words]
+    process = subprocess.Popen(command, env=step_environment(environment))
+    late = False
+    try:
+        process.wait(PATIENCE)
+    except subprocess.TimeoutExpired as error:
+        print(f"pvvae: doctor: {one_line(error)}; the job goes on", file=sys.stderr)
+        process.terminate()  # killed, srun would leave a step that holds the GPUs
+        late = True
+        try:
+            process.wait(ENDING)
+        except subprocess.TimeoutExpired:
+            process.kill()
+    names_in(folder)  # other nodes have written them
+    found = {node: _read(folder / f"{node}.json", late=late) for node in nodes}
+    for text in told_of(found):
+        print(f"pvvae: {text}", file=sys.stderr, flush=True)
+    return wrong_nodes(found)
+
+
+def _is_notable(finding: Mapping[str, Any]) -> bool:
+    """Whether a node's finding is a fault, or has advice that a login node cannot give."""
+    return finding["right"] is False or (finding["name"] in NOTED and bool(finding["advice"]))
+
+
+def told_of(found: Mapping[str, Sequence[Mapping[str, Any]]]) -> list[str]:
+    """One line for each notable finding, with the nodes that have it."""
+    where: dict[tuple[str, str], list[str]] = {}
+    for node, findings in found.items():
+        for each in findings:
+            if _is_notable(each):
+                line = f"{each['name']}: {each['found']}; {each['advice']}"
+                where.setdefault((each["name"], line), []).append(node)
+    return [f"doctor: {', '.join(nodes)}: {line}" for (_, line), nodes in where.items()]
+
+
+def wrong_nodes(found: Mapping[str, Sequence[Mapping[str, Any]]]) -> dict[str, str]:
+    """The nodes that a job should exclude, with the reasons.
+
+    A fault on all of several nodes is caused by the request or the cluster, so it excludes none.
+    """
+    wrong = {
+        node: {
+            each["name"]: each["found"]
+            for each in findings
+            if each["right"] is False and each["name"] not in RATES
+        }
+        for node, findings in found.items()
+    }
+    times = Counter(name for names in wrong.values() for name in names)
+    return {
+        node: f"{name}: {why}"
+        for node, names in wrong.items()
+        for name, why in list(names.items())[::-1]
+        if times[name] < len(found) or (len(found) == 1 and name in OWN)
+    }
+
+
+def failed_first(run: Path, *, but: Sequence[int]) -> str | None:
+    """The node that failed first in this attempt, ignoring the exit statuses in ``but``."""
+    return next((node for node, status in _failures(run) if status not in but), None)
+
+
+def first_status(run: Path) -> int | None:
+    """The exit status of the node that failed first in this attempt, if it has recorded one."""
+    return next((exit_status(status) for _, status in _failures(run)), None)
+
+
+def _failures(run: Path) -> list[tuple[str, int]]:
+    path = Path(node_environment(run)["PVVAE_FAILED"])
+    text = path.read_text() if path.name in names_in(path.parent) else ""
+    return [(node, int(status)) for node, status in re.findall(r"(?m)^(\S*) (\d+)$", text)]
+
+
+def note_failed(run: Path, node: str) -> int:
+    """Record that a node was the first to fail, and return how often it has been."""
+    path = run / DESK / "failed"
+    before = path.read_text().split() if path.is_file() else []
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text("".join(f"{each}\n" for each in [*before, node]))
+    return [*before, node].count(node)
+
+
+def avoided(run: Path) -> list[str]:
+    """Nodes that jobs of this run have excluded."""
+    path = run / DESK / "avoided"
+    return path.read_text().split() if path.is_file() else []
+
+
+def not_yet_avoided(run: Path, wrong: Mapping[str, str]) -> dict[str, str]:
+    """The faulty nodes that this run has not tried to exclude before."""
+    before = avoided(run)
+    return {node: why for node, why in wrong.items() if node not in before}
+
+
+def exclude(job: str, nodes: Sequence[str], run: Path) -> None:
+    """Add these nodes to those that a pending job excludes.
+
+    Raises:
+        ConfigError: if Slurm refuses.
+    """
+    with (run / DESK / "avoided").open("a") as file:  # first, so that a refusal is not retried
+        file.writelines(f"{node}\n" for node in nodes)
+    before = job_fields(job).get("ExcNodeList", "")
+    names = [*([] if before in ("", "(null)") else [before]), *nodes]
+    told(["scontrol", "update", f"jobid={job}", f"ExcNodeList={','.join(names)}"])
+
+
+def check_nodes(config: object, slurm: Mapping[str, Any], processes: int | None) -> None:
+    """Refuse a request if a step has too few clips for any number of nodes that it allows.
+
+    Args:
+        config: the stage's config.
+        slurm: options of sbatch; ``nodes`` may be a range.
+        processes: on each node; None is one for each GPU that is asked for.
+
+    Raises:
+        ConfigError: naming ``slurm.nodes``.
+    """
+    if not isinstance(config, VAETrainingConfig | DenoiserTrainingConfig):
+        return
+    each = processes or gpus_per_node(slurm)
+    for nodes in node_counts(slurm):
+        try:
+            config.check_processes(nodes * each)
+        except ConfigError as error:
+            raise ConfigError(
+                f"slurm.nodes: {nodes} x {each} processes cannot run {config.run}: {error}"
+            ) from None
+
+
+def node_counts(slurm: Mapping[str, Any]) -> range:
+    """The numbers of nodes that Slurm may give; none if sbatch would refuse the option."""
+    asked = COUNT.fullmatch(str(slurm.get("nodes", 1)))
+    return range(int(asked[1]), int(asked[2] or asked[1]) + 1) if asked else range(0)
+
+
+def most_processes(config: object, *, each: int, nodes: Sequence[int]) -> int | None:
+    """The most processes on a node, up to ``each``, that a step has clips for on all ``nodes``."""
+    if not isinstance(config, VAETrainingConfig | DenoiserTrainingConfig):
+        return each
+    for processes in range(each, 0, -1):
+        with suppress(ConfigError):
+            for count in nodes:
+                config.check_processes(count * processes)
+            return processes
+    return None
+
+
+def cores_option(
+    plains: Iterable[Mapping[str, Any]], slurm: Mapping[str, Any], processes: int | None
+) -> list[str]:
+    """sbatch's ``--cpus-per-task`` for a node's processes and their data workers.
+
+    Args:
+        plains: configs, of which the one with most workers counts.
+        slurm: options of sbatch; where they name cores, nothing is added.
+        processes: on each node; None is one for each GPU that is asked for.
+    """
+    if {"cpus-per-task", "cpus-per-gpu", "tres-per-task"} & slurm.keys():
+        return []
+    parts = (part for each in plains for part in (each, each.get("data"), each.get("latents")))
+    workers = max((p.get("workers") or 0 for p in parts if isinstance(p, Mapping)), default=0)
+    return [f"--cpus-per-task={(processes or gpus_per_node(slurm)) * (1 + workers)}"]
+
+
+def gpus_per_node(slurm: Mapping[str, Any]) -> int:
+    """The GPUs on each node that the options of sbatch request, or 1 if they request none."""
+    nodes = COUNT.fullmatch(str(slurm.get("nodes", 1)))
+    for key in ("gpus-per-node", "gpus-per-task", "gres", "gpus"):
+        found = re.search(r"(?:^|gpu(?::[\w.-]+)?:|:)(\d+)$", str(slurm.get(key, "")))
+        if found:
+            parts = int(nodes[1]) if nodes and key == "gpus" else 1  # a node has one task
+            return max(1, int(found[1]) // parts)
+    return 1
+
+
+def _read(path: Path, *, late: bool = False) -> list[dict[str, Any]]:
+    """A node's findings; a missing answer is a fault, unless the node was only ``late``."""
+    try:
+        found = read_json(path)
+    except (ConfigError, json.JSONDecodeError):
+        found = None
+    if isinstance(found, list):
+        return found
+    why = "the doctor did not come to its end there; see the log"
+    return [
+        {
+            "name": "doctor",
+            "found": why,
+            "right": None if late else False,
+            "advice": "look at the node",
+        }
+    ]
+
+
+# --- Inside a Slurm job: which GPUs a stage may use, and how many processes it starts.
+
+ON_NODE = "SLURM_GPUS_ON_NODE"
+
+
+def processes_per_node() -> int:
+    """As many as were planned, or else one for each GPU; never more than there are GPUs."""
+    planned, given = os.environ.get(PROCESSES, ""), os.environ.get(ON_NODE, "")
+    if planned and not (planned.isdecimal() and int(planned)):
+        raise ConfigError(f"{PROCESSES}: must be a positive number, got {planned!r}")
+    gpus = int(given) if given.isdecimal() and os.environ.get(VISIBLE) != "" else 0
+    return min(filter(None, (int(planned or 0), gpus)), default=1)
+
+
+def count_step_gpus(srun: Sequence[str]) -> None:
+    """Record how many GPUs the job's steps get, unless its processes were planned.
+
+    On a whole node, the batch script sees all GPUs, but a step only those that were requested.
+    """
+    if ON_NODE not in os.environ or PROCESSES in os.environ:
+        return
+    try:
+        said = told([*srun, "bash", "-c", f'echo "gpus=${{{ON_NODE}:-0}}"'], step_environment({}))
+    except ConfigError:
+        return  # the stage's own step will say what is wrong
+    if (gpus := min(map(int, re.findall(r"gpus=(\d+)", said)), default=None)) is None:
+        return
+    os.environ[ON_NODE] = str(gpus)
+    if not gpus:
+        os.environ.pop(VISIBLE, None)
+        settle_accelerator()
+
+
+def settle_allocation(stage: str, config: object, *, nodes: int) -> None:
+    """Record in the environment what the stage's processes may use.
+
+    Raises:
+        ConfigError: if the job is on a node with GPUs, and seems to have forgotten to ask for one.
+    """
+    if interface_of({"stage": stage}).hardware == "cpus":  # even if every job gets a GPU
+        os.environ[VISIBLE] = os.environ[GIVEN] = ""
+        settle_accelerator()
+    elif not os.environ.keys() & {VISIBLE, PROCESSES} and (gpus := _gpus_of_node()):
+        raise ConfigError(
+            f"Slurm gave this job none of its node's {gpus} GPUs; add --gpus-per-node={gpus} to "
+            "the sbatch command"
+        )
+    most = processes_per_node()
+    usable = most_processes(config, each=most, nodes=[nodes]) or most
+    if usable < most:
+        line = f"a step has clips for {usable} processes on each node, so {most - usable} stay idle"
+        print(f"pvvae: {line}", file=sys.stderr, flush=True)
+    os.environ[PROCESSES] = str(usable)
+
+
+def _gpus_of_node() -> int:
+    """The GPUs that Slurm manages on this node."""
+    with suppress(ConfigError, KeyError):
+        return gpus_of_node(os.environ["SLURMD_NODENAME"])
+    return 0

@@ -1,0 +1,312 @@
+"""The rows of ``pvvae status``: how far runs are, how fast, and what went wrong."""
+
+import fcntl
+import functools
+import re
+import sys
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from launchers.closing import fitted
+from launchers.slurm.queue import Queued, Record, job_of, queued_jobs
+from launchers.slurm.standing import Standing, Standings, queued_standing, submitted_below
+from pvvae.config.reading import read_text
+from pvvae.errors import ConfigError, one_line
+from pvvae.files import find_below
+from pvvae.run.completeness import lost_file, lost_weights
+from pvvae.run.declarations import stage_order
+from pvvae.run.folder import NewestMetrics, is_finished, read_config, runs_below
+from pvvae.run.outdated import why_outdated
+from pvvae.run.progress import FILE, ItemProgress
+from pvvae.workflows.study.outcomes import is_any_complete
+from pvvae.workflows.study.runs.journal import FILE as JOURNAL
+from pvvae.workflows.study.runs.journal import Attempt, Journal
+
+ReadConfig = Callable[[Path], dict[str, Any]]
+KEYS = re.compile(r"^(stage|steps): (\w+)$", re.MULTILINE)
+SHOWN = {
+    "train": ("mse", "lpips", "gan", "flow"),
+    "held_out": ("psnr", "lpips", "prediction_mse", "predicted_motion_explained", "flow"),
+}
+"""Metrics of a kind that say most; of other kinds the first ones, for which there is room."""
+ROOM = 4  # ours: values of one kind in a line
+QUIET = 600.0
+"""Seconds without a word after which it is said. Ours: ten lines of the log at paper size."""
+MOST = 300
+"""Characters of a row about a damaged run. Ours: two lines of a wide terminal."""
+MANY = 5
+"""Rows from which on they are counted in a last line. Ours: fewer are seen at a glance."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Status:
+    """What ``pvvae status`` prints."""
+
+    rows: list[tuple[str, ...]]
+    """Folder, stage, state, steps, pace and the rest."""
+    notes: list[str]
+    """What has failed or cannot start."""
+    logs: list[Path]
+    """The logs of what has failed."""
+
+
+def print_status(folder: Path) -> None:
+    """A line for each run and Slurm job below a folder, then what failed or cannot start.
+
+    Raises:
+        ConfigError: if there is none.
+    """
+    status = status_of(folder)
+    rows, notes = status.rows, status.notes
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    for row in rows:
+        cells = (f"{cell:<{width}}" for cell, width in zip(row, widths, strict=True) if width)
+        print(fitted("  ".join(cells).rstrip(), state=row[2]))
+    if len(rows) >= MANY:
+        print(_counted([row[2].split(",")[0] for row in rows]))
+    if notes:
+        print("", *notes, sep="\n")
+
+
+def status_of(folder: Path) -> Status:
+    """The runs and jobs at or below a folder.
+
+    Raises:
+        ConfigError: if there is neither a run nor a job.
+    """
+    submitted, failures = submitted_below(folder), _study_failures(folder)
+    records = {Path(r["name"]).absolute(): r for all_ in submitted.values() for r in all_}
+    try:
+        runs = runs_below(folder)
+    except ConfigError:
+        if not records and not failures:
+            raise
+        runs = []
+    config = functools.cache(_stage_and_steps)
+    runs.sort(key=lambda run: _place(run, config))
+    last = {run: job for run in runs if not is_finished(run) and (job := _job(run))}
+    queue = queued_jobs() if records or last else {}
+    own = {run: _record_of(run, records.pop(run.absolute(), None), last, queue) for run in runs}
+    by_hand = [record["job"] for record in own.values() if record and "by_hand" in record]
+    standings = Standings(submitted, queue, others=by_hand)
+    rows, known = [], []
+    for run, record in own.items():
+        row = (str(run), *_described(run, record["job"] if record else None, queue, config))
+        found = _of_begun(run, row[2], standings.of(record) if record else None)
+        failure = failures.pop(run.absolute(), None)
+        if found is None and failure and row[2].startswith(("interrupted", "failed")):
+            found = _of_attempt(failure)
+        if found is not None:
+            row = (
+                *row[:2],
+                found.state,
+                *row[3:5],
+                "  ".join(filter(None, [found.detail, row[5]])),
+            )
+            known.append(found)
+        rows.append(row)
+    for path, record in records.items():
+        found, failure = standings.of(record), failures.pop(path, None)
+        found = found or (_of_attempt(failure) if failure else None)
+        found = found or Standing("not begun" if "stage" in record else "ended")
+        steps = f"0/{record['steps']}" if record.get("steps") else ""
+        rows.append((record["name"], record.get("stage", ""), found.state, steps, "", found.detail))
+        known.append(found)
+    for failure in failures.values():
+        rows.append((one_line(failure.run), one_line(failure.stage), "failed", "", "", ""))
+        known.append(_of_attempt(failure))
+    notes = [*(one.note for one in known if one.note), *standings.stuck_lines()]
+    return Status(rows=rows, notes=notes, logs=[one.log for one in known if one.log])
+
+
+def _record_of(
+    run: Path, record: Record | None, last: Mapping[Path, str], queue: Mapping[str, Queued]
+) -> Record | None:
+    """The job that matters for a run: one that is queued for it, or else the last one."""
+    job = last.get(run)
+    if job is None or (record and (record["job"] in queue or record["job"] == job)):
+        return record
+    if record and job not in queue and (not record["job"] or _number(record["job"]) > _number(job)):
+        return record
+    return {"name": str(run), "stage": "", "job": job, "by_hand": True}
+
+
+def _number(job: str) -> int:
+    return int(number) if (number := job.partition("_")[0]).isdecimal() else 0
+
+
+def _of_begun(run: Path, state: str, found: Standing | None) -> Standing | None:
+    """What its job adds to the state of a run that has a folder."""
+    if found is None or found.state == "finished":
+        return None
+    if ", job " in state:
+        return found
+    has_ended = state.startswith(("interrupted", "failed"))
+    if not has_ended or (found.log and _is_newer(run, than=found.log)):
+        return None
+    return found if found.state.startswith("failed") else replace(found, state=state)
+
+
+def _is_newer(run: Path, *, than: Path) -> bool:
+    """Whether a run has gone on without Slurm since its job's log was written."""
+    with suppress(OSError):
+        return (run / "metrics.jsonl").stat().st_mtime > than.stat().st_mtime + QUIET
+    return False
+
+
+def _study_failures(folder: Path) -> dict[Path, Attempt]:
+    """The failed runs of the studies at or below a folder, by their folders."""
+    found: dict[Path, Attempt] = {}
+    for path in find_below(folder, JOURNAL):
+        try:
+            found |= {Path(one.run).absolute(): one for one in Journal(path.parent).failures()}
+        except (OSError, TypeError, ValueError) as error:
+            print(f"pvvae: {one_line(f'{path}: cannot be read: {error}')}", file=sys.stderr)
+    return {run: attempt for run, attempt in found.items() if not is_any_complete(run)}
+
+
+def _of_attempt(failure: Attempt) -> Standing:
+    named = re.search(r"\(status -?\d+, see (.+\.log)\)$", str(failure.failed))
+    note = one_line(f"{failure.run}: failed: {failure.failed}")
+    return Standing("failed", note=note, log=Path(named[1]) if named else None)
+
+
+def _job(run: Path) -> str | None:
+    """The job that wrote a run last; None if that cannot be read either."""
+    with suppress(ConfigError):
+        return job_of(run)
+    return None
+
+
+def _stage_and_steps(run: Path) -> dict[str, Any]:
+    """The two keys of a run's config that rows need, without parsing the others.
+
+    Raises:
+        ConfigError: if there is no such run, or its config is damaged where they should be.
+    """
+    path = run / "config.yaml"
+    found = dict(KEYS.findall(read_text(path))) if path.is_file() else {}
+    if "stage" not in found:
+        return read_config(run)
+    steps = found.get("steps", "")
+    return {"stage": found["stage"]} | ({"steps": int(steps)} if steps.isdecimal() else {})
+
+
+def _place(run: Path, config: ReadConfig) -> tuple[Path, tuple[int, str], str]:
+    """Runs of one folder are in the order in which one needs them."""
+    try:
+        stage = config(run)["stage"]
+    except ConfigError:
+        stage = ""
+    return run.parent, stage_order(stage), run.name
+
+
+def _counted(states: Sequence[str]) -> str:
+    counts = ", ".join(f"{states.count(state)} {state}" for state in dict.fromkeys(states))
+    return f"{len(states)} runs: {counts}"
+
+
+def _described(
+    run: Path, job: str | None, queue: Mapping[str, Queued], config: ReadConfig
+) -> tuple[str, ...]:
+    """A run's row, or what is wrong with it in its place."""
+    try:
+        return describe(run, job, queue, config=config)
+    except ConfigError as error:
+        return "", "damaged", "", "", one_line(error, MOST)
+
+
+def describe(
+    run: Path,
+    job: str | None = None,
+    queue: Mapping[str, Queued] | None = None,
+    *,
+    config: ReadConfig = read_config,
+) -> tuple[str, ...]:
+    """Stage, state, steps, pace and last metrics of a run."""
+    plain, newest = config(run), NewestMetrics.read(run)
+    kinds = sorted(newest.lines, key=lambda kind: kind != "train")
+    said = [f"{kind}: {_values(newest.lines[kind])}" for kind in kinds if kind != "rollback"]
+    trouble = [f"{name} {count}" for name, count in newest.trouble.items()]
+    metrics = "  ".join([*said, *trouble])
+    state = _state(run, job, queue or {})
+    if state == "finished" and (why := why_outdated(run)):
+        state, metrics = "outdated", one_line(why, MOST)
+    if state.startswith("interrupted") and "collapse" in newest.lines:
+        state = "failed, collapsed"
+    if "steps" in plain:
+        steps, pace = _steps(newest, plain["steps"])
+    else:
+        steps, pace = _clips(ItemProgress.read(run))
+    return (
+        plain["stage"],
+        state,
+        steps,
+        "" if is_finished(run) else pace,
+        metrics,
+    )
+
+
+def _steps(newest: NewestMetrics, total: int) -> tuple[str, str]:
+    """How far a run is, how fast, and how long it will take if it stays so."""
+    pace = newest.lines.get("train", {}).get("times", {}).get("seconds_per_step") or 0.0
+    how = f"{pace:.3g} s/step, {hours((total - newest.step) * pace)} left" if pace else ""
+    return f"{newest.step}/{total}", how
+
+
+def _clips(standing: ItemProgress | None) -> tuple[str, str]:
+    """How far a run without steps is, how fast, and how long it will take if it stays so."""
+    if standing is None:
+        return "", ""
+    pace, left = standing.pace, standing.total - standing.done
+    how = f"{pace:.3g} s/clip, {hours(left * pace)} left" if pace else ""
+    return f"{standing.done}/{standing.total} clips", how
+
+
+def hours(seconds: float) -> str:
+    """A duration as ``1 h 05 min``."""
+    minutes = round(seconds / 60)
+    return f"{minutes // 60} h {minutes % 60:02d} min" if minutes >= 60 else f"{minutes} min"
+
+
+def _state(run: Path, job: str | None, queue: Mapping[str, Queued]) -> str:
+    if is_finished(run):
+        return f"incomplete, {lost} is missing" if (lost := lost_weights(run)) else "finished"
+    if job is not None and job in queue:
+        return queued_standing(job, queue[job]).state
+    if lost := lost_file(run):
+        return f"incomplete, {lost} is missing"
+    return ("running" if _is_held(run) else "interrupted") + _quiet(run)
+
+
+def _quiet(run: Path) -> str:
+    """For how long a run has written nothing, if that is long."""
+    files = [path for name in ("metrics.jsonl", FILE) if (path := run / name).exists()]
+    seconds = time.time() - max((path.stat().st_mtime for path in files), default=time.time())
+    return f", quiet for {hours(seconds)}" if seconds > QUIET else ""
+
+
+def _is_held(run: Path) -> bool:
+    """Whether a process has the run's lock."""
+    try:
+        with (run / ".lock").open() as file:
+            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return True
+    except OSError:
+        return False
+    return False
+
+
+def _values(line: Mapping[str, Any]) -> str:
+    if line["kind"] == "verdict":
+        return str(line["verdict"]).partition(":")[0]
+    if line["kind"] == "collapse":
+        return f"since step {line.get('since')}, best step {line.get('best_step')}"
+    numbers = {k: v for k, v in line.items() if isinstance(v, int | float) and k != "step"}
+    names = [name for name in SHOWN.get(line["kind"], ()) if name in numbers]
+    return " ".join(f"{name} {numbers[name]:.4g}" for name in (names or list(numbers))[:ROOM])

@@ -1,1 +1,0 @@
-from tests.launchers.machines.fake_slurm import fake  # noqa: F401

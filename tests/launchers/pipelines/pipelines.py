@@ -1,0 +1,46 @@
+"""Small pipelines, submitted to Slurm or run in the process of the test."""
+
+import shlex
+from pathlib import Path
+
+import yaml
+
+from launchers.jobs.command import StageCommand
+from launchers.pipelines.pipeline import read_pipeline
+from launchers.slurm import batches
+from pvvae.config import read_overrides
+from pvvae.run.resume import recording
+from stages import program
+
+
+def pipeline_of(*commands, folder="runs"):
+    options = {"gpus-per-node": 2, "cpus-per-task": 10, "time": "1-00:00:00"}
+    data = {"folder": folder, "result": "x", "commands": list(commands), "slurm": options}
+    Path("pipeline.yaml").write_text(yaml.safe_dump(data))
+    return read_pipeline(Path("pipeline.yaml"))
+
+
+def submit(*commands, folder="runs"):
+    pipeline = pipeline_of(*commands, folder=folder)
+    batches.submit(batches.plan(pipeline), pipeline)
+
+
+def prepare(source):
+    return f"pvvae data prepare {shlex.quote(str(source))} data/mine --short-side 32 --processes 1"
+
+
+def run_stages_here(monkeypatch):
+    """Returns a list that gets the name of each run that starts."""
+    started = []
+
+    def run(command):
+        stage = program.resume(command.config, read_overrides(command.overrides))
+        if not stage.already_finished():
+            started.append(Path(stage.config.run).name)
+            stage.config.check(1)
+            with recording(stage.request):
+                stage.run(stage.config)
+        return 0
+
+    monkeypatch.setattr(StageCommand, "run", run)
+    return started
