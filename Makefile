@@ -72,8 +72,8 @@ matrix-core: $(READY)
 		'tests/launchers/studies/test_scaling_law.py::test_both_laws_forecast_and_then_run_their_withheld_runs[vit]' \
 		tests/launchers/studies/test_prediction.py::test_a_study_finds_a_planted_effect_and_none_between_identical_rows \
 		tests/pvvae/engine/test_gradients.py::test_processes_may_compute_in_another_order \
-		'tests/pvvae/engine/test_sequence_parallel.py::test_a_team_computes_what_one_transformer_does[2of2-causal]' \
-		'tests/pvvae/engine/test_sequence_parallel.py::test_a_team_computes_what_one_latte_does[2of2-latte-5]'
+		'tests/pvvae/engine/test_sequence_parallel.py::test_an_sp_group_computes_what_one_transformer_does[2of2-causal]' \
+		'tests/pvvae/engine/test_sequence_parallel.py::test_an_sp_group_computes_what_one_latte_does[2of2-latte-5]'
 
 # The S3 client needs an older python-dateutil than .venv has, so it is installed into its own folder.
 remote: .remote/.ready

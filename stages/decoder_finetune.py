@@ -17,7 +17,7 @@ from pvvae.vae.objective import ObjectiveConfig
 from pvvae.vae.regularized import refuse_latent_losses
 from pvvae.vae.teacher import paired, teacher_facts
 from pvvae.vae.trainer import train
-from pvvae.workflows.plan.flops import slot_counter, step_planner
+from pvvae.workflows.plan.flops import micro_batch_counter, step_planner
 
 
 @Interface(
@@ -57,7 +57,7 @@ def run(config: Config) -> None:
     train(
         config,
         stage="decoder_finetune",
-        count=slot_counter(config, freeze_encoder=True),
+        count=micro_batch_counter(config, freeze_encoder=True),
         freeze_encoder=True,
         planned=step_planner(config, freeze_encoder=True),
     )

@@ -37,7 +37,7 @@ from pvvae.denoiser.samples import (
     show_samples,
 )
 from pvvae.denoiser.sampling import Done, Generation, Labels, Prompts, training_prompts
-from pvvae.distributed.micro_batches import check_sharing, check_teams
+from pvvae.distributed.micro_batches import check_sharing, check_sp_groups
 from pvvae.engine import KernelFlags, compile_whole, share_clips
 from pvvae.errors import ConfigError, said_of
 from pvvae.files import write_array, write_json
@@ -136,7 +136,7 @@ class Config(RunConfig):
             raise ConfigError("from_end: needs first, the videos to continue")
 
     def check(self, processes: int) -> None:
-        check_teams(processes, team=self.sequence_parallel)
+        check_sp_groups(processes, sp_size=self.sequence_parallel)
 
 
 def run(config: Config) -> None:
@@ -158,12 +158,14 @@ def run(config: Config) -> None:
             kept=lambda block: all(clip_path(record.folder, i).exists() for i in block),
             clips=len,
             settle=background.settle,
-            team=config.sequence_parallel,
+            sp_size=config.sequence_parallel,
         )
         with KernelFlags(tf32=config.tf32 is not False).applied():
             for block in left:
                 decode = maker.begin(block, done=left.part)
-                if distributed.rank() % config.sequence_parallel == 0:  # a team's results are equal
+                if (
+                    distributed.rank() % config.sequence_parallel == 0
+                ):  # a sequence-parallel group's results are equal
                     background.submit(partial(_write, decode, record.folder, block))
         _conclude(record, config, generator, maker)
 
@@ -254,8 +256,8 @@ def _denoiser(config: Config, generator: Generator) -> Denoiser:
     denoiser = generator.denoiser(average=config.average)
     if config.sampler.guidance != 1:
         generator.check_guidance(key="sampler.guidance")
-    check_sharing(denoiser, team=config.sequence_parallel)
-    share_clips(denoiser, team=config.sequence_parallel)
+    check_sharing(denoiser, sp_size=config.sequence_parallel)
+    share_clips(denoiser, sp_size=config.sequence_parallel)
     if config.compile:
         compile_whole(denoiser)
     return denoiser

@@ -11,7 +11,7 @@ from pvvae.run.interface import Interface
 from pvvae.vae.config import VAE_INPUTS, VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig
 from pvvae.vae.trainer import train
-from pvvae.workflows.plan.flops import slot_counter, step_planner
+from pvvae.workflows.plan.flops import micro_batch_counter, step_planner
 
 
 @Interface(
@@ -42,6 +42,6 @@ def run(config: Config) -> None:
     train(
         config,
         stage="image_pretrain",
-        count=slot_counter(config),
+        count=micro_batch_counter(config),
         planned=step_planner(config),
     )

@@ -15,7 +15,7 @@ from pvvae.engine.settings import OptimizerConfig
 from pvvae.pretrained.vae_source import bare_backbone
 from pvvae.run.interface import OPTIONAL_CLIPS, OPTIONAL_WEIGHTS, UNRECORDED, Input, Interface
 from pvvae.run.progress import say
-from pvvae.workflows.plan.flops import slot_counter, step_planner
+from pvvae.workflows.plan.flops import micro_batch_counter, step_planner
 
 
 @Interface(
@@ -69,4 +69,6 @@ def run(config: Config) -> None:
     cached = [Path(config.latents)] if isinstance(config.latents, str) else []
     if distributed.is_main() and (note := first_windows_note(cached)):
         say(note)
-    train_denoiser(config, stage="latte", count=slot_counter(config), planned=step_planner(config))
+    train_denoiser(
+        config, stage="latte", count=micro_batch_counter(config), planned=step_planner(config)
+    )

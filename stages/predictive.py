@@ -11,7 +11,7 @@ from pvvae.vae.config import VAE_INPUTS, VAETrainingConfig
 from pvvae.vae.objective import ObjectiveConfig
 from pvvae.vae.teacher import teacher_facts
 from pvvae.vae.trainer import train
-from pvvae.workflows.plan.flops import slot_counter, step_planner
+from pvvae.workflows.plan.flops import micro_batch_counter, step_planner
 
 
 @Interface(inputs=VAE_INPUTS, output="video_vae", trains=True, clip_section="data")
@@ -34,4 +34,6 @@ class Config(VAETrainingConfig):
 
 def run(config: Config) -> None:
     """Train to the last step, resuming from the latest checkpoint if there is one."""
-    train(config, stage="predictive", count=slot_counter(config), planned=step_planner(config))
+    train(
+        config, stage="predictive", count=micro_batch_counter(config), planned=step_planner(config)
+    )

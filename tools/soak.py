@@ -2,7 +2,7 @@
 
     python -m tools.soak [FOLDER] [--kills 50] [--seed 0]
 
-A short run with GAN, averages, two slots a process, mixed resolutions and a checkpoint every other
+A short run with GAN, averages, two micro-batches a process, mixed resolutions and a checkpoint every other
 step is trained once undisturbed, by two processes. Then the same command is killed with SIGKILL,
 all of its processes or one of the two that train, while it starts, trains or writes a checkpoint,
 and given again; when it has finished another begins, until there were enough kills. After every

@@ -64,7 +64,7 @@ def with_plan(
         encoder: the network that encodes a denoiser's clips on the way, on the meta device.
 
     Raises:
-        ConfigError: for slots that the processes cannot share.
+        ConfigError: for micro-batches that the processes cannot share.
     """
     config, processes = wanted.config, wanted.processes or 1
     if not isinstance(config, VAETrainingConfig | DenoiserTrainingConfig):

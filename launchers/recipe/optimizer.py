@@ -75,17 +75,17 @@ def with_cheaper_pixels(stage: Stage) -> Stage:
     return stage.with_sets(sets)
 
 
-def with_larger_slots(stage: Stage, gpus: Mapping[str, int]) -> Stage:
+def with_larger_micro_batches(stage: Stage, gpus: Mapping[str, int]) -> Stage:
     """Merge the stage's micro-batches until each of its ``gpus`` has one, if they divide evenly."""
     if stage.kind not in gpus:
         return stage
     config = stage.load()
-    slots = config.data.slots if buckets(stage) else config.slots
+    micro_batches = config.data.slots if buckets(stage) else config.slots
     fewer, rest = divmod(gpus[stage.kind], config.sequence_parallel)
-    if rest or slots <= fewer or slots % fewer:
+    if rest or micro_batches <= fewer or micro_batches % fewer:
         return stage
     sets: dict[str, Any] = {"slots": fewer}
     if buckets(stage):
-        larger = [{**one, "batch": one["batch"] * slots // fewer} for one in buckets(stage)]
+        larger = [{**one, "batch": one["batch"] * micro_batches // fewer} for one in buckets(stage)]
         sets = {"data.slots": fewer, "data.buckets": larger}
     return stage.with_sets(sets)

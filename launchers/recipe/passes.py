@@ -94,7 +94,7 @@ def _of_vae(config: VAETrainingConfig, earlier: Mapping[Path, Any]) -> DataUse:
     data, steps = config.data, min(config.steps, DRAWN_STEPS)
     schedule = Schedule(
         data.buckets,
-        slots=data.slots,
+        micro_batches=data.slots,
         steps=steps,
         num_samples=1,
         seed=config.seed,

@@ -30,7 +30,7 @@ from launchers.recipe.optimizer import (
     chosen_optimizer,
     rates_of_another,
     with_cheaper_pixels,
-    with_larger_slots,
+    with_larger_micro_batches,
     with_optimizer,
 )
 from launchers.recipe.own_data import OwnData
@@ -236,7 +236,9 @@ def apply_recipe(
     recipe.notes += rates_of_another(variables, size, keys or {})
     if _is_fast(variables) and size.fast_gpus:
         # Last, so that the clips of a step stay what the user's keys have made them.
-        recipe.stages = [with_larger_slots(stage, size.fast_gpus) for stage in recipe.stages]
+        recipe.stages = [
+            with_larger_micro_batches(stage, size.fast_gpus) for stage in recipe.stages
+        ]
         recipe.slurm = size.slurm | {MOST_GPUS: dict(size.fast_gpus)}
     return recipe
 

@@ -44,7 +44,7 @@ class Size:
     text: dict[str, Any] = field(default_factory=dict)
     """Latte's key ``text`` under ``text=true``; empty is its default, a T5-XXL."""
     fast_gpus: dict[str, Count] = field(default_factory=dict)
-    """By stage, its GPUs under ``recipe=fast``. Its slots are merged until each GPU has one."""
+    """By stage, its GPUs under ``recipe=fast``. Its micro-batches are merged until each GPU has one."""
     keep_adamw: tuple[str, ...] = ()
     """Stages that ``optimizer=`` leaves with AdamW, because their steps are too short for Muon."""
     overfit: bool = False

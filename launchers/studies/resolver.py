@@ -267,7 +267,7 @@ class CellSets:
     def _flops(self, arm: Arm, stage: str, sets: Sets) -> float:
         """FLOPs of all steps of a stage with these overrides."""
         from launchers.planned_items import coming_latents
-        from pvvae.workflows.plan.compute import optimizer_flops, slot_flops, step_flops
+        from pvvae.workflows.plan.compute import micro_batch_flops, optimizer_flops, step_flops
         from pvvae.workflows.plan.stage import stage_of
         from stages import program
 
@@ -284,11 +284,11 @@ class CellSets:
             if "denoiser" in plain:
                 made = {at: program.decode(one, path)[1] for at, one in earlier.items()}
                 config, grid = coming_latents(config, path, made)
-            frozen, team = interface_of(plain).output == "decoder", config.sequence_parallel
-            work = stage_of(config, freeze_encoder=frozen, processes=team, grid=grid)
+            frozen, sp_size = interface_of(plain).output == "decoder", config.sequence_parallel
+            work = stage_of(config, freeze_encoder=frozen, processes=sp_size, grid=grid)
             if name not in self.counts:
-                slots = [slot_flops(work, bucket) for bucket in work.buckets]
-                each = step_flops(work, slots, processes=team).all_processes
+                micro_batches = [micro_batch_flops(work, bucket) for bucket in work.buckets]
+                each = step_flops(work, micro_batches, processes=sp_size).all_processes
                 self.counts[name] = work.steps * each
             if self.count_optimizer:
                 self.counts[names[-1]] = optimizer_flops(work)

@@ -1,4 +1,4 @@
-"""Clips for training: the batch of any slot of any step, from shards to pixels in [-1, 1]."""
+"""Clips for training: the batch of any micro-batch of any step, from shards to pixels in [-1, 1]."""
 
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
@@ -25,11 +25,11 @@ from pvvae.data.schedule import (
     Bucket,
     BucketPer,
     FittingSamples,
+    MicroBatchDraw,
     Mixture,
     MoreData,
     Samples,
     Schedule,
-    SlotDraw,
     serving,
 )
 from pvvae.data.shards.index import ShardIndex
@@ -94,7 +94,7 @@ def one_ahead(items: Iterable[T]) -> Iterator[T]:
     yield from waiting
 
 
-# --- Clips for training: the batch of any slot of any step, from shards to pixels in [-1, 1].
+# --- Clips for training: the batch of any micro-batch of any step, from shards to pixels in [-1, 1].
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -175,7 +175,7 @@ class DataConfig:
 
 @dataclass(frozen=True)
 class ClipBatch:
-    """One slot of one step."""
+    """One micro-batch of one step."""
 
     x: Tensor
     """(B, 3, T, H, W) float32 in [-1, 1], on the device of this process."""
@@ -184,8 +184,8 @@ class ClipBatch:
     labels: Tensor | None
     """(B,) int64, if the samples have classes."""
     keys: tuple[str, ...]
-    draw: SlotDraw
-    """What was drawn for the slot."""
+    draw: MicroBatchDraw
+    """What was drawn for the micro-batch."""
     captions: tuple[str, ...] = ()
 
 
@@ -211,7 +211,7 @@ def drawn_caption(captions: Sequence[str], *, seed: int, position: int) -> str:
 
 
 class TrainingClips:
-    """All batches of a run; each is a function of (seed, step, slot), on every process."""
+    """All batches of a run; each is a function of (seed, step, micro-batch), on every process."""
 
     def __init__(
         self,
@@ -243,7 +243,7 @@ class TrainingClips:
                 self._look(i, folder)
         self.schedule = Schedule(
             config.buckets,
-            slots=config.slots,
+            micro_batches=config.slots,
             steps=steps,
             num_samples=len(self.samples),
             seed=seed,
@@ -290,8 +290,8 @@ class TrainingClips:
         numbers = [self.samples.numbers(folder) for folder in chosen]
         return Mixture(numbers, [folders[folder].weight for folder in chosen], seed=seed)
 
-    def _choose(self, draw: SlotDraw) -> NDArray[np.int64]:
-        """What stands at each place of a slot: whose turn it is, or another if that cannot fit."""
+    def _choose(self, draw: MicroBatchDraw) -> NDArray[np.int64]:
+        """What stands at each place of a micro-batch: whose turn it is, or another if that cannot fit."""
         if not self._mixtures:
             ids = self.schedule.sample_ids(draw.positions)
         else:
@@ -299,24 +299,24 @@ class TrainingClips:
             ids = self._mixtures[draw.bucket.is_image].sample_ids(places)
         return self._fitting.replaced(ids, draw)
 
-    def batch(self, step: int, slot: int) -> ClipBatch:
-        """The batch of ``slot`` in ``step``.
+    def batch(self, step: int, micro_batch: int) -> ClipBatch:
+        """The batch of ``micro_batch`` in ``step``.
 
         Raises:
             ConfigError: naming a damaged or unfit sample, if no other can take its place.
         """
-        stored = Batches(self.schedule, self._reader, self._choose, [slot]).read(step)
+        stored = Batches(self.schedule, self._reader, self._choose, [micro_batch]).read(step)
         return self._batch(stored, SentClips(stored.clips, distributed.device()))
 
     def preview(self, count: int) -> Iterator[Tensor]:
         """Batches (B, 3, T, H, W) on the CPU, of ``count`` clips in all, drawn as training draws.
 
-        They do not depend on the run's slots or steps, and leave no trace in the quarantine.
+        They do not depend on the run's micro-batches or steps, and leave no trace in the quarantine.
         """
         other = copy(self)
         other.schedule = Schedule(
             self.config.buckets,
-            slots=1,
+            micro_batches=1,
             steps=count,
             num_samples=len(self.samples),
             seed=0,
@@ -330,12 +330,17 @@ class TrainingClips:
                 yield x
 
     def iterate(
-        self, start_step: int, slots: Sequence[int], *, rollbacks: int = 0, teams: int = 1
+        self,
+        start_step: int,
+        micro_batches: Sequence[int],
+        *,
+        rollbacks: int = 0,
+        sp_groups: int = 1,
     ) -> Iterator[list[ClipBatch]]:
-        """For each step from ``start_step`` to the last: the batches of ``slots``, in their order.
+        """For each step from ``start_step`` to the last: the batches of ``micro_batches``, in their order.
 
-        After ``rollbacks`` the run has other data. ``slots`` may be numbers of the batches that
-        ``teams`` are dealt (see ``Schedule.draw``). A sample that is damaged, or too short or too
+        After ``rollbacks`` the run has other data. ``micro_batches`` may be numbers of the batches that
+        ``sp_groups`` are dealt (see ``Schedule.draw``). A sample that is damaged, or too short or too
         small for its bucket, is left out: another takes its place, and it is in :attr:`quarantine`.
         With ``config.workers`` they are read ahead, and the next batch is on its way to the device
         while a step computes. Closing the iterator ends the workers, and so does the death of this
@@ -345,15 +350,20 @@ class TrainingClips:
             ConfigError: if a sample cannot be used, nor any that would take its place.
         """
         batches = Batches(
-            self.schedule, self._reader, self._choose, slots, rollbacks=rollbacks, teams=teams
+            self.schedule,
+            self._reader,
+            self._choose,
+            micro_batches,
+            rollbacks=rollbacks,
+            sp_groups=sp_groups,
         )
-        stored = batches.read_ahead(start_step * len(slots), workers=self.config.workers)
+        stored = batches.read_ahead(start_step * len(micro_batches), workers=self.config.workers)
         device = distributed.device()
         with closing(stored):
             # Each is sent at once: its memory is written to again.
             sent = one_ahead((batch, SentClips(batch.clips, device)) for batch in stored)
             for _ in range(start_step, self.schedule.steps):
-                yield [self._batch(*batch) for batch in islice(sent, len(slots))]
+                yield [self._batch(*batch) for batch in islice(sent, len(micro_batches))]
 
     def _batch(self, stored: StoredBatch, clips: SentClips) -> ClipBatch:
         """What a step takes; only now do clips that could not be used count."""

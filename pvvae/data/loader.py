@@ -22,7 +22,7 @@ from numpy.typing import NDArray
 
 from pvvae import seeding
 from pvvae.data.mirroring import is_sided
-from pvvae.data.schedule import Bucket, FittingSamples, Schedule, SlotDraw
+from pvvae.data.schedule import Bucket, FittingSamples, MicroBatchDraw, Schedule
 from pvvae.data.shards.index import read_clip
 from pvvae.data.video.conversion import Looked, everything
 from pvvae.data.video.crops import Crop, Resize, write_moving
@@ -442,14 +442,14 @@ class ClipReader:
             crop.write(clip, out, mirrored=mirrored)
 
 
-# --- Batches in the order of their slots, loaded here or prefetched by workers.
+# --- Batches in the order of their micro-batches, loaded here or prefetched by workers.
 
 AHEAD = 2
 """Batches for each process that reads ahead. Ours: one that is read while another waits."""
 
 
-ChooseClips = Callable[[SlotDraw], NDArray[np.int64]]
-"""The sample for each place of a slot."""
+ChooseClips = Callable[[MicroBatchDraw], NDArray[np.int64]]
+"""The sample for each place of a micro-batch."""
 
 
 @dataclass(frozen=True)
@@ -458,28 +458,28 @@ class StoredBatch:
 
     clips: Frames
     """(B, T, H, W, 3) uint8; of batches that were read ahead, valid until the next is taken."""
-    draw: SlotDraw
+    draw: MicroBatchDraw
     """Where in the run they stand."""
     found: tuple[FoundClip, ...]
     """What stands at each of them."""
 
 
 class Batches:
-    """The batches of some slots, numbered: all slots of a step, then those of the next."""
+    """The batches of some micro-batches, numbered: all micro-batches of a step, then those of the next."""
 
     def __init__(
         self,
         schedule: Schedule,
         reader: ClipReader,
         choose: ChooseClips,
-        slots: Sequence[int],
+        micro_batches: Sequence[int],
         *,
         rollbacks: int = 0,
-        teams: int = 1,
+        sp_groups: int = 1,
     ) -> None:
         """Batches of samples that ``choose`` names; ``Schedule.draw`` has the other words."""
         self._schedule, self._reader, self._choose = schedule, reader, choose
-        self._slots, self._rollbacks, self._teams = slots, rollbacks, teams
+        self._micro_batches, self._rollbacks, self._sp_groups = micro_batches, rollbacks, sp_groups
         self._rows = max(bucket.batch for bucket in schedule.buckets)
 
     def read(self, number: int, note: Note = lambda sample: None) -> StoredBatch:
@@ -505,7 +505,7 @@ class Batches:
         Raises:
             ConfigError: as :meth:`read`.
         """
-        last = self._schedule.steps * len(self._slots)
+        last = self._schedule.steps * len(self._micro_batches)
         if not workers:
             with OwnReads(self._reader.samples.name).watched() as note:
                 for number in range(first, last):
@@ -539,7 +539,7 @@ class Batches:
         for task in self._tasks(number, self._draw(number)):
             readers.ask(task)
 
-    def _tasks(self, number: int, draw: SlotDraw) -> range:
+    def _tasks(self, number: int, draw: MicroBatchDraw) -> range:
         """Numbers of the clips of a batch."""
         return range(number * self._rows, number * self._rows + len(draw.positions))
 
@@ -556,10 +556,10 @@ class Batches:
 
         return read
 
-    def _draw(self, number: int) -> SlotDraw:
-        step, place = divmod(number, len(self._slots))
+    def _draw(self, number: int) -> MicroBatchDraw:
+        step, place = divmod(number, len(self._micro_batches))
         return self._schedule.draw(
-            step, self._slots[place], rollbacks=self._rollbacks, teams=self._teams
+            step, self._micro_batches[place], rollbacks=self._rollbacks, sp_groups=self._sp_groups
         )
 
 
@@ -567,7 +567,7 @@ def _shape(bucket: Bucket) -> tuple[int, int, int, int]:
     return bucket.frames, bucket.height, bucket.width, 3
 
 
-def _frames(memory: mmap.mmap, draw: SlotDraw) -> Frames:
+def _frames(memory: mmap.mmap, draw: MicroBatchDraw) -> Frames:
     """A batch's clips (B, T, H, W, 3) in shared memory."""
     shape = (len(draw.positions), *_shape(draw.bucket))
     return np.frombuffer(memory, np.uint8, int(np.prod(shape))).reshape(shape)

@@ -72,13 +72,13 @@ def _sent_through(number: int, count: int, *, half: int, keys: list[int]) -> int
             return number
 
 
-# --- Dealing the clips of a step to teams of processes, whatever their number.
-# Under ZeRO each process waits for the others at every pass through a network, so all teams get
+# --- Dealing the clips of a step to sequence-parallel groups of processes, whatever their number.
+# Under ZeRO each process waits for the others at every pass through a network, so all sequence-parallel groups get
 # equally many batches. A batch has clips of one shape.
 
 
-class SlotSize(NamedTuple):
-    """What is known of a slot before it is dealt."""
+class MicroBatchSize(NamedTuple):
+    """What is known of a micro-batch before it is dealt."""
 
     bucket: int
     """Number of its clips' shape."""
@@ -95,11 +95,11 @@ class Hand(NamedTuple):
     places: NDArray[np.int64]
     """(clips,) places of its clips in the step."""
     first: int
-    """Place of the first clip of their slot; where slots are mixed, of the batch."""
+    """Place of the first clip of their micro-batch; where micro-batches are mixed, of the batch."""
     pixels: int
     """Pixels of one clip."""
     counted: bool = True
-    """False of a copy that a team gets where there are fewer clips than batches."""
+    """False of a copy that a sequence-parallel group gets where there are fewer clips than batches."""
 
     @property
     def cost(self) -> int:
@@ -108,38 +108,45 @@ class Hand(NamedTuple):
 
 
 @lru_cache(maxsize=256)
-def deal(slots: tuple[SlotSize, ...], *, teams: int, mixed: bool) -> tuple[Hand, ...]:
-    """All batches of a step: the first of each team, then the second of each, and so on.
+def deal(
+    micro_batches: tuple[MicroBatchSize, ...], *, sp_groups: int, mixed: bool
+) -> tuple[Hand, ...]:
+    """All batches of a step: the first of each sequence-parallel group, then the second of each, and so on.
 
-    Slots that can be shared evenly are the batches. Otherwise the costliest batch is made as small
-    as it can be. A team with a costly batch gets cheap ones beside it, and all teams have clips of
+    Micro-batches that can be shared evenly are the batches. Otherwise the costliest batch is made as small
+    as it can be. A sequence-parallel group with a costly batch gets cheap ones beside it, and all sequence-parallel groups have clips of
     one size at a time, as far as there are enough.
 
     Args:
-        slots: of the step.
-        teams: that share it.
-        mixed: whether a batch may have clips of several slots.
+        micro_batches: of the step.
+        sp_groups: that share it.
+        mixed: whether a batch may have clips of several micro-batches.
     """
-    firsts = accumulate((slot.clips for slot in slots[:-1]), initial=0)
+    firsts = accumulate((micro_batch.clips for micro_batch in micro_batches[:-1]), initial=0)
     whole = [
-        Hand(slot.bucket, np.arange(first, first + slot.clips), first, slot.pixels)
-        for slot, first in zip(slots, firsts, strict=True)
+        Hand(
+            micro_batch.bucket,
+            np.arange(first, first + micro_batch.clips),
+            first,
+            micro_batch.pixels,
+        )
+        for micro_batch, first in zip(micro_batches, firsts, strict=True)
     ]
-    if teams in (1, len(slots)):
+    if sp_groups in (1, len(micro_batches)):
         return tuple(whole)
-    hands = whole if len(slots) % teams == 0 else _recut(whole, teams, mixed=mixed)
+    hands = whole if len(micro_batches) % sp_groups == 0 else _recut(whole, sp_groups, mixed=mixed)
     # Of as many pixels larger clips cost more, for attention sees more of them at once.
     hands.sort(key=lambda hand: (hand.cost, hand.pixels), reverse=True)
-    hands += [hands[-1]._replace(counted=False)] * (-len(hands) % teams)
-    return _balanced(hands, teams)
+    hands += [hands[-1]._replace(counted=False)] * (-len(hands) % sp_groups)
+    return _balanced(hands, sp_groups)
 
 
-def _recut(whole: list[Hand], teams: int, *, mixed: bool) -> list[Hand]:
-    """Cut the clips into batches that teams can share evenly, or fewer if each has one clip."""
+def _recut(whole: list[Hand], sp_groups: int, *, mixed: bool) -> list[Hand]:
+    """Cut the clips into batches that sequence-parallel groups can share evenly, or fewer if each has one clip."""
     piles: dict[int, list[Hand]] = {}
     for number, hand in enumerate(whole):
         piles.setdefault(hand.bucket if mixed else number, []).append(hand)
-    return _cut(list(piles.values()), -(-len(whole) // teams) * teams)
+    return _cut(list(piles.values()), -(-len(whole) // sp_groups) * sp_groups)
 
 
 def _cut(piles: list[list[Hand]], batches: int) -> list[Hand]:
@@ -161,22 +168,22 @@ def _cut(piles: list[list[Hand]], batches: int) -> list[Hand]:
     ]
 
 
-def _balanced(hands: list[Hand], teams: int) -> tuple[Hand, ...]:
-    """Batches in falling order of cost, round by round to the team that has the least so far."""
+def _balanced(hands: list[Hand], sp_groups: int) -> tuple[Hand, ...]:
+    """Batches in falling order of cost, round by round to the sequence-parallel group that has the least so far."""
     dealt: list[Hand] = []
-    costs = [0] * teams
-    for start in range(0, len(hands), teams):
-        poorest_first = sorted(range(teams), key=costs.__getitem__)
-        given = dict(zip(poorest_first, hands[start : start + teams], strict=True))
-        dealt += [given[team] for team in range(teams)]
-        costs = [cost + given[team].cost for team, cost in enumerate(costs)]
+    costs = [0] * sp_groups
+    for start in range(0, len(hands), sp_groups):
+        poorest_first = sorted(range(sp_groups), key=costs.__getitem__)
+        given = dict(zip(poorest_first, hands[start : start + sp_groups], strict=True))
+        dealt += [given[sp_size] for sp_size in range(sp_groups)]
+        costs = [cost + given[sp_size].cost for sp_size, cost in enumerate(costs)]
     return tuple(dealt)
 
 
-# --- Which clips, at which resolution, each slot of each step gets: a pure function of seed and
+# --- Which clips, at which resolution, each micro-batch of each step gets: a pure function of seed and
 # place.
 # In the paper "each process randomly samples a varying number of images or videos based on the
-# resolution" (section 3.2). Here the unit is a slot, of which a process holds one or several: the
+# resolution" (section 3.2). Here the unit is a micro-batch, of which a process holds one or several: the
 # number of processes appears nowhere, so any number of them trains on the same batches, and a run
 # taken up at step k repeats no step before it.
 
@@ -230,18 +237,18 @@ class Bucket:
 MeanOver = Literal["clips", "pixels"]
 """What counts alike in the mean of a step's losses, whose clips have several shapes."""
 BucketPer = Literal["slot", "step"]
-"""What draws a bucket: each slot its own, or all slots of a step one."""
+"""What draws a bucket: each micro-batch its own, or all micro-batches of a step one."""
 
 
 @dataclass(frozen=True)
-class SlotDraw:
-    """What one slot of one step is made of, or another batch that a step is dealt in."""
+class MicroBatchDraw:
+    """What one micro-batch of one step is made of, or another batch that a step is dealt in."""
 
     bucket: Bucket
     positions: NDArray[np.int64]
     """(batch,) places in the endless sequence of samples, each used once in a run."""
-    slot_position: int
-    """Place of the slot's first clip: what its clips have in common is drawn for that."""
+    micro_batch_position: int
+    """Place of the micro-batch's first clip: what its clips have in common is drawn for that."""
     step_position: int
     """Place of the step's first clip."""
     kind_position: int
@@ -258,7 +265,7 @@ class Schedule:
         self,
         buckets: Sequence[Bucket],
         *,
-        slots: int,
+        micro_batches: int,
         steps: int,
         num_samples: int,
         seed: int,
@@ -266,17 +273,17 @@ class Schedule:
         bucket_per: BucketPer = "slot",
         mixed: bool = True,
     ) -> None:
-        """Draw all buckets now: a million steps of 16 slots take a fifth of a second and 40 MB.
+        """Draw all buckets now: a million steps of 16 micro-batches take a fifth of a second and 40 MB.
 
         Args:
             buckets: their order matters to the draw.
-            slots: batches in one step.
+            micro_batches: batches in one step.
             num_samples: samples in the dataset; an epoch visits each of them once.
             image_ratio: probability that a step is of images, where there are both kinds of
-                bucket. The slots of a step agree: a step's loss has or has not a motion term.
-            bucket_per: whether all slots of a step have the bucket that the first one draws.
-            mixed: whether clips of several slots may share a batch where a step is dealt to a
-                number of teams that slots cannot be shared by; not if a slot's clips have draws in
+                bucket. The micro-batches of a step agree: a step's loss has or has not a motion term.
+            bucket_per: whether all micro-batches of a step have the bucket that the first one draws.
+            mixed: whether clips of several micro-batches may share a batch where a step is dealt to a
+                number of sequence-parallel groups that micro-batches cannot be shared by; not if a micro-batch's clips have draws in
                 common.
 
         Raises:
@@ -284,12 +291,17 @@ class Schedule:
         """
         _check(buckets, num_samples=num_samples, image_ratio=image_ratio)
         self.buckets = tuple(buckets)
-        self.slots, self.steps, self.num_samples, self.seed = slots, steps, num_samples, seed
+        self.micro_batches, self.steps, self.num_samples, self.seed = (
+            micro_batches,
+            steps,
+            num_samples,
+            seed,
+        )
         self._mixed = mixed
-        self._shapes = [SlotSize(i, b.batch, b.pixels) for i, b in enumerate(self.buckets)]
+        self._shapes = [MicroBatchSize(i, b.batch, b.pixels) for i, b in enumerate(self.buckets)]
         self._choices = self._choose(image_ratio)
         if bucket_per == "step":
-            self._choices = np.repeat(self._choices[:, :1], slots, axis=1)
+            self._choices = np.repeat(self._choices[:, :1], micro_batches, axis=1)
         batches = np.array([bucket.batch for bucket in buckets], np.int64)
         per_step = batches[self._choices].sum(axis=1)
         self._before = np.concatenate([np.zeros(1, np.int64), np.cumsum(per_step)])
@@ -297,10 +309,12 @@ class Schedule:
         images = np.concatenate([np.zeros(1, np.int64), np.cumsum(per_step * of_images)])
         self._before_kind = (self._before - images, images)  # of videos, of images
 
-    def draw(self, step: int, slot: int, *, rollbacks: int = 0, teams: int = 1) -> SlotDraw:
-        """What ``slot`` gets in ``step``; or batch ``slot`` of those that ``teams`` are dealt.
+    def draw(
+        self, step: int, micro_batch: int, *, rollbacks: int = 0, sp_groups: int = 1
+    ) -> MicroBatchDraw:
+        """What ``micro_batch`` gets in ``step``; or batch ``micro_batch`` of those that ``sp_groups`` are dealt.
 
-        Team i of n has the batches i, i + n, ...; where slots can be shared evenly they are slots.
+        Sequence-parallel group i of n has the batches i, i + n, ...; where micro-batches can be shared evenly they are micro-batches.
 
         After ``rollbacks`` the shapes are the same and everything else is new: positions that the
         run has not used, with other clips and with other draws for them.
@@ -310,26 +324,28 @@ class Schedule:
         """
         if not 0 <= step < self.steps:
             raise IndexError(f"{step} is not in {self.steps} steps")
-        hands = self._dealt(step, teams)
-        if not 0 <= slot < len(hands):
-            raise IndexError(f"{slot} is not in {len(hands)} batches of a step")
-        hand = hands[slot]
+        hands = self._dealt(step, sp_groups)
+        if not 0 <= micro_batch < len(hands):
+            raise IndexError(f"{micro_batch} is not in {len(hands)} batches of a step")
+        hand = hands[micro_batch]
         bucket = self.buckets[hand.bucket]
         begin = int(self._before[step]) + rollbacks * _FAR
         of_kind = int(self._before_kind[int(bucket.is_image)][step]) + rollbacks * _FAR
-        return SlotDraw(
+        return MicroBatchDraw(
             bucket, begin + hand.places, begin + hand.first, begin, of_kind, hand.counted
         )
 
-    def most_pixels(self, step: int, *, teams: int) -> int:
-        """Pixels of the team that has the most of them in ``step``."""
-        hands = self._dealt(step, teams)
-        return max(sum(hand.cost for hand in hands[team::teams]) for team in range(teams))
+    def most_pixels(self, step: int, *, sp_groups: int) -> int:
+        """Pixels of the sequence-parallel group that has the most of them in ``step``."""
+        hands = self._dealt(step, sp_groups)
+        return max(
+            sum(hand.cost for hand in hands[sp_size::sp_groups]) for sp_size in range(sp_groups)
+        )
 
-    def _dealt(self, step: int, teams: int) -> tuple[Hand, ...]:
-        """The batches of all teams."""
-        slots = tuple(self._shapes[i] for i in self._choices[step].tolist())
-        return deal(slots, teams=teams, mixed=self._mixed)
+    def _dealt(self, step: int, sp_groups: int) -> tuple[Hand, ...]:
+        """The batches of all sequence-parallel groups."""
+        micro_batches = tuple(self._shapes[i] for i in self._choices[step].tolist())
+        return deal(micro_batches, sp_groups=sp_groups, mixed=self._mixed)
 
     @property
     def drawn(self) -> int:
@@ -342,11 +358,15 @@ class Schedule:
 
     def tokens_in(self, steps: int, tokens: Sequence[int]) -> int:
         """Tokens of the first ``steps`` steps, if a clip of bucket i has ``tokens[i]``."""
-        slots = np.bincount(self._choices[:steps].ravel(), minlength=len(self.buckets)).tolist()
-        return sum(n * b.batch * t for n, b, t in zip(slots, self.buckets, tokens, strict=True))
+        micro_batches = np.bincount(
+            self._choices[:steps].ravel(), minlength=len(self.buckets)
+        ).tolist()
+        return sum(
+            n * b.batch * t for n, b, t in zip(micro_batches, self.buckets, tokens, strict=True)
+        )
 
-    def share(self, draw: SlotDraw, step: int, *, over: MeanOver) -> float:
-        """Part that a slot of ``step``, or a part of one, has in the mean of the step's losses."""
+    def share(self, draw: MicroBatchDraw, step: int, *, over: MeanOver) -> float:
+        """Part that a micro-batch of ``step``, or a part of one, has in the mean of the step's losses."""
 
         def size(bucket: Bucket) -> int:
             return bucket.pixels if over == "pixels" else 1
@@ -372,8 +392,8 @@ class Schedule:
         return _piece(piece, self.num_samples, seed=self.seed, epoch=epoch)
 
     def _choose(self, image_ratio: float) -> NDArray[np.uint8]:
-        """(steps, slots) indices of buckets."""
-        found = np.zeros((self.steps, self.slots), np.uint8)
+        """(steps, micro-batches) indices of buckets."""
+        found = np.zeros((self.steps, self.micro_batches), np.uint8)
         if len(self.buckets) == 1:
             return found
         weights = np.array([bucket.weight for bucket in self.buckets])
@@ -381,10 +401,12 @@ class Schedule:
         kinds = np.full(self.steps, bool(image.all()))
         if image.any() and not image.all():
             kinds = _uniform(seeding.key(self.seed, "kind"), 0, self.steps) < image_ratio
-        key, size = seeding.key(self.seed, "bucket"), -(-_CHUNK // self.slots)
+        key, size = seeding.key(self.seed, "bucket"), -(-_CHUNK // self.micro_batches)
         for start in range(0, self.steps, size):
             stop = min(start + size, self.steps)
-            u = _uniform(key, start * self.slots, stop * self.slots).reshape(-1, self.slots)
+            u = _uniform(key, start * self.micro_batches, stop * self.micro_batches).reshape(
+                -1, self.micro_batches
+            )
             for kind in set(image.tolist()):
                 share = np.where(image == kind, weights, 0.0)
                 edges = np.cumsum(share) / share.sum()
@@ -585,7 +607,7 @@ class FittingSamples:
             return [numbers[i] for i in generator.integers(len(numbers), size=count).tolist()]
         return [numbers[some[i]] for i in generator.integers(len(some), size=count).tolist()]
 
-    def replaced(self, ids: NDArray[np.int64], draw: SlotDraw) -> NDArray[np.int64]:
+    def replaced(self, ids: NDArray[np.int64], draw: MicroBatchDraw) -> NDArray[np.int64]:
         """``ids``, in which others of the same folder stand for samples that do not fit.
 
         Which ones follows from seed and position alone.

@@ -90,22 +90,22 @@ LOOKED_AT = 100
 ALIKE = 1.01
 """Pixels are as many up to this factor. Ours: one hundredth is not worth a GPU."""
 WORTH_SAYING = 0.9
-"""Part of the teams that has to be enough. Ours: one idle GPU of 24 is no reason to take 23."""
+"""Part of the sequence-parallel groups that has to be enough. Ours: one idle GPU of 24 is no reason to take 23."""
 
 
-def enough_teams(schedule: Schedule, teams: int) -> int:
-    """The fewest teams whose busiest has no more to do in a step than the busiest of ``teams``.
+def enough_sp_groups(schedule: Schedule, sp_groups: int) -> int:
+    """The fewest sequence-parallel groups whose busiest has no more to do in a step than the busiest of ``sp_groups``.
 
-    All of ``teams`` if hardly fewer are enough.
+    All of ``sp_groups`` if hardly fewer are enough.
     """
     steps = range(min(schedule.steps, LOOKED_AT))
 
     def most(number: int) -> int:
-        return sum(schedule.most_pixels(step, teams=number) for step in steps)
+        return sum(schedule.most_pixels(step, sp_groups=number) for step in steps)
 
-    bound = ALIKE * most(teams)
-    fewest = 1 + bisect_left(range(1, teams), True, key=lambda number: most(number) <= bound)
-    return fewest if fewest <= WORTH_SAYING * teams else teams
+    bound = ALIKE * most(sp_groups)
+    fewest = 1 + bisect_left(range(1, sp_groups), True, key=lambda number: most(number) <= bound)
+    return fewest if fewest <= WORTH_SAYING * sp_groups else sp_groups
 
 
 def idle_line(processes: int, *, enough: int) -> str:
@@ -116,10 +116,10 @@ def idle_line(processes: int, *, enough: int) -> str:
     )
 
 
-def say_idle(schedule: Schedule, *, team: int) -> None:
+def say_idle(schedule: Schedule, *, sp_size: int) -> None:
     """One line, if fewer processes would be as fast."""
     if distributed.is_main():
         processes = distributed.world_size()
-        enough = enough_teams(schedule, processes // team) * team
+        enough = enough_sp_groups(schedule, processes // sp_size) * sp_size
         if enough < processes:
             say(idle_line(processes, enough=enough))

@@ -11,7 +11,7 @@ from pvvae.data.read_ahead import read_ahead
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.video.video import Frames
 from pvvae.distributed.collectives import alive
-from pvvae.distributed.micro_batches import numbers_of_team
+from pvvae.distributed.micro_batches import items_of_sp_group
 from pvvae.errors import ConfigError
 
 # --- Dividing a run's held-out clips into those that guide choices and those that are reported.
@@ -68,29 +68,29 @@ class ValidationClips(Generic[T]):
     Those that cannot be read are left out on all processes alike.
     """
 
-    def __init__(self, read: ReadInOrder[T], *, count: int, team: int) -> None:
-        """Read them, each by the team that will look at it; a collective call.
+    def __init__(self, read: ReadInOrder[T], *, count: int, sp_size: int) -> None:
+        """Read them, each by the sequence-parallel group that will look at it; a collective call.
 
         Args:
             read: gives them.
             count: clips that are wanted, from number 0.
-            team: processes that look at each clip together.
+            sp_size: processes that look at each clip together.
 
         Raises:
             ConfigError: if most cannot be read.
         """
-        self._read, self._team = read, team
+        self._read, self._sp_size = read, sp_size
         self._numbers = list(range(count))
         while problems := self._read_all():
             say_left_out(list(problems.values()), of=count)
-            # Others now come to each team, which reads them anew.
+            # Others now come to each sequence-parallel group, which reads them anew.
             self._numbers = [i for i in self._numbers if i not in problems]
 
     def _read_all(self) -> dict[int, str]:
         """Numbers of the clips that cannot be read, and why."""
         self._kept: dict[int, T] = {}
         mine: dict[int, str] = {}
-        places = numbers_of_team(len(self._numbers), team=self._team)
+        places = items_of_sp_group(len(self._numbers), sp_size=self._sp_size)
         numbers = [self._numbers[place] for place in places]
         with closing(self._read(numbers)) as found_clips:
             for place, number, clip in zip(places, numbers, found_clips, strict=True):
@@ -113,7 +113,7 @@ class ValidationClips(Generic[T]):
         return len(self._numbers)
 
     def __getitem__(self, place: int) -> T:
-        """The clip at ``place``, for the team that :func:`map_over_teams` gives it to."""
+        """The clip at ``place``, for the sequence-parallel group that :func:`map_over_sp_groups` gives it to."""
         return self._kept[place]
 
 

@@ -167,7 +167,7 @@ class DenoiserTrainingConfig(RunConfig):
         with torch.device("meta"):
             denoiser = self.denoiser.build()
             with_terms(denoiser, self.loss, seed=self.seed)
-        check_sharing(denoiser, team=self.sequence_parallel)
+        check_sharing(denoiser, sp_size=self.sequence_parallel)
         if self.init is not None:
             with _at_init():
                 check_denoiser_start(self.denoiser, Path(self.init))
@@ -182,18 +182,18 @@ class DenoiserTrainingConfig(RunConfig):
         Raises:
             ConfigError: naming the key.
         """
-        check_clips(self.batch, processes, key="batch", team=self.sequence_parallel)
+        check_clips(self.batch, processes, key="batch", sp_size=self.sequence_parallel)
 
     @property
     def demand(self) -> Demand:
         """The settings that the source of latents needs."""
         return Demand(
             batch=self.batch // self.slots,
-            slots=self.slots,
+            micro_batches=self.slots,
             steps=self.steps,
             seed=self.seed,
             validated=self.validation_clips,
-            team=self.sequence_parallel,
+            sp_size=self.sequence_parallel,
             text=self.text is not None,
         )
 

@@ -34,7 +34,7 @@ from pvvae.data.schedule import Bucket
 from pvvae.data.validation_clips import ValidationClips, clip_id, frames_of
 from pvvae.data.video.pixels import to_pixels
 from pvvae.data.video.video import Frames
-from pvvae.distributed.micro_batches import map_over_teams, numbers_of_team
+from pvvae.distributed.micro_batches import items_of_sp_group, map_over_sp_groups
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 from pvvae.pretrained.learned_latents import MEASURED
@@ -117,7 +117,7 @@ class OnlineConfig(ClipShape):
         )
         return DataConfig(
             train=self.train,
-            slots=demand.slots,
+            slots=demand.micro_batches,
             buckets=(bucket,),
             frame_stride=self.frame_stride,
             fps=self.fps,
@@ -158,7 +158,7 @@ class OnlineLatents(LatentSource):
             self._held_out = ValidationClips(
                 frames_of(held_out, workers=config.workers),
                 count=min(demand.validated, len(held_out)),
-                team=demand.team,
+                sp_size=demand.sp_size,
             )
             samples = [held_out.sample(number) for number in self._held_out.numbers]
         self._ids = [clip_id(sample.key, sample.source) for sample in samples]
@@ -199,9 +199,16 @@ class OnlineLatents(LatentSource):
         return self._config.frame_stride, self._config.fps
 
     def iterate(
-        self, start_step: int, slots: Sequence[int], *, rollbacks: int = 0, teams: int = 1
+        self,
+        start_step: int,
+        micro_batches: Sequence[int],
+        *,
+        rollbacks: int = 0,
+        sp_groups: int = 1,
     ) -> Iterator[LatentBatch]:
-        for batches in self._clips.iterate(start_step, slots, rollbacks=rollbacks, teams=teams):
+        for batches in self._clips.iterate(
+            start_step, micro_batches, rollbacks=rollbacks, sp_groups=sp_groups
+        ):
             for batch in batches:
                 labels = batch.labels
                 yield LatentBatch(
@@ -233,7 +240,7 @@ class OnlineLatents(LatentSource):
         """Channel statistics as plain data, of clips cut as extract_latents cuts them: from the
         middle, and not mirrored."""
         clips = self._config.clips_of(self._config.train, limit=self._config.measured)
-        order = numbers_of_team(len(clips), team=1)
+        order = items_of_sp_group(len(clips), sp_size=1)
 
         def look(index: int) -> ChannelStatistics | str:
             clip = next(ahead)
@@ -243,7 +250,7 @@ class OnlineLatents(LatentSource):
             return ChannelStatistics.of(found.mean.cpu(), found.logvar.cpu())
 
         with closing(read_ahead(clips, order, workers=self._config.workers)) as ahead:
-            found = map_over_teams(len(clips), look, team=1)
+            found = map_over_sp_groups(len(clips), look, sp_size=1)
         say_left_out([part for part in found if isinstance(part, str)], of=len(clips))
         total, *others = (part for part in found if not isinstance(part, str))
         for other in others:  # in the order of the clips: the same to the last bit everywhere

@@ -25,7 +25,12 @@ from pvvae.denoiser.loss import FLOW, Noised, denoising_losses, with_terms
 from pvvae.denoiser.rectified_flow import TIME_LAWS, drop_labels, shift_of, shifted
 from pvvae.denoiser.validation import SampleFVD, steps_to_fvd
 from pvvae.distributed.collectives import once
-from pvvae.distributed.micro_batches import map_over_teams, numbers_of_team, process_slots, teams_of
+from pvvae.distributed.micro_batches import (
+    items_of_sp_group,
+    map_over_sp_groups,
+    own_micro_batches,
+    sp_group_and_count,
+)
 from pvvae.engine import Engine, KernelFlags, share_clips, step_all_or_none
 from pvvae.errors import ConfigError
 from pvvae.metrics.intervals import mean_interval
@@ -41,7 +46,7 @@ from pvvae.training.loop import run_loop, write_snapshot
 from pvvae.training.monitoring.alerts import Planned
 from pvvae.training.monitoring.throughput import (
     CountFlops,
-    SlotWork,
+    MicroBatchWork,
     Wait,
     Work,
     peak_flops,
@@ -114,7 +119,7 @@ def train_denoiser(
     Args:
         config: the stage's config.
         stage: the stage's name.
-        count: returns the FLOPs of a slot.
+        count: returns the FLOPs of a micro-batch.
         planned: returns the seconds that a step should take.
 
     Raises:
@@ -166,9 +171,9 @@ class DenoiserTrainer:
         config.check_settings(distributed.world_size())
         self.latents = open_latents(config, run=folder)
         self.quarantine = self.latents.quarantine
-        say_idle(self.latents.schedule, team=config.sequence_parallel)
-        self.slots = process_slots(config.slots, team=config.sequence_parallel)
-        self.teams = teams_of(config.sequence_parallel)[1]
+        say_idle(self.latents.schedule, sp_size=config.sequence_parallel)
+        self.micro_batches = own_micro_batches(config.slots, sp_size=config.sequence_parallel)
+        self.sp_groups = sp_group_and_count(config.sequence_parallel)[1]
         self._split = None
         if config.validation is not None and self.latents.held_out:
             self._split = ValidationSplit(config.validation, self.latents.held_out_ids())
@@ -187,19 +192,19 @@ class DenoiserTrainer:
             ).scale
         network = build_denoiser(config, classes=self.latents.scale.classes)
         fit.initialise(network, trained=config.init is not None)
-        share_clips(network, team=config.sequence_parallel)
+        share_clips(network, sp_size=config.sequence_parallel)
         self.denoiser = network
         self.engine = Engine(
             with_terms(network, self._loss, seed=config.seed),
             config=config.engine,
             optimizer=config.optimizer,
-            accumulation=len(self.slots),
+            accumulation=len(self.micro_batches),
         )
         say_attention(network, dtype=self.engine.dtype, key="denoiser")
         self.early: SampleFVD | None = None
         if config.early.num:
             self.early = SampleFVD(
-                config.early, self.latents, seed=config.seed, team=config.sequence_parallel
+                config.early, self.latents, seed=config.seed, sp_size=config.sequence_parallel
             )
         self._leaking = None
         if config.history:
@@ -215,11 +220,11 @@ class DenoiserTrainer:
         """Position the data at ``step``."""
         self._rollbacks = rollbacks
         self._batches = self.latents.iterate(
-            step, self.slots, rollbacks=rollbacks, teams=self.teams
+            step, self.micro_batches, rollbacks=rollbacks, sp_groups=self.sp_groups
         )
 
     def step(self, step: int) -> dict[str, Tensor] | None:
-        """One step over this process's slots."""
+        """One step over this process's micro-batches."""
         with self.kernels.applied():
             return self._step(step)
 
@@ -228,8 +233,11 @@ class DenoiserTrainer:
         rate = self.config.optimizer.rate(step, self.config.steps)
         total = torch.zeros((), device=distributed.device())
         logged: dict[str, Tensor] = {}
-        passes, clips = len(self.slots) * self.teams, 0  # forward passes of all teams
-        for _ in self.slots:
+        passes, clips = (
+            len(self.micro_batches) * self.sp_groups,
+            0,
+        )  # forward passes of all sequence-parallel groups
+        for _ in self.micro_batches:
             with self.wait.measured():
                 batch = next(self._batches)
                 drawn = replace(self.noised(batch), step=step)
@@ -240,7 +248,7 @@ class DenoiserTrainer:
                 loss = self.config.loss.total(losses) * share
             self.engine.backward(loss)
             clips += counted
-            self.work.add(SlotWork((len(drawn.x), *self.latents.scale.shape[1:])))
+            self.work.add(MicroBatchWork((len(drawn.x), *self.latents.scale.shape[1:])))
             total += loss.detach() / passes
             for name, value in losses.items():
                 logged[name] = logged.get(name, 0.0) + value.detach() * share / passes
@@ -254,17 +262,17 @@ class DenoiserTrainer:
         if not applied:
             return None
         values = {**logged, "clips": total.new_full((), clips)}
-        return once(values, team=self.config.sequence_parallel)
+        return once(values, sp_size=self.config.sequence_parallel)
 
     def _draw_ahead(self, step: int, shape: torch.Size) -> None:
-        """Draw the noise for the first slot of ``step`` while the GPU runs the backward pass."""
+        """Draw the noise for the first micro-batch of ``step`` while the GPU runs the backward pass."""
         draw = self.latents.schedule.draw(
-            step, self.slots[0], rollbacks=self._rollbacks, teams=self.teams
+            step, self.micro_batches[0], rollbacks=self._rollbacks, sp_groups=self.sp_groups
         )
         self._drawn_ahead = {p: self._draw(p, shape) for p in map(int, draw.positions)}
 
     def noised(self, batch: LatentBatch) -> Noised:
-        """Sample and normalise a slot's latents, and add their noise, times and labels."""
+        """Sample and normalise a micro-batch's latents, and add their noise, times and labels."""
         posterior, device = batch.posterior, batch.posterior.mean.device
         shape = posterior.mean.shape[1:]
         drawn = [
@@ -321,7 +329,7 @@ class DenoiserTrainer:
         return draw_known(generator, config.history, groups=groups, among=config.history_groups)
 
     def _losses(self, drawn: Noised, *, terms: bool = True) -> dict[str, Tensor]:
-        """The mean flow loss and the unweighted terms of one slot."""
+        """The mean flow loss and the unweighted terms of one micro-batch."""
         loss = self._loss if terms else replace(self._loss, terms=None, weight_flow=1.0)
         return denoising_losses(self.engine, drawn, loss, dtype=self.engine.dtype)
 
@@ -365,16 +373,16 @@ class DenoiserTrainer:
 
         It is that of the trained weights, because their average would show a growth too late.
         """
-        network, team = self.denoiser, self.config.sequence_parallel
+        network, sp_size = self.denoiser, self.config.sequence_parallel
         # ZeRO 3 needs a pass from every process, and each holds only its own clips.
         count = min(self.config.validation_clips, self.latents.held_out)
-        own = numbers_of_team(count, team=team)[0]
+        own = items_of_sp_group(count, sp_size=sp_size)[0]
         with self.kernels.for_metrics().applied():
             logit = network.largest_logit(lambda: self._held_out_flow(own, ""))
         if logit is None:
             return {}
         logits = cast(list[float], distributed.gather_objects(float(logit)))
-        return {"attention_logit": max(logits[:team])}
+        return {"attention_logit": max(logits[:sp_size])}
 
     def _validation(self) -> dict[str, float]:
         """Mean loss of the held-out clips, which are split over processes; a collective call."""
@@ -383,10 +391,10 @@ class DenoiserTrainer:
         own = [""] * count if captions is None else captions.held_out[:count]
 
         def losses(given: Sequence[str]) -> list[float]:
-            return map_over_teams(
+            return map_over_sp_groups(
                 count,
                 lambda i: self._held_out_flow(i, given[i]),
-                team=self.config.sequence_parallel,
+                sp_size=self.config.sequence_parallel,
             )
 
         right, others = losses(own), shuffled(own)

@@ -26,7 +26,7 @@ from pvvae.denoiser.latte_latents import check_decoder
 from pvvae.denoiser.rectified_flow import SamplerConfig, continuing, sample
 from pvvae.denoiser.rollout import check_continued, frames_of
 from pvvae.denoiser.sampling import Labels, Prompts
-from pvvae.distributed.micro_batches import map_over_teams
+from pvvae.distributed.micro_batches import map_over_sp_groups
 from pvvae.errors import ConfigError
 from pvvae.metrics.fvd import FVD, KnownFeatures, frechet_distance
 from pvvae.metrics.i3d import SIDE, Side
@@ -209,7 +209,7 @@ class SampleFVD:
     """Scores samples during training; its noise and real clips stay, on any number of processes."""
 
     def __init__(
-        self, config: SampleFVDConfig, latents: LatentSource, *, seed: int, team: int
+        self, config: SampleFVDConfig, latents: LatentSource, *, seed: int, sp_size: int
     ) -> None:
         """Look at the real clips, as they are and as the VAE rebuilds them.
 
@@ -217,7 +217,7 @@ class SampleFVD:
             ConfigError: if VAE or clips are missing, or too short for I3D.
         """
         self._config, self._latents, self._seed = config, latents.scale, seed
-        self._blocks, self._team = -(-config.num // config.batch), team
+        self._blocks, self._sp_size = -(-config.num // config.batch), sp_size
         self._stride, self._fps = latents.rate
         self._windows = latents.windows
         vae = open_vae(config.vae or latents.vae)
@@ -245,7 +245,9 @@ class SampleFVD:
         )
         self._targets: dict[int, Frames] = {}
         """The real clips of this process's blocks, if plugins score their continuations."""
-        blocks = map_over_teams(self._blocks, lambda block: self._known(clips, block), team=team)
+        blocks = map_over_sp_groups(
+            self._blocks, lambda block: self._known(clips, block), sp_size=sp_size
+        )
         say_left_out([why for block in blocks for why in block.problems], of=config.num)
         self._given = [block.given for block in blocks]
         self._flows = [block.flow for block in blocks]
@@ -282,10 +284,10 @@ class SampleFVD:
             step: that names it.
             encoder: of a denoiser with text; each sample gets the caption of its real clip.
         """
-        made = map_over_teams(
+        made = map_over_sp_groups(
             self._blocks,
             lambda block: self._sample(denoiser, classes, block, encoder),
-            team=self._team,
+            sp_size=self._sp_size,
         )
         if distributed.is_main() and self._config.shown:
             sheet = contact_sheet([clip for shown, _, _ in made for clip in shown.numpy()])

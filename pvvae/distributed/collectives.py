@@ -57,9 +57,9 @@ def barrier() -> None:
         group.barrier()
 
 
-def once(values: Mapping[str, "Tensor"], *, team: int) -> dict[str, "Tensor"]:
-    """Divide by the team size, so that a sum over processes counts each team once."""
-    return {name: value / team for name, value in values.items()}
+def once(values: Mapping[str, "Tensor"], *, sp_size: int) -> dict[str, "Tensor"]:
+    """Divide by the sequence-parallel group size, so that a sum over processes counts each sequence-parallel group once."""
+    return {name: value / sp_size for name, value in values.items()}
 
 
 def sum_(values: "Tensor") -> "Tensor":

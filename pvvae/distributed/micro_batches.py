@@ -1,6 +1,6 @@
-"""Slots: the parts of a training step, and their assignment to processes.
+"""Micro-batches: the parts of a training step, and their assignment to processes.
 
-A slot belongs to a team: to one process, or to as many as share each clip (``sequence_parallel``).
+A micro-batch belongs to a sequence-parallel group: to one process, or to as many as share each clip (``sequence_parallel``).
 """
 
 from collections.abc import Callable
@@ -12,70 +12,70 @@ from pvvae.distributed.collectives import alive
 from pvvae.errors import ConfigError
 
 
-def process_slots(slots: int, *, team: int) -> range:
-    """The batches of this process's team in a step, by number, as ``Schedule.draw`` deals them.
+def own_micro_batches(micro_batches: int, *, sp_size: int) -> range:
+    """The batches of this process's sequence-parallel group in a step, by number, as ``Schedule.draw`` deals them.
 
-    Each is a slot, where those can be shared evenly.
+    Each is a micro-batch, where those can be shared evenly.
     """
-    mine, teams = teams_of(team)
-    return range(mine, turns(slots, teams) * teams, teams)
+    mine, sp_groups = sp_group_and_count(sp_size)
+    return range(mine, turns(micro_batches, sp_groups) * sp_groups, sp_groups)
 
 
-def turns(slots: int, teams: int) -> int:
-    """Batches that each team passes through its networks in a step."""
-    return -(-slots // teams)
+def turns(micro_batches: int, sp_groups: int) -> int:
+    """Batches that each sequence-parallel group passes through its networks in a step."""
+    return -(-micro_batches // sp_groups)
 
 
-def teams_of(team: int) -> tuple[int, int]:
-    """Which team this process is in, and how many there are, of ``team`` processes each."""
-    return distributed.rank() // team, distributed.world_size() // team
+def sp_group_and_count(sp_size: int) -> tuple[int, int]:
+    """Which sequence-parallel group this process is in, and how many there are, of ``sp_size`` processes each."""
+    return distributed.rank() // sp_size, distributed.world_size() // sp_size
 
 
-def check_clips(clips: int, processes: int, *, key: str, team: int) -> None:
+def check_clips(clips: int, processes: int, *, key: str, sp_size: int) -> None:
     """Refuse more processes than could ever have a clip each.
 
     Args:
         clips: in a step, at most.
         processes: in all.
         key: the config's, that gives a step more clips.
-        team: processes that share a clip.
+        sp_size: processes that share a clip.
 
     Raises:
         ConfigError: naming the key.
     """
-    teams = check_teams(processes, team=team)
-    if teams > clips:
+    sp_groups = check_sp_groups(processes, sp_size=sp_size)
+    if sp_groups > clips:
         larger = next(n for n in _divisors(processes) if processes // n <= clips)
         raise ConfigError(
             f"{key}: a step has at most {clips} clips, too few for {processes} processes"
-            f"{f' in teams of {team}' if team > 1 else ''}; use at most {clips * team}, a larger "
+            f"{f' in groups of {sp_size}' if sp_size > 1 else ''}; use at most {clips * sp_size}, a larger "
             f"{key}, or sequence_parallel={larger} where the network can share a clip"
         )
 
 
-def check_teams(processes: int, *, team: int) -> int:
-    """Refuse processes that cannot be parted into teams; how many teams they are.
+def check_sp_groups(processes: int, *, sp_size: int) -> int:
+    """Refuse processes that cannot be parted into sequence-parallel groups; how many sequence-parallel groups they are.
 
     Raises:
         ConfigError: naming ``sequence_parallel``.
     """
-    if processes % team:
+    if processes % sp_size:
         who = f"{processes} processes" if processes > 1 else "one process"
         raise ConfigError(
-            f"sequence_parallel: {who} cannot be parted into teams of {team}; "
-            f"use {_either(_divisors(processes))}, or a multiple of {team} processes"
+            f"sequence_parallel: {who} cannot be divided into groups of {sp_size}; "
+            f"use {_either(_divisors(processes))}, or a multiple of {sp_size} processes"
         )
-    return processes // team
+    return processes // sp_size
 
 
-def check_sharing(network: Shareable, *, team: int) -> None:
-    """Refuse teams that cannot compute the network's clips together.
+def check_sharing(network: Shareable, *, sp_size: int) -> None:
+    """Refuse sequence-parallel groups that cannot compute the network's clips together.
 
     Raises:
         ConfigError: naming ``sequence_parallel``.
     """
     try:
-        network.check_sharing(team)
+        network.check_sharing(sp_size)
     except ValueError as error:
         raise ConfigError(f"sequence_parallel: {error}") from None
 
@@ -91,31 +91,34 @@ def _either(numbers: list[int]) -> str:
 T = TypeVar("T")
 
 
-def numbers_of_team(count: int, *, team: int) -> list[int]:
-    """Which of 0 to ``count`` - 1 this process's team works on in :func:`map_over_teams`, in order.
+def items_of_sp_group(count: int, *, sp_size: int) -> list[int]:
+    """Which of 0 to ``count`` - 1 this process's sequence-parallel group works on in :func:`map_over_sp_groups`, in order.
 
-    All teams have equally many: the last one is repeated where they cannot be shared evenly.
+    All sequence-parallel groups have equally many: the last one is repeated where they cannot be shared evenly.
     """
-    mine, teams = teams_of(team)
-    return [min(number, count - 1) for number in range(mine, -(-count // teams) * teams, teams)]
+    mine, sp_groups = sp_group_and_count(sp_size)
+    return [
+        min(number, count - 1)
+        for number in range(mine, -(-count // sp_groups) * sp_groups, sp_groups)
+    ]
 
 
-def map_over_teams(count: int, work: Callable[[int], T], *, team: int) -> list[T]:
+def map_over_sp_groups(count: int, work: Callable[[int], T], *, sp_size: int) -> list[T]:
     """``work(0)`` to ``work(count - 1)``, in this order, on every process; a collective call.
 
     Every process works equally often, some once more for nothing: ZeRO 3 gathers weights in step.
 
     Args:
         count: at least 1.
-        work: done for each number by one team, by all of its processes alike.
-        team: processes that share each piece.
+        work: done for each number by one sequence-parallel group, by all of its processes alike.
+        sp_size: processes that share each piece.
     """
-    mine, teams = teams_of(team)
+    mine, sp_groups = sp_group_and_count(sp_size)
     done: dict[int, T] = {}
-    for turn, number in enumerate(numbers_of_team(count, team=team)):
+    for turn, number in enumerate(items_of_sp_group(count, sp_size=sp_size)):
         found = work(number)
         alive()
-        if turn * teams + mine == number:
+        if turn * sp_groups + mine == number:
             done[number] = found
     whole: dict[int, T] = {}
     for part in distributed.gather_objects(done):

@@ -1,7 +1,7 @@
-"""Sequence parallelism: a team of consecutive processes splits the tokens of each clip.
+"""Sequence parallelism: a sequence-parallel group of consecutive processes splits the tokens of each clip.
 
-Outside the split blocks, every process of a team computes the same, full gradient. Inside them,
-each computes the gradient of its own tokens, multiplied by the team size. ZeRO's mean over
+Outside the split blocks, every process of a sequence-parallel group computes the same, full gradient. Inside them,
+each computes the gradient of its own tokens, multiplied by the sequence-parallel group size. ZeRO's mean over
 processes then gives the right gradient for both kinds of parameters. This is the reason for the
 factors in the backward passes of :class:`_Split` and :class:`_Gather`.
 """
@@ -17,27 +17,27 @@ from arch.interface import Shareable, TokenGroup
 from pvvae.engine.processes import collective_timeout
 
 
-class Team(Protocol):
+class SequenceParallelGroup(Protocol):
     """Collective operations among the processes that share a clip."""
 
     size: int
     rank: int
-    """Rank of this process within its team."""
+    """Rank of this process within its sequence-parallel group."""
 
     def gather(self, x: Tensor) -> list[Tensor]:
-        """All-gather: the ``x`` of every process of the team, by rank."""
+        """All-gather: the ``x`` of every process of the sequence-parallel group, by rank."""
 
     def deal(self, parts: Tensor) -> Tensor:
         """All-to-all: send ``parts[i]`` of (P, ...) to rank i, and return the parts received."""
 
 
-class ProcessTeam:
+class ProcessSubgroup:
     """Consecutive processes of the process group."""
 
     def __init__(self, size: int) -> None:
-        """Create all teams, which torch requires of every process; a collective call."""
-        teams = dist.new_subgroups(size, timeout=collective_timeout())  # type: ignore[no-untyped-call]
-        self._group: dist.ProcessGroup = teams[0]
+        """Create all sequence-parallel groups, which torch requires of every process; a collective call."""
+        sp_groups = dist.new_subgroups(size, timeout=collective_timeout())  # type: ignore[no-untyped-call]
+        self._group: dist.ProcessGroup = sp_groups[0]
         self.size, self.rank = size, self._group.rank()
 
     def gather(self, x: Tensor) -> list[Tensor]:
@@ -52,8 +52,8 @@ class ProcessTeam:
         return found
 
 
-class AbsentTeam:
-    """A fake team for estimating one process's FLOPs and memory. Only the shapes are right."""
+class SimulatedGroup:
+    """A fake sequence-parallel group for estimating one process's FLOPs and memory. Only the shapes are right."""
 
     rank = 0
 
@@ -67,41 +67,43 @@ class AbsentTeam:
         return torch.empty_like(parts)
 
 
-def share_clips(network: Shareable, *, team: int, absent: bool = False) -> None:
-    """Turn on sequence parallelism in teams of ``team`` consecutive processes; a collective call.
+def share_clips(network: Shareable, *, sp_size: int, absent: bool = False) -> None:
+    """Turn on sequence parallelism in sequence-parallel groups of ``sp_size`` consecutive processes; a collective call.
 
     Args:
         network: before an engine shards it.
-        team: processes per team; 1 changes nothing.
-        absent: use a fake team, for planning.
+        sp_size: processes per sequence-parallel group; 1 changes nothing.
+        absent: use a fake sequence-parallel group, for planning.
 
     Raises:
         ValueError: if the network does not support it.
     """
-    if team > 1:
-        network.share(TeamTokens(AbsentTeam(team) if absent else ProcessTeam(team)))
+    if sp_size > 1:
+        network.share(
+            ShardedTokens(SimulatedGroup(sp_size) if absent else ProcessSubgroup(sp_size))
+        )
 
 
-class TeamTokens(TokenGroup):
-    """Tokens shared by a team, whose processes must make the same calls in the same order."""
+class ShardedTokens(TokenGroup):
+    """Tokens shared by a sequence-parallel group, whose processes must make the same calls in the same order."""
 
-    def __init__(self, team: Team) -> None:
-        self.processes, self._team = team.size, team
+    def __init__(self, group: SequenceParallelGroup) -> None:
+        self.processes, self._group = group.size, group
 
     def split(self, x: Tensor, *, dim: int) -> Tensor:
-        part: Tensor = _Split.apply(self._padded(x, dim), dim, self._team)  # type: ignore[no-untyped-call]
+        part: Tensor = _Split.apply(self._padded(x, dim), dim, self._group)  # type: ignore[no-untyped-call]
         return part
 
     def gather(self, x: Tensor, *, dim: int, length: int) -> Tensor:
-        whole: Tensor = _Gather.apply(x, dim, self._team)  # type: ignore[no-untyped-call]
+        whole: Tensor = _Gather.apply(x, dim, self._group)  # type: ignore[no-untyped-call]
         return whole.narrow(dim, 0, length)
 
     def exchange(self, x: Tensor, *, whole: int, length: int, split: int) -> Tensor:
-        moved: Tensor = _Exchange.apply(self._padded(x, split), whole, split, self._team)  # type: ignore[no-untyped-call]
+        moved: Tensor = _Exchange.apply(self._padded(x, split), whole, split, self._group)  # type: ignore[no-untyped-call]
         return moved.narrow(whole, 0, length)
 
     def _padded(self, x: Tensor, dim: int) -> Tensor:
-        """``x`` zero-padded along ``dim`` to a multiple of the team size."""
+        """``x`` zero-padded along ``dim`` to a multiple of the sequence-parallel group size."""
         missing = -x.shape[dim] % self.processes
         return F.pad(x, [0, 0] * (x.ndim - 1 - dim) + [0, missing]) if missing else x
 
@@ -110,46 +112,48 @@ class _Split(torch.autograd.Function):
     """Forward: take this process's chunk. Backward: all-gather the gradient."""
 
     @staticmethod
-    def forward(ctx: Any, x: Tensor, dim: int, team: Team) -> Tensor:
-        ctx.dim, ctx.team = dim, team
-        return _own(x, dim, team)
+    def forward(ctx: Any, x: Tensor, dim: int, group: SequenceParallelGroup) -> Tensor:
+        ctx.dim, ctx.group = dim, group
+        return _own(x, dim, group)
 
     @staticmethod
     def backward(ctx: Any, grad: Tensor) -> tuple[Tensor, None, None]:
-        return torch.cat(ctx.team.gather(grad), ctx.dim) / ctx.team.size, None, None
+        return torch.cat(ctx.group.gather(grad), ctx.dim) / ctx.group.size, None, None
 
 
 class _Gather(torch.autograd.Function):
     """Forward: all-gather. Backward: take this process's chunk of the gradient."""
 
     @staticmethod
-    def forward(ctx: Any, x: Tensor, dim: int, team: Team) -> Tensor:
-        ctx.dim, ctx.team = dim, team
-        return torch.cat(team.gather(x), dim)
+    def forward(ctx: Any, x: Tensor, dim: int, group: SequenceParallelGroup) -> Tensor:
+        ctx.dim, ctx.group = dim, group
+        return torch.cat(group.gather(x), dim)
 
     @staticmethod
     def backward(ctx: Any, grad: Tensor) -> tuple[Tensor, None, None]:
-        return _own(grad, ctx.dim, ctx.team) * ctx.team.size, None, None
+        return _own(grad, ctx.dim, ctx.group) * ctx.group.size, None, None
 
 
 class _Exchange(torch.autograd.Function):
     """All-to-all from chunks along ``whole`` to chunks along ``split``; backward reverses it."""
 
     @staticmethod
-    def forward(ctx: Any, x: Tensor, whole: int, split: int, team: Team) -> Tensor:
-        ctx.whole, ctx.split, ctx.team = whole, split, team
-        return _exchange(x, whole, split, team)
+    def forward(
+        ctx: Any, x: Tensor, whole: int, split: int, group: SequenceParallelGroup
+    ) -> Tensor:
+        ctx.whole, ctx.split, ctx.group = whole, split, group
+        return _exchange(x, whole, split, group)
 
     @staticmethod
     def backward(ctx: Any, grad: Tensor) -> tuple[Tensor, None, None, None]:
-        return _exchange(grad, ctx.split, ctx.whole, ctx.team), None, None, None
+        return _exchange(grad, ctx.split, ctx.whole, ctx.group), None, None, None
 
 
-def _own(x: Tensor, dim: int, team: Team) -> Tensor:
+def _own(x: Tensor, dim: int, group: SequenceParallelGroup) -> Tensor:
     """This process's chunk, copied so that the full tensor can be freed."""
-    return x.chunk(team.size, dim)[team.rank].clone()
+    return x.chunk(group.size, dim)[group.rank].clone()
 
 
-def _exchange(x: Tensor, whole: int, split: int, team: Team) -> Tensor:
-    parts = torch.stack(x.chunk(team.size, split))  # (P, ...), by destination rank
-    return torch.cat(team.deal(parts).unbind(), whole)
+def _exchange(x: Tensor, whole: int, split: int, group: SequenceParallelGroup) -> Tensor:
+    parts = torch.stack(x.chunk(group.size, split))  # (P, ...), by destination rank
+    return torch.cat(group.deal(parts).unbind(), whole)

@@ -14,7 +14,7 @@ from torch import Tensor
 from tqdm import tqdm
 
 from pvvae import distributed
-from pvvae.distributed.micro_batches import teams_of
+from pvvae.distributed.micro_batches import sp_group_and_count
 from pvvae.files import write_atomic, write_json
 from pvvae.run.processes import Stopped, stop_asked
 from pvvae.run.progress import FILE, ItemProgress, progress
@@ -44,7 +44,7 @@ class ResumableItems(Generic[T]):
         clips: Callable[[T], int] = lambda _: 1,
         settle: Callable[[], None] = lambda: None,
         turned: Callable[[], None] = lambda: None,
-        team: int = 1,
+        sp_size: int = 1,
     ) -> None:
         """Nothing happens before the iteration, or before :meth:`mine` is asked for.
 
@@ -55,9 +55,9 @@ class ResumableItems(Generic[T]):
             clips: returns the number of clips in an item.
             settle: waits for results that are being kept in the background.
             turned: is called after each turn by all processes, which may communicate in it.
-            team: the size of a sequence-parallel group, whose processes share each item.
+            sp_size: the size of a sequence-parallel group, whose processes share each item.
         """
-        self._settle, self._turned, self._team = settle, turned, team
+        self._settle, self._turned, self._sp_size = settle, turned, sp_size
         self._record, self._items, self._kept = record, items, kept
         self._clips = [clips(item) for item in items]
         self._total = sum(self._clips)
@@ -74,8 +74,8 @@ class ResumableItems(Generic[T]):
 
     def mine(self) -> list[T]:
         """What the iteration will give to this process, in order; a collective call."""
-        mine, teams = teams_of(self._team)
-        return [self._items[n] for n in self._left[mine::teams]]
+        mine, sp_groups = sp_group_and_count(self._sp_size)
+        return [self._items[n] for n in self._left[mine::sp_groups]]
 
     def __iter__(self) -> Iterator[T]:
         """This process's items that are not kept yet; a collective call, up to the last item.
@@ -84,22 +84,22 @@ class ResumableItems(Generic[T]):
             Stopped: on all processes, if the run was asked to leave.
         """
         left = self._left
-        mine, teams = teams_of(self._team)
+        mine, sp_groups = sp_group_and_count(self._sp_size)
         self._done = self._begun = self._total - sum(self._clips[n] for n in left)
         name = self._record.folder.name
         # A command's hidden working folder would mean nothing to its user.
         title = self._record.stage if name.startswith(".") else name
         with progress(title, self._total, start=self._done) as self._bar:
             self._write_progress()
-            for first in range(0, len(left), teams):
-                turn = left[first : first + teams]
+            for first in range(0, len(left), sp_groups):
+                turn = left[first : first + sp_groups]
                 self._turn = sum(self._clips[n] for n in turn)
                 if mine < len(turn):
                     yield self._items[turn[mine]]
                 self._turned()
                 self._done += self._turn
                 self._show(self._done)
-                if first + teams < len(left) and stop_asked():
+                if first + sp_groups < len(left) and stop_asked():
                     self._stop()
             self._settle()
             self._write_progress()

@@ -362,17 +362,17 @@ def _may_change(path: str, folder: Path, plain: Mapping[str, Any]) -> bool:
         return now is not None and bool(now == seen or is_accepted(now, plain))
     if has_moved(path, folder, plain):
         return True
-    if path == "objective.drop":  # what "batch" was before it drew one number for all slots
+    if path == "objective.drop":  # what "batch" was before it drew one number for all micro-batches
         return (value_at(read_config(folder), path), value_at(plain, path)) == ("batch", "slot")
     migrated = migrated_settings(folder, read_config(folder))
     return path in FREE_GOING_ON or (path, value_at(plain, path)) in migrated.items()
 
 
 def _clips_per_step(plain: Mapping[str, Any]) -> Any:
-    """A denoiser's batch, or a VAE's buckets as if each step were a single slot."""
-    slots, buckets = value_at(plain, "data.slots"), value_at(plain, "data.buckets")
+    """A denoiser's batch, or a VAE's buckets as if each step were a single micro-batch."""
+    micro_batches, buckets = value_at(plain, "data.slots"), value_at(plain, "data.buckets")
     with suppress(TypeError, KeyError):
-        return [bucket | {"batch": slots * bucket["batch"]} for bucket in buckets]
+        return [bucket | {"batch": micro_batches * bucket["batch"]} for bucket in buckets]
     return plain.get("batch")
 
 

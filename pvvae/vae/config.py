@@ -200,7 +200,7 @@ class VAETrainingConfig(RunConfig):
             ConfigError: naming the key.
         """
         most = self.data.slots * max(bucket.batch for bucket in self.data.buckets)
-        check_clips(most, processes, key="data.slots", team=self.sequence_parallel)
+        check_clips(most, processes, key="data.slots", sp_size=self.sequence_parallel)
 
     def check_shapes(self) -> None:
         """Check the clip shapes against the networks, the objective and sequence parallelism.
@@ -214,7 +214,7 @@ class VAETrainingConfig(RunConfig):
             backbone = self.backbone.build()
         if self.teacher is not None:
             check_student(self.teacher, self.backbone)
-        check_sharing(backbone, team=self.sequence_parallel)
+        check_sharing(backbone, sp_size=self.sequence_parallel)
         shapes: dict[str, Bucket | HeldOutConfig] = {"held_out": self.held_out}
         shapes |= {f"data.buckets[{i}]": bucket for i, bucket in enumerate(self.data.buckets)}
         for where, shape in shapes.items():

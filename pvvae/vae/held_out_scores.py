@@ -11,7 +11,7 @@ from torch import Tensor
 from arch.interface import Posterior
 from pvvae.data.latents.metadata import ChannelStatistics, LatentScale
 from pvvae.data.video.pixels import to_uint8
-from pvvae.distributed.micro_batches import map_over_teams
+from pvvae.distributed.micro_batches import map_over_sp_groups
 from pvvae.metrics.latent_statistics import (
     RHOS,
     channel_scatter,
@@ -47,7 +47,7 @@ class HeldOutLatents:
         """Store the posterior mean and log-variance (1, c, t, h, w) of one clip."""
         self._mine[index] = Posterior(mean.float().cpu(), logvar.float().cpu())
 
-    def numbers(self, count: int, *, team: int) -> dict[str, float]:
+    def numbers(self, count: int, *, sp_size: int) -> dict[str, float]:
         """Statistics over all ``count`` clips; a collective call.
 
         Every channel of the posterior means is brought to the scale that Latte would see.
@@ -55,10 +55,10 @@ class HeldOutLatents:
         ``latent_ltd``: LTD between adjacent groups, of video alone. NaN where latents are not
         finite: that must not end a run.
         """
-        parts = map_over_teams(
+        parts = map_over_sp_groups(
             count,
             lambda i: ChannelStatistics.of(self._mine[i].mean, self._mine[i].logvar),
-            team=team,
+            sp_size=sp_size,
         )
         total = parts[0]
         for part in parts[1:]:
@@ -72,7 +72,7 @@ class HeldOutLatents:
             classes=(),
             encoder="",
         )
-        looks = map_over_teams(count, lambda i: self._look(i, scale), team=team)
+        looks = map_over_sp_groups(count, lambda i: self._look(i, scale), sp_size=sp_size)
         scatters = torch.stack([look.scatter for look in looks])
         energy = sum(look.energy for look in looks)
         found = {

@@ -1,6 +1,6 @@
 """The VAE's loss (Eq. 1 and plugins), shared by training, validation, plans and benchmarks.
 
-A slot (one micro-batch of a step) passes through ``draw_slot``, ``reconstruct``,
+A micro-batch (one micro-batch of a step) passes through ``draw_micro_batch``, ``reconstruct``,
 ``Objective.slot_gradients`` and ``Objective.backward_loss``, in that order.
 """
 
@@ -18,7 +18,7 @@ from arch.layers.devices import to_device
 from arch.ranges import Decay, Length, Positive, Share, Step, Weight
 from pvvae import seeding
 from pvvae.config import check_ranges
-from pvvae.data.schedule import MeanOver, SlotDraw
+from pvvae.data.schedule import MeanOver, MicroBatchDraw
 from pvvae.errors import ConfigError, quoted, said_of
 from pvvae.metrics.lpips import check_side
 from pvvae.model import LatentMask, cells_to_pixels
@@ -64,7 +64,7 @@ class ObjectiveConfig:
     drop: Literal["batch", "slot", "sample"] = "batch"
     """Whether the number k of withheld frame groups is drawn once per step (batch), per micro-batch
     (slot) or per clip (sample). With a shared k, the dropped groups need not be encoded. Our
-    default is batch: with r = 1 it saves the encoder 2 of 5 groups on average, whereas with slot
+    default is batch: with r = 1 it saves the encoder 2 of 5 groups on average, whereas with micro-batch
     all processes would wait for the one that drops least."""
     weight_rec: Weight = 10.0
     """Weight of the reconstruction loss (lambda_rec). Our default: other VAEs pair an L1 loss with
@@ -184,7 +184,7 @@ class ObjectiveConfig:
 
     @property
     def by_slot(self) -> bool:
-        """Whether a random draw is shared within a slot but differs between slots."""
+        """Whether a random draw is shared within a micro-batch but differs between micro-batches."""
         some_frames = self.lpips_frames is not None and self.weight_lpips > 0
         return self.active_masking.by_slot or some_frames
 
@@ -200,7 +200,7 @@ def sample_dropped(
     *,
     seed: int,
     positions: Sequence[int],
-    draw: SlotDraw,
+    draw: MicroBatchDraw,
 ) -> int | Tensor:
     """Draw k ~ U{0, ..., floor((G - 1) * r)}; the first group is never dropped (section 3.1).
 
@@ -211,19 +211,19 @@ def sample_dropped(
         config: gives the ratio r, and which clips share a k.
         seed: the run's seed.
         positions: global sample index of each clip, which seeds a per-clip k.
-        draw: the slot's and step's positions, which seed a shared k.
+        draw: the micro-batch's and step's positions, which seed a shared k.
 
     Returns:
         One k, or (B,) one for each clip.
     """
     future = FutureConfig(max_drop_ratio=config.max_drop_ratio, drop=config.drop)
-    draws = Draws(seed, tuple(positions), draw.slot_position, draw.step_position)
+    draws = Draws(seed, tuple(positions), draw.micro_batch_position, draw.step_position)
     return future.draw(Grid(groups, 1, 1, Stride(1, 1)), draws).dropped
 
 
 @dataclass(frozen=True)
-class SlotInputs:
-    """A slot's clips and their random draws."""
+class MicroBatchInputs:
+    """A micro-batch's clips and their random draws."""
 
     x: Tensor
     """(B, 3, T, H, W)."""
@@ -243,8 +243,8 @@ class SlotInputs:
 
 
 @dataclass(frozen=True)
-class SlotOutput:
-    """A slot after its pass through the VAE."""
+class MicroBatchOutput:
+    """A micro-batch after its pass through the VAE."""
 
     x: Tensor
     """(B, 3, T, H, W)."""
@@ -291,7 +291,9 @@ def draw_mask(config: ObjectiveConfig, grid: Grid, draws: Draws) -> LatentMask:
     return mask
 
 
-def draw_slot(x: Tensor, backbone: Backbone, config: ObjectiveConfig, draws: Draws) -> SlotInputs:
+def draw_micro_batch(
+    x: Tensor, backbone: Backbone, config: ObjectiveConfig, draws: Draws
+) -> MicroBatchInputs:
     """Draw the mask, the posterior's noise and the frames for LPIPS."""
     grid = Grid.of(backbone, x.shape[2:])
     dropped, visible, kept = draw_mask(config, grid, draws)
@@ -301,18 +303,18 @@ def draw_slot(x: Tensor, backbone: Backbone, config: ObjectiveConfig, draws: Dra
         generator = seeding.torch_generator(draws.seed, "lpips", draws.slot_position)
         order = torch.randperm(x.shape[2], generator=generator)
         frames = order[: config.lpips_frames].sort().values
-    return SlotInputs(x, grid.groups, dropped, noise, frames, visible, kept, draws)
+    return MicroBatchInputs(x, grid.groups, dropped, noise, frames, visible, kept, draws)
 
 
 def reconstruct(
     network: Callable[..., Any],
-    inputs: SlotInputs,
+    inputs: MicroBatchInputs,
     config: ObjectiveConfig,
     *,
     dtype: torch.dtype,
     transform: bool = True,
-) -> SlotOutput:
-    """Run a slot through the VAE or its engine. ``transform=False`` skips latent transforms."""
+) -> MicroBatchOutput:
+    """Run a micro-batch through the VAE or its engine. ``transform=False`` skips latent transforms."""
     x, dropped = inputs.x, inputs.dropped
     mask = LatentMask(dropped, inputs.visible, inputs.kept)
     losses, decoded, kept, known, codes = {}, None, None, None, None
@@ -326,7 +328,7 @@ def reconstruct(
     if mask.by_cell or config.weight_predicted is not None:
         kept, known = mask.cells((len(x), inputs.groups, *mean.shape[3:]), x.device)
         kept = kept[:, :, : mean.shape[2]] if mask.by_cell else None
-    return SlotOutput(
+    return MicroBatchOutput(
         x,
         recon,
         Posterior(mean, logvar),
@@ -379,7 +381,7 @@ class PixelGradients:
         return sum(rest, start=first)
 
     def squares(self) -> dict[str, Tensor]:
-        """Squared norm of each gradient. Unlike norms, these can be summed over slots."""
+        """Squared norm of each gradient. Unlike norms, these can be summed over micro-batches."""
         norms = {name: torch.linalg.vector_norm(g) for name, g in self.gradients.items()}
         return {name: norm.square() for name, norm in norms.items()}
 
@@ -414,9 +416,9 @@ class Objective:
         return own.extend(held)
 
     def slot_gradients(
-        self, slot: SlotOutput, discriminator: nn.Module | None = None
+        self, slot: MicroBatchOutput, discriminator: nn.Module | None = None
     ) -> PixelGradients:
-        """:meth:`pixel_gradients` of a slot."""
+        """:meth:`pixel_gradients` of a micro-batch."""
         pixel_weights = None
         if self.config.weight_predicted is not None and slot.known is not None:
             cells = slot.known + self.config.weight_predicted * (1 - slot.known)
@@ -431,7 +433,7 @@ class Objective:
         )
 
     def backward_loss(
-        self, slot: SlotOutput, gradients: PixelGradients
+        self, slot: MicroBatchOutput, gradients: PixelGradients
     ) -> tuple[Tensor, dict[str, Tensor]]:
         """Return a surrogate loss for the backward pass, and all unweighted terms for the log.
 
@@ -443,7 +445,7 @@ class Objective:
             loss = loss + weights.get(name, 1.0) * term  # a bottleneck weights its own loss
         return loss, gradients.losses | {name: term.detach() for name, term in latent.items()}
 
-    def terms(self, slot: SlotOutput) -> dict[str, Tensor]:
+    def terms(self, slot: MicroBatchOutput) -> dict[str, Tensor]:
         """All unweighted scalar terms except the GAN's, for validation."""
         pixels = self.pixel_losses(
             slot.recon.float(), slot.target.float(), frames=slot.lpips_frames, draws=slot.draws
@@ -455,11 +457,13 @@ class Objective:
         weights = self.config.weights
         return torch.stack([weights.get(name, 1.0) * term for name, term in terms.items()]).sum()
 
-    def _latent_terms(self, slot: SlotOutput) -> dict[str, Tensor]:
+    def _latent_terms(self, micro_batch: MicroBatchOutput) -> dict[str, Tensor]:
         terms = {}
-        if slot.has_kl:
-            terms["kl"] = kl_divergence(slot.posterior, slot.observed, kept=slot.kept).mean()
-        return terms | {TERM_PREFIX + k: loss for k, loss in slot.latent_losses.items()}
+        if micro_batch.has_kl:
+            terms["kl"] = kl_divergence(
+                micro_batch.posterior, micro_batch.observed, kept=micro_batch.kept
+            ).mean()
+        return terms | {TERM_PREFIX + k: loss for k, loss in micro_batch.latent_losses.items()}
 
     def pixel_gradients(
         self,
@@ -513,7 +517,7 @@ class Objective:
         return self._adaptive is not None
 
     def scale(self, at_head: Tensor) -> Tensor:
-        """The adaptive GAN weight, from one slot's ``at_head`` or the sum over several."""
+        """The adaptive GAN weight, from one micro-batch's ``at_head`` or the sum over several."""
         assert self._adaptive is not None, "the GAN's weight is fixed"
         return self._adaptive.ratio(at_head)
 

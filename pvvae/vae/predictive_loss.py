@@ -11,7 +11,7 @@ from pvvae.config import decode
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import Pad, PredictiveVAE
 from pvvae.user_values import check_pixel_range
-from pvvae.vae.objective import Objective, ObjectiveConfig, draw_slot, reconstruct
+from pvvae.vae.objective import Objective, ObjectiveConfig, draw_micro_batch, reconstruct
 from pvvae.vae.plugins import Draws
 from pvvae.vae.regularized import regularized
 
@@ -66,14 +66,16 @@ class PredictiveLoss(nn.Module):
             self._device = x.device
             objective.frozen_networks(self.model).to(x.device)
         draws = Draws.of(int(torch.randint(2**62, ())), len(x))
-        inputs = draw_slot(x, backbone, objective.config, draws)
-        slot = reconstruct(self.model, inputs, objective.config, dtype=x.dtype)
+        inputs = draw_micro_batch(x, backbone, objective.config, draws)
+        micro_batch = reconstruct(self.model, inputs, objective.config, dtype=x.dtype)
         # In float16 the pixel gradients would underflow before a GradScaler could scale them.
-        slot = replace(slot, recon=slot.recon.float())
+        micro_batch = replace(micro_batch, recon=micro_batch.recon.float())
         if not torch.is_grad_enabled():
-            terms = objective.terms(slot)
+            terms = objective.terms(micro_batch)
             return objective.total(terms), terms
-        surrogate, terms = objective.backward_loss(slot, objective.slot_gradients(slot))
+        surrogate, terms = objective.backward_loss(
+            micro_batch, objective.slot_gradients(micro_batch)
+        )
         return objective.total(terms) + (surrogate - surrogate.detach()), terms
 
 

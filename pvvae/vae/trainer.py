@@ -16,7 +16,7 @@ from pvvae.data.clips import ClipBatch
 from pvvae.data.shards.subset import subset_videos
 from pvvae.data.usage import record_data, say_idle
 from pvvae.distributed.collectives import once
-from pvvae.distributed.micro_batches import process_slots, teams_of
+from pvvae.distributed.micro_batches import own_micro_batches, sp_group_and_count
 from pvvae.engine import Engine, KernelFlags, compile_static, share_clips, step_all_or_none
 from pvvae.pretrained.runs import checkpoint_of
 from pvvae.run import checkpoints
@@ -31,7 +31,7 @@ from pvvae.training.monitoring.latent_health import (
 )
 from pvvae.training.monitoring.throughput import (
     CountFlops,
-    SlotWork,
+    MicroBatchWork,
     Wait,
     Work,
     peak_flops,
@@ -40,12 +40,12 @@ from pvvae.training.monitoring.throughput import (
 from pvvae.vae.config import VAETrainingConfig, build_discriminator, build_vae
 from pvvae.vae.losses import Anchors, discriminator_loss, lecam
 from pvvae.vae.objective import (
+    MicroBatchInputs,
+    MicroBatchOutput,
     Objective,
     ObjectiveConfig,
     PixelGradients,
-    SlotInputs,
-    SlotOutput,
-    draw_slot,
+    draw_micro_batch,
     reconstruct,
 )
 from pvvae.vae.plugins import Draws, Grid
@@ -73,12 +73,12 @@ class DiscriminatorTrainer:
         return self.engine.network
 
     def backward(self, x: Tensor, recon: Tensor, *, weight: float) -> dict[str, Tensor]:
-        """Accumulate ``weight`` times the gradient of one slot's loss.
+        """Accumulate ``weight`` times the gradient of one micro-batch's loss.
 
         Args:
             x: clips (B, C, T, H, W).
             recon: their reconstructions, from the same pass through the VAE as the generator's.
-            weight: of the slot within the step.
+            weight: of the micro-batch within the step.
 
         Returns:
             Losses and logits, one scalar each, as means over the clips.
@@ -138,7 +138,7 @@ def train(
     Args:
         config: the stage's config.
         stage: the stage's name.
-        count: returns the FLOPs of a slot.
+        count: returns the FLOPs of a micro-batch.
         planned: returns the seconds that a step should take.
         freeze_encoder: train only the decoder; the pad is frozen with the encoder.
 
@@ -183,7 +183,7 @@ def train(
 
 
 class Forward:
-    """The training forward pass: draws a slot's mask and noise, and runs the VAE."""
+    """The training forward pass: draws a micro-batch's mask and noise, and runs the VAE."""
 
     def __init__(
         self, engine: Engine, backbone: Backbone, *, objective: ObjectiveConfig, seed: int
@@ -191,50 +191,57 @@ class Forward:
         self._engine, self._backbone = engine, backbone
         self._objective, self._seed = objective, seed
 
-    def __call__(self, batch: ClipBatch, *, graph: bool = True) -> SlotOutput:
-        """Reconstruct one slot. With ``graph=False``, no autograd graph is recorded."""
+    def __call__(self, batch: ClipBatch, *, graph: bool = True) -> MicroBatchOutput:
+        """Reconstruct one micro-batch. With ``graph=False``, no autograd graph is recorded."""
         inputs = self.draw(batch)
         with torch.set_grad_enabled(graph):
             return reconstruct(self._engine, inputs, self._objective, dtype=self._engine.dtype)
 
-    def draw(self, batch: ClipBatch) -> SlotInputs:
-        """Move a slot to the device, and draw its mask, posterior noise and LPIPS frames."""
+    def draw(self, batch: ClipBatch) -> MicroBatchInputs:
+        """Move a micro-batch to the device, and draw its mask, posterior noise and LPIPS frames."""
         positions = tuple(batch.positions.tolist())
-        draws = Draws(self._seed, positions, batch.draw.slot_position, batch.draw.step_position)
-        return draw_slot(batch.x.to(distributed.device()), self._backbone, self._objective, draws)
+        draws = Draws(
+            self._seed, positions, batch.draw.micro_batch_position, batch.draw.step_position
+        )
+        return draw_micro_batch(
+            batch.x.to(distributed.device()), self._backbone, self._objective, draws
+        )
 
 
 @dataclass(frozen=True)
 class Look:
-    """A slot's results from the first pass, which computes the adaptive GAN weight."""
+    """A micro-batch's results from the first pass, which computes the adaptive GAN weight."""
 
-    slot: SlotOutput | None
-    """The slot's forward pass, if the graph was kept."""
+    micro_batch: MicroBatchOutput | None
+    """The micro-batch's forward pass, if the graph was kept."""
     gradients: PixelGradients
 
 
 class StepSums:
-    """This process's running sums over the slots of a step."""
+    """This process's running sums over the micro-batches of a step."""
 
     def __init__(self) -> None:
         self.losses: dict[str, Tensor] = {}
-        """Losses weighted by each slot's share of the step, and counts of clips and pixels."""
+        """Losses weighted by each micro-batch's share of the step, and counts of clips and pixels."""
         self.squares: dict[str, Tensor] = {}
         """Squared norm of each weighted loss's gradient at the reconstructions."""
         self.moments: list[Tensor] = []
-        """Moments of the latents, and then the counts of any codes, slot by slot."""
+        """Moments of the latents, and then the counts of any codes, micro-batch by micro-batch."""
 
     def add(
         self,
-        slot: SlotOutput,
+        micro_batch: MicroBatchOutput,
         losses: Mapping[str, Tensor],
         gradients: PixelGradients,
         *,
         share: float,
     ) -> None:
-        """Add a slot that holds ``share`` of the step's clips."""
+        """Add a micro-batch that holds ``share`` of the step's clips."""
         counted = share > 0
-        counts = {"clips": counted * len(slot.x), "pixels": counted * slot.x[:, 0].numel()}
+        counts = {
+            "clips": counted * len(micro_batch.x),
+            "pixels": counted * micro_batch.x[:, 0].numel(),
+        }
         like = list(losses.values())[-1]
         parts = {name: share * loss for name, loss in losses.items()}
         parts |= {name: like.new_full((), count) for name, count in counts.items()}
@@ -242,9 +249,9 @@ class StepSums:
             self.losses[name] = self.losses.get(name, 0.0) + part
         for name, square in gradients.squares().items():
             self.squares[name] = self.squares.get(name, 0.0) + share**2 * square
-        moments = latent_moments(slot.posterior, slot.observed, kept=slot.kept)
-        if slot.codes is not None:
-            moments = torch.cat([moments, slot.codes.double()])
+        moments = latent_moments(micro_batch.posterior, micro_batch.observed, kept=micro_batch.kept)
+        if micro_batch.codes is not None:
+            moments = torch.cat([moments, micro_batch.codes.double()])
         self.moments.append(counted * moments)
 
 
@@ -258,12 +265,12 @@ class VAETrainer:
         config = config.with_teacher_loss(freeze_encoder=freeze_encoder)
         self.config, self.run = config, run
         opened = config.open(distributed.world_size())
-        team = config.sequence_parallel
-        self.slots = process_slots(config.data.slots, team=team)
-        self.teams = teams_of(team)[1]
+        sp_size = config.sequence_parallel
+        self.micro_batches = own_micro_batches(config.data.slots, sp_size=sp_size)
+        self.sp_groups = sp_group_and_count(sp_size)[1]
         self.data = opened.train
         self.quarantine = self.data.quarantine
-        say_idle(self.data.schedule, team=team)
+        say_idle(self.data.schedule, sp_size=sp_size)
         vae = build_vae(config)
         grids = (Grid.of(vae.backbone, (b.frames, b.height, b.width)) for b in config.data.buckets)
         self.tokens = [grid.groups * grid.height * grid.width for grid in grids]
@@ -276,7 +283,7 @@ class VAETrainer:
         if freeze_encoder:
             vae.freeze_encoder()
         vae = regularized(vae, config.objective.active_regularizers, seed=config.seed)
-        share_clips(vae.backbone, team=team)
+        share_clips(vae.backbone, sp_size=sp_size)
         self.objective = Objective(
             config.objective, head=vae.backbone.head, device=distributed.device()
         )
@@ -288,14 +295,17 @@ class VAETrainer:
             config.held_out,
             opened.held_out,
             objective=self.objective,
-            team=team,
+            sp_size=sp_size,
             seed=config.seed,
             workers=config.data.workers,
             baseline=None if opened.held_out is None else fit.baseline(run.folder),
             validation=config.validation,
         )
         self.generator = Engine(
-            vae, config=config.engine, optimizer=config.optimizer, accumulation=len(self.slots)
+            vae,
+            config=config.engine,
+            optimizer=config.optimizer,
+            accumulation=len(self.micro_batches),
         )
         say_attention(vae.backbone, dtype=self.generator.dtype)
         self.forward = Forward(
@@ -315,7 +325,7 @@ class VAETrainer:
             build_discriminator(self.config),
             config=self.config.discriminator_engine,
             optimizer=self.config.discriminator_optimizer,
-            accumulation=len(self.slots),
+            accumulation=len(self.micro_batches),
         )
         trainer = DiscriminatorTrainer(engine, self.config.objective)
         if self.config.init_run is not None and self.config.objective.weight_lecam:
@@ -324,10 +334,12 @@ class VAETrainer:
 
     def start(self, step: int, *, rollbacks: int) -> None:
         """Position the data at ``step``."""
-        self._batches = self.data.iterate(step, self.slots, rollbacks=rollbacks, teams=self.teams)
+        self._batches = self.data.iterate(
+            step, self.micro_batches, rollbacks=rollbacks, sp_groups=self.sp_groups
+        )
 
     def step(self, step: int) -> dict[str, Tensor] | None:
-        """Train both networks on this process's slots. All processes update, or none does.
+        """Train both networks on this process's micro-batches. All processes update, or none does.
 
         Returns:
             This process's share of each loss's mean over the step's clips; None if the step was
@@ -346,70 +358,75 @@ class VAETrainer:
         looks = self._look(batches, shares, step) if self._adapts(step) else [None] * len(batches)
         sums, taken = StepSums(), False
         for batch, share, look in zip(batches, shares, looks, strict=True):
-            # Each slot's backward pass ends before the next forward pass, so only one graph is in
+            # Each micro-batch's backward pass ends before the next forward pass, so only one graph is in
             # memory at a time.
-            slot = look.slot if look and look.slot else self._forward(batch)
-            gradients = look.gradients if look else self._pixel_gradients(slot, step)
-            weight = share * len(self.slots) * self.teams
-            loss, losses = self.objective.backward_loss(slot, gradients)
+            micro_batch = look.micro_batch if look and look.micro_batch else self._forward(batch)
+            gradients = look.gradients if look else self._pixel_gradients(micro_batch, step)
+            weight = share * len(self.micro_batches) * self.sp_groups
+            loss, losses = self.objective.backward_loss(micro_batch, gradients)
             self.generator.backward(weight * loss)
             if self.discriminator is not None and self._discriminator_learns(step):
-                losses |= self.discriminator.backward(slot.target, slot.recon, weight=weight)
-            sums.add(slot, losses, gradients, share=share)
-            self.work.add(self._work(slot, step))
-            # DeepSpeed counts the slots, and updates the weights after the last one.
+                losses |= self.discriminator.backward(
+                    micro_batch.target, micro_batch.recon, weight=weight
+                )
+            sums.add(micro_batch, losses, gradients, share=share)
+            self.work.add(self._work(micro_batch, step))
+            # DeepSpeed counts the micro-batches, and updates the weights after the last one.
             taken = step_all_or_none(self._rates(step), losses=sums.losses.values())
         return self._conclude(sums) if taken else None
 
-    def _forward(self, batch: ClipBatch, *, graph: bool = True) -> SlotOutput:
+    def _forward(self, batch: ClipBatch, *, graph: bool = True) -> MicroBatchOutput:
         with self.work.forward.measured():
             return self.forward(batch, graph=graph)
 
     def _look(self, batches: Sequence[ClipBatch], shares: Sequence[float], step: int) -> list[Look]:
-        """Compute every slot's pixel gradients with the adaptive GAN weight, before any backward.
+        """Compute every micro-batch's pixel gradients with the adaptive GAN weight, before any backward.
 
         The weight is shared by the whole step, so that it does not depend on how the batch is
-        split. It therefore needs the last layer's gradients from all slots on all processes. A
-        single slot keeps its graph. Several graphs would not fit in memory, so with several slots
+        split. It therefore needs the last layer's gradients from all micro-batches on all processes. A
+        single micro-batch keeps its graph. Several graphs would not fit in memory, so with several micro-batches
         the forward passes are repeated later.
         """
         alone = len(batches) == 1
         looks = []
         for batch in batches:
-            slot = self._forward(batch, graph=alone)
+            micro_batch = self._forward(batch, graph=alone)
             # Must follow directly: the adaptive weight uses the last layer's most recent input.
-            gradients = self._pixel_gradients(slot, step)
-            looks.append(Look(slot if alone else None, gradients))
+            gradients = self._pixel_gradients(micro_batch, step)
+            looks.append(Look(micro_batch if alone else None, gradients))
         parts = zip(shares, looks, strict=True)
         heads = [s * k.gradients.at_head for s, k in parts if k.gradients.at_head is not None]
         mine = torch.stack(heads).sum(0) / self.config.sequence_parallel
         scale = self.objective.scale(distributed.sum_(mine))
-        return [Look(look.slot, look.gradients.scaled(scale)) for look in looks]
+        return [Look(look.micro_batch, look.gradients.scaled(scale)) for look in looks]
 
-    def _pixel_gradients(self, slot: SlotOutput, step: int) -> PixelGradients:
-        """The pixel losses of a slot, and their gradients at the reconstruction."""
+    def _pixel_gradients(self, micro_batch: MicroBatchOutput, step: int) -> PixelGradients:
+        """The pixel losses of a micro-batch, and their gradients at the reconstruction."""
         network = None
         if self.discriminator is not None and self._gan_is_on(step):
             network = self.discriminator.network
-        return self.objective.slot_gradients(slot, network)
+        return self.objective.slot_gradients(micro_batch, network)
 
     def _conclude(self, sums: StepSums) -> dict[str, Tensor]:
         """After an update, record statistics, update LeCAM's averages and return the losses."""
-        team = self.config.sequence_parallel
-        losses, self._squares = once(sums.losses, team=team), once(sums.squares, team=team)
-        self._moments = torch.stack(sums.moments).sum(0) / team + (
+        sp_size = self.config.sequence_parallel
+        losses, self._squares = (
+            once(sums.losses, sp_size=sp_size),
+            once(sums.squares, sp_size=sp_size),
+        )
+        self._moments = torch.stack(sums.moments).sum(0) / sp_size + (
             0.0 if self._moments is None else self._moments
         )
         if self.discriminator is not None:
             self.discriminator.update_anchors(losses)
         return losses
 
-    def _work(self, slot: SlotOutput, step: int) -> SlotWork:
-        twice = self._adapts(step) and len(self.slots) > 1
-        batch, _, frames, height, width = slot.x.shape
-        return SlotWork(
+    def _work(self, micro_batch: MicroBatchOutput, step: int) -> MicroBatchWork:
+        twice = self._adapts(step) and len(self.micro_batches) > 1
+        batch, _, frames, height, width = micro_batch.x.shape
+        return MicroBatchWork(
             (batch, frames, height, width),
-            dropped=slot.dropped if isinstance(slot.dropped, int) else 0,
+            dropped=micro_batch.dropped if isinstance(micro_batch.dropped, int) else 0,
             gan=self._discriminator_learns(step),
             forward_passes=2 if twice else 1,
         )

@@ -17,7 +17,7 @@ from pvvae.data.held_out import HeldOutClips
 from pvvae.data.validation_clips import TEST, ValidationClips, ValidationSplit, clip_id, frames_of
 from pvvae.data.video.pixels import in_8_bits, to_pixels, to_uint8
 from pvvae.data.video.video import SAMPLE_FPS, Frames, write_video
-from pvvae.distributed.micro_batches import map_over_teams
+from pvvae.distributed.micro_batches import map_over_sp_groups
 from pvvae.engine import Engine
 from pvvae.files import write_array, write_json
 from pvvae.metrics.per_frame import to_unit
@@ -35,7 +35,7 @@ from pvvae.vae.held_out_scores import (
     position_errors,
     with_motion_explained,
 )
-from pvvae.vae.objective import Objective, SlotInputs, reconstruct
+from pvvae.vae.objective import MicroBatchInputs, Objective, reconstruct
 from pvvae.vae.plugins import Draws
 
 SHOWN = 4
@@ -84,7 +84,7 @@ class HeldOut:
         clips: HeldOutClips | None,
         *,
         objective: Objective,
-        team: int,
+        sp_size: int,
         seed: int,
         workers: int = 0,
         baseline: PredictiveVAE | None = None,
@@ -92,10 +92,10 @@ class HeldOut:
     ) -> None:
         """Read the clips with ``workers`` processes; a collective call.
 
-        ``clips=None`` turns validation off. ``team`` processes share each clip. A Gaussian pad's
+        ``clips=None`` turns validation off. ``sp_size`` processes share each clip. A Gaussian pad's
         noise depends only on ``seed`` and the clip's index, so it is the same in every validation.
         """
-        self.config, self.objective, self.team, self.seed = config, objective, team, seed
+        self.config, self.objective, self.sp_size, self.seed = config, objective, sp_size, seed
         self.baseline = None if baseline is None else baseline.to(distributed.device())
         self.clips: ValidationClips[Frames] | None = None
         self._split: ValidationSplit | None = None
@@ -112,7 +112,7 @@ class HeldOut:
             )
         if clips is not None:
             read = frames_of(clips, workers=workers)
-            self.clips = ValidationClips(read, count=len(clips), team=team)
+            self.clips = ValidationClips(read, count=len(clips), sp_size=sp_size)
             if validation is not None:
                 samples = map(clips.sample, self.clips.numbers)
                 self._split = ValidationSplit(
@@ -174,11 +174,11 @@ class HeldOut:
             by_frame[index] = {"psnr": psnrs, "flat": flat_frames(clip)}
             if step == 0:
                 pictures["start"] = pictures["reconstruction"]
-            if index < SHOWN and distributed.rank() % self.team == 0:
+            if index < SHOWN and distributed.rank() % self.sp_size == 0:
                 self._keep(pictures, folder / "clips", index)
             return row
 
-        rows = map_over_teams(count, look, team=self.team)
+        rows = map_over_sp_groups(count, look, sp_size=self.sp_size)
         means = {name: sum(row[name] for row in rows) / count for name in rows[0]}
         if (split := self._split) is not None:
             columns = {name: [row[name] for row in rows] for name in means}
@@ -187,11 +187,11 @@ class HeldOut:
         if means.get("repeated_mse"):
             means["prediction_ratio"] = means["prediction_mse"] / means["repeated_mse"]
         means = with_motion_explained(as_logged(means))
-        means |= latents.numbers(count, team=self.team)
-        each = map_over_teams(count, by_frame.__getitem__, team=self.team)
+        means |= latents.numbers(count, sp_size=self.sp_size)
+        each = map_over_sp_groups(count, by_frame.__getitem__, sp_size=self.sp_size)
         means |= _nontrivial(split.side(each, test=False) if split else each, folder, step=step)
         if self._plugins is not None:
-            own = map_over_teams(count, scored.__getitem__, team=self.team)
+            own = map_over_sp_groups(count, scored.__getitem__, sp_size=self.sp_size)
             means |= self._plugins.logged(split.side(own, test=False) if split else own, run=folder)
             if split is not None:
                 tested = self._plugins.logged(split.side(own, test=True), run=folder)
@@ -225,10 +225,12 @@ class HeldOut:
     ) -> tuple[dict[str, float], dict[str, Tensor], Posterior]:
         """Metrics, videos to show and posterior of one clip (1, C, T, H, W)."""
         groups = vae.backbone.latent_frames(x.shape[2])
-        whole = SlotInputs(x, groups, 0, None, None, draws=Draws.of(self.seed, 1, first=number))
-        slot = reconstruct(vae, whole, self.objective.config, dtype=x.dtype, transform=False)
-        recon, target = slot.recon.float(), x.float()
-        terms = {name: float(term) for name, term in self.objective.terms(slot).items()}
+        whole = MicroBatchInputs(
+            x, groups, 0, None, None, draws=Draws.of(self.seed, 1, first=number)
+        )
+        micro_batch = reconstruct(vae, whole, self.objective.config, dtype=x.dtype, transform=False)
+        recon, target = micro_batch.recon.float(), x.float()
+        terms = {name: float(term) for name, term in self.objective.terms(micro_batch).items()}
         # The console shows only the first few values, and PSNR must be among them.
         row: dict[str, float] = {k: v for k, v in terms.items() if k in ("mse", "diff", "lpips")}
         row["psnr"] = float(frame_psnr(_unit(recon), _unit(target)).mean())
@@ -247,7 +249,7 @@ class HeldOut:
             if self._shows_balls:
                 row |= position_errors(vae, x, seed=self.seed, number=number)
             pictures["prediction"] = predicted
-        return row, pictures, slot.posterior
+        return row, pictures, micro_batch.posterior
 
 
 def _nontrivial(rows: Sequence[dict[str, Tensor]], folder: Path, *, step: int) -> dict[str, float]:

@@ -1,8 +1,8 @@
 """GPU-hours of the paper's pipelines, saving by saving, with the kernels that Inductor emits.
 
 Nothing is timed: ``python -m tests.fake_gpu flash4 -s tests/fake_gpu/check_hours.py`` prints the
-plan's estimates. For compiling, each distinct block of one slot is scheduled by Inductor, and its
-kernels replace its operators in the plan's floors. That ratio is applied to all slots of the stage.
+plan's estimates. For compiling, each distinct block of one micro-batch is scheduled by Inductor, and its
+kernels replace its operators in the plan's floors. That ratio is applied to all micro-batches of the stage.
 """
 
 import copy
@@ -113,7 +113,7 @@ def before_and_after(block, method, given, monkeypatch):
 
 
 def compiled_shares(stage, monkeypatch):
-    """What is left of a slot's kernel time and of its launches, after compiling."""
+    """What is left of a micro-batch's kernel time and of its launches, after compiling."""
     rehearsal, bucket, calls = stage.rehearsals["none"](), stage.buckets[0], []
     drops = sorted(rehearsal.drops(bucket))
     hooks = [

@@ -263,7 +263,7 @@ def test_more_processes_than_clips(config: Path, told: Told) -> None:
 def test_processes_that_cannot_share_a_clip(config: Path, told: Told) -> None:
     line = told("train", config, "sequence_parallel=2", "--processes", 3)
     assert line == (
-        "sequence_parallel: 3 processes cannot be parted into teams of 2; "
+        "sequence_parallel: 3 processes cannot be divided into groups of 2; "
         "use 1 or 3, or a multiple of 2 processes"
     )
     line = told("train", config, "sequence_parallel=2", "--processes", 2)

@@ -28,7 +28,7 @@ def run(shards, tmp_path_factory, group):
 
 
 def test_items_are_what_latte_trains_and_validates_on(run):
-    demand = Demand(batch=3, slots=1, steps=1, seed=0, validated=2, team=1)
+    demand = Demand(batch=3, micro_batches=1, steps=1, seed=0, validated=2, sp_size=1)
     source, train = CachedLatents(run, demand), StoredLatents(run)
     (batch,) = source.iterate(0, [0])
     for row, index in enumerate(source.schedule.sample_ids(batch.positions)):

@@ -34,7 +34,7 @@ def project(tmp_path, monkeypatch, group):
 
 
 def demand(text=True):
-    return Demand(batch=6, slots=2, steps=5, seed=0, validated=0, team=1, text=text)
+    return Demand(batch=6, micro_batches=2, steps=5, seed=0, validated=0, sp_size=1, text=text)
 
 
 def source(kind):

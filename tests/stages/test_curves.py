@@ -47,7 +47,7 @@ SETTINGS = {
     "discriminator_engine.persistent_elements": 0,
     "loop": {"log_every": 1, "evaluate_every": STEPS, "checkpoint_every": STEPS},
 }
-"""Many steps, so small ones; several slots a process, of several shapes."""
+"""Many steps, so small ones; several micro-batches a process, of several shapes."""
 NAMES = ("mse", "diff", "lpips", "kl", "gan", "discriminator")
 
 

@@ -18,7 +18,7 @@ def test_stages_of_clips_and_of_latents_count_the_same_clips(whole):
         assert of["epochs"] == of["drawn"] / 8
     assert (facts["latte"]["drawn"], facts["latte"]["samples"]) == (20, 8)
     assert facts["latte"]["tokens"] == 20 * 5 * 2 * 2
-    # Ten slots, each of one clip with 5 groups or of two with 3.
+    # Ten micro-batches, each of one clip with 5 groups or of two with 3.
     pairs = facts["predictive"]["drawn"] - 10
     assert facts["predictive"]["tokens"] == ((10 - pairs) * 5 + pairs * 2 * 3) * 2 * 2
 

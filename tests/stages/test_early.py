@@ -53,10 +53,10 @@ def test_looking_changes_nothing_that_is_learned(watched, whole, shards, tmp_pat
 def test_processes_tell_one_another_of_no_sample_that_is_not_shown(
     whole, shards, tmp_path, monkeypatch
 ):
-    demand = Demand(batch=1, slots=1, steps=1, seed=0, validated=1, team=1)
+    demand = Demand(batch=1, micro_batches=1, steps=1, seed=0, validated=1, sp_size=1)
     latents = CachedLatents(whole / "extract_latents", demand)
     early = SampleFVDConfig(num=4, batch=2, shown=1, real=f"{shards}/train")
-    look = SampleFVD(early, latents, seed=0, team=1)
+    look = SampleFVD(early, latents, seed=0, sp_size=1)
     told, gather = [], distributed.gather_objects
 
     def noting(value):
@@ -82,13 +82,13 @@ def test_a_damaged_real_clip_is_left_out(watched, whole, shards, tmp_path, capsy
 def test_features_of_real_clips_that_another_run_has_left_are_used(
     watched, whole, shards, tmp_path
 ):
-    demand = Demand(batch=1, slots=1, steps=1, seed=0, validated=1, team=1)
+    demand = Demand(batch=1, micro_batches=1, steps=1, seed=0, validated=1, sp_size=1)
     latents = CachedLatents(whole / "extract_latents", demand)
     kept = tmp_path / "features"
 
     def floor() -> float:
         config = SampleFVDConfig(num=3, batch=2, real=f"{shards}/train", real_features=str(kept))
-        return SampleFVD(config, latents, seed=0, team=1).floor
+        return SampleFVD(config, latents, seed=0, sp_size=1).floor
 
     alone = held_out(watched)[0]["fvd_floor"]  # of a run that keeps none
     assert floor() == alone
@@ -117,7 +117,7 @@ def test_what_cannot_be_measured_is_refused(early, message, whole, shards, tmp_p
 
 
 def test_real_clips_are_from_anywhere_in_their_videos_if_that_is_asked_for(watched, whole, shards):
-    demand = Demand(batch=1, slots=1, steps=1, seed=0, validated=1, team=1)
+    demand = Demand(batch=1, micro_batches=1, steps=1, seed=0, validated=1, sp_size=1)
     latents = CachedLatents(whole / "extract_latents", demand)
     config = SampleFVDConfig(num=3, batch=2, real=f"{shards}/train", random_start=True)
-    assert SampleFVD(config, latents, seed=1, team=1).floor != held_out(watched)[0]["fvd_floor"]
+    assert SampleFVD(config, latents, seed=1, sp_size=1).floor != held_out(watched)[0]["fvd_floor"]

@@ -34,13 +34,13 @@ assert main([path, *overrides], check_first=True) == 0
 trained = loaded()
 
 from pvvae.workflows.plan import cost, flops
-from pvvae.training.monitoring.throughput import DEVICES, SlotWork
+from pvvae.training.monitoring.throughput import DEVICES, MicroBatchWork
 from stages import program
 
 import stages.decoder_finetune, stages.image_pretrain
 
 config = program.load(Path(path), overrides)[1]
-assert flops.slot_counter(config)(SlotWork((1, 5, 32, 32))) > 0
+assert flops.micro_batch_counter(config)(MicroBatchWork((1, 5, 32, 32))) > 0
 cost.planned_step(config)
 machines = cost.Machines(nodes=1, gpus=1, device=DEVICES["h800"], fraction=0.3)
 assert cost.training_cost(config, machines, freeze_encoder=False, with_memory=False).hours > 0

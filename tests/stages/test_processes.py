@@ -108,7 +108,7 @@ def test_a_frozen_encoder_too(runs):
 
 @pytest.mark.parametrize("name", NAMES)
 def test_one_process_sees_what_two_see(runs, name):
-    # The adaptive GAN weight too, whose norms are of gradients summed over both slots.
+    # The adaptive GAN weight too, whose norms are of gradients summed over both micro-batches.
     expected = curve(runs / "alone", name)
     assert curve(runs / "zero2sample", name) == pytest.approx(expected, rel=1e-5, abs=1e-6)
 

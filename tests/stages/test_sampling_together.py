@@ -1,4 +1,4 @@
-"""Several processes make the samples of one: each its own, or all of a team each of them."""
+"""Several processes make the samples of one: each its own, or all of a sequence-parallel group each of them."""
 
 from pathlib import Path
 
@@ -21,7 +21,7 @@ ONWARD = ["num=1", "sampler.steps=3", "frames=25", "known=2"]
 
 @pytest.fixture(scope="module")
 def runs(shards: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Samples by one process, then by two and by a team of two; and online training by two."""
+    """Samples by one process, then by two and by a sequence-parallel group of two; and online training by two."""
     folder = tmp_path_factory.mktemp("together")
     vae = vae_run(folder / "vae")
     latents = cache(shards, folder, vae)
@@ -37,12 +37,12 @@ def runs(shards: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     alone = ["-m", "tests.stages.worker", str(shards), str(folder)]
     run_group([*alone, " ".join(["many", "generate", *words, *MANY])], processes=1)
     run_stage("latte", shards, folder, f"run={folder}/learned", *learn)
-    team = "sequence_parallel=2"
+    sp_size = "sequence_parallel=2"
     jobs = [
         ["many_by_two", "generate", *words, *MANY],
-        ["many_by_team", "generate", *words, *MANY, team],
-        ["long_by_team", "generate", *words, *LONG, team],
-        ["onward_by_team", "generate", *words, *ONWARD, team],
+        ["many_by_team", "generate", *words, *MANY, sp_size],
+        ["long_by_team", "generate", *words, *LONG, sp_size],
+        ["onward_by_team", "generate", *words, *ONWARD, sp_size],
         ["learned_by_two", "latte", *learn, "engine.zero_stage=2"],
     ]
     worker = ["-m", "tests.stages.worker", str(shards), str(folder), *map(" ".join, jobs)]
@@ -61,9 +61,9 @@ def test_two_processes_make_the_samples_of_one(runs):
 
 
 @pytest.mark.parametrize("name", ["many", "long", "onward"])
-def test_a_team_makes_the_samples_of_one_process_within_rounding(name, runs):
-    one, team = clips(runs / name), clips(runs / f"{name}_by_team")
-    for a, b in zip(one, team, strict=True):
+def test_an_sp_group_makes_the_samples_of_one_process_within_rounding(name, runs):
+    one, sp_size = clips(runs / name), clips(runs / f"{name}_by_team")
+    for a, b in zip(one, sp_size, strict=True):
         assert a.std() > 0
         assert np.abs(a.astype(int) - b.astype(int)).max() <= 1  # a level of 256
 
@@ -98,7 +98,7 @@ def test_bfloat16_makes_nearly_the_same(runs, shards, tmp_path):
     assert 0 < apart.mean() < 0.1 * exact.std()
 
 
-def test_one_process_is_no_team(runs, shards, tmp_path):
+def test_one_process_is_no_sp_group(runs, shards, tmp_path):
     words = [f"latte={runs}/latte", f"vae={runs}/vae", "sequence_parallel=2"]
     with pytest.raises(ConfigError, match=r"^sequence_parallel: one process cannot be parted"):
         run_stage("generate", shards, tmp_path, *words)
@@ -112,7 +112,7 @@ def test_a_compiled_denoiser_makes_the_same_within_rounding(runs, shards, tmp_pa
         assert np.abs(a.astype(int) - b.astype(int)).max() <= 1
 
 
-def test_a_team_is_not_compiled(runs, shards, tmp_path):
+def test_an_sp_group_is_not_compiled(runs, shards, tmp_path):
     words = [f"latte={runs}/latte", f"vae={runs}/vae", "sequence_parallel=2", "compile=true"]
     with pytest.raises(ConfigError, match="compile: not possible with sequence_parallel"):
         run_stage("generate", shards, tmp_path, *words)

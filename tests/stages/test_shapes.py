@@ -45,7 +45,7 @@ def taken(clips: TrainingClips) -> Taken:
     samples = [clips.index.sample(i) for i in range(len(clips.index))]
     sources = {sample.key: sample.source for sample in samples}
     found: Taken = defaultdict(set)
-    for step in clips.iterate(0, range(clips.schedule.slots)):
+    for step in clips.iterate(0, range(clips.schedule.micro_batches)):
         for batch in step:
             height, width = batch.x.shape[3:]
             found[height, width].update(sources[key] for key in batch.keys)

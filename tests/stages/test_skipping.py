@@ -31,9 +31,11 @@ def spoiling(
 ) -> None:
     """Put NaN into the data of these steps, after ``rollbacks`` rollbacks or after any number."""
 
-    def iterate(self, start_step, slots, **kwargs):
+    def iterate(self, start_step, micro_batches, **kwargs):
         after = kwargs["rollbacks"]
-        for step, batches in enumerate(whole(self, start_step, slots, **kwargs), start_step):
+        for step, batches in enumerate(
+            whole(self, start_step, micro_batches, **kwargs), start_step
+        ):
             if step in steps and rollbacks in (None, after):
                 last = batches[-1]
                 batches[-1] = replace(last, x=torch.full_like(last.x, torch.nan))

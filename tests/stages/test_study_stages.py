@@ -22,7 +22,7 @@ from tests.tiny import CONFIGS
 
 pytestmark = pytest.mark.usefixtures("group")
 SIZE = {"frames": 17, "height": 32, "width": 32}
-DEMAND = Demand(batch=2, slots=1, steps=12, seed=0, validated=1, team=1)
+DEMAND = Demand(batch=2, micro_batches=1, steps=12, seed=0, validated=1, sp_size=1)
 
 
 def run_shared(stage, run, *words):

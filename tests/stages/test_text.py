@@ -28,9 +28,9 @@ from pvvae.files import write_json
 from pvvae.launch import python_module
 from pvvae.pretrained.text_encoder import TextConfig, TextEncoder
 from pvvae.run.folder import read_metrics
-from pvvae.training.monitoring.throughput import SlotWork
+from pvvae.training.monitoring.throughput import MicroBatchWork
 from pvvae.workflows.evaluate.generation_controls import Controls
-from pvvae.workflows.plan.flops import slot_counter
+from pvvae.workflows.plan.flops import micro_batch_counter
 from pvvae.workflows.plan.stage import stage_of
 from pvvae.workflows.report.runs.page import report_page
 from stages import program
@@ -309,7 +309,7 @@ def test_a_plan_counts_the_attention_to_text_and_the_encoder_without_a_download(
     def planned(*words):
         words = ("denoiser.depth=2", "denoiser.num_classes=0", *words)
         config = program.load(ROOT / "cnn/latte.yaml", words)[1]
-        flops = slot_counter(config)(SlotWork((1, 5, 16, 16)))
+        flops = micro_batch_counter(config)(MicroBatchWork((1, 5, 16, 16)))
         return flops, stage_of(config, freeze_encoder=False, processes=16).text_bytes
 
     (plain, nothing), (flops, held) = planned(), planned("text.model=google/flan-t5-xxl")

@@ -1,10 +1,10 @@
-"""The FLOP/s that a run logs are those of its slots."""
+"""The FLOP/s that a run logs are those of its micro-batches."""
 
 import pytest
 
 from pvvae.run.folder import read_metrics
-from pvvae.training.monitoring.throughput import SlotWork
-from pvvae.workflows.plan.flops import slot_counter
+from pvvae.training.monitoring.throughput import MicroBatchWork
+from pvvae.workflows.plan.flops import micro_batch_counter
 from tests.stages.short import run_stage
 
 pytestmark = pytest.mark.usefixtures("group")
@@ -18,17 +18,17 @@ def flops_per_step(run) -> list[float]:
     return [t["flops_per_second"] * t["seconds_per_step"] for t in times]
 
 
-def test_a_step_is_as_much_work_as_its_slots(shards, tmp_path):
+def test_a_step_is_as_much_work_as_its_micro_batches(shards, tmp_path):
     gan = ["objective.gan_start=2", "objective.discriminator_warmup=1"]
     config = run_stage(
         "predictive", shards, tmp_path, *NONE_DROPPED, ONE, *gan, "watch.peak_tflops=0.001"
     )
-    count = slot_counter(config)
-    slots, shape = config.data.slots, (2, 5, 32, 32)
-    assert slots > 1
-    plain = slots * count(SlotWork(shape))
-    judged = slots * count(SlotWork(shape, gan=True))
-    twice = slots * count(SlotWork(shape, gan=True, forward_passes=2))
+    count = micro_batch_counter(config)
+    micro_batches, shape = config.data.slots, (2, 5, 32, 32)
+    assert micro_batches > 1
+    plain = micro_batches * count(MicroBatchWork(shape))
+    judged = micro_batches * count(MicroBatchWork(shape, gan=True))
+    twice = micro_batches * count(MicroBatchWork(shape, gan=True, forward_passes=2))
     assert plain < judged < twice
     expected = [plain, judged, twice, twice, twice]
     assert flops_per_step(tmp_path / "predictive") == pytest.approx(expected, rel=1e-9)
@@ -45,12 +45,13 @@ def test_nothing_is_counted_where_no_peak_is_known(shards, tmp_path):
 
 def test_the_second_look_is_one_more_forward_pass(shards, tmp_path):
     config = run_stage("predictive", shards, tmp_path, *NONE_DROPPED, ONE, "steps=1")
-    count = slot_counter(config)
-    slot = SlotWork((1, 17, 32, 32), dropped=2)
-    again = count(slot._replace(forward_passes=2)) - count(slot)
+    count = micro_batch_counter(config)
+    micro_batch = MicroBatchWork((1, 17, 32, 32), dropped=2)
+    again = count(micro_batch._replace(forward_passes=2)) - count(micro_batch)
     assert (
         0.0
         < again
-        == count(slot._replace(forward_passes=3)) - count(slot._replace(forward_passes=2))
+        == count(micro_batch._replace(forward_passes=3))
+        - count(micro_batch._replace(forward_passes=2))
     )
-    assert count(slot) > count(slot._replace(dropped=4))
+    assert count(micro_batch) > count(micro_batch._replace(dropped=4))

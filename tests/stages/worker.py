@@ -78,8 +78,8 @@ def spoiling(steps: list[int]) -> Iterator[None]:
     whole = TrainingClips.iterate
     last = distributed.rank() == distributed.world_size() - 1
 
-    def iterate(self, start_step, slots, *, rollbacks=0, teams=1):
-        steps_on = whole(self, start_step, slots, rollbacks=rollbacks, teams=teams)
+    def iterate(self, start_step, micro_batches, *, rollbacks=0, sp_groups=1):
+        steps_on = whole(self, start_step, micro_batches, rollbacks=rollbacks, sp_groups=sp_groups)
         for step, batches in enumerate(steps_on, start_step):
             if last and step in steps and rollbacks == 0:
                 batches[-1] = replace(batches[-1], x=torch.full_like(batches[-1].x, torch.nan))

@@ -16,7 +16,6 @@ if TYPE_CHECKING:
     from pvvae.data.clips import DataConfig
     from pvvae.data.schedule import MoreData
     from pvvae.data.shards.index import ShardIndex
-    from pvvae.workflows.plan.compute import SlotFlops
     from pvvae.workflows.plan.stage import Stage
     from pvvae.workflows.report.data_set import PricedBucket
 
@@ -119,7 +118,7 @@ def _priced(path: Path) -> "tuple[DataConfig, list[PricedBucket], str]":
     """
     from pvvae.errors import ConfigError
     from pvvae.vae.config import VAETrainingConfig
-    from pvvae.workflows.plan.compute import slot_flops
+    from pvvae.workflows.plan.compute import micro_batch_flops
     from pvvae.workflows.plan.stage import stage_of
     from pvvae.workflows.report.data_set import PricedBucket
     from stages import decoder_finetune, program
@@ -129,19 +128,19 @@ def _priced(path: Path) -> "tuple[DataConfig, list[PricedBucket], str]":
         raise ConfigError(f"{path}: has no buckets of clips; name a config that trains a VAE")
     freeze = isinstance(config, decoder_finetune.Config)
     stage = stage_of(config, freeze_encoder=freeze, processes=config.sequence_parallel)
-    flops = [slot_flops(stage, bucket) for bucket in stage.buckets]
+    flops = [micro_batch_flops(stage, bucket) for bucket in stage.buckets]
     buckets = [
         PricedBucket(bucket, of.total) for bucket, of in zip(stage.buckets, flops, strict=True)
     ]
-    return config.data, buckets, _balance(stage, flops) if stage.slots > 1 else ""
+    return config.data, buckets, _balance(stage, flops) if stage.micro_batches > 1 else ""
 
 
-def _balance(stage: "Stage", flops: "list[SlotFlops]") -> str:
-    """How evenly FLOPs lie on as many processes as can share the slots whole."""
+def _balance(stage: "Stage", flops: "list[MicroBatchFlops]") -> str:
+    """How evenly FLOPs lie on as many processes as can share the micro-batches whole."""
     from pvvae.workflows.plan.compute import step_flops
     from pvvae.workflows.report.data_set import balance
 
-    processes = stage.slots * stage.team
+    processes = stage.micro_batches * stage.sp_size
     own, one_bucket = (
         step_flops(each, flops, processes=processes).most_over_mean(processes=processes)
         for each in (stage, replace(stage, bucket_per="step"))

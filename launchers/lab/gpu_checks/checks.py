@@ -254,7 +254,7 @@ TRAINING: tuple[GpuCheck, ...] = (
         asks="processes that share each clip give the losses of one",
         bound=EQUAL,
         source=TESTED,
-        on_gpu=(tests("stages/test_teams.py"),),
+        on_gpu=(tests("stages/test_sequence_parallel.py"),),
         on_cpu=((*tests("pvvae/engine/test_sequence_parallel.py"), "-k", "2of2"),),
         gpus=4,
     ),

@@ -86,9 +86,9 @@ def stage_steps(path: Path, overrides: Sequence[str], divisor: int) -> StageStep
     )
     torch.cuda.empty_cache()  # for the next trial
     return StageSteps(
-        batch=stage.buckets[0].batch * stage.slots,
+        batch=stage.buckets[0].batch * stage.micro_batches,
         seconds=seconds,
-        share=plan.worst(level).flops * stage.slots / seconds / rate,
+        share=plan.worst(level).flops * stage.micro_batches / seconds / rate,
         peak=found.peak,
         planned=plan.needed(plan.zero_stage, level),
     )
@@ -109,7 +109,7 @@ def smaller(config: object, divisor: int) -> VAETrainingConfig | DenoiserTrainin
 def _alone(path: Path) -> tuple[str, ...]:
     """Changes with which one process does what it does among those of the paper."""
     if path.stem == "latte":
-        return ("slots=1", "batch=4")  # 64 latents in 16 slots (configs/shared/latte.yaml)
+        return ("slots=1", "batch=4")  # 64 latents in 16 micro-batches (configs/shared/latte.yaml)
     return ("data.slots=1",)
 
 

@@ -32,7 +32,7 @@ from pvvae.data.latents.metadata import LatentScale, vae_of_latents
 from pvvae.data.latents.shards import LatentDataset, latent_subset
 from pvvae.data.loader import NOTHING, Note, OwnReads
 from pvvae.data.read_ahead import look_ahead
-from pvvae.data.schedule import Bucket, Schedule, SlotDraw
+from pvvae.data.schedule import Bucket, MicroBatchDraw, Schedule
 from pvvae.data.validation_clips import ValidationClips
 from pvvae.data.windows import Windows
 from pvvae.errors import ConfigError
@@ -61,14 +61,14 @@ class Demand:
     """The settings of a run that its source of latents needs."""
 
     batch: int
-    """Latents in one slot."""
-    slots: int
-    """Slots in one step."""
+    """Latents in one micro-batch."""
+    micro_batches: int
+    """Micro-batches in one step."""
     steps: int
     seed: int
     validated: int
     """Number of held-out latents to validate on, counted from the first."""
-    team: int
+    sp_size: int
     """Number of processes that share each of them (sequence parallelism)."""
     text: bool = False
     """Whether captions are needed."""
@@ -89,7 +89,7 @@ class SourceCaptions:
 
 @dataclass(frozen=True)
 class LatentBatch:
-    """Latents of one slot of one step, neither sampled nor normalised."""
+    """Latents of one micro-batch of one step, neither sampled nor normalised."""
 
     posterior: Posterior
     """(B, c, t, h, w), float32."""
@@ -98,7 +98,7 @@ class LatentBatch:
     labels: Tensor
     """(B,) int64 on the CPU; 0 if the data have no classes."""
     counted: bool = True
-    """Whether they count in the loss: see ``SlotDraw``."""
+    """Whether they count in the loss: see ``MicroBatchDraw``."""
     pixels: Tensor | None = None
     """The clips (B, 3, T, H, W), if they are encoded during training."""
     captions: Sequence[str] = ()
@@ -110,7 +110,7 @@ class LatentSource(ABC):
 
     scale: LatentScale
     schedule: Schedule
-    """Which latents a slot gets."""
+    """Which latents a micro-batch gets."""
     unique: int
     """Number of distinct training clips."""
     videos: int | None = None
@@ -142,12 +142,17 @@ class LatentSource(ABC):
 
     @abstractmethod
     def iterate(
-        self, start_step: int, slots: Sequence[int], *, rollbacks: int = 0, teams: int = 1
+        self,
+        start_step: int,
+        micro_batches: Sequence[int],
+        *,
+        rollbacks: int = 0,
+        sp_groups: int = 1,
     ) -> Iterator[LatentBatch]:
-        """Yield a batch for each of ``slots`` in order, for every step from ``start_step`` on.
+        """Yield a batch for each of ``micro_batches`` in order, for every step from ``start_step`` on.
 
-        The data order depends on ``rollbacks``. ``slots`` may also index batches that were
-        redistributed over ``teams``: see ``Schedule.draw``.
+        The data order depends on ``rollbacks``. ``micro_batches`` may also index batches that were
+        redistributed over ``sp_groups``: see ``Schedule.draw``.
         """
 
     @abstractmethod
@@ -194,7 +199,7 @@ class CachedLatents(LatentSource):
                     name=lambda i: str(held_out.path_of(i)),
                 ),
                 count=min(demand.validated, len(held_out)),
-                team=demand.team,
+                sp_size=demand.sp_size,
             )
         self.scale, self.unique = self._train, self._train.unique
         self._chosen: Sequence[int] = range(len(self._train))
@@ -220,7 +225,7 @@ class CachedLatents(LatentSource):
         )
         self.schedule = Schedule(
             (Bucket(frames=1, height=1, width=1, batch=demand.batch),),
-            slots=demand.slots,
+            micro_batches=demand.micro_batches,
             steps=demand.steps,
             num_samples=len(self._chosen),
             seed=demand.seed,
@@ -246,12 +251,17 @@ class CachedLatents(LatentSource):
         return stored.get("frame_stride", 1), stored.get("fps")
 
     def iterate(
-        self, start_step: int, slots: Sequence[int], *, rollbacks: int = 0, teams: int = 1
+        self,
+        start_step: int,
+        micro_batches: Sequence[int],
+        *,
+        rollbacks: int = 0,
+        sp_groups: int = 1,
     ) -> Iterator[LatentBatch]:
         draws = (
-            self.schedule.draw(step, slot, rollbacks=rollbacks, teams=teams)
+            self.schedule.draw(step, micro_batch, rollbacks=rollbacks, sp_groups=sp_groups)
             for step in range(start_step, self.schedule.steps)
-            for slot in slots
+            for micro_batch in micro_batches
         )
         is_tiny = distributed.device().type == "cpu" and prod(self._train.shape) < TINY
         with ExitStack() as stack:
@@ -267,14 +277,16 @@ class CachedLatents(LatentSource):
                 yield replace(batch, posterior=_on_device(batch.posterior))
 
     @contextmanager
-    def _reader(self) -> Iterator[Callable[[SlotDraw], Future[tuple[LatentBatch, list[Unusable]]]]]:
+    def _reader(
+        self,
+    ) -> Iterator[Callable[[MicroBatchDraw], Future[tuple[LatentBatch, list[Unusable]]]]]:
         """A watched thread that prefetches batches. Waiting for the disk releases the GIL."""
         reads = OwnReads(lambda i: str(self._train.path_of(i)))
         with reads.watched() as note, ThreadPoolExecutor(1, "latents") as thread:
             yield lambda draw: thread.submit(self._batch, draw, note)
 
-    def _batch(self, draw: SlotDraw, note: Note) -> tuple[LatentBatch, list[Unusable]]:
-        """A slot's latents, and the damaged shards for which substitutes were used."""
+    def _batch(self, draw: MicroBatchDraw, note: Note) -> tuple[LatentBatch, list[Unusable]]:
+        """A micro-batch's latents, and the damaged shards for which substitutes were used."""
         with _ORDER:
             ids = [self._chosen[i] for i in self.schedule.sample_ids(draw.positions).tolist()]
         places = zip(ids, draw.positions.tolist(), strict=True)

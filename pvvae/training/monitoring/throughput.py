@@ -238,8 +238,8 @@ def say_attention(network: Network, *, dtype: torch.dtype, key: str = "backbone"
         say(line)
 
 
-class SlotWork(NamedTuple):
-    """What decides the FLOPs of one slot."""
+class MicroBatchWork(NamedTuple):
+    """What decides the FLOPs of one micro-batch."""
 
     shape: tuple[int, int, int, int]
     """(B, T, H, W) of its clips; (B, t, h, w) of latents."""
@@ -248,11 +248,11 @@ class SlotWork(NamedTuple):
     gan: bool = False
     """Whether the discriminator is at work."""
     forward_passes: int = 1
-    """Forward passes: 2 if the slot is seen before its backward pass is due."""
+    """Forward passes: 2 if the micro-batch is seen before its backward pass is due."""
 
 
-CountFlops = Callable[[SlotWork], float]
-"""FLOPs of one slot."""
+CountFlops = Callable[[MicroBatchWork], float]
+"""FLOPs of one micro-batch."""
 
 
 class Work:
@@ -262,24 +262,24 @@ class Work:
         """Count with ``count``; if it is None, nothing is counted."""
         self._count = count
         self.forward = ForwardTime()
-        self._done: Counter[SlotWork] = Counter()
-        self._known: dict[SlotWork, float] = {}
+        self._done: Counter[MicroBatchWork] = Counter()
+        self._known: dict[MicroBatchWork, float] = {}
 
-    def add(self, slot: SlotWork) -> None:
-        """One slot has been worked on."""
+    def add(self, micro_batch: MicroBatchWork) -> None:
+        """One micro-batch has been worked on."""
         if self._count is not None:
-            self._done[slot] += 1
+            self._done[micro_batch] += 1
 
     def take(self) -> float:
         """FLOPs since the last call; 0 where nothing is counted."""
         done, self._done = self._done, Counter()
-        return sum(number * self._flops(slot) for slot, number in done.items())
+        return sum(number * self._flops(micro_batch) for micro_batch, number in done.items())
 
-    def _flops(self, slot: SlotWork) -> float:
-        if slot not in self._known:
+    def _flops(self, micro_batch: MicroBatchWork) -> float:
+        if micro_batch not in self._known:
             assert self._count is not None, "nothing is counted"
-            self._known[slot] = self._count(slot)
-        return self._known[slot]
+            self._known[micro_batch] = self._count(micro_batch)
+        return self._known[micro_batch]
 
 
 def peak_flops(peak_tflops: float | None) -> float | None:

@@ -45,8 +45,8 @@ def sent_bytes(stage: Stage, *, zero: int, processes: int) -> Sent:
         zero: stage of ZeRO of the first network, in place of the config's.
         processes: that share them.
     """
-    teams = processes // stage.team
-    passes = turns(stage.slots, teams)
+    sp_groups = processes // stage.sp_size
+    passes = turns(stage.micro_batches, sp_groups)
     others = (processes - 1) / processes
     backward = after = 0.0
     for number, (sizes, config) in enumerate(stage.engines.values()):
@@ -62,7 +62,7 @@ def sent_bytes(stage: Stage, *, zero: int, processes: int) -> Sent:
 
 def updated_bytes(stage: Stage, *, processes: int) -> int:
     """Bytes of its own memory that a process moves in a step to reduce gradients and update."""
-    passes, moved = turns(stage.slots, processes // stage.team), 0
+    passes, moved = turns(stage.micro_batches, processes // stage.sp_size), 0
     for sizes, config in stage.engines.values():
         shard = sizes.trainable // (processes if config.zero_stage else 1)
         moved += shard * (UPDATE + (0 if config.ema_decay is None else 3 * FP32))
@@ -77,7 +77,7 @@ def _elements(sizes: Sizes, zero: int, passes: int) -> tuple[int, int]:
     if zero == 0:
         return 2 * trained, 0  # an all-reduce
     if zero == 1:
-        return trained, trained  # gradients wait for the last slot
+        return trained, trained  # gradients wait for the last micro-batch
     if zero == 2:
         return passes * trained, trained
     return passes * (trained + 2 * (sizes.total - sizes.small)), 0
@@ -86,15 +86,15 @@ def _elements(sizes: Sizes, zero: int, passes: int) -> tuple[int, int]:
 # --- FLOPs of a stage's steps, as its schedule of buckets draws them.
 
 DRAWN_STEPS = 500
-"""Steps of the real schedule that means are taken over. Ours: 8,000 slots of 16, within 1%."""
+"""Steps of the real schedule that means are taken over. Ours: 8,000 micro-batches of 16, within 1%."""
 Phased = dict[str, Counter[Operator]]
 
 
 @dataclass(frozen=True)
-class SlotFlops:
-    """One slot with the GAN on; where a team shares it, one process's part.
+class MicroBatchFlops:
+    """One micro-batch with the GAN on; where a sequence-parallel group shares it, one process's part.
 
-    The floors of a slot have the same form, in seconds.
+    The floors of a micro-batch have the same form, in seconds.
     """
 
     phases: dict[str, float]
@@ -132,13 +132,13 @@ class StepFlops:
         return self.slowest_process * processes / self.all_processes
 
 
-def slot_flops(stage: Stage, bucket: Bucket) -> SlotFlops:
+def micro_batch_flops(stage: Stage, bucket: Bucket) -> MicroBatchFlops:
     """Measured on every number of dropped groups."""
     return _summed(stage, bucket, _rehearsed(stage, bucket), flops_in)
 
 
-def slot_work(stage: Stage, bucket: Bucket, limits: Limits) -> tuple[SlotFlops, ...]:
-    """A slot's FLOPs, and the least seconds that its kernels and their launches take."""
+def micro_batch_work(stage: Stage, bucket: Bucket, limits: Limits) -> tuple[MicroBatchFlops, ...]:
+    """A micro-batch's FLOPs, and the least seconds that its kernels and their launches take."""
     rehearsed = _rehearsed(stage, bucket)
     counts: list[Callable[[Counter[Operator]], float]] = [
         flops_in,
@@ -167,7 +167,7 @@ def _summed(
     bucket: Bucket,
     rehearsed: tuple[list[Phased], Phased | None],
     count: Callable[[Counter[Operator]], float],
-) -> SlotFlops:
+) -> MicroBatchFlops:
     drops, (measured, plain) = stage.rehearsal.drops(bucket), rehearsed
     first, *others = ({name: count(of) for name, of in each.items()} for each in measured)
     gan = 0 if plain is None else first["discriminator"] + first["losses"] - count(plain["losses"])
@@ -176,7 +176,7 @@ def _summed(
     found = [first, *(each | judged for each in others)]
     phases = {name: sum(found[k][name] for k in drops) / len(drops) for name in first}
     total = sum(phases.values())
-    return SlotFlops(
+    return MicroBatchFlops(
         phases,
         by_dropped=tuple(float(sum(each.values())) for each in found),
         forward=tuple(float(each["forward"]) for each in found),
@@ -195,7 +195,7 @@ def schedule_of(stage: Stage) -> Schedule:
     """The first steps that the stage's own schedule draws."""
     return Schedule(
         stage.buckets,
-        slots=stage.slots,
+        micro_batches=stage.micro_batches,
         steps=min(stage.steps, DRAWN_STEPS),
         num_samples=1,  # which clips does not matter here
         seed=stage.seed,
@@ -207,30 +207,30 @@ def schedule_of(stage: Stage) -> Schedule:
 
 def step_flops(
     stage: Stage,
-    slots: list[SlotFlops],
+    micro_batches: list[MicroBatchFlops],
     *,
     processes: int,
-    floors: Sequence[Sequence[SlotFlops]] | None = None,
+    floors: Sequence[Sequence[MicroBatchFlops]] | None = None,
 ) -> StepFlops:
     """Means over the steps of :func:`schedule_of`; ``floors`` has both of each bucket."""
     schedule = schedule_of(stage)
     part = stage.gan_steps / stage.steps
-    teams = processes // stage.team
-    batches = turns(stage.slots, teams) * teams
+    sp_groups = processes // stage.sp_size
+    batches = turns(stage.micro_batches, sp_groups) * sp_groups
     work, pixels, loading, kernels, launches = np.zeros((5, schedule.steps, batches))
     # A look at all batches before the first backward pass.
-    twice = stage.adaptive and batches > teams
+    twice = stage.adaptive and batches > sp_groups
 
-    def whole(of: SlotFlops, k: int) -> float:
+    def whole(of: MicroBatchFlops, k: int) -> float:
         once = of.by_dropped[k] - (1.0 - part) * (of.total - of.without_gan)
         return once + (part * of.forward[k] if twice else 0.0)
 
     for at in np.ndindex(work.shape):
-        draw = schedule.draw(*at, teams=teams)
+        draw = schedule.draw(*at, sp_groups=sp_groups)
         which, clips = schedule.buckets.index(draw.bucket), len(draw.positions)
-        most = len(slots[which].by_dropped) - 1
+        most = len(micro_batches[which].by_dropped) - 1
         k = min(stage.skipped(draw), most) if most and stage.skipped else 0
-        work[at] = whole(slots[which], k) * clips / draw.bucket.batch
+        work[at] = whole(micro_batches[which], k) * clips / draw.bucket.batch
         pixels[at] = clips * (stage.clip_pixels or draw.bucket.pixels)
         seconds = stage.clip_seconds.get(draw.bucket)
         loading[at] = pixels[at] / PIXELS_A_SECOND if seconds is None else clips * seconds
@@ -239,11 +239,11 @@ def step_flops(
             launches[at] = whole(floors[which][1], k)  # as many for few clips as for all
 
     def slowest(of: NDArray[np.float64]) -> float:
-        shares = [of[:, mine::teams].sum(axis=1) for mine in range(teams)]
+        shares = [of[:, mine::sp_groups].sum(axis=1) for mine in range(sp_groups)]
         return float(np.max(shares, axis=0).mean())
 
     return StepFlops(
-        float(work.sum(axis=1).mean()) * stage.team,
+        float(work.sum(axis=1).mean()) * stage.sp_size,
         slowest(work),
         float(pixels.sum(axis=1).mean()),
         loading=float(loading.sum(axis=1).mean()),
@@ -269,8 +269,8 @@ def total_flops(config: Training, *, freeze_encoder: bool, count_optimizer: bool
     Raises:
         ConfigError: for shapes that do not fit the network.
     """
-    team = config.sequence_parallel
-    stage = stage_of(config, freeze_encoder=freeze_encoder, processes=team)
-    slots = [slot_flops(stage, bucket) for bucket in stage.buckets]
-    networks = stage.steps * step_flops(stage, slots, processes=team).all_processes
+    sp_size = config.sequence_parallel
+    stage = stage_of(config, freeze_encoder=freeze_encoder, processes=sp_size)
+    micro_batches = [micro_batch_flops(stage, bucket) for bucket in stage.buckets]
+    networks = stage.steps * step_flops(stage, micro_batches, processes=sp_size).all_processes
     return networks + (optimizer_flops(stage) if count_optimizer else 0.0)

@@ -229,17 +229,17 @@ def _made(description: Any) -> Any:
 # --- Counting FLOPs and bytes of one batch on the meta device, phase by phase.
 
 Phases = Callable[[], Iterator[str]]
-"""Does the work of one slot, and names each phase after it is done."""
+"""Does the work of one micro-batch, and names each phase after it is done."""
 
 
 @dataclass(frozen=True)
 class MemoryPlan:
-    """What a slot needs: bytes on top of what the engines hold all the time, and FLOPs."""
+    """What a micro-batch needs: bytes on top of what the engines hold all the time, and FLOPs."""
 
     saved: int
     """Bytes of activations, when the forward pass of the trained network ends."""
     peak: int
-    """Most bytes of all tensors alive at once, saved or passing, at any moment of the slot."""
+    """Most bytes of all tensors alive at once, saved or passing, at any moment of the micro-batch."""
     flops: int
     """Operations of all phases together."""
 
@@ -264,7 +264,7 @@ def operators_of(phases: Phases) -> dict[str, Counter[Operator]]:
 
 
 def memory_of(phases: Phases, networks: list[nn.Module]) -> MemoryPlan:
-    """Bytes of a slot; gradients of weights are let go as they come, being the engine's."""
+    """Bytes of a micro-batch; gradients of weights are let go as they come, being the engine's."""
     tensors = [t for network in networks for t in (*network.parameters(), *network.buffers())]
     saved = SavedActivations(tensors)
     trained = [t for t in tensors if t.requires_grad]

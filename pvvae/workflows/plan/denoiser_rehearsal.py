@@ -1,4 +1,4 @@
-"""One slot of denoiser training on the meta device."""
+"""One micro-batch of denoiser training on the meta device."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -51,8 +51,8 @@ class DenoiserRehearsal:
         with META:
             denoiser = config.denoiser.build()
             trained = with_terms(denoiser, config.loss, seed=config.seed)
-        check_sharing(denoiser, team=config.sequence_parallel)
-        share_clips(denoiser, team=config.sequence_parallel, absent=True)
+        check_sharing(denoiser, sp_size=config.sequence_parallel)
+        share_clips(denoiser, sp_size=config.sequence_parallel, absent=True)
         rehearse_recomputing(denoiser, config.engine)
         return cls(config, cast_parameters(trained, dtype_of(config.engine)), encoder)
 
@@ -72,7 +72,7 @@ class DenoiserRehearsal:
         return range(1)
 
     def phases(self, bucket: Bucket, *, dropped: int = 0, gan: bool = True) -> Iterator[str]:
-        """Work of one slot; a bucket's frames, height and width are those of the latent."""
+        """Work of one micro-batch; a bucket's frames, height and width are those of the latent."""
         if self.encoder is not None:
             self._encode(self.encoder, bucket.batch)
             yield ENCODING

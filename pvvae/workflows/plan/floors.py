@@ -1,4 +1,4 @@
-"""Lower bounds on a slot's time that FLOPs do not show: bytes moved, and operators launched."""
+"""Lower bounds on a micro-batch's time that FLOPs do not show: bytes moved, and operators launched."""
 
 from collections import Counter
 from collections.abc import Iterator

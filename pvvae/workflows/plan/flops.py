@@ -8,31 +8,33 @@ from typing import TYPE_CHECKING
 
 from pvvae.data.schedule import Bucket
 from pvvae.training.monitoring.alerts import Planned
-from pvvae.training.monitoring.throughput import CountFlops, SlotWork
+from pvvae.training.monitoring.throughput import CountFlops, MicroBatchWork
 from pvvae.workflows.plan.training_configs import Training
 
 if TYPE_CHECKING:
     from pvvae.workflows.plan.stage import Rehearsal
 
 
-def slot_counter(config: Training, *, freeze_encoder: bool = False) -> CountFlops:
-    """Count as ``pvvae plan`` does: the slot's work on tensors without memory.
+def micro_batch_counter(config: Training, *, freeze_encoder: bool = False) -> CountFlops:
+    """Count as ``pvvae plan`` does: the micro-batch's work on tensors without memory.
 
     The networks are built (without weights) at the first count, so without a count they
     cost nothing.
     """
     built: list[Rehearsal] = []
 
-    def count(slot: SlotWork) -> float:
+    def count(micro_batch: MicroBatchWork) -> float:
         from pvvae.workflows.plan.counting import flops_of
         from pvvae.workflows.plan.stage import rehearsal_of
 
         if not built:
             built.append(rehearsal_of(config, freeze_encoder=freeze_encoder))
-        batch, frames, height, width = slot.shape
+        batch, frames, height, width = micro_batch.shape
         bucket = Bucket(frames=frames, height=height, width=width, batch=batch)
-        phases = flops_of(lambda: built[0].phases(bucket, dropped=slot.dropped, gan=slot.gan))
-        return sum(phases.values()) + (slot.forward_passes - 1) * phases["forward"]
+        phases = flops_of(
+            lambda: built[0].phases(bucket, dropped=micro_batch.dropped, gan=micro_batch.gan)
+        )
+        return sum(phases.values()) + (micro_batch.forward_passes - 1) * phases["forward"]
 
     return count
 

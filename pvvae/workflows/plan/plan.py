@@ -6,17 +6,17 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from pvvae.data.schedule import Bucket
-from pvvae.data.usage import enough_teams
+from pvvae.data.usage import enough_sp_groups
 from pvvae.engine import Recomputed
 from pvvae.training.monitoring.throughput import Device, usable
 from pvvae.workflows.plan import ENCODING
 from pvvae.workflows.plan.compute import (
+    MicroBatchFlops,
     Sent,
-    SlotFlops,
     StepFlops,
+    micro_batch_work,
     schedule_of,
     sent_bytes,
-    slot_work,
     step_flops,
     updated_bytes,
 )
@@ -30,9 +30,9 @@ from pvvae.workflows.plan.states import FP32, Sizes, States, states
 
 
 class BatchBytes:
-    """Most bytes that a slot holds at once, by its number of clips, measured for as few as will do.
+    """Most bytes that a micro-batch holds at once, by its number of clips, measured for as few as will do.
 
-    At each moment of a slot its bytes are a straight line over the clips, so the most of them is a
+    At each moment of a micro-batch its bytes are a straight line over the clips, so the most of them is a
     curve that only bends upwards. It lies on or above every line through two neighbours, and three
     points on one line have nothing but that line between them. One clip alone may need less, being
     spared copies.
@@ -44,7 +44,7 @@ class BatchBytes:
         self._known: dict[int, int] = {}
 
     def of(self, clips: int) -> int:
-        """Bytes of a slot with ``clips`` clips."""
+        """Bytes of a micro-batch with ``clips`` clips."""
         if clips not in self._known:
             found = self._between(clips)
             self._known[clips] = self._measure(clips) if found is None else found
@@ -150,7 +150,7 @@ class LevelPlan:
     """One bucket at one level of activation checkpointing, ``dropped = 0`` and the GAN on."""
 
     flops: float
-    """FLOPs of a slot."""
+    """FLOPs of a micro-batch."""
     memory: MemoryPlan
     largest_batch: dict[int, int]
     """Clips that fit, by ZeRO stage; 0 where not even one does."""
@@ -161,7 +161,7 @@ class BucketPlan:
     """One bucket on one GPU."""
 
     bucket: Bucket
-    flops: SlotFlops
+    flops: MicroBatchFlops
     """FLOPs at the config's level of activation checkpointing."""
     levels: dict[Recomputed, LevelPlan]
 
@@ -172,9 +172,9 @@ class Plan:
 
     machines: Machines
     steps: int
-    slots: int
-    team: int
-    """Processes that share each slot: FLOPs and memory of a bucket are those of one of them."""
+    micro_batches: int
+    sp_size: int
+    """Processes that share each micro-batch: FLOPs and memory of a bucket are those of one of them."""
     zero_stage: int
     """ZeRO stage of the config."""
     level: Recomputed
@@ -312,7 +312,7 @@ def make_plan(stage: Stage, machines: Machines, *, measured: float | None = None
         for zero, engines in by_zero.items()
     }
     rehearsals = {level: make() for level, make in stage.rehearsals.items()}
-    works = [slot_work(stage, bucket, machines.limits) for bucket in stage.buckets]
+    works = [micro_batch_work(stage, bucket, machines.limits) for bucket in stage.buckets]
     buckets = tuple(
         BucketPlan(
             bucket=bucket,
@@ -332,8 +332,8 @@ def make_plan(stage: Stage, machines: Machines, *, measured: float | None = None
     return Plan(
         machines=machines,
         steps=stage.steps,
-        slots=stage.slots,
-        team=stage.team,
+        micro_batches=stage.micro_batches,
+        sp_size=stage.sp_size,
         zero_stage=main.zero_stage,
         level=main.activation_checkpointing,
         networks=networks | ({} if stage.helper is None else {stage.helper_name: stage.helper}),
@@ -343,7 +343,8 @@ def make_plan(stage: Stage, machines: Machines, *, measured: float | None = None
         buckets=buckets,
         step=step,
         measured=measured,
-        enough=stage.team * enough_teams(schedule_of(stage), machines.processes // stage.team),
+        enough=stage.sp_size
+        * enough_sp_groups(schedule_of(stage), machines.processes // stage.sp_size),
         checkpoint_bytes=checkpoint_bytes(stage),
         checkpoints=kept_checkpoints(stage),
         checkpoint_every=stage.loop.checkpoint_every,

@@ -11,7 +11,7 @@ from torch import nn
 
 from arch.interface import Backbone, Network, frozen_in
 from arch.registry import file_name
-from pvvae.data.schedule import Bucket, BucketPer, SlotDraw
+from pvvae.data.schedule import Bucket, BucketPer, MicroBatchDraw
 from pvvae.data.usage import crops_planes
 from pvvae.engine import LEVELS, EngineConfig, Recomputed
 from pvvae.engine.settings import OptimizerConfig
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 class Rehearsal(Protocol):
-    """Networks without weights, and the work of one slot."""
+    """Networks without weights, and the work of one micro-batch."""
 
     @property
     def networks(self) -> list[nn.Module]:
@@ -38,7 +38,7 @@ class Rehearsal(Protocol):
         """Numbers of dropped groups, all equally likely."""
 
     def phases(self, bucket: Bucket, *, dropped: int = 0, gan: bool = True) -> Iterator[str]:
-        """The phases of one slot's work, which a plan runs without data."""
+        """The phases of one micro-batch's work, which a plan runs without data."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -46,14 +46,14 @@ class Stage:
     """A stage as a plan sees it."""
 
     rehearsal: Rehearsal
-    """The work of a slot, as the stage is configured."""
+    """The work of a micro-batch, as the stage is configured."""
     rehearsals: dict[Recomputed, Callable[[], Rehearsal]]
-    """The work of a slot at every level of activation checkpointing that the main network has."""
+    """The work of a micro-batch at every level of activation checkpointing that the main network has."""
     buckets: tuple[Bucket, ...]
     image_ratio: float
-    slots: int
-    team: int
-    """Processes that share each slot: its FLOPs and bytes here are those of one of them."""
+    micro_batches: int
+    sp_size: int
+    """Processes that share each micro-batch: its FLOPs and bytes here are those of one of them."""
     steps: int
     seed: int
     engines: dict[str, tuple[Sizes, EngineConfig]]
@@ -63,15 +63,15 @@ class Stage:
     gan_steps: int
     """Steps with the discriminator."""
     adaptive: bool
-    """Whether the GAN's weight comes from gradients of the whole step: a process with several slots
+    """Whether the GAN's weight comes from gradients of the whole step: a process with several micro-batches
     then passes through the VAE twice."""
     loop: LoopConfig
-    skipped: Callable[[SlotDraw], int] | None = None
+    skipped: Callable[[MicroBatchDraw], int] | None = None
     """Groups that the encoder skips in a batch; latents drop none."""
     bucket_per: BucketPer = "slot"
-    """Whether slots or steps draw a bucket, as in ``DataConfig``; latents have one shape."""
+    """Whether micro-batches or steps draw a bucket, as in ``DataConfig``; latents have one shape."""
     mixed: bool = True
-    """Whether clips of several slots may share a batch: see ``Schedule``."""
+    """Whether clips of several micro-batches may share a batch: see ``Schedule``."""
     readers: int = 0
     """Processes that decode clips for each GPU; 0 where latents are read."""
     helper_name: str = "lpips"
@@ -128,13 +128,13 @@ def stage_of(
 def usual_machines(config: object) -> tuple[int, int]:
     """Nodes, and GPUs of each, for a plan where neither was chosen.
 
-    The paper's 16 GPUs as 2 x 8, or as many of one node as can share the config's slots evenly.
+    The paper's 16 GPUs as 2 x 8, or as many of one node as can share the config's micro-batches evenly.
     """
     if is_training(config):
-        team = config.sequence_parallel
-        slots = config.data.slots if isinstance(config, VAETrainingConfig) else config.slots
+        sp_size = config.sequence_parallel
+        micro_batches = config.data.slots if isinstance(config, VAETrainingConfig) else config.slots
         for nodes, gpus in ((2, 8), (1, 8), (1, 4), (1, 2), (1, 1)):
-            if nodes * gpus % team == 0 and slots * team % (nodes * gpus) == 0:
+            if nodes * gpus % sp_size == 0 and micro_batches * sp_size % (nodes * gpus) == 0:
                 return nodes, gpus
     return 2, 8
 
@@ -184,8 +184,8 @@ def _vae_stage(config: VAETrainingConfig, stored: StoredClips, *, freeze_encoder
         rehearsals=_levels(config, rehearsal.vae, freeze_encoder=freeze_encoder),
         buckets=config.data.buckets,
         image_ratio=config.data.image_ratio,
-        slots=config.data.slots,
-        team=config.sequence_parallel,
+        micro_batches=config.data.slots,
+        sp_size=config.sequence_parallel,
         steps=config.steps,
         seed=config.seed,
         engines=engines,
@@ -219,8 +219,8 @@ def _denoiser_stage(
         rehearsals=_levels(config, rehearsal.denoiser, freeze_encoder=False, encoder=encoder),
         buckets=(latent_bucket(config, encoder=encoder, grid=grid),),
         image_ratio=0.0,
-        slots=config.slots,
-        team=config.sequence_parallel,
+        micro_batches=config.slots,
+        sp_size=config.sequence_parallel,
         steps=config.steps,
         seed=config.seed,
         engines={

@@ -33,7 +33,7 @@ What this rests on
             losses, on tensors without memory: forward, and backward as it runs, not as a multiple.
             Two for a multiplication and an addition; norms and activation functions count nothing.
   Dropping  FLOPs are means over the numbers of dropped groups, memory is that of dropping none.
-  Memory    All tensors alive at the worst moment of a slot, with the GAN if there is one, attention
+  Memory    All tensors alive at the worst moment of a micro-batch, with the GAN if there is one, attention
             in fused kernels; what lasts, and what is saved for or passes in the backward pass.
             {reserved:.0%} of {memory:.0f} GB is left to CUDA, NCCL, workspaces
             and fragments (ours). ZeRO as in DeepSpeed 0.19.8, which does not run bf16 at stage 0.
@@ -67,7 +67,8 @@ def text(plan: Plan, *, title: str, own_fraction: bool) -> str:
 
 def data(plan: Plan) -> dict[str, Any]:
     """The plan as plain data: bytes, FLOPs, seconds, hours."""
-    plain = dataclasses.asdict(plan)
+    released = {"micro_batches": "slots", "sp_size": "team"}  # programs read these keys
+    plain = {released.get(key, key): value for key, value in dataclasses.asdict(plan).items()}
     plain |= {
         "needed_bytes": {
             level: {zero: plan.needed(zero, level) for zero in ZERO_STAGES}
@@ -85,8 +86,8 @@ def data(plan: Plan) -> dict[str, Any]:
 def _head(plan: Plan, title: str) -> str:
     machines = plan.machines
     where = f"{machines.nodes} x {machines.gpus} {machines.device.name}"
-    shared = f", {plan.team} GPUs to a slot" if plan.team > 1 else ""
-    return f"{title}: {plan.steps:,} steps of {plan.slots} slots on {where}{shared}"
+    shared = f", {plan.sp_size} GPUs to a micro-batch" if plan.sp_size > 1 else ""
+    return f"{title}: {plan.steps:,} steps of {plan.micro_batches} micro-batches on {where}{shared}"
 
 
 def _networks(plan: Plan) -> str:
@@ -104,7 +105,7 @@ def _flops(plan: Plan) -> str:
         rows.append([shape(each.bucket), *(_tera(cell) for cell in cells)])
     step = plan.step.all_processes
     rows.append(["a step, mean", *[""] * len(names), _tera(step)])
-    head = "TFLOP of a slot" if plan.team == 1 else f"TFLOP, 1 of {plan.team}"
+    head = "TFLOP of a micro-batch" if plan.sp_size == 1 else f"TFLOP, 1 of {plan.sp_size}"
     return columns([head, *names, "all"], rows)
 
 
@@ -298,9 +299,11 @@ def _steps(found: DryRun) -> str:
     rows = [
         [
             f"step {number}",
-            *(f"{each:,}" for each in (step.slots, step.clips, step.pixels)),
-            *(f"{each:,}" for each in (step.slots_here, step.clips_here)),
+            *(f"{each:,}" for each in (step.micro_batches, step.clips, step.pixels)),
+            *(f"{each:,}" for each in (step.micro_batches_here, step.clips_here)),
         ]
         for number, step in enumerate(found.steps)
     ]
-    return columns(["Batch", "slots", "clips", "pixels", "slots here", "clips here"], rows)
+    return columns(
+        ["Batch", "micro-batches", "clips", "pixels", "micro-batches here", "clips here"], rows
+    )

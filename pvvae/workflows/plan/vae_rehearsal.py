@@ -1,4 +1,4 @@
-"""One slot of VAE training on the meta device: every operator, no memory."""
+"""One micro-batch of VAE training on the meta device: every operator, no memory."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -6,13 +6,13 @@ from dataclasses import dataclass, replace
 import torch
 from torch import Tensor, nn
 
-from pvvae.data.schedule import Bucket, SlotDraw
+from pvvae.data.schedule import Bucket, MicroBatchDraw
 from pvvae.engine import EngineConfig, recompute, share_clips
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
 from pvvae.vae.config import VAETrainingConfig
 from pvvae.vae.losses import discriminator_loss
-from pvvae.vae.objective import Objective, draw_mask, draw_slot, reconstruct
+from pvvae.vae.objective import Objective, draw_mask, draw_micro_batch, reconstruct
 from pvvae.vae.plugins import Draws, Grid
 from pvvae.vae.regularized import regularized
 from pvvae.workflows.plan.counting import FusedAttention, cast_parameters
@@ -49,7 +49,7 @@ class VAERehearsal:
             vae.freeze_encoder()
         with META:
             vae = regularized(vae, config.objective.active_regularizers, seed=config.seed)
-        share_clips(vae.backbone, team=config.sequence_parallel, absent=True)
+        share_clips(vae.backbone, sp_size=config.sequence_parallel, absent=True)
         rehearse_recomputing(vae, config.engine)
         objective = Objective(config.objective, head=vae.backbone.head, device=META)
         return cls(config, cast_parameters(vae, dtype_of(config.engine)), discriminator, objective)
@@ -69,12 +69,12 @@ class VAERehearsal:
         """Numbers of dropped groups that change the work; all entries are equally likely."""
         return self.config.objective.active_masking.skipped_groups(self._grid(bucket))
 
-    def skipped(self, draw: SlotDraw) -> int:
+    def skipped(self, draw: MicroBatchDraw) -> int:
         """Groups that the encoder skips in this batch of the real run."""
         return skipped_in(self.config, draw, self._grid(draw.bucket))
 
     def phases(self, bucket: Bucket, *, dropped: int = 0, gan: bool = True) -> Iterator[str]:
-        """Work of one slot: forward, losses, backward; with ``gan`` that of the discriminator."""
+        """Work of one micro-batch: forward, losses, backward; with ``gan`` that of the discriminator."""
         try:
             yield from self._phases(bucket, dropped, self.discriminator if gan else None)
         except ConfigError:
@@ -87,17 +87,19 @@ class VAERehearsal:
     ) -> Iterator[str]:
         config = self.config.objective
         x = torch.empty(bucket.batch, 3, bucket.frames, bucket.height, bucket.width, device=META)
-        inputs = draw_slot(x, self.vae.backbone, config, Draws.of(self.config.seed, bucket.batch))
+        inputs = draw_micro_batch(
+            x, self.vae.backbone, config, Draws.of(self.config.seed, bucket.batch)
+        )
         if dropped or isinstance(inputs.dropped, int):
             inputs = replace(inputs, dropped=dropped)
-        slot = reconstruct(self.vae, inputs, config, dtype=dtype_of(self.config.engine))
+        micro_batch = reconstruct(self.vae, inputs, config, dtype=dtype_of(self.config.engine))
         yield "forward"
-        gradients = self.objective.slot_gradients(slot, discriminator)
+        gradients = self.objective.slot_gradients(micro_batch, discriminator)
         yield "losses"
-        self.objective.backward_loss(slot, gradients)[0].backward()  # type: ignore[no-untyped-call]
+        self.objective.backward_loss(micro_batch, gradients)[0].backward()  # type: ignore[no-untyped-call]
         yield "backward"
         if discriminator is not None:
-            self._train(discriminator, slot.target, slot.recon.detach())
+            self._train(discriminator, micro_batch.target, micro_batch.recon.detach())
             yield "discriminator"
 
     def _train(self, discriminator: nn.Module, x: Tensor, recon: Tensor) -> None:
@@ -110,10 +112,10 @@ class VAERehearsal:
         return Grid.of(self.vae.backbone, (bucket.frames, bucket.height, bucket.width))
 
 
-def skipped_in(config: VAETrainingConfig, draw: SlotDraw, grid: Grid) -> int:
+def skipped_in(config: VAETrainingConfig, draw: MicroBatchDraw, grid: Grid) -> int:
     """The groups that the encoder skips in a batch, as training draws them."""
     positions = tuple(draw.positions.tolist())
-    draws = Draws(config.seed, positions, draw.slot_position, draw.step_position)
+    draws = Draws(config.seed, positions, draw.micro_batch_position, draw.step_position)
     return draw_mask(config.objective, grid, draws).skipped
 
 

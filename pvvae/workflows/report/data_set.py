@@ -196,7 +196,7 @@ class PricedBucket:
 
     bucket: Bucket
     flops: float | None
-    """FLOPs of one slot; None where they were not counted."""
+    """FLOPs of one micro-batch; None where they were not counted."""
 
 
 @dataclass(frozen=True)
@@ -270,14 +270,14 @@ def bucket_table(
 
 
 def balance(own: float, *, one_bucket: float) -> str:
-    """HTML: how evenly a step's work lies on processes that have a slot each, and what would help.
+    """HTML: how evenly a step's work lies on processes that have a micro-batch each, and what would help.
 
     Args:
         own: FLOPs of the process with the most, over the mean of all.
-        one_bucket: the same if all slots of a step have one bucket.
+        one_bucket: the same if all micro-batches of a step have one bucket.
     """
     text = (
-        "Where each slot has a process of its own, the one with the most work in a step has "
+        "Where each micro-batch has a process of its own, the one with the most work in a step has "
         f"{own:.2f} times the mean FLOPs"
     )
     if own > EVEN and one_bucket < own:

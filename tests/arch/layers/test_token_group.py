@@ -10,7 +10,7 @@ from tests.tiny import backbone_configs, denoiser_config
 
 
 class OfThree(TokenGroup):
-    """Stands for a team: only its size is looked at."""
+    """Stands for a sequence-parallel group: only its size is looked at."""
 
     processes = 3
 
@@ -70,11 +70,11 @@ class Reversed(OfThree):
 
 
 @torch.no_grad()
-def test_latte_computes_the_same_from_tokens_that_its_team_rearranges():
+def test_latte_computes_the_same_from_tokens_that_its_sp_group_rearranges():
     config = denoiser_config()
     network = fresh(config)
     inputs = torch.randn(1, config.latent_channels, 3, 2, 4), torch.rand(1, 3), torch.tensor([0])
     alone = network(*inputs)
-    network.share(team := Reversed())
+    network.share(sp_size := Reversed())
     torch.testing.assert_close(network(*inputs), alone)
-    assert team.exchanges == config.depth - 1 and alone.std() > 0.01
+    assert sp_size.exchanges == config.depth - 1 and alone.std() > 0.01

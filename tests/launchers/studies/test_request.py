@@ -113,7 +113,9 @@ def test_listed_cells_alone_are_run_and_what_they_leave_out_is_the_baseline(
     ]
 
 
-def test_a_command_is_a_stage_whose_slots_are_set(ask: Ask, plain: Plain, packed: Path) -> None:
+def test_a_command_is_a_stage_whose_micro_batches_are_set(
+    ask: Ask, plain: Plain, packed: Path
+) -> None:
     plain["stages"]["clips"] = {
         "command": "pvvae data pack {of} {run} --frames {frames}",
         "set": {"of": str(packed), "frames": 17},

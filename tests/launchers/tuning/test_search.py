@@ -146,8 +146,8 @@ def test_a_trial_meets_every_number_of_dropped_groups_before_it_is_timed(tmp_pat
     dropped, forward = [], VAETrainer._forward
 
     def noted(self, batch, **options):
-        dropped.append((slot := forward(self, batch, **options)).dropped)
-        return slot
+        dropped.append((micro_batch := forward(self, batch, **options)).dropped)
+        return micro_batch
 
     monkeypatch.setattr(VAETrainer, "_forward", noted)
     words = ["data.buckets=[{frames: 17, height: 32, width: 32, batch: 1}]", "data.slots=1"]

@@ -53,8 +53,8 @@ def test_a_batch_has_the_shape_of_its_bucket_and_pixels_in_range(shards):
     clips = TrainingClips(config(shards), steps=STEPS, seed=0)
     shapes = set()
     for step in range(STEPS):
-        for slot in range(4):
-            batch = clips.batch(step, slot)
+        for micro_batch in range(4):
+            batch = clips.batch(step, micro_batch)
             assert batch.x.dtype == torch.float32
             assert batch.x.abs().max() <= 1
             assert batch.x.std() > 0.1  # pixels, not padding
@@ -63,14 +63,14 @@ def test_a_batch_has_the_shape_of_its_bucket_and_pixels_in_range(shards):
     assert shapes == {(2, 3, 9, 24, 24), (3, 3, 5, 16, 32), (4, 3, 1, 32, 32)}
 
 
-@pytest.mark.parametrize("slots", [[[0, 1, 2, 3]], [[0, 1], [2, 3]], [[0], [1], [2], [3]]])
-def test_any_sharing_out_of_slots_gives_the_same_batches(shards, slots):
+@pytest.mark.parametrize("micro_batches", [[[0, 1, 2, 3]], [[0, 1], [2, 3]], [[0], [1], [2], [3]]])
+def test_any_sharing_out_of_micro_batches_gives_the_same_batches(shards, micro_batches):
     clips = TrainingClips(config(shards), steps=STEPS, seed=0)
-    for process in slots:
+    for process in micro_batches:
         for step, batches in enumerate(clips.iterate(0, process)):
             assert all(
-                same(batch, clips.batch(step, slot))
-                for batch, slot in zip(batches, process, strict=True)
+                same(batch, clips.batch(step, micro_batch))
+                for batch, micro_batch in zip(batches, process, strict=True)
             )
 
 
@@ -112,7 +112,7 @@ def test_labels_are_those_of_the_classes(shards):
 
 
 def test_augmentation_is_drawn_for_the_place_not_for_the_bucket(shards):
-    """Two runs whose slots hold other numbers of clips cut clip 5 the same way."""
+    """Two runs whose micro-batches hold other numbers of clips cut clip 5 the same way."""
     one, two = (
         TrainingClips(
             config(shards, buckets=(Bucket(frames=9, height=24, width=24, batch=size),)),
@@ -211,14 +211,14 @@ def test_what_takes_a_clip_s_place_is_the_same_for_all_workers_processes_and_cut
     workers, processes, start, tmp_path
 ):
     bad = {3: b"nothing", 5: b"", 6: b"?"}
-    data = replace(foreign(tmp_path / "data", bad=bad), slots=4)
+    data = replace(foreign(tmp_path / "data", bad=bad), micro_batches=4)
     whole = list(TrainingClips(data, steps=3, seed=0).iterate(0, range(4)))
     assert {"a3", "a5", "a6"}.isdisjoint(key for step in whole for b in step for key in b.keys)
     for rank in range(processes):
         part = TrainingClips(replace(data, workers=workers), steps=3, seed=0)
-        slots = range(rank, 4, processes)
-        for step, batches in enumerate(part.iterate(start, slots), start):
-            wanted = [whole[step][slot] for slot in slots]
+        micro_batches = range(rank, 4, processes)
+        for step, batches in enumerate(part.iterate(start, micro_batches), start):
+            wanted = [whole[step][micro_batch] for micro_batch in micro_batches]
             assert all(same(a, b) for a, b in zip(batches, wanted, strict=True))
 
 
@@ -283,7 +283,9 @@ def test_images_and_videos_each_come_from_their_own_folder(shards, image, tmp_pa
             found.setdefault(draws.bucket.frames, set()).update(folders)
         assert found == {1: {1}, 9: videos}
         first = next(clips.iterate(0, range(4)))
-        assert all(same(batch, clips.batch(0, slot)) for slot, batch in enumerate(first))
+        assert all(
+            same(batch, clips.batch(0, micro_batch)) for micro_batch, batch in enumerate(first)
+        )
 
 
 @pytest.fixture
@@ -311,8 +313,8 @@ def test_of_a_mixed_folder_each_bucket_gets_what_fits_and_all_else_is_as_ever(
         "(width x height) are needed: 1 have fewer than 9 frames"
     )
     others = 0
-    for step, slot in np.ndindex(STEPS, 4):
-        draw = clips.schedule.draw(step, slot)
+    for step, micro_batch in np.ndindex(STEPS, 4):
+        draw = clips.schedule.draw(step, micro_batch)
         turns, chosen = clips.schedule.sample_ids(draw.positions), clips._choose(draw)
         for turn, found in zip(turns.tolist(), chosen.tolist(), strict=True):
             fits = [

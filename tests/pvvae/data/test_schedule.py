@@ -16,10 +16,10 @@ IDS = [8, 18, 13, 14, 10]
 MIXED = [7, 7, 7, 7, 5, 2, 5, 5, 5, 5, 5, 5, 2, 2, 5, 5]
 
 
-def schedule(*buckets, slots=4, steps=50, num_samples=37, seed=0, **options):
+def schedule(*buckets, micro_batches=4, steps=50, num_samples=37, seed=0, **options):
     return Schedule(
         buckets or (SMALL, LARGE),
-        slots=slots,
+        micro_batches=micro_batches,
         steps=steps,
         num_samples=num_samples,
         seed=seed,
@@ -27,15 +27,17 @@ def schedule(*buckets, slots=4, steps=50, num_samples=37, seed=0, **options):
     )
 
 
-def dealt(plan, step, *, teams):
-    """The batches of all teams."""
-    batches = turns(plan.slots, teams) * teams
-    return [plan.draw(step, number, teams=teams) for number in range(batches)]
+def dealt(plan, step, *, sp_groups):
+    """The batches of all sequence-parallel groups."""
+    batches = turns(plan.micro_batches, sp_groups) * sp_groups
+    return [plan.draw(step, number, sp_groups=sp_groups) for number in range(batches)]
 
 
 def test_every_sample_is_seen_once_an_epoch():
     plan = schedule()
-    positions = [plan.draw(step, slot).positions for step in range(50) for slot in range(4)]
+    positions = [
+        plan.draw(step, micro_batch).positions for step in range(50) for micro_batch in range(4)
+    ]
     joined = np.concatenate(positions)
     assert np.array_equal(joined, np.arange(len(joined)))  # no gap, no overlap, in order
     epochs = plan.sample_ids(joined)[: len(joined) // 37 * 37].reshape(-1, 37)
@@ -50,12 +52,12 @@ def test_a_batch_across_two_epochs_has_both_their_orders():
     assert ids.tolist() == [*first[30:].tolist(), *second[:8].tolist()]
 
 
-@pytest.mark.parametrize("teams", [1, 3, 30])
+@pytest.mark.parametrize("sp_groups", [1, 3, 30])
 @pytest.mark.parametrize("over", ["clips", "pixels"])
-def test_clips_or_pixels_count_alike_in_a_step(over, teams):
+def test_clips_or_pixels_count_alike_in_a_step(over, sp_groups):
     plan = schedule()
     for step in range(50):
-        draws = dealt(plan, step, teams=teams)
+        draws = dealt(plan, step, sp_groups=sp_groups)
         shares = [plan.share(draw, step, over=over) for draw in draws]
         assert sum(shares) == pytest.approx(1.0)
         of_one = [
@@ -69,8 +71,8 @@ def test_clips_or_pixels_count_alike_in_a_step(over, teams):
 def test_a_longer_run_begins_with_the_shorter_one():
     short, long = schedule(steps=20), schedule(steps=3_000)
     for step in range(20):
-        for slot in range(4):
-            a, b = short.draw(step, slot), long.draw(step, slot)
+        for micro_batch in range(4):
+            a, b = short.draw(step, micro_batch), long.draw(step, micro_batch)
             assert a.bucket == b.bucket
             assert np.array_equal(a.positions, b.positions)
 
@@ -83,13 +85,15 @@ def test_another_seed_is_another_run():
 
 
 def test_buckets_are_drawn_by_their_weights():
-    plan = schedule(slots=16, steps=5_000)
-    draws = [plan.draw(step, slot).bucket for step in range(5_000) for slot in range(16)]
+    plan = schedule(micro_batches=16, steps=5_000)
+    draws = [
+        plan.draw(step, micro_batch).bucket for step in range(5_000) for micro_batch in range(16)
+    ]
     share = draws.count(SMALL) / 80_000
     assert abs(share - 0.75) < 4 * (0.75 * 0.25 / 80_000) ** 0.5  # four standard errors
 
 
-def test_a_step_is_of_images_or_of_videos_in_all_slots():
+def test_a_step_is_of_images_or_of_videos_in_all_micro_batches():
     plan = schedule(SMALL, LARGE, IMAGE, steps=4_000, image_ratio=0.25)
     kinds = [{plan.draw(step, s).bucket.is_image for s in range(4)} for step in range(4_000)]
     assert all(len(kind) == 1 for kind in kinds)
@@ -98,12 +102,14 @@ def test_a_step_is_of_images_or_of_videos_in_all_slots():
     assert {plan.draw(step, 0).bucket for step in range(200)} == {SMALL, LARGE, IMAGE}
 
 
-def test_all_slots_of_a_step_can_have_the_bucket_of_the_first():
+def test_all_micro_batches_of_a_step_can_have_the_bucket_of_the_first():
     options = {"steps": 4_000, "image_ratio": 0.25}
     own, one = (
         schedule(SMALL, LARGE, IMAGE, bucket_per=per, **options) for per in ("slot", "step")
     )
-    buckets = [[one.draw(step, slot).bucket for slot in range(4)] for step in range(4_000)]
+    buckets = [
+        [one.draw(step, micro_batch).bucket for micro_batch in range(4)] for step in range(4_000)
+    ]
     assert buckets == [[own.draw(step, 0).bucket] * 4 for step in range(4_000)]
     share = buckets.count([SMALL] * 4) / 4_000
     assert abs(share - 0.75 * 0.75) < 4 * (0.5625 * 0.4375 / 4_000) ** 0.5
@@ -111,7 +117,7 @@ def test_all_slots_of_a_step_can_have_the_bucket_of_the_first():
 
 def test_with_one_bucket_a_step_too_no_sample_is_left_out_and_a_longer_run_begins_the_same():
     short, long = schedule(bucket_per="step"), schedule(bucket_per="step", steps=3_000)
-    places = [(step, slot) for step in range(50) for slot in range(4)]
+    places = [(step, micro_batch) for step in range(50) for micro_batch in range(4)]
     joined = np.concatenate([short.draw(*place).positions for place in places])
     assert np.array_equal(joined, np.arange(len(joined)))
     assert np.array_equal(joined, np.concatenate([long.draw(*p).positions for p in places]))
@@ -119,12 +125,16 @@ def test_with_one_bucket_a_step_too_no_sample_is_left_out_and_a_longer_run_begin
 
 def test_images_alone_need_no_ratio():
     plan = schedule(IMAGE)
-    assert {plan.draw(*place).bucket for place in np.ndindex(plan.steps, plan.slots)} == {IMAGE}
+    assert {plan.draw(*place).bucket for place in np.ndindex(plan.steps, plan.micro_batches)} == {
+        IMAGE
+    }
 
 
 def test_the_draws_are_these_forever():
     plan = schedule()
-    assert [plan.draw(step, slot).bucket.batch for step in range(2) for slot in range(4)] == DRAWS
+    assert [
+        plan.draw(step, micro_batch).bucket.batch for step in range(2) for micro_batch in range(4)
+    ] == DRAWS
     assert plan.sample_ids(np.arange(5)).tolist() == IDS
     mixed = schedule(SMALL, IMAGE, LARGE, image_ratio=0.3)
     assert [mixed.draw(*divmod(i, 4)).bucket.batch for i in range(16)] == MIXED
@@ -152,17 +162,17 @@ def test_a_bucket_that_could_never_be_drawn_is_refused():
 
 
 def test_places_outside_the_run_are_an_error():
-    for step, slot in ((50, 0), (0, 4), (-1, 0)):
+    for step, micro_batch in ((50, 0), (0, 4), (-1, 0)):
         with pytest.raises(IndexError):
-            schedule().draw(step, slot)
+            schedule().draw(step, micro_batch)
 
 
 @pytest.mark.parametrize("mixed", [True, False])
-@pytest.mark.parametrize("teams", [1, 2, 3, 5, 6, 20, 30])
-def test_any_number_of_teams_gets_the_clips_of_a_step_each_once(teams, mixed):
+@pytest.mark.parametrize("sp_groups", [1, 2, 3, 5, 6, 20, 30])
+def test_any_number_of_sp_groups_gets_the_clips_of_a_step_each_once(sp_groups, mixed):
     plan = schedule(mixed=mixed)
     for step in range(10):
-        whole, parts = dealt(plan, step, teams=1), dealt(plan, step, teams=teams)
+        whole, parts = dealt(plan, step, sp_groups=1), dealt(plan, step, sp_groups=sp_groups)
         shapes = {p: draw.bucket for draw in whole for p in draw.positions.tolist()}
         places = np.concatenate([part.positions for part in parts if part.counted])
         assert sorted(places) == sorted(shapes)
@@ -173,18 +183,24 @@ def test_any_number_of_teams_gets_the_clips_of_a_step_each_once(teams, mixed):
         assert common == {(whole[0].step_position, whole[0].kind_position)}
 
 
-@pytest.mark.parametrize("teams", [3, 6])
-def test_clips_with_draws_in_common_stay_apart_from_those_of_other_slots(teams):
+@pytest.mark.parametrize("sp_groups", [3, 6])
+def test_clips_with_draws_in_common_stay_apart_from_those_of_other_micro_batches(sp_groups):
     plan = schedule(mixed=False)
     for step in range(10):
-        slots = {draw.slot_position: draw.positions for draw in dealt(plan, step, teams=1)}
-        for part in dealt(plan, step, teams=teams):
-            assert set(part.positions) <= set(slots[part.slot_position])
+        micro_batches = {
+            draw.micro_batch_position: draw.positions for draw in dealt(plan, step, sp_groups=1)
+        }
+        for part in dealt(plan, step, sp_groups=sp_groups):
+            assert set(part.positions) <= set(micro_batches[part.micro_batch_position])
 
 
 def test_a_rollback_changes_positions_and_clips_but_no_shape():
     plan = schedule()
-    steps = [(step, slot) for step in range(plan.steps) for slot in range(plan.slots)]
+    steps = [
+        (step, micro_batch)
+        for step in range(plan.steps)
+        for micro_batch in range(plan.micro_batches)
+    ]
     streams = [[plan.draw(*place, rollbacks=n) for place in steps] for n in range(3)]
     assert [draw.bucket for draw in streams[2]] == [draw.bucket for draw in streams[0]]
     positions = [np.concatenate([draw.positions for draw in stream]) for stream in streams]

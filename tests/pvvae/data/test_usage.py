@@ -7,7 +7,7 @@ from pvvae.formats import unstamped
 
 def schedule(*, steps, num_samples):
     bucket = Bucket(frames=17, height=64, width=64, batch=3)
-    return Schedule((bucket,), slots=2, steps=steps, num_samples=num_samples, seed=0)
+    return Schedule((bucket,), micro_batches=2, steps=steps, num_samples=num_samples, seed=0)
 
 
 def recorded(folder, **words):

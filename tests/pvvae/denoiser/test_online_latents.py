@@ -33,7 +33,7 @@ def test_clips_that_the_scale_is_found_from_are_decoded_by_the_workers(
         run = tmp_path / f"run{workers}"
         run.mkdir()
         latents = OnlineLatents(
-            config, Demand(batch=2, slots=1, steps=1, seed=0, validated=0, team=1)
+            config, Demand(batch=2, micro_batches=1, steps=1, seed=0, validated=0, sp_size=1)
         )
         latents.find_scale(run)
         found.append(json.loads((run / FILE).read_text()))

@@ -1,4 +1,4 @@
-"""A group of processes computes clips in teams: ``python -m tests.pvvae.engine.shared_clips TEAM``.
+"""A group of processes computes clips in sequence-parallel groups: ``python -m tests.pvvae.engine.shared_clips TEAM``.
 
 Prints, as one line of JSON, the largest differences from what each process computes alone.
 """
@@ -24,7 +24,7 @@ from arch.layers.trunk import TransformerBlock
 from arch.vit import ViTConfig
 from pvvae import distributed
 from pvvae.engine import Engine, EngineConfig, share_clips, start, stop
-from pvvae.engine.sequence_parallel import ProcessTeam, TeamTokens
+from pvvae.engine.sequence_parallel import ProcessSubgroup, ShardedTokens
 from pvvae.engine.settings import OptimizerConfig
 from pvvae.model import PredictiveVAE
 from pvvae.workflows.plan.counting import FusedAttention
@@ -114,9 +114,9 @@ def latents(x: Tensor) -> tuple[int, ...]:
     return (x.shape[0], 3, 1 + (x.shape[2] - 1) // 4, x.shape[3] // 4, x.shape[4] // 4)
 
 
-def shared(network: nn.Module, team: int) -> None:
+def shared(network: nn.Module, sp_size: int) -> None:
     inner = network.backbone if isinstance(network, PredictiveVAE) else network
-    share_clips(inner, team=team)
+    share_clips(inner, sp_size=sp_size)
 
 
 def loss_of(out: Tensor) -> Tensor:
@@ -129,7 +129,7 @@ def away(found: Tensor, expected: Tensor) -> float:
     return float((found - expected).abs().max() / expected.abs().max())
 
 
-def in_plain_torch(network: nn.Module, run: Run, x: Tensor, team: int) -> dict[str, Any]:
+def in_plain_torch(network: nn.Module, run: Run, x: Tensor, sp_size: int) -> dict[str, Any]:
     """Output, gradient of the input on each process, gradients of the parameters on average.
 
     And the shape of the tokens that each block had here.
@@ -147,7 +147,7 @@ def in_plain_torch(network: nn.Module, run: Run, x: Tensor, team: int) -> dict[s
 
     awake(network)
     alone = passes()
-    shared(network, team)
+    shared(network, sp_size)
     tokens.clear()
     found = passes()
     means = [distributed.sum_(grad.clone()) / distributed.world_size() for grad in found[2]]
@@ -161,8 +161,8 @@ def in_plain_torch(network: nn.Module, run: Run, x: Tensor, team: int) -> dict[s
     }
 
 
-def in_an_engine(stage: int, team: int) -> dict[str, float]:
-    """Gradients that ZeRO has reduced, each team with a clip of its own, against plain torch's."""
+def in_an_engine(stage: int, sp_size: int) -> dict[str, float]:
+    """Gradients that ZeRO has reduced, each sequence-parallel group with a clip of its own, against plain torch's."""
 
     def loss(network: nn.Module, number: int) -> Tensor:
         x = drawn(1, 3, 17, 8, 12, seed=10 + number).float()
@@ -170,8 +170,8 @@ def in_an_engine(stage: int, team: int) -> dict[str, float]:
 
     torch.manual_seed(0)
     network = awake(PredictiveVAE(VIT.build())).float()
-    teams = distributed.world_size() // team
-    alone = sum(loss(network, number) for number in range(teams)) / teams
+    sp_groups = distributed.world_size() // sp_size
+    alone = sum(loss(network, number) for number in range(sp_groups)) / sp_groups
     expected = dict(
         zip(
             [name for name, _ in network.named_parameters()],
@@ -179,11 +179,11 @@ def in_an_engine(stage: int, team: int) -> dict[str, float]:
             strict=True,
         )
     )
-    shared(network, team)
+    shared(network, sp_size)
     settings = {"precision": "fp32", "persistent_elements": 0, "bucket_elements": 2000}
     config = EngineConfig(zero_stage=stage, **settings)
     engine = Engine(network, config=config, optimizer=OptimizerConfig(lr=1e-3), accumulation=1)
-    engine.backward(loss(engine, distributed.rank() // team))
+    engine.backward(loss(engine, distributed.rank() // sp_size))
     whole = {
         name: p.grad if stage == 0 else safe_get_full_grad(p)
         for name, p in engine.network.named_parameters()
@@ -195,16 +195,16 @@ def in_an_engine(stage: int, team: int) -> dict[str, float]:
     return {"gradients": worst / largest, "norm": abs(engine.gradient_norm / norm - 1)}
 
 
-def moves(team: int) -> dict[str, float]:
+def moves(sp_size: int) -> dict[str, float]:
     """What goes there and back comes back, remainders too; parts are equally long."""
-    sequence = TeamTokens(ProcessTeam(team))
+    sequence = ShardedTokens(ProcessSubgroup(sp_size))
     x = drawn(2, 7, 5, seed=7)
     part = sequence.split(x, dim=1)
     there = sequence.exchange(part, whole=1, length=7, split=2)
     back = sequence.exchange(there, whole=2, length=5, split=1)
-    assert part.shape == back.shape == (2, -(-7 // team), 5)
-    assert there.shape == (2, 7, -(-5 // team))
-    rank, size = dist.get_rank() % team, -(-5 // team)
+    assert part.shape == back.shape == (2, -(-7 // sp_size), 5)
+    assert there.shape == (2, 7, -(-5 // sp_size))
+    rank, size = dist.get_rank() % sp_size, -(-5 // sp_size)
     wanted = x[:, :, rank * size : (rank + 1) * size]
     return {
         "gathered": away(sequence.gather(part, dim=1, length=7), x),
@@ -214,7 +214,7 @@ def moves(team: int) -> dict[str, float]:
     }
 
 
-def in_bf16(team: int) -> dict[str, float]:
+def in_bf16(sp_size: int) -> dict[str, float]:
     """What travels may be bfloat16."""
     torch.manual_seed(0)
     network = awake(VIT.build()).bfloat16()
@@ -222,12 +222,12 @@ def in_bf16(team: int) -> dict[str, float]:
     x = drawn(1, 3, 17, 8, 12, seed=1).bfloat16()
     with torch.no_grad():
         alone = network.encode(x).mean
-        share_clips(network, team=team)
+        share_clips(network, sp_size=sp_size)
         return {"output": away(network.encode(x).mean, alone)}
 
 
-def planned(team: int) -> dict[str, float]:
-    """Bytes of activations that a rehearsal alone counts, to those that a team saves; and those of
+def planned(sp_size: int) -> dict[str, float]:
+    """Bytes of activations that a rehearsal alone counts, to those that a sequence-parallel group saves; and those of
     a whole network, and of its blocks alone, to one process's."""
 
     def saved(network: nn.Module, x: Tensor) -> int:
@@ -243,8 +243,8 @@ def planned(team: int) -> dict[str, float]:
         rehearsed = PredictiveVAE(VIT.build())
     alone = [saved(network, x) for network in networks]
     for network in networks:
-        shared(network, team)
-    share_clips(rehearsed.backbone, team=team, absent=True)
+        shared(network, sp_size)
+    share_clips(rehearsed.backbone, sp_size=sp_size, absent=True)
     real = [saved(network, x) for network in networks]
     return {
         "planned": saved(rehearsed, x.to("meta")) / real[0],
@@ -255,10 +255,10 @@ def planned(team: int) -> dict[str, float]:
 
 def main() -> None:
     start()
-    team = int(sys.argv[1])
-    found = {name: in_plain_torch(n, run, x, team) for name, n, run, x in cases()}
-    found |= {f"zero{stage}": in_an_engine(stage, team) for stage in (0, 1, 2, 3)}
-    found |= {"moves": moves(team), "bf16": in_bf16(team), "memory": planned(team)}
+    sp_size = int(sys.argv[1])
+    found = {name: in_plain_torch(n, run, x, sp_size) for name, n, run, x in cases()}
+    found |= {f"zero{stage}": in_an_engine(stage, sp_size) for stage in (0, 1, 2, 3)}
+    found |= {"moves": moves(sp_size), "bf16": in_bf16(sp_size), "memory": planned(sp_size)}
     print("found", json.dumps(found))
     stop()
     distributed.leave(0)

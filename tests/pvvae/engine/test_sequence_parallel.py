@@ -1,4 +1,4 @@
-"""A clip computed by a team equals one computed alone: values, and gradients after ZeRO's mean."""
+"""A clip computed by a sequence-parallel group equals one computed alone: values, and gradients after ZeRO's mean."""
 
 import json
 from math import ceil
@@ -10,18 +10,18 @@ from tests.processes import run_group
 pytestmark = [pytest.mark.matrix, pytest.mark.timeout(300)]
 
 TEAMS = ((2, 2), (4, 4), (2, 4))
-"""Size of a team and of the group; of two teams each has a clip of its own."""
+"""Size of a sequence-parallel group and of the group; of two sequence-parallel groups each has a clip of its own."""
 
 
 @pytest.fixture(scope="module", params=TEAMS, ids=lambda sizes: "{}of{}".format(*sizes))
 def found(request):
-    """The size of a team, and what each process of a group found."""
-    team, processes = request.param
-    words = ["-m", "tests.pvvae.engine.shared_clips", str(team)]
+    """The size of a sequence-parallel group, and what each process of a group found."""
+    sp_size, processes = request.param
+    words = ["-m", "tests.pvvae.engine.shared_clips", str(sp_size)]
     outputs = run_group(words, processes=processes, timeout=300)
     lines = [line for out in outputs for line in out.splitlines() if line.startswith("found ")]
     assert len(lines) == processes
-    return team, [json.loads(line.removeprefix("found ")) for line in lines]
+    return sp_size, [json.loads(line.removeprefix("found ")) for line in lines]
 
 
 VITS = {
@@ -37,19 +37,19 @@ VITS = {
 
 
 @pytest.mark.parametrize("name", VITS)
-def test_a_team_computes_what_one_transformer_does(found, name):
-    team, values = found
+def test_an_sp_group_computes_what_one_transformer_does(found, name):
+    sp_size, values = found
     clips, encoded, decoded = VITS[name]
-    parts = [[clips, ceil(tokens / team), 32] for tokens in (encoded, encoded, decoded, decoded)]
+    parts = [[clips, ceil(tokens / sp_size), 32] for tokens in (encoded, encoded, decoded, decoded)]
     for value in values:
         assert value[name].pop("tokens") == parts
         assert max(value[name].values()) < 1e-12
 
 
 @pytest.mark.parametrize(("name", "frames"), [("latte", 5), ("latte of images", 1)])
-def test_a_team_computes_what_one_latte_does(found, name, frames):
-    team, values = found
-    spatial, temporal = [2, ceil(frames / team), 6, 16], [2, frames, ceil(6 / team), 16]
+def test_an_sp_group_computes_what_one_latte_does(found, name, frames):
+    sp_size, values = found
+    spatial, temporal = [2, ceil(frames / sp_size), 6, 16], [2, frames, ceil(6 / sp_size), 16]
     for value in values:
         assert value[name].pop("tokens") == [spatial, temporal, spatial, temporal]
         assert max(value[name].values()) < 1e-6  # its conditions are float32
@@ -75,9 +75,9 @@ def test_bfloat16_travels_too(found):
         assert value["bf16"]["output"] < 2e-2  # 2.5 of its steps
 
 
-def test_a_rehearsal_without_the_others_saves_what_a_process_of_the_team_saves(found):
-    team, values = found
+def test_a_rehearsal_without_the_others_saves_what_a_process_of_the_sp_group_saves(found):
+    sp_size, values = found
     for value in values:
         assert value["memory"]["planned"] == pytest.approx(1.0, rel=0.1)
-        assert value["memory"]["whole"] < 1 / team + 0.1
-        assert value["memory"]["part"] < 1 / team + 0.05
+        assert value["memory"]["whole"] < 1 / sp_size + 0.1
+        assert value["memory"]["part"] < 1 / sp_size + 0.05

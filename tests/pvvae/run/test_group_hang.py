@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from pvvae.distributed import collectives
-from pvvae.distributed.micro_batches import map_over_teams
+from pvvae.distributed.micro_batches import map_over_sp_groups
 from pvvae.run.group_hang import PULSE, GroupHang, Movement
 from pvvae.run.progress import progress
 
@@ -56,7 +56,7 @@ def test_long_work_that_gives_signs_is_not_ended(tmp_path, clock):
         clock.now += 1100.0
         one.check()
 
-    map_over_teams(5, look, team=1)
+    map_over_sp_groups(5, look, sp_size=1)
     bar = progress("encoding", 5)
     for _ in range(5):
         look(0)

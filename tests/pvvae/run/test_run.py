@@ -303,8 +303,8 @@ def test_runs_are_found_at_any_depth(folder: Path, tmp_path: Path) -> None:
     assert runs_below(folder / "inner") == [folder / "inner"]
 
 
-def shaped(slots, batch, height=32):
-    return {"data": {"slots": slots, "buckets": [{"height": height, "batch": batch}]}}
+def shaped(micro_batches, batch, height=32):
+    return {"data": {"slots": micro_batches, "buckets": [{"height": height, "batch": batch}]}}
 
 
 @pytest.mark.parametrize(

@@ -23,7 +23,7 @@ def test_they_are_those_of_all_latents_on_the_scale_of_latte() -> None:
     latents = HeldOutLatents()
     for index in range(3):
         latents.keep(index, mean[index : index + 1], logvar[index : index + 1])
-    found = latents.numbers(3, team=1)
+    found = latents.numbers(3, sp_size=1)
     over = (0, 2, 3, 4)
     centre = mean.double().mean(over, keepdim=True)
     second = (mean.double().square() + logvar.double().exp()).mean(over, keepdim=True)
@@ -44,8 +44,8 @@ def test_they_are_those_of_all_latents_on_the_scale_of_latte() -> None:
 def test_images_have_no_distance_in_time_and_nan_ends_no_run() -> None:
     latents = HeldOutLatents()
     latents.keep(0, torch.zeros(1, 4, 1, 4, 4), torch.zeros(1, 4, 1, 4, 4))
-    found = latents.numbers(1, team=1)
+    found = latents.numbers(1, sp_size=1)
     assert set(found) == {"latent_rank", "latent_sec"}
     assert math.isnan(found["latent_rank"]) and math.isnan(found["latent_sec"])
     latents.keep(0, torch.full((1, 4, 3, 4, 4), torch.nan), torch.zeros(1, 4, 3, 4, 4))
-    assert all(math.isnan(value) for value in latents.numbers(1, team=1).values())
+    assert all(math.isnan(value) for value in latents.numbers(1, sp_size=1).values())

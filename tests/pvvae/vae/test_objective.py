@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 import torch
 
-from pvvae.data.schedule import Bucket, SlotDraw
+from pvvae.data.schedule import Bucket, MicroBatchDraw
 from pvvae.errors import ConfigError
 from pvvae.vae.losses import Perceptual, generator_loss, squared_error, temporal_difference
 from pvvae.vae.objective import Objective, ObjectiveConfig, frozen, sample_dropped
@@ -18,10 +18,12 @@ def weights(**values):
     return ObjectiveConfig(lpips_net="alex", gan_weighting="fixed", **values)
 
 
-def place(step: int, *, slot: int | None = None) -> SlotDraw:
-    """A slot of a step, by the positions of their first clips."""
+def place(step: int, *, micro_batch: int | None = None) -> MicroBatchDraw:
+    """A micro-batch of a step, by the positions of their first clips."""
     bucket = Bucket(frames=17, height=32, width=32, batch=1)
-    return SlotDraw(bucket, np.zeros(1, np.int64), step if slot is None else slot, step, 0)
+    return MicroBatchDraw(
+        bucket, np.zeros(1, np.int64), step if micro_batch is None else micro_batch, step, 0
+    )
 
 
 def test_an_objective_that_weighs_nothing_is_refused():
@@ -59,8 +61,8 @@ def test_k_depends_on_the_clips_position_alone():
     assert common == whole.tolist()
 
 
-def test_all_slots_of_a_step_drop_equally_much_unless_each_has_its_own():
-    step = [place(0, slot=i) for i in range(20)]
+def test_all_micro_batches_of_a_step_drop_equally_much_unless_each_has_its_own():
+    step = [place(0, micro_batch=i) for i in range(20)]
     for drop, different in (("batch", False), ("slot", True)):
         config = weights(drop=drop)
         found = {

@@ -13,7 +13,7 @@ from arch.interface import DEFAULT_MODEL, LatentFacts, Stride
 from pvvae.config import decode, encode
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
-from pvvae.vae.objective import Objective, ObjectiveConfig, draw_slot, reconstruct
+from pvvae.vae.objective import Objective, ObjectiveConfig, draw_micro_batch, reconstruct
 from pvvae.vae.plugins import (
     DecoderInput,
     Draws,
@@ -63,14 +63,14 @@ class Setup:
         self.objective = Objective(self.config, head=vae.backbone.head, device=CPU)
         self.x = torch.rand(2, 3, 9, 32, 48) * 2 - 1
 
-    def slot(self, x, draws):
-        inputs = draw_slot(x, self.vae.backbone, self.config, draws)
+    def micro_batch(self, x, draws):
+        inputs = draw_micro_batch(x, self.vae.backbone, self.config, draws)
         return reconstruct(self.vae, inputs, self.config, dtype=x.dtype)
 
     def withholding(self):
         """Draws that withhold something, and the pixels that they withhold."""
         for seed in range(100):
-            inputs = draw_slot(self.x, self.vae.backbone, self.config, Draws.of(seed, 2))
+            inputs = draw_micro_batch(self.x, self.vae.backbone, self.config, Draws.of(seed, 2))
             dropped = torch.as_tensor(inputs.dropped).expand(2)
             hidden = torch.zeros_like(self.x, dtype=torch.bool)
             for b, t, h, w in np.ndindex(2, 3, 2, 3):
@@ -86,9 +86,13 @@ class Setup:
     @torch.no_grad()
     def check_no_leak(self):
         draws, hidden = self.withholding()
-        recon = self.slot(self.x, draws).recon
-        assert torch.equal(self.slot(torch.where(hidden, -self.x, self.x), draws).recon, recon)
-        assert not torch.equal(self.slot(torch.where(hidden, self.x, -self.x), draws).recon, recon)
+        recon = self.micro_batch(self.x, draws).recon
+        assert torch.equal(
+            self.micro_batch(torch.where(hidden, -self.x, self.x), draws).recon, recon
+        )
+        assert not torch.equal(
+            self.micro_batch(torch.where(hidden, self.x, -self.x), draws).recon, recon
+        )
 
 
 @pytest.mark.parametrize("backbone", BACKBONES)
@@ -107,10 +111,10 @@ def test_no_pad_or_regularizer_leaks_withheld_pixels(name, pad, small_dino):
 def test_splitting_a_batch_changes_no_term(name, small_dino):
     setup = Setup(masking=member("masking", name), **all_terms(small_dino))
     draws, _ = setup.withholding()
-    whole = setup.objective.terms(setup.slot(setup.x, draws))
+    whole = setup.objective.terms(setup.micro_batch(setup.x, draws))
     one, two = (
         setup.objective.terms(
-            setup.slot(setup.x[[i]], draws._replace(positions=(i,), slot_position=i))
+            setup.micro_batch(setup.x[[i]], draws._replace(positions=(i,), micro_batch_position=i))
         )
         for i in range(2)
     )
@@ -122,15 +126,15 @@ def test_weight_predicted_weights_exactly_the_withheld_pixels(name):
     lpips = {"weight_lpips": 1, "lpips_net": "alex"}
     setup = Setup(masking=member("masking", name), weight_predicted=0.25, **lpips)
     draws, hidden = setup.withholding()
-    slot, judge = setup.slot(setup.x, draws), discriminator_config().build()
-    found = setup.objective.slot_gradients(slot, judge)
-    plain = setup.objective.pixel_gradients(slot.recon, slot.x, discriminator=judge)
+    micro_batch, judge = setup.micro_batch(setup.x, draws), discriminator_config().build()
+    found = setup.objective.slot_gradients(micro_batch, judge)
+    plain = setup.objective.pixel_gradients(micro_batch.recon, micro_batch.x, discriminator=judge)
     assert_close(found.losses, plain.losses)
-    error, weights = slot.recon - slot.x, torch.where(hidden, 0.25, 1.0)
+    error, weights = micro_batch.recon - micro_batch.x, torch.where(hidden, 0.25, 1.0)
     changes = torch.where(hidden[:, :, 1:] | hidden[:, :, :-1], 0.25, 1.0)
     rec = 10 * ((weights * error**2).mean() + (changes * error.diff(dim=2) ** 2).mean())
     expected = {term: weights * gradient for term, gradient in plain.gradients.items()}
-    expected["rec"] = torch.autograd.grad(rec, slot.recon)[0]
+    expected["rec"] = torch.autograd.grad(rec, micro_batch.recon)[0]
     assert_close(found.gradients, expected, rtol=1e-4, atol=1e-9)
 
 
@@ -138,15 +142,17 @@ def test_weight_predicted_weights_exactly_the_withheld_pixels(name):
 def test_every_parameter_gets_the_gradient_of_the_weighted_sum(backbone, small_dino):
     setup = Setup(BACKBONES[backbone], masking={"name": "tubes"}, **all_terms(small_dino))
     objective, parameters = setup.objective, list(setup.vae.parameters())
-    slot = setup.slot(setup.x, setup.withholding()[0])
-    loss, terms = objective.backward_loss(slot, objective.slot_gradients(slot))
+    micro_batch = setup.micro_batch(setup.x, setup.withholding()[0])
+    loss, terms = objective.backward_loss(micro_batch, objective.slot_gradients(micro_batch))
     found = torch.autograd.grad(loss, parameters, retain_graph=True)
-    expected = torch.autograd.grad(objective.total(objective.terms(slot)), parameters)
+    expected = torch.autograd.grad(objective.total(objective.terms(micro_batch)), parameters)
     found, expected = (torch.cat([g.flatten() for g in each]) for each in (found, expected))
     assert (found - expected).norm() < 1e-5 * expected.norm()
-    mean, logvar = slot.posterior.mean, slot.posterior.logvar
+    mean, logvar = micro_batch.posterior.mean, micro_batch.posterior.logvar
     kl = (mean**2 + logvar.exp() - 1 - logvar) / 2
-    assert_close(terms["kl"], sum(kl[b][:, slot.kept[b, 0] > 0].mean() for b in range(2)) / 2)
+    assert_close(
+        terms["kl"], sum(kl[b][:, micro_batch.kept[b, 0] > 0].mean() for b in range(2)) / 2
+    )
 
 
 def test_kept_alone_pads_latents_and_hides_no_pixels():

@@ -16,7 +16,7 @@ def looked_at(vae: PredictiveVAE, x: torch.Tensor, *, seed: int) -> dict[str, fl
     objective = Objective(
         ObjectiveConfig(weight_lpips=0.0), head=vae.backbone.head, device=torch.device("cpu")
     )
-    held_out = HeldOut(HeldOutConfig(), None, objective=objective, team=1, seed=seed)
+    held_out = HeldOut(HeldOutConfig(), None, objective=objective, sp_size=1, seed=seed)
     with torch.no_grad():
         return held_out._clip(vae, x, 7)[0]
 

@@ -33,7 +33,7 @@ from pvvae.data.latents.shards import (
     write_statistics,
 )
 from pvvae.data.loader import Batches, ClipReader
-from pvvae.data.schedule import Bucket, FittingSamples, Samples, Schedule, SlotDraw
+from pvvae.data.schedule import Bucket, FittingSamples, MicroBatchDraw, Samples, Schedule
 from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.samples import Contents, Shard, save_contents
 from pvvae.data.shards.tars import write_tar
@@ -82,13 +82,13 @@ def loader(shards: Path | str, clips: int, workers: int) -> LapTimes:
 def read_clips(index: ShardIndex, clips: int, workers: int) -> None:
     """Have the loader read ``clips`` clips in batches of four."""
     bucket = Bucket(frames=FRAMES, height=SIDE, width=SIDE, batch=4)
-    schedule = Schedule([bucket], slots=1, steps=clips // 4, num_samples=len(index), seed=0)
+    schedule = Schedule([bucket], micro_batches=1, steps=clips // 4, num_samples=len(index), seed=0)
     samples = FittingSamples(Samples([index]), seed=0)
     reader = ClipReader(
         samples, seed=0, stride=1, fps=None, min_scale=1.0, flip=0.5, resize="pillow"
     )
 
-    def choose(draw: SlotDraw) -> NDArray[np.int64]:
+    def choose(draw: MicroBatchDraw) -> NDArray[np.int64]:
         return schedule.sample_ids(draw.positions)
 
     for batch in Batches(schedule, reader, choose, [0]).read_ahead(0, workers=workers):
@@ -273,8 +273,8 @@ FEWER = 10**5
 """Samples of a set that is beside a large one; its order is sorted once and kept."""
 LATE = 10**6
 """Steps that a long run has taken when it goes on."""
-SLOTS, WARM, DRAWS = 16, 8, 408
-"""Slots of a step, the paper's; steps that do not count, and all. Ours: a tenth of a second."""
+MICRO_BATCHES, WARM, DRAWS = 16, 8, 408
+"""Micro-batches of a step, the paper's; steps that do not count, and all. Ours: a tenth of a second."""
 STEPS_PER_SAMPLE = 8
 """Steps whose mean is a sample. Ours: some draws compute what those after them find."""
 
@@ -316,7 +316,7 @@ def index_costs(folder: Path, samples: int) -> dict[str, float]:
     index = ShardIndex.open(folder)
     opened, used = time.perf_counter() - began, time.process_time() - worked
     bucket = Bucket(frames=17, height=256, width=256, batch=4)
-    plan = Schedule([bucket], slots=16, steps=10, num_samples=len(index), seed=0)
+    plan = Schedule([bucket], micro_batches=16, steps=10, num_samples=len(index), seed=0)
     plan.sample_ids(plan.draw(1, 0).positions[:0])  # nothing, so that imports are done
     began, worked = time.perf_counter(), time.process_time()
     first = plan.sample_ids(plan.draw(0, 0).positions)
@@ -334,7 +334,7 @@ def index_costs(folder: Path, samples: int) -> dict[str, float]:
 def late_costs(shards: Path, *, workers: int) -> dict[str, float]:
     """Until a run that goes on after LATE steps has its first batch, read by ``workers``."""
     bucket = Bucket(frames=17, height=256, width=256, batch=4)
-    config = DataConfig(train=str(shards), slots=SLOTS, buckets=(bucket,), workers=workers)
+    config = DataConfig(train=str(shards), slots=MICRO_BATCHES, buckets=(bucket,), workers=workers)
     began, worked = time.perf_counter(), time.process_time()
     clips = TrainingClips(config, steps=LATE + 1000, seed=0)
     batches = clips.iterate(LATE, [0])
@@ -352,14 +352,14 @@ def draw_costs(samples: int) -> Ratio:
     """
     bucket = Bucket(frames=17, height=256, width=256, batch=4)
     plans = [
-        Schedule([bucket], slots=SLOTS, steps=DRAWS, num_samples=count, seed=0)
+        Schedule([bucket], micro_batches=MICRO_BATCHES, steps=DRAWS, num_samples=count, seed=0)
         for count in (samples, FEWER)
     ]
 
     def draw(plan: Schedule, step: int) -> float:
         began = time.process_time()
-        for slot in range(SLOTS):
-            plan.sample_ids(plan.draw(step, slot).positions)
+        for micro_batch in range(MICRO_BATCHES):
+            plan.sample_ids(plan.draw(step, micro_batch).positions)
         return time.process_time() - began
 
     laps = [[draw(plan, step) for plan in plans] for step in range(DRAWS)][WARM:]

@@ -35,14 +35,14 @@ class Bare(Protocol):
 
 
 class BareVAE:
-    """VAE, discriminator, LPIPS and adaptive weight as in ``VAETrainer``, on one slot."""
+    """VAE, discriminator, LPIPS and adaptive weight as in ``VAETrainer``, on one micro-batch."""
 
     def __init__(self, trainer: VAETrainer) -> None:
         """Networks of their own, equal to the trainer's before its first step."""
         config = trainer.config
-        assert config.discriminator is not None and len(trainer.slots) == 1
+        assert config.discriminator is not None and len(trainer.micro_batches) == 1
         self._draw, self._weights = trainer.forward.draw, config.objective
-        self._batches = trainer.data.iterate(0, trainer.slots)
+        self._batches = trainer.data.iterate(0, trainer.micro_batches)
         vae = regularized(build_vae(config), config.objective.active_regularizers, seed=config.seed)
         self._objective = Objective(
             config.objective, head=vae.backbone.head, device=distributed.device()
@@ -57,13 +57,17 @@ class BareVAE:
     def step(self, step: int) -> Tensor:
         """Both networks; the mean squared error ()."""
         (batch,) = next(self._batches)
-        slot = reconstruct(self._generator, self._draw(batch), self._weights, dtype=batch.x.dtype)
-        gradients = self._objective.slot_gradients(slot, self._discriminator.module)
+        micro_batch = reconstruct(
+            self._generator, self._draw(batch), self._weights, dtype=batch.x.dtype
+        )
+        gradients = self._objective.slot_gradients(micro_batch, self._discriminator.module)
         assert gradients.at_head is not None
         gradients = gradients.scaled(self._objective.scale(distributed.sum_(gradients.at_head)))
-        self._generator.backward(self._objective.backward_loss(slot, gradients)[0])
+        self._generator.backward(self._objective.backward_loss(micro_batch, gradients)[0])
         self._generator.step()
-        real, fake = self._discriminator(torch.cat([slot.target, slot.recon.detach()])).chunk(2)
+        real, fake = self._discriminator(
+            torch.cat([micro_batch.target, micro_batch.recon.detach()])
+        ).chunk(2)
         loss = discriminator_loss(real, fake, self._weights.gan_loss).mean()
         self._discriminator.backward(loss)
         self._discriminator.step()
@@ -71,14 +75,14 @@ class BareVAE:
 
 
 class BareDenoiser:
-    """The denoiser as in ``DenoiserTrainer``, on one slot."""
+    """The denoiser as in ``DenoiserTrainer``, on one micro-batch."""
 
     def __init__(self, trainer: DenoiserTrainer) -> None:
         """A network of its own, equal to the trainer's before its first step."""
         config = trainer.config
-        assert len(trainer.slots) == 1
+        assert len(trainer.micro_batches) == 1
         self._noised, self._weights = trainer.noised, config.active_loss
-        self._batches = trainer.latents.iterate(0, trainer.slots)
+        self._batches = trainer.latents.iterate(0, trainer.micro_batches)
         self._engine = bare_engine(
             with_terms(build_denoiser(config), config.loss, seed=config.seed),
             config=config.engine,

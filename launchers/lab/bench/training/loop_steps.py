@@ -99,12 +99,14 @@ def _alternating(config: Any, run: "Run") -> "Alternating":
     from pvvae.denoiser.config import DenoiserTrainingConfig
     from pvvae.denoiser.trainer import DenoiserTrainer
     from pvvae.vae.trainer import VAETrainer
-    from pvvae.workflows.plan.flops import slot_counter
+    from pvvae.workflows.plan.flops import micro_batch_counter
 
     if isinstance(config, DenoiserTrainingConfig):
-        denoiser = DenoiserTrainer(config, count=slot_counter(config), folder=Path(config.run))
+        denoiser = DenoiserTrainer(
+            config, count=micro_batch_counter(config), folder=Path(config.run)
+        )
         return Alternating(denoiser, BareDenoiser(denoiser), loss="flow")
-    vae = VAETrainer(config, run, count=slot_counter(config), freeze_encoder=False)
+    vae = VAETrainer(config, run, count=micro_batch_counter(config), freeze_encoder=False)
     return Alternating(vae, BareVAE(vae), loss="mse")
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import torch
 
 from pvvae.data.schedule import Bucket, Schedule
-from pvvae.distributed.micro_batches import process_slots, teams_of
+from pvvae.distributed.micro_batches import own_micro_batches, sp_group_and_count
 from pvvae.engine import Engine
 from pvvae.errors import ConfigError
 from pvvae.training.monitoring.throughput import GB
@@ -35,15 +35,15 @@ built, gradients and buckets in a step. Ours, generous where many processes shar
 class StepShare:
     """Batch arithmetic of one step."""
 
-    slots: int
+    micro_batches: int
     clips: int
     pixels: int
     """Pixels of all clips; for a denoiser, latent cells."""
-    slots_here: int
-    """Slots of this process, or of the team that it shares clips with; batches, where slots cannot
+    micro_batches_here: int
+    """Micro-batches of this process, or of the sequence-parallel group that it shares clips with; batches, where micro-batches cannot
     be shared evenly."""
     clips_here: int
-    """Clips of this process, or of its team."""
+    """Clips of this process, or of its sequence-parallel group."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -98,18 +98,18 @@ def _elements(engine: Engine) -> dict[str, int]:
 
 
 def _share(stage: Stage, schedule: Schedule, step: int) -> StepShare:
-    mine = process_slots(stage.slots, team=stage.team)
-    teams = teams_of(stage.team)[1]
-    batches = [schedule.draw(step, number, teams=teams) for number in mine]
-    draws = [schedule.draw(step, slot) for slot in range(stage.slots)]
+    mine = own_micro_batches(stage.micro_batches, sp_size=stage.sp_size)
+    sp_groups = sp_group_and_count(stage.sp_size)[1]
+    batches = [schedule.draw(step, number, sp_groups=sp_groups) for number in mine]
+    draws = [schedule.draw(step, micro_batch) for micro_batch in range(stage.micro_batches)]
     # A denoiser draws from a schedule without sizes; a plan knows its one bucket.
     shapes = [stage.buckets[schedule.buckets.index(draw.bucket)] for draw in draws]
     clips = [shape.batch for shape in shapes]
     return StepShare(
-        slots=stage.slots,
+        micro_batches=stage.micro_batches,
         clips=sum(clips),
         pixels=sum(s.batch * s.frames * s.height * s.width for s in shapes),
-        slots_here=len(mine),
+        micro_batches_here=len(mine),
         clips_here=sum(len(draw.positions) for draw in batches if draw.counted),
     )
 
@@ -128,7 +128,7 @@ def _check_memory(stage: Stage) -> None:
 def _too_much(stage: Stage) -> str | None:
     if torch.cuda.is_available():
         return None
-    work = len(process_slots(stage.slots, team=stage.team)) * max(
+    work = len(own_micro_batches(stage.micro_batches, sp_size=stage.sp_size)) * max(
         _flops(stage, b) for b in stage.buckets
     )
     if work <= CPU_FLOPS:

@@ -16,7 +16,7 @@ import torch
 from torch import Tensor
 
 from pvvae import distributed
-from pvvae.data.schedule import SlotDraw
+from pvvae.data.schedule import MicroBatchDraw
 from pvvae.denoiser.trainer import DenoiserTrainer
 from pvvae.engine.probing import SAMPLES, disturb, first_moments
 from pvvae.training.loop import LoopConfig
@@ -211,21 +211,21 @@ def _steps_for_all_shapes(
 ) -> int:
     """The step by which every process has met every shape, or some process the ``largest``."""
     skipped = _skipped_groups(trainer.config)
-    schedule, teams = schedule_in(trainer), trainer.teams
+    schedule, sp_groups = schedule_in(trainer), trainer.sp_groups
     first: dict[object, int] = {}
     for number in range(after, after + WARMUP.stop - 1):
-        for batch in range(len(trainer.slots) * teams):
-            draw = schedule.draw(number, batch, teams=teams)
+        for batch in range(len(trainer.micro_batches) * sp_groups):
+            draw = schedule.draw(number, batch, sp_groups=sp_groups)
             if not largest:
                 first.setdefault(
-                    (batch % teams, draw.bucket, len(draw.positions), skipped(draw)), number
+                    (batch % sp_groups, draw.bucket, len(draw.positions), skipped(draw)), number
                 )
             elif not skipped(draw):
                 first.setdefault(draw.bucket, number)
     return max(max(first.values(), default=after) + 1, WARMUP.start)
 
 
-def _skipped_groups(config: Training) -> Callable[[SlotDraw], int]:
+def _skipped_groups(config: Training) -> Callable[[MicroBatchDraw], int]:
     if not isinstance(config, VAETrainingConfig):
         return lambda _: 0
     with torch.device("meta"):

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from html import escape
 
 from pvvae.data.tables.delimited import guarded
-from pvvae.workflows.report.tables.grid import Grid, Line, Slot
+from pvvae.workflows.report.tables.grid import Grid, GridCell, Line
 
 # --- A table as plain text: ``*`` marks the best, ``+`` the second.
 
@@ -16,9 +16,9 @@ MARKS = {"best": "*", "second": "+", None: ""}
 
 def text_table(grid: Grid) -> str:
     """Aligned columns, words to the left and numbers to the right, then the footnotes."""
-    rows = [[_shown(slot) for slot in line.slots] for line in (grid.head, *grid.lines)]
-    ends = [[_end(slot) for slot in line.slots] for line in (grid.head, *grid.lines)]
-    columns = range(len(grid.head.slots))
+    rows = [[_shown(entry) for entry in line.entries] for line in (grid.head, *grid.lines)]
+    ends = [[_end(entry) for entry in line.entries] for line in (grid.head, *grid.lines)]
+    columns = range(len(grid.head.entries))
     tails = [max(len(row[i]) for row in ends) for i in columns]
     cells = [
         [cell + end.ljust(tail) for cell, end, tail in zip(row, end_row, tails, strict=True)]
@@ -39,16 +39,16 @@ def text_table(grid: Grid) -> str:
     return "\n".join(lines)
 
 
-def _shown(slot: Slot) -> str:
-    words = [slot.text, f"({slot.unit})" if slot.unit else "", slot.arrow]
+def _shown(entry: GridCell) -> str:
+    words = [entry.text, f"({entry.unit})" if entry.unit else "", entry.arrow]
     return " ".join(line for word in words for line in word.splitlines())
 
 
-def _end(slot: Slot) -> str:
+def _end(entry: GridCell) -> str:
     """What hangs behind a value without moving its digits."""
-    interval = f" {slot.interval}" if slot.interval else ""
-    marks = f"[{','.join(slot.marks)}]" if slot.marks else ""
-    return f"{MARKS[slot.rank]}{interval}{marks}"
+    interval = f" {entry.interval}" if entry.interval else ""
+    marks = f"[{','.join(entry.marks)}]" if entry.marks else ""
+    return f"{MARKS[entry.rank]}{interval}{marks}"
 
 
 def _text_groups(grid: Grid, widths: list[int]) -> list[str]:
@@ -75,7 +75,7 @@ def first_reference(lines: tuple[Line, ...]) -> int | None:
 
 
 def _text_below(grid: Grid) -> list[str]:
-    ranks = {slot.rank for line in grid.lines for slot in line.slots} - {None}
+    ranks = {entry.rank for line in grid.lines for entry in line.entries} - {None}
     legend = ["* best, + second"] if ranks else []
     notes = [f"[{letter}] {note}" for letter, note in grid.notes]
     lines = [*legend, *notes, *grid.remarks]
@@ -95,8 +95,8 @@ MINUS = re.compile(r"(?<![A-Za-df-z])-(?=[\d.]|inf)")
 def markdown_table(grid: Grid) -> str:
     """One header line, groups before the titles of their columns: Markdown has no spans."""
     groups = [text for text, span in grid.groups for _ in range(span)]
-    groups = groups or [""] * len(grid.head.slots)
-    head = [_head(slot, group) for slot, group in zip(grid.head.slots, groups, strict=True)]
+    groups = groups or [""] * len(grid.head.entries)
+    head = [_head(entry, group) for entry, group in zip(grid.head.entries, groups, strict=True)]
     rule = [":--" if i < grid.num_labels else "--:" for i in range(len(head))]
     body = [_markdown_row(_markdown_line(line, grid.num_labels)) for line in grid.lines]
     first = first_reference(grid.lines)
@@ -140,30 +140,35 @@ def _markdown_row(cells: list[str]) -> str:
     return f"| {' | '.join(cells)} |"
 
 
-def _head(slot: Slot, group: str) -> str:
-    unit = f"({slot.unit})" if slot.unit else ""
-    words = [markdown_escaped(word) for word in (group, slot.text, unit) if word]
-    return " ".join([*words, *([slot.arrow] if slot.arrow else [])]) + _marks(slot)
+def _head(entry: GridCell, group: str) -> str:
+    unit = f"({entry.unit})" if entry.unit else ""
+    words = [markdown_escaped(word) for word in (group, entry.text, unit) if word]
+    return " ".join([*words, *([entry.arrow] if entry.arrow else [])]) + _marks(entry)
 
 
 def _markdown_line(line: Line, num_labels: int) -> list[str]:
     labels = max(num_labels, 1)
-    cells = [*(_head(slot, "") for slot in line.slots[:labels]), *map(_value, line.slots[labels:])]
+    cells = [
+        *(_head(entry, "") for entry in line.entries[:labels]),
+        *map(_value, line.entries[labels:]),
+    ]
     return [f"*{cell}*" if line.grey else cell for cell in cells]
 
 
-def _value(slot: Slot) -> str:
-    text = markdown_escaped(MINUS.sub("−", slot.text))
-    text = {"best": f"**{text}**", "second": f"<ins>{text}</ins>", None: text}[slot.rank]
+def _value(entry: GridCell) -> str:
+    text = markdown_escaped(MINUS.sub("−", entry.text))
+    text = {"best": f"**{text}**", "second": f"<ins>{text}</ins>", None: text}[entry.rank]
     interval = (
-        f" <sub>{markdown_escaped(slot.interval.replace('-', '−'))}</sub>" if slot.interval else ""
+        f" <sub>{markdown_escaped(entry.interval.replace('-', '−'))}</sub>"
+        if entry.interval
+        else ""
     )
-    beside = f" ({markdown_escaped(slot.beside)})" if slot.beside else ""
-    return text + interval + beside + _marks(slot)
+    beside = f" ({markdown_escaped(entry.beside)})" if entry.beside else ""
+    return text + interval + beside + _marks(entry)
 
 
-def _marks(slot: Slot) -> str:
-    return f"<sup>{','.join(slot.marks)}</sup>" if slot.marks else ""
+def _marks(entry: GridCell) -> str:
+    return f"<sup>{','.join(entry.marks)}</sup>" if entry.marks else ""
 
 
 # --- A table as HTML, in the colours of the page's style sheet.
@@ -179,10 +184,10 @@ def html_table(grid: Grid, *, look: Sequence[str] = ()) -> str:
     body = [_html_line(line, grid) for line in grid.lines]
     first = first_reference(grid.lines)
     if first is not None and grid.references:
-        above = f'<th colspan="{len(grid.head.slots)}">{printed(grid.references)}</th>'
+        above = f'<th colspan="{len(grid.head.entries)}">{printed(grid.references)}</th>'
         body.insert(first, f'<tr class="reference above">{above}</tr>')
     head = "".join(
-        f"<th{_word(i, grid)}>{_html_cell(slot)}</th>" for i, slot in enumerate(grid.head.slots)
+        f"<th{_word(i, grid)}>{_html_cell(entry)}</th>" for i, entry in enumerate(grid.head.entries)
     )
     notes = "".join(f"<li><sup>{letter}</sup> {printed(note)}</li>" for letter, note in grid.notes)
     listed = f'<ul class="notes">{notes}</ul>' if notes else ""
@@ -203,15 +208,15 @@ def _html_groups(grid: Grid) -> str:
 
 def _html_line(line: Line, grid: Grid) -> str:
     cells = "".join(
-        f"<td{_looks(slot) or _word(i, grid)}>{_html_cell(slot)}</td>"
-        for i, slot in enumerate(line.slots[1:], start=1)
+        f"<td{_looks(entry) or _word(i, grid)}>{_html_cell(entry)}</td>"
+        for i, entry in enumerate(line.entries[1:], start=1)
     )
     row = '<tr class="reference">' if line.grey else '<tr class="time">' if line.timed else "<tr>"
-    return f"{row}<th>{_html_cell(line.slots[0])}</th>{cells}</tr>"
+    return f"{row}<th>{_html_cell(line.entries[0])}</th>{cells}</tr>"
 
 
-def _looks(slot: Slot) -> str:
-    classes = [*([slot.rank] if slot.rank else []), *(["time"] if slot.timed else [])]
+def _looks(entry: GridCell) -> str:
+    classes = [*([entry.rank] if entry.rank else []), *(["time"] if entry.timed else [])]
     return f' class="{" ".join(classes)}"' if classes else ""
 
 
@@ -219,14 +224,18 @@ def _word(column: int, grid: Grid) -> str:
     return ' class="word"' if column < grid.num_labels else ""
 
 
-def _html_cell(slot: Slot) -> str:
-    text = f"<span>{printed(slot.text)}</span>" if slot.text else ""
-    if slot.colour is not None:
-        text = f'<b class="name b{slot.colour}">{escape(slot.text)}</b>'
-    arrow = f'&nbsp;<i class="arrow">{slot.arrow}</i>' if slot.arrow else ""
-    marks = f"<sup>{','.join(slot.marks)}</sup>" if slot.marks else ""
-    interval = f'<small class="interval">{printed(slot.interval)}</small>' if slot.interval else ""
-    asides = "".join(f"<small>{printed(part)}</small>" for part in (slot.unit, slot.beside) if part)
+def _html_cell(entry: GridCell) -> str:
+    text = f"<span>{printed(entry.text)}</span>" if entry.text else ""
+    if entry.colour is not None:
+        text = f'<b class="name b{entry.colour}">{escape(entry.text)}</b>'
+    arrow = f'&nbsp;<i class="arrow">{entry.arrow}</i>' if entry.arrow else ""
+    marks = f"<sup>{','.join(entry.marks)}</sup>" if entry.marks else ""
+    interval = (
+        f'<small class="interval">{printed(entry.interval)}</small>' if entry.interval else ""
+    )
+    asides = "".join(
+        f"<small>{printed(part)}</small>" for part in (entry.unit, entry.beside) if part
+    )
     return f"{text}{arrow}{marks}{interval}{asides}"
 
 
@@ -270,7 +279,7 @@ PREAMBLE = r"% \usepackage{adjustbox,booktabs,xcolor}"
 
 def latex_table(grid: Grid) -> str:
     """A ``table*``, no wider than the page."""
-    columns = "l" * grid.num_labels + "r" * (len(grid.head.slots) - grid.num_labels)
+    columns = "l" * grid.num_labels + "r" * (len(grid.head.entries) - grid.num_labels)
     body = [_latex_row(line) for line in grid.lines]
     first = first_reference(grid.lines)
     if first is not None:
@@ -329,20 +338,20 @@ def _sizes(text: str) -> str:
 
 
 def _latex_row(line: Line) -> str:
-    cells = [_latex_cell(slot) for slot in line.slots]
+    cells = [_latex_cell(entry) for entry in line.entries]
     return f"{' & '.join(_grey(cell) if line.grey else cell for cell in cells)} \\\\"
 
 
-def _latex_cell(slot: Slot) -> str:
-    text = re.sub(r"^-(?=[\d.])", "$-$", latex_escaped(slot.text))
+def _latex_cell(entry: GridCell) -> str:
+    text = re.sub(r"^-(?=[\d.])", "$-$", latex_escaped(entry.text))
     text = {"best": rf"\textbf{{{text}}}", "second": rf"\underline{{{text}}}", None: text}[
-        slot.rank
+        entry.rank
     ]
-    unit = f" ({latex_escaped(slot.unit)})" if slot.unit else ""
-    arrow = f" {latex_escaped(slot.arrow)}" if slot.arrow else ""
-    aside = " ".join(part for part in (slot.interval, slot.beside) if part)
+    unit = f" ({latex_escaped(entry.unit)})" if entry.unit else ""
+    arrow = f" {latex_escaped(entry.arrow)}" if entry.arrow else ""
+    aside = " ".join(part for part in (entry.interval, entry.beside) if part)
     small = rf" {{\scriptsize {latex_escaped(aside)}}}" if aside else ""
-    marks = rf"\textsuperscript{{{','.join(slot.marks)}}}" if slot.marks else ""
+    marks = rf"\textsuperscript{{{','.join(entry.marks)}}}" if entry.marks else ""
     return f"{text}{unit}{arrow}{small}{marks}"
 
 

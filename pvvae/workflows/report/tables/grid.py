@@ -11,7 +11,7 @@ LETTERS = "abcdefghijklmnopqrstuvwxyz"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Slot:
+class GridCell:
     """One place in a grid."""
 
     text: str = ""
@@ -32,7 +32,7 @@ class Slot:
 class Line:
     """One row of a grid."""
 
-    slots: tuple[Slot, ...]
+    entries: tuple[GridCell, ...]
     grey: bool = False
     timed: bool = False
 
@@ -77,21 +77,21 @@ def upright(table: Table) -> Grid:
     footnotes = Footnotes()
     common = [_common_notes(table, i) for i in range(len(table.scores))]
     latent = any(row.subject.latent for row in table.rows)
-    head = [Slot(text="Method"), *([Slot(text="Latent")] if latent else [])]
+    head = [GridCell(text="Method"), *([GridCell(text="Latent")] if latent else [])]
     for score, own, shared in zip(table.scores, table.column_notes, common, strict=True):
         head.append(_title(score, score.title, footnotes.marks([*own, *shared])))
     lines = []
     for row in table.rows:
-        name = Slot(text=row.subject.name, colour=row.subject.colour)
-        slots = [name, *([Slot(text=row.subject.latent or ABSENT)] if latent else [])]
+        name = GridCell(text=row.subject.name, colour=row.subject.colour)
+        entries = [name, *([GridCell(text=row.subject.latent or ABSENT)] if latent else [])]
         for score, cell, shared in zip(table.scores, row.cells, common, strict=True):
             notes = [note for note in _notes(cell) if note not in shared]
-            slots.append(replace(_value(cell, footnotes.marks(notes)), timed=score.timed))
-        lines.append(Line(slots=tuple(slots), grey=row.subject.reference))
+            entries.append(replace(_value(cell, footnotes.marks(notes)), timed=score.timed))
+        lines.append(Line(entries=tuple(entries), grey=row.subject.reference))
     return Grid(
         title=table.title,
         groups=_groups(table.scores, num_labels=1 + latent),
-        head=Line(slots=tuple(head)),
+        head=Line(entries=tuple(head)),
         lines=tuple(lines),
         num_labels=1 + latent,
         references=table.references,
@@ -117,18 +117,20 @@ def sideways(table: Table, *, inline: bool = False) -> Grid:
             if not inline or all(note != row.cells[i].beside for row in rows)
         ]
         marks = footnotes.marks([*table.column_notes[i], *common])
-        slots = [_title(score, score.name, marks)]
+        entries = [_title(score, score.name, marks)]
         for cell in (row.cells[i] for row in rows):
             aside = (*common, *([cell.beside] if inline else []))
             notes = [note for note in _notes(cell) if note not in aside]
-            slots.append(_value(cell, footnotes.marks(notes), beside=cell.beside if inline else ""))
+            entries.append(
+                _value(cell, footnotes.marks(notes), beside=cell.beside if inline else "")
+            )
         if any(row.cells[i].text for row in rows):
-            lines.append(Line(slots=tuple(slots), timed=score.timed))
-    names = [Slot(text=row.subject.name, colour=row.subject.colour) for row in rows]
+            lines.append(Line(entries=tuple(entries), timed=score.timed))
+    names = [GridCell(text=row.subject.name, colour=row.subject.colour) for row in rows]
     return Grid(
         title=table.title,
         groups=(),
-        head=Line(slots=(Slot(), *names)),
+        head=Line(entries=(GridCell(), *names)),
         lines=tuple(lines),
         num_labels=1,
         references="",
@@ -137,12 +139,12 @@ def sideways(table: Table, *, inline: bool = False) -> Grid:
     )
 
 
-def _title(score: Score, text: str, marks: tuple[str, ...]) -> Slot:
-    return Slot(text=text, arrow=score.arrow, unit=score.unit, marks=marks)
+def _title(score: Score, text: str, marks: tuple[str, ...]) -> GridCell:
+    return GridCell(text=text, arrow=score.arrow, unit=score.unit, marks=marks)
 
 
-def _value(cell: TableCell, marks: tuple[str, ...], *, beside: str = "") -> Slot:
-    return Slot(
+def _value(cell: TableCell, marks: tuple[str, ...], *, beside: str = "") -> GridCell:
+    return GridCell(
         text=cell.text or ABSENT,
         interval=cell.interval,
         beside=beside,

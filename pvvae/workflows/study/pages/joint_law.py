@@ -32,7 +32,7 @@ from pvvae.workflows.report.tables.formats import (
     paragraph,
     printed,
 )
-from pvvae.workflows.report.tables.grid import ABSENT, Grid, Line, Slot
+from pvvae.workflows.report.tables.grid import ABSENT, Grid, GridCell, Line
 from pvvae.workflows.study.answers.doubts import CANNOT_TELL
 from pvvae.workflows.study.answers.learning_rates import law_edge_warnings, short_sweep_warnings
 from pvvae.workflows.study.cells import cells_of, standing
@@ -223,10 +223,10 @@ def law_grids(law: LawAnalysis) -> list[Grid]:
 
 
 def _grid(
-    title: str, head: Iterable[str], rows: Iterable[Iterable[str | Slot]], *remarks: str
+    title: str, head: Iterable[str], rows: Iterable[Iterable[str | GridCell]], *remarks: str
 ) -> Grid:
-    def line(cells: Iterable[str | Slot]) -> Line:
-        return Line(slots=tuple(Slot(text=c) if isinstance(c, str) else c for c in cells))
+    def line(cells: Iterable[str | GridCell]) -> Line:
+        return Line(entries=tuple(GridCell(text=c) if isinstance(c, str) else c for c in cells))
 
     return Grid(
         title=title,
@@ -240,8 +240,8 @@ def _grid(
     )
 
 
-def _slot(estimate: Estimate, form: Callable[[float], str]) -> Slot:
-    return Slot(text=form(estimate.value), interval=interval(estimate, form))
+def _entry(estimate: Estimate, form: Callable[[float], str]) -> GridCell:
+    return GridCell(text=form(estimate.value), interval=interval(estimate, form))
 
 
 def _values(law: LawAnalysis) -> Grid:
@@ -255,7 +255,7 @@ def _values(law: LawAnalysis) -> Grid:
     return _grid(
         "The law" if law.identified else "The law, which is not identified",
         ("", *law.values),
-        [("Value", *(_slot(one, form) for one in law.values.values()))],
+        [("Value", *(_entry(one, form) for one in law.values.values()))],
         f"{FORMULA}, where n is the parameters over {parameters:,.0f}, t the tokens seen over "
         f"{tokens:,.0f}, and v the distinct videos over {videos:,.0f}. A token is a latent cell.",
         "Each run is fitted up to one length past the one that its validation clips chose.",

@@ -21,7 +21,7 @@ from pvvae.workflows.report.tables.formats import (
     paragraph,
     printed,
 )
-from pvvae.workflows.report.tables.grid import Grid, Line, Slot
+from pvvae.workflows.report.tables.grid import Grid, GridCell, Line
 from pvvae.workflows.study.analysis import Analysis, analyse, control_warnings, weak_row_warnings
 from pvvae.workflows.study.answers.claims import is_seen
 from pvvae.workflows.study.answers.learning_rates import Swept, edge_warnings
@@ -68,12 +68,12 @@ def sweeps_grid(analysis: Analysis) -> Grid | None:
     titles = ("Cell", "Stage", "Score at each rate", "Steps", "Chosen rate")
     lines = [
         Line(
-            slots=(
-                Slot(text=one.cell, colour=_colour(analysis, one)),
-                Slot(text=one.stage),
-                Slot(text=_scores(one)),
-                Slot(text=f"{one.choice.steps:,}"),
-                Slot(text=f"{one.choice.rate:g}"),
+            entries=(
+                GridCell(text=one.cell, colour=_colour(analysis, one)),
+                GridCell(text=one.stage),
+                GridCell(text=_scores(one)),
+                GridCell(text=f"{one.choice.steps:,}"),
+                GridCell(text=f"{one.choice.rate:g}"),
             )
         )
         for one in analysis.sweeps
@@ -81,7 +81,7 @@ def sweeps_grid(analysis: Analysis) -> Grid | None:
     return Grid(
         title="Learning rates",
         groups=(),
-        head=Line(slots=tuple(Slot(text=title) for title in titles)),
+        head=Line(entries=tuple(GridCell(text=title) for title in titles)),
         lines=tuple(lines),
         num_labels=3,
         references="",

@@ -9,7 +9,7 @@ import numpy as np
 
 from pvvae.workflows.evaluate.timing.rounds import in_words
 from pvvae.workflows.report.tables.formats import csv_table
-from pvvae.workflows.report.tables.grid import ABSENT, Footnotes, Grid, Line, Slot
+from pvvae.workflows.report.tables.grid import ABSENT, Footnotes, Grid, GridCell, Line
 from pvvae.workflows.study.analysis import Analysis, measured_controls
 from pvvae.workflows.study.answers.claims import amount, compared_cells, ends_of, pooled_effect
 from pvvae.workflows.study.answers.cost_comparison import COSTS, shown, title
@@ -57,25 +57,25 @@ def means_grid(analysis: Analysis) -> Grid:
     places = {m.name: _places(m, analysis.cells) for m in columns}
     lines = []
     for cell in analysis.ranked:
-        slots = [Slot(text=cell.name, colour=analysis.colour(cell))]
-        slots += [_mean(cell, m, places[m.name], notes) for m in columns]
-        slots += [_cost(cell, cost, study.costs.get(cost)) for cost in costs]
-        slots += [_plain(_each(cell, lambda outcome: outcome.data, key)) for key in data]
-        lines.append(Line(slots=tuple(slots)))
+        entries = [GridCell(text=cell.name, colour=analysis.colour(cell))]
+        entries += [_mean(cell, m, places[m.name], notes) for m in columns]
+        entries += [_cost(cell, cost, study.costs.get(cost)) for cost in costs]
+        entries += [_plain(_each(cell, lambda outcome: outcome.data, key)) for key in data]
+        lines.append(Line(entries=tuple(entries)))
         starts = [_spread(step_zero(cell, m), places[m.name]) for m in columns]
-        if any(slot.text != ABSENT for slot in starts):
-            rest = [Slot(text=ABSENT)] * (len(costs) + len(data))
-            name = Slot(text=f"{cell.name} at step 0")
-            lines.append(Line(slots=(name, *starts, *rest), grey=not study.paper))
+        if any(entry.text != ABSENT for entry in starts):
+            rest = [GridCell(text=ABSENT)] * (len(costs) + len(data))
+            name = GridCell(text=f"{cell.name} at step 0")
+            lines.append(Line(entries=(name, *starts, *rest), grey=not study.paper))
     titles = [*(title(cost) for cost in costs), *(data_columns(analysis)[key] for key in data)]
     return Grid(
         title="",
         groups=(),
         head=Line(
-            slots=(
-                Slot(text=", ".join(study.factors)),
+            entries=(
+                GridCell(text=", ".join(study.factors)),
                 *(_head(measure) for measure in columns),
-                *(Slot(text=title) for title in titles),
+                *(GridCell(text=title) for title in titles),
             )
         ),
         lines=(*lines, *_paper(analysis, len(controls) + len(titles))),
@@ -127,16 +127,16 @@ def _changes(analysis: Analysis, others: Sequence[Condition], baseline: Conditio
 
 
 def _line_of_changes(analysis: Analysis, name: str, pairs: Pairs, over: str = "") -> Line:
-    slots = (_changed(m, pairs, over, bold=analysis.concludes(m.name)) for m in _shown(analysis))
-    return Line(slots=(Slot(text=name, colour=analysis.colour(pairs[0][0])), *slots))
+    entries = (_changed(m, pairs, over, bold=analysis.concludes(m.name)) for m in _shown(analysis))
+    return Line(entries=(GridCell(text=name, colour=analysis.colour(pairs[0][0])), *entries))
 
 
 def _grid_of_changes(analysis: Analysis, lines: Sequence[Line], against: str) -> Grid:
-    head = (Slot(text=f"against {against}"), *map(_head, _shown(analysis)))
+    head = (GridCell(text=f"against {against}"), *map(_head, _shown(analysis)))
     return Grid(
         title="",
         groups=(),
-        head=Line(slots=head),
+        head=Line(entries=head),
         lines=tuple(lines),
         num_labels=1,
         references="",
@@ -150,21 +150,21 @@ def runs_grid(analysis: Analysis) -> Grid:
     study, notes = analysis.study, Footnotes()
     lines = []
     for cell in analysis.cells:
-        name = Slot(text=cell.name, colour=analysis.colour(cell))
+        name = GridCell(text=cell.name, colour=analysis.colour(cell))
         for seed in cell.seeds:
             lines.append(_run(name, cell, seed, study.columns, notes))
     head = (
-        Slot(text=", ".join(study.factors)),
-        Slot(text="Seed"),
-        Slot(text="State"),
+        GridCell(text=", ".join(study.factors)),
+        GridCell(text="Seed"),
+        GridCell(text="State"),
         *(_head(measure) for measure in study.columns),
-        Slot(text="Time"),
-        Slot(text="Machine"),
+        GridCell(text="Time"),
+        GridCell(text="Machine"),
     )
     return Grid(
         title="",
         groups=(),
-        head=Line(slots=head),
+        head=Line(entries=head),
         lines=tuple(lines),
         num_labels=3,
         references="",
@@ -181,32 +181,32 @@ def state_of(outcome: Outcome | None) -> str:
 
 
 def _run(
-    name: Slot, cell: Condition, seed: int, measures: Sequence[Measure], notes: Footnotes
+    name: GridCell, cell: Condition, seed: int, measures: Sequence[Measure], notes: Footnotes
 ) -> Line:
     outcome = cell.outcomes.get(seed)
     found = outcome or Outcome(arm=cell.arm, seed=seed)
     why = [f"{cell.name}, seed {seed}: {text}" for text in (found.failed, found.stale) if text]
     seconds = found.costs.get("seconds")
-    slots = (
+    entries = (
         name,
-        Slot(text=str(seed)),
-        Slot(text=state_of(outcome), marks=notes.marks(why)),
+        GridCell(text=str(seed)),
+        GridCell(text=state_of(outcome), marks=notes.marks(why)),
         *(_value(found, measure) for measure in measures),
-        Slot(text=ABSENT if seconds is None else shown(seconds, "seconds"), timed=True),
-        Slot(text=found.machine or ABSENT),
+        GridCell(text=ABSENT if seconds is None else shown(seconds, "seconds"), timed=True),
+        GridCell(text=found.machine or ABSENT),
     )
-    return Line(slots=slots, grey=outcome is None or bool(found.failed or found.stale))
+    return Line(entries=entries, grey=outcome is None or bool(found.failed or found.stale))
 
 
-def _value(outcome: Outcome, measure: Measure) -> Slot:
+def _value(outcome: Outcome, measure: Measure) -> GridCell:
     """A value as it is; a time or a speed with its spread and the machine's load, where known."""
     value = outcome.values.get(measure.name, math.nan)
     if not math.isfinite(value):
-        return Slot(text=ABSENT)
+        return GridCell(text=ABSENT)
     times = outcome.times.get(measure.stage, {}) if measure.clock else {}
     ends = _rounds(measure, times)
     between = f"[{ends[0]:.4g}, {ends[1]:.4g}]" if ends else ""
-    return Slot(text=f"{value:.6g}", interval=between, beside=in_words(times))
+    return GridCell(text=f"{value:.6g}", interval=between, beside=in_words(times))
 
 
 def _rounds(measure: Measure, times: Mapping[str, float]) -> tuple[float, float] | None:
@@ -221,36 +221,36 @@ def _load(cell: Condition, reading: ValueReference | None) -> str:
     return in_words(max(times, key=lambda one: one.get("others_cores", 0.0), default={}))
 
 
-def _head(measure: Measure) -> Slot:
+def _head(measure: Measure) -> GridCell:
     arrow = "↑" if measure.higher_is_better else "↓"
-    return Slot(text=measure.label, arrow=arrow, unit=measure.unit)
+    return GridCell(text=measure.label, arrow=arrow, unit=measure.unit)
 
 
-def _mean(cell: Condition, measure: Measure, places: int, notes: Footnotes) -> Slot:
+def _mean(cell: Condition, measure: Measure, places: int, notes: Footnotes) -> GridCell:
     values = list(cell.values(measure.name).values())
     # An optional value may not apply to this row at all, so its absence needs no note.
     expected = values or not (measure.optional and cell.sound)
     marks = notes.marks([f"{cell.name}: {gap}" for gap in cell.gaps(measure) if expected])
     if not values:
-        return Slot(text=ABSENT, marks=marks)
-    slot = _spread(cell.values(measure.name), places)
+        return GridCell(text=ABSENT, marks=marks)
+    entry = _spread(cell.values(measure.name), places)
     ends = cell.over_clips(measure.name)
     if len(values) == 1 and (times := list(cell.times(measure).values())):
         ends = _rounds(measure, times[0])
     if ends:
-        slot = replace(slot, interval=f"[{ends[0]:z,.{places}f}, {ends[1]:z,.{places}f}]")
+        entry = replace(entry, interval=f"[{ends[0]:z,.{places}f}, {ends[1]:z,.{places}f}]")
     whole = len(values) == len(cell.seeds) or cell.is_shared(measure.name)
     beside = ["" if whole else f"{len(values)} of {len(cell.seeds)} seeds", _load(cell, measure)]
-    return replace(slot, beside="; ".join(filter(None, beside)), marks=marks)
+    return replace(entry, beside="; ".join(filter(None, beside)), marks=marks)
 
 
-def _spread(by_seed: Mapping[int, float], places: int) -> Slot:
+def _spread(by_seed: Mapping[int, float], places: int) -> GridCell:
     """The mean over seeds, with its interval."""
     if not by_seed:
-        return Slot(text=ABSENT)
+        return GridCell(text=ABSENT)
     mean, interval = mean_with_interval(np.array(list(by_seed.values())))
     between = f"± {interval[1] - mean:z,.{places}f}" if interval else ""
-    return Slot(text=f"{mean:z,.{places}f}", interval=between)
+    return GridCell(text=f"{mean:z,.{places}f}", interval=between)
 
 
 def _places(measure: Measure, cells: Sequence[Condition]) -> int:
@@ -270,14 +270,14 @@ def _decimals(size: float, digits: int) -> int:
     return min(max(digits - 1 - math.floor(math.log10(size)), 0), 4)
 
 
-def _changed(measure: Measure, pairs: Pairs, over: str, *, bold: bool) -> Slot:
+def _changed(measure: Measure, pairs: Pairs, over: str, *, bold: bool) -> GridCell:
     effect = pooled_effect(measure, pairs, over)
     if effect is None:
-        return Slot(text=ABSENT)
+        return GridCell(text=ABSENT)
     if not any(effect.changes):
-        return Slot(text="equal")
+        return GridCell(text="equal")
     num = len(effect.pairs)
-    return Slot(
+    return GridCell(
         text=amount(effect.change, effect, measure),
         interval=ends_of(effect, sign=1) if effect.interval else "",
         beside=f"{effect.agreeing} of {num} {'pairs' if over else 'seeds'}"
@@ -287,15 +287,15 @@ def _changed(measure: Measure, pairs: Pairs, over: str, *, bold: bool) -> Slot:
     )
 
 
-def _cost(cell: Condition, cost: str, reading: ValueReference | None) -> Slot:
+def _cost(cell: Condition, cost: str, reading: ValueReference | None) -> GridCell:
     values = list(cell.costs(cost).values())
     text = shown(sum(values) / len(values), cost) if values else ABSENT
-    return Slot(text=text, beside=_load(cell, reading), timed=cost in ("seconds", "speed"))
+    return GridCell(text=text, beside=_load(cell, reading), timed=cost in ("seconds", "speed"))
 
 
-def _plain(values: Sequence[float]) -> Slot:
+def _plain(values: Sequence[float]) -> GridCell:
     ends = list(dict.fromkeys((min(values), max(values)))) if values else []
-    return Slot(
+    return GridCell(
         text="–".join(f"{end:,.4g}" if end < 1e4 else f"{end:,.0f}" for end in ends) or ABSENT
     )
 
@@ -325,8 +325,8 @@ def _paper(analysis: Analysis, num_others: int) -> list[Line]:
     for name, figures in analysis.study.paper.items():
         printed = [figures.get(measure.name) for measure in _shown(analysis)]
         texts = [ABSENT if figure is None else f"{figure:,g}" for figure in printed]
-        slots = [Slot(text=text) for text in (name, *texts, *[ABSENT] * num_others)]
-        rows.append(Line(slots=tuple(slots), grey=True))
+        entries = [GridCell(text=text) for text in (name, *texts, *[ABSENT] * num_others)]
+        rows.append(Line(entries=tuple(entries), grey=True))
     return rows
 
 

@@ -56,12 +56,12 @@ def test_process_0_of_16_holds_a_sixteenth_rounded_up(zero: int, config: Path, p
     )
     here = shard if zero == 3 else whole
     assert numbers(found, f"vae, ZeRO {zero}") == [whole, here, shard, shard, shard]
-    # 32 slots of one clip of 17 x 32 x 48 pixels; two slots and clips are this process's.
+    # 32 micro-batches of one clip of 17 x 32 x 48 pixels; two micro-batches and clips are this process's.
     for step in ("step 0", "step 1"):
         assert numbers(found, step) == [32, 32, 32 * 17 * 32 * 48, 2, 2]
 
 
-def test_a_process_may_have_clips_of_several_slots(config: Path, page: Page) -> None:
+def test_a_process_may_have_clips_of_several_micro_batches(config: Path, page: Page) -> None:
     three = "data.buckets=[{frames: 5, height: 32, width: 32, batch: 3}]"
     found = page(config, *SHARDED, "--processes", "3", "data.slots=2", three)
     assert numbers(found, "step 0") == [2, 6, 6 * 5 * 32 * 32, 1, 2]

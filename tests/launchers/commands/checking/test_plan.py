@@ -29,11 +29,11 @@ def test_a_plan_is_a_page_of_tables_with_what_it_rests_on(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     page = printed(capsys, TINY, SMALL)
-    assert page.startswith(f"{TINY}: 200 steps of 2 slots on 1 x 2 H800\n")
+    assert page.startswith(f"{TINY}: 200 steps of 2 micro-batches on 1 x 2 H800\n")
     heads = [block.partition("  ")[0].partition("\n")[0] for block in page.split("\n\n")[1:]]
     assert heads == [
         "Parameters",
-        "TFLOP of a slot",
+        "TFLOP of a micro-batch",
         "GiB of a GPU",
         "Recomputed segments",
         "Largest batch",
@@ -128,7 +128,7 @@ def test_groups_dropped_clip_by_clip_can_be_planned(capsys: pytest.CaptureFixtur
         (["--fraction", "30"], "--fraction: must be in (0, 1], got 30"),
         (["--gpus", "64"], "data.slots: a step has at most 8 clips, too few for 64 processes"),
         (["--fabric", "8x400"], "--fabric: expected ports x Gbit/s per port, such as 8x400G"),
-        (["sequence_parallel=5"], "sequence_parallel: 16 processes cannot be parted into teams"),
+        (["sequence_parallel=5"], "sequence_parallel: 16 processes cannot be divided into groups"),
         (["data.slots=16", "sequence_parallel=4"], "4 processes cannot share 2 attention heads"),
         (["stepz=3"], "did you mean 'steps'?"),
         (["data.slots=16", JUDGE_AGAIN], "PatchGAN3D names no segments; leave it off"),

@@ -39,14 +39,14 @@ def cut(run, side, *shards):
 
 
 def source(run) -> CachedLatents:
-    demand = Demand(batch=5, slots=2, steps=STEPS, seed=0, validated=10, team=1)
+    demand = Demand(batch=5, micro_batches=2, steps=STEPS, seed=0, validated=10, sp_size=1)
     return CachedLatents(run, demand)
 
 
-def learned(latents, start=0, slots=(0, 1)) -> dict[int, int]:
+def learned(latents, start=0, micro_batches=(0, 1)) -> dict[int, int]:
     """Number of the latent at each place."""
     found = {}
-    for batch in latents.iterate(start, slots):
+    for batch in latents.iterate(start, micro_batches):
         numbers = batch.posterior.mean[:, 0, 0, 0, 0].int()
         assert torch.equal(batch.labels, numbers % 2)
         found |= dict(zip(batch.positions.tolist(), numbers.tolist(), strict=True))
@@ -61,8 +61,11 @@ def test_others_stand_in_for_latents_of_a_damaged_shard_wherever_a_run_is_cut(ru
     lost = [place for place, number in whole.items() if number // EACH == 3]
     assert lost and all(found[place] // EACH != 3 for place in lost)
     assert all(found[place] == whole[place] for place in whole.keys() - lost)
-    for start, slots in ((4, (0, 1)), (0, (1,))):  # of a run that goes on, and of two processes
-        part = learned(source(run), start, slots)
+    for start, micro_batches in (
+        (4, (0, 1)),
+        (0, (1,)),
+    ):  # of a run that goes on, and of two processes
+        part = learned(source(run), start, micro_batches)
         assert part.items() <= found.items() and len(part) < len(found)
     assert latents.quarantine.settle(tmp_path, STEPS, share=0.0) == len(lost)
     (line,) = map(json.loads, (tmp_path / "quarantine.jsonl").read_text().splitlines())

@@ -9,7 +9,7 @@ from pvvae.errors import ConfigError
 from pvvae.training.monitoring.monitor import MonitorConfig
 from pvvae.training.monitoring.throughput import (
     DEVICES,
-    SlotWork,
+    MicroBatchWork,
     Work,
     device_named,
     peak_flops,
@@ -50,19 +50,19 @@ def test_a_kernel_that_cannot_be_had_is_a_mistake_of_the_users() -> None:
         say_attention(config.build(), dtype=torch.bfloat16)
 
 
-SMALL, LARGE = SlotWork((2, 5, 32, 32)), SlotWork((2, 17, 32, 32), dropped=3)
+SMALL, LARGE = MicroBatchWork((2, 5, 32, 32)), MicroBatchWork((2, 17, 32, 32), dropped=3)
 
 
-def test_each_kind_of_slot_is_counted_once_and_taken_as_often_as_it_was_done():
+def test_each_kind_of_micro_batch_is_counted_once_and_taken_as_often_as_it_was_done():
     asked = []
 
-    def count(slot: SlotWork) -> float:
-        asked.append(slot)
-        return float(slot.shape[1])
+    def count(micro_batch: MicroBatchWork) -> float:
+        asked.append(micro_batch)
+        return float(micro_batch.shape[1])
 
     work = Work(count)
-    for slot in (SMALL, LARGE, SMALL):
-        work.add(slot)
+    for micro_batch in (SMALL, LARGE, SMALL):
+        work.add(micro_batch)
     assert work.take() == 5.0 + 17.0 + 5.0
     assert work.take() == 0.0
     work.add(LARGE)

@@ -1,14 +1,20 @@
-"""FLOPs of slots and steps."""
+"""FLOPs of micro-batches and steps."""
 
 from pathlib import Path
 from typing import cast
 
 import pytest
 
-from pvvae.data.schedule import Bucket, BucketPer, SlotSize, deal
+from pvvae.data.schedule import Bucket, BucketPer, MicroBatchSize, deal
 from pvvae.training.loop import LoopConfig
 from pvvae.training.monitoring.throughput import device_named
-from pvvae.workflows.plan.compute import SlotFlops, schedule_of, slot_flops, step_flops, total_flops
+from pvvae.workflows.plan.compute import (
+    MicroBatchFlops,
+    micro_batch_flops,
+    schedule_of,
+    step_flops,
+    total_flops,
+)
 from pvvae.workflows.plan.plan import Machines, make_plan
 from pvvae.workflows.plan.stage import Rehearsal, Stage, stage_of
 from stages import program
@@ -38,7 +44,7 @@ def test_it_is_what_the_plan_says(freeze: bool) -> None:
 
 def test_dropping_groups_saves_the_encoder_s_work() -> None:
     made = stage("tiny/cnn/predictive.yaml", BUCKETS, PLAIN)
-    flops = slot_flops(made, made.buckets[0])
+    flops = micro_batch_flops(made, made.buckets[0])
     assert len(flops.by_dropped) == 5
     assert list(flops.by_dropped) == sorted(flops.by_dropped, reverse=True)
     assert flops.total == pytest.approx(sum(flops.by_dropped) / 5)
@@ -47,7 +53,7 @@ def test_dropping_groups_saves_the_encoder_s_work() -> None:
 def test_a_frozen_encoder_costs_no_backward_pass() -> None:
     name = "tiny/cnn/decoder_finetune.yaml"
     trained, frozen = (stage(name, SHORT, PLAIN, freeze_encoder=freeze) for freeze in (False, True))
-    one, other = (slot_flops(each, each.buckets[0]).phases for each in (trained, frozen))
+    one, other = (micro_batch_flops(each, each.buckets[0]).phases for each in (trained, frozen))
     assert one["forward"] == other["forward"]
     assert one["backward"] > other["backward"]
 
@@ -56,30 +62,30 @@ def test_steps_without_the_gan_count_for_their_part() -> None:
     found = []
     for start in (0, 75, 150):  # of 150 steps
         made = stage("tiny/cnn/predictive.yaml", BUCKETS, *WHOLE, f"objective.gan_start={start}")
-        slots = [slot_flops(made, bucket) for bucket in made.buckets]
-        found.append(step_flops(made, slots, processes=1).all_processes)
+        micro_batches = [micro_batch_flops(made, bucket) for bucket in made.buckets]
+        found.append(step_flops(made, micro_batches, processes=1).all_processes)
     assert found[0] > found[1] > found[2]
     assert found[1] == pytest.approx((found[0] + found[2]) / 2)
 
 
 def test_processes_wait_for_the_slowest() -> None:
     made = stage("tiny/cnn/predictive.yaml", BUCKETS, *WHOLE, "objective.gan_weighting=fixed")
-    slots = [slot_flops(made, bucket) for bucket in made.buckets]
-    alone, two = (step_flops(made, slots, processes=n) for n in (1, 2))
+    micro_batches = [micro_batch_flops(made, bucket) for bucket in made.buckets]
+    alone, two = (step_flops(made, micro_batches, processes=n) for n in (1, 2))
     assert alone.slowest_process == pytest.approx(alone.all_processes)
     assert two.all_processes == alone.all_processes
     assert two.all_processes / 2 < two.slowest_process < two.all_processes
 
 
-def bare(buckets: tuple[Bucket, ...], *, slots: int, per: BucketPer = "slot") -> Stage:
+def bare(buckets: tuple[Bucket, ...], *, micro_batches: int, per: BucketPer = "slot") -> Stage:
     """A stage whose work is counted elsewhere."""
     return Stage(
         rehearsal=cast(Rehearsal, None),
         rehearsals={},
         buckets=buckets,
         image_ratio=0.0,
-        slots=slots,
-        team=1,
+        micro_batches=micro_batches,
+        sp_size=1,
         steps=50,
         seed=0,
         engines={},
@@ -91,8 +97,8 @@ def bare(buckets: tuple[Bucket, ...], *, slots: int, per: BucketPer = "slot") ->
     )
 
 
-def costing(flops: float) -> SlotFlops:
-    return SlotFlops({"forward": flops}, (flops,), forward=(flops,), without_gan=flops)
+def costing(flops: float) -> MicroBatchFlops:
+    return MicroBatchFlops({"forward": flops}, (flops,), forward=(flops,), without_gan=flops)
 
 
 def test_with_one_bucket_a_step_no_process_waits_for_costlier_clips() -> None:
@@ -101,24 +107,24 @@ def test_with_one_bucket_a_step_no_process_waits_for_costlier_clips() -> None:
         Bucket(frames=17, height=side, width=side, batch=batch)
         for side, batch in ((32, 4), (64, 1))
     )
-    slots = [costing(4.0), costing(5.0)]
+    micro_batches = [costing(4.0), costing(5.0)]
     found: dict[BucketPer, list[float]] = {"slot": [], "step": []}
     for per, ratios in found.items():
-        made = bare((small, large), slots=8, per=per)
+        made = bare((small, large), micro_batches=8, per=per)
         for n in (2, 4, 8):
-            ratios.append(step_flops(made, slots, processes=n).most_over_mean(processes=n))
+            ratios.append(step_flops(made, micro_batches, processes=n).most_over_mean(processes=n))
     assert found["step"] == [1.0, 1.0, 1.0]
     assert 1.0 < found["slot"][0] < found["slot"][1] < found["slot"][2]
 
 
 @pytest.mark.parametrize(("processes", "ratio"), [(4, 1.03), (8, 1.05), (16, 1.12)])
 def test_how_long_processes_wait_for_one_with_larger_clips(processes: int, ratio: float) -> None:
-    """Where each has one slot, the most work is that of one clip, and no dealing has less."""
+    """Where each has one micro-batch, the most work is that of one clip, and no dealing has less."""
     buckets = config_of("vit/predictive.yaml").data.buckets
-    made = bare(buckets, slots=16)
+    made = bare(buckets, micro_batches=16)
     step = step_flops(made, [costing(4.0), costing(5.0)], processes=processes)
     assert step.most_over_mean(processes=processes) < ratio
-    if processes == made.slots:
+    if processes == made.micro_batches:
         assert step.slowest_process == 5.0  # every step has such a clip
 
 
@@ -137,11 +143,11 @@ def test_the_paper_s_steps_on_more_gpus(name: str) -> None:
     flops = [costing(bucket.batch * bucket.pixels) for bucket in data.buckets]
     found, slowest = [], []
     for n in (16, 24, 32, 64):
-        step = step_flops(bare(data.buckets, slots=data.slots), flops, processes=n)
+        step = step_flops(bare(data.buckets, micro_batches=data.slots), flops, processes=n)
         found.append(step.most_over_mean(processes=n))
         slowest.append(step.slowest_process)
-        larger = step_flops(bare(data.buckets, slots=n), flops, processes=n)
-        assert larger.most_over_mean(processes=n) < 1.05  # with a slot for each
+        larger = step_flops(bare(data.buckets, micro_batches=n), flops, processes=n)
+        assert larger.most_over_mean(processes=n) < 1.05  # with a micro-batch for each
     assert found == pytest.approx(RATIOS[name], abs=0.03)
     assert slowest == sorted(slowest, reverse=True)  # never slower than with fewer
 
@@ -157,17 +163,19 @@ def test_dealt_by_flops_the_busiest_process_would_have_hardly_less_to_do(
 ) -> None:
     """In the ViT, whose FLOPs are the least like pixels; so pixels are enough to deal by."""
     made = stage(f"vit/{name}.yaml", *WHOLE, *SHALLOW)
-    flops = [round(slot_flops(made, bucket).total / bucket.batch) for bucket in made.buckets]
+    flops = [round(micro_batch_flops(made, bucket).total / bucket.batch) for bucket in made.buckets]
     schedule = schedule_of(made)
 
     def busiest(costs: list[int], processes: int) -> int:
         """FLOPs of the process with the most, over some steps dealt by the ``costs`` of a clip."""
-        sizes = [SlotSize(i, b.batch, costs[i]) for i, b in enumerate(made.buckets)]
+        sizes = [MicroBatchSize(i, b.batch, costs[i]) for i, b in enumerate(made.buckets)]
         found = 0
         for step in range(50):
-            drawn = (schedule.draw(step, slot).bucket for slot in range(made.slots))
-            slots = tuple(sizes[made.buckets.index(bucket)] for bucket in drawn)
-            hands = deal(slots, teams=processes, mixed=made.mixed)
+            drawn = (
+                schedule.draw(step, micro_batch).bucket for micro_batch in range(made.micro_batches)
+            )
+            micro_batches = tuple(sizes[made.buckets.index(bucket)] for bucket in drawn)
+            hands = deal(micro_batches, sp_groups=processes, mixed=made.mixed)
             work = [len(hand.places) * flops[hand.bucket] for hand in hands]
             found += max(sum(work[mine::processes]) for mine in range(processes))
         return found
@@ -185,7 +193,7 @@ def test_batches_of_paper_size_use_the_pixel_budget(network: str, name: str) -> 
     assert min(pixels) >= 0.95 * max(pixels)
 
 
-def test_several_slots_to_a_process_are_looked_at_twice_for_the_adaptive_weight() -> None:
+def test_several_micro_batches_to_a_process_are_looked_at_twice_for_the_adaptive_weight() -> None:
     found = {}
     for weighting in ("adaptive", "fixed"):
         words = (
@@ -196,9 +204,9 @@ def test_several_slots_to_a_process_are_looked_at_twice_for_the_adaptive_weight(
             f"objective.gan_weighting={weighting}",
         )
         made = stage("tiny/cnn/predictive.yaml", *words)
-        slots = [slot_flops(made, bucket) for bucket in made.buckets]
+        micro_batches = [micro_batch_flops(made, bucket) for bucket in made.buckets]
         for n in (1, 2):
-            found[weighting, n] = step_flops(made, slots, processes=n).all_processes
+            found[weighting, n] = step_flops(made, micro_batches, processes=n).all_processes
     assert found["fixed", 1] == found["fixed", 2]
     more = found["adaptive", 1] - found["adaptive", 2]
     assert 0 < more < found["adaptive", 2] / 3  # a forward pass of a step that has a backward too

@@ -183,7 +183,7 @@ WITHOUT_LPIPS = ["objective.weight_lpips=0", "objective.max_drop_ratio=0"]
 
 @pytest.fixture(scope="module")
 def one_clip() -> Plan:
-    """Plan of some blocks of the paper's Transformer, with one clip a slot."""
+    """Plan of some blocks of the paper's Transformer, with one clip a micro-batch."""
     words = [*FEW_BLOCKS, "discriminator=null"]
     return paper("vit/predictive.yaml", of_batch(1), *words)
 
@@ -239,7 +239,7 @@ def test_hours_follow_from_the_work_of_the_slowest_process_and_from_sending() ->
 
 
 @pytest.mark.matrix  # paper size: slow
-def test_a_team_shares_the_work_of_the_blocks_and_nothing_else() -> None:
+def test_an_sp_group_shares_the_work_of_the_blocks_and_nothing_else() -> None:
     alone, two, four = (
         paper("vit/predictive.yaml", of_batch(2), f"sequence_parallel={n}") for n in (1, 2, 4)
     )
@@ -256,7 +256,7 @@ def test_a_team_shares_the_work_of_the_blocks_and_nothing_else() -> None:
 
 
 @pytest.mark.matrix  # paper size: slow
-def test_every_process_of_a_team_does_its_part_of_the_teams_slots() -> None:
+def test_every_process_of_an_sp_group_does_its_part_of_the_sp_groups_micro_batches() -> None:
     plan = paper("cnn/latte.yaml", "sequence_parallel=2")
     assert plan.step.slowest_process == pytest.approx(2 * plan.buckets[0].flops.total)
     assert plan.step.all_processes == pytest.approx(16 * plan.step.slowest_process)

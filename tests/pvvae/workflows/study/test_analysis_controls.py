@@ -42,9 +42,9 @@ def analysed(folder, *, of, untrained):
 def test_step_0_is_a_row_and_an_arm_behind_it_is_named(of, tmp_path):
     analysis = analysed(tmp_path, of=of, untrained=250)
     grid = means_grid(analysis)
-    headings = [slot.text.removesuffix(" ↓") for slot in grid.head.slots[1:]]
+    headings = [entry.text.removesuffix(" ↓") for entry in grid.head.entries[1:]]
     assert headings == ["gFVD", "gFVD of reconstructions"]
-    assert [[slot.text for slot in line.slots] for line in grid.lines] == [
+    assert [[entry.text for entry in line.entries] for line in grid.lines] == [
         ["a", "300.0", "50.00"],
         ["a at step 0", "900.0", "–"],
         ["b", "300.0", "50.00"],
@@ -58,7 +58,7 @@ def test_step_0_is_a_row_and_an_arm_behind_it_is_named(of, tmp_path):
 @pytest.mark.parametrize("of", [None, "held_out"])
 def test_runs_without_controls_get_a_warning_and_no_empty_columns(of, tmp_path):
     analysis = analysed(tmp_path, of=of, untrained=None)
-    assert len(means_grid(analysis).head.slots) == 2
+    assert len(means_grid(analysis).head.entries) == 2
     (warning,) = control_warnings(analysis)
     assert "has no untrained denoiser" in warning
 

@@ -111,13 +111,13 @@ def test_a_pooled_claim_has_one_table_of_changes_even_without_a_verdict() -> Non
     question, found = two_sizes()
     question = replace(question, claims=question.claims * 2, inconclusive="It is too short.")
     _, table = changes_grids(analyse(question, found))
-    assert table.head.slots[0].text == "against Baseline with the same clips"
-    assert [(line.slots[0].text, line.slots[1].beside) for line in table.lines] == [
+    assert table.head.entries[0].text == "against Baseline with the same clips"
+    assert [(line.entries[0].text, line.entries[1].beside) for line in table.lines] == [
         ("+ predictive, 64", "2 of 2 seeds"),
         ("+ predictive, 128", "2 of 2 seeds"),
         ("+ predictive, pooled over clips", "4 of 4 pairs"),
     ]
-    assert table.lines[-1].slots[1].text.startswith("−9")
+    assert table.lines[-1].entries[1].text.startswith("−9")
 
 
 def test_a_pair_that_is_not_there_is_named_with_its_place() -> None:

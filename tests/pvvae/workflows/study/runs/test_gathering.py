@@ -216,6 +216,6 @@ def test_what_all_seeds_share_has_its_interval_over_clips_and_counts_once(study:
     assert condition.over_clips("psnr") == (29.0, 31.0)
     assert condition.values("own") == {0: 30.0, 1: 31.0}
     assert not any(condition.gaps(measure) for measure in asked.columns)
-    slots = means_grid(analyse(asked, found)).lines[0].slots
-    assert (slots[1].interval, slots[1].beside) == ("[29.0, 31.0]", "")
-    assert slots[2].interval.startswith("±")
+    entries = means_grid(analyse(asked, found)).lines[0].entries
+    assert (entries[1].interval, entries[1].beside) == ("[29.0, 31.0]", "")
+    assert entries[2].interval.startswith("±")

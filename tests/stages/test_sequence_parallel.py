@@ -45,7 +45,7 @@ SHARED = {
     "teamlatte": "latte",
     "teamlatte3": "latte engine.zero_stage=3",
 }
-"""Runs of a team of two, each like one of ALONE."""
+"""Runs of a sequence-parallel group of two, each like one of ALONE."""
 LOSSES = {
     "sample": (*NAMES, "lecam"),
     "frozen": ("mse", "diff", "lpips", "kl", "gradient_norm", "grad_rec", "grad_lpips"),
@@ -56,13 +56,13 @@ NEAR = {"gan": 3e-4}
 """Absolute tolerance where it is not 1e-7: logits of both signs cancel in the GAN's loss, so its
 rounding is that of the hinge's margin, 1, and not of its own size (7e-5 after six steps)."""
 TEAMS = {"teams2": "full", "teamssample": "sample engine.zero_stage=3", "teamslatte": "latte"}
-"""Runs of two teams of two."""
+"""Runs of two sequence-parallel groups of two."""
 PARTS = (
     "full engine.zero_stage=1 until=3",
     "full engine.zero_stage=3 until=5",
     "full engine.zero_stage=2",
 )
-"""Ways to train one run: by one process, one team and two."""
+"""Ways to train one run: by one process, one sequence-parallel group and two."""
 
 
 @pytest.fixture(scope="module")
@@ -99,7 +99,7 @@ def runs(tmp_path_factory: pytest.TempPathFactory, group: None) -> Path:
 
 
 @pytest.mark.parametrize("name", [*SHARED, *TEAMS])
-def test_a_team_sees_what_one_process_sees(runs, name):
+def test_an_sp_group_sees_what_one_process_sees(runs, name):
     alone = (SHARED | TEAMS)[name].split()[0]
     for loss in LOSSES.get(alone, NAMES):
         expected = curve(runs / alone, loss)
@@ -133,7 +133,7 @@ def clips_of_steps(run: Path) -> list[float]:
     return [each["clips_per_second"] * each["seconds_per_step"] for each in times]
 
 
-def test_a_run_goes_on_in_teams(runs):
+def test_a_run_goes_on_in_sp_groups(runs):
     for loss in NAMES:
         expected = curve(runs / "full", loss)
         near = pytest.approx(expected, rel=1e-4, abs=NEAR.get(loss, 1e-7))

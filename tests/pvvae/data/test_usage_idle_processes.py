@@ -4,7 +4,7 @@ import pytest
 
 from pvvae import distributed
 from pvvae.data.schedule import Bucket, Schedule
-from pvvae.data.usage import enough_teams, say_idle
+from pvvae.data.usage import enough_sp_groups, say_idle
 
 SMALL, LARGE = (
     Bucket(frames=17, height=side, width=side, batch=batch) for side, batch in ((32, 4), (64, 1))
@@ -12,14 +12,14 @@ SMALL, LARGE = (
 
 
 def schedule(*buckets: Bucket) -> Schedule:
-    return Schedule(buckets, slots=16, steps=20, num_samples=1, seed=0)
+    return Schedule(buckets, micro_batches=16, steps=20, num_samples=1, seed=0)
 
 
 @pytest.mark.parametrize(
-    ("buckets", "teams", "enough"),
+    ("buckets", "sp_groups", "enough"),
     [
         ((SMALL, LARGE), 16, 16),
-        ((SMALL, LARGE), 48, 16),  # a large clip is as much as a slot of small ones
+        ((SMALL, LARGE), 48, 16),  # a large clip is as much as a micro-batch of small ones
         ((SMALL,), 64, 64),
         ((SMALL,), 48, 32),  # two clips each
         ((SMALL,), 24, 24),  # three clips each, as with 22: hardly fewer
@@ -27,9 +27,9 @@ def schedule(*buckets: Bucket) -> Schedule:
     ],
 )
 def test_as_many_as_make_a_step_shorter(
-    buckets: tuple[Bucket, ...], teams: int, enough: int
+    buckets: tuple[Bucket, ...], sp_groups: int, enough: int
 ) -> None:
-    assert enough_teams(schedule(*buckets), teams) == enough
+    assert enough_sp_groups(schedule(*buckets), sp_groups) == enough
 
 
 @pytest.mark.parametrize(("processes", "said"), [(32, ""), (96, "96 processes: ")])
@@ -37,7 +37,7 @@ def test_one_line_says_so(
     processes: int, said: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(distributed, "world_size", lambda: processes)
-    say_idle(schedule(SMALL), team=2)
+    say_idle(schedule(SMALL), sp_size=2)
     told = capsys.readouterr().err
     assert told.startswith(said)
     assert ("as much to do in a step as with 64 " in told) == bool(said)
