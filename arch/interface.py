@@ -10,7 +10,8 @@ group is the frames that one latent frame encodes. The paper (section 3) writes 
 
 import warnings
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections import abc  # `Sequence` is a former name of TokenGroup in this module
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
@@ -56,11 +57,11 @@ class Tap(NamedTuple):
 
     block: nn.Module
     width: int
-    on_grid: Callable[[Tensor, Sequence[int]], Tensor] = lambda output, grid: output
+    on_grid: Callable[[Tensor, abc.Sequence[int]], Tensor] = lambda output, grid: output
     """Arranges the output as (B, width, t, h, w), given the latents' (t, h, w)."""
 
 
-def widths_of(taps: Sequence[Tap], blocks: Iterable[int]) -> tuple[int, ...]:
+def widths_of(taps: abc.Sequence[Tap], blocks: Iterable[int]) -> tuple[int, ...]:
     """The channels of the chosen blocks; raises ValueError for one that does not exist."""
     widths = []
     for block in blocks:
@@ -76,7 +77,7 @@ def widths_of(taps: Sequence[Tap], blocks: Iterable[int]) -> tuple[int, ...]:
 
 @contextmanager
 def tapped(
-    taps: Sequence[Tap], blocks: Iterable[int], grid: Sequence[int]
+    taps: abc.Sequence[Tap], blocks: Iterable[int], grid: abc.Sequence[int]
 ) -> Iterator[dict[int, Tensor]]:
     """Collect the features (B, width, t, h, w) of ``blocks`` while the network runs once."""
     features: dict[int, Tensor] = {}

@@ -173,5 +173,8 @@ def test_a_moved_module_is_the_current_one_and_still_runs_as_a_program(tmp_path)
 
 
 def test_every_moved_module_is_served_under_its_former_name():
-    for former, current in tomllib.loads((ROOT / "arch/aliases.toml").read_text())["moved"].items():
-        assert importlib.util.find_spec(former).origin == importlib.util.find_spec(current).origin
+    for current, names in tomllib.loads((ROOT / "arch/aliases.toml").read_text())["moved"].items():
+        for former in names.split():
+            assert (
+                importlib.util.find_spec(former).origin == importlib.util.find_spec(current).origin
+            )

@@ -36,8 +36,6 @@ def test_a_check_that_fails_is_a_finding_and_the_others_go_on(monkeypatch):
 
 def test_a_name_belongs_to_one_check():
     list(examine(Wanted(weights=())))
-    with pytest.raises(
-        ValueError, match=r"check 'cores' is already in launchers\.doctor\.machine\.cores"
-    ):
+    with pytest.raises(ValueError, match=r"check 'cores' is already in launchers\.doctor\.host"):
         register_check("cores")(lambda wanted: iter([]))
     assert "cores" in CHECKS

@@ -12,7 +12,6 @@ from pvvae import engine
 from pvvae.files import write_text
 from pvvae.metrics.closing_line import HEADLINES, closing_line
 from pvvae.run.folder import ORIGINS, is_in_overfitting_test
-from stages import program
 from tests.processes import ROOT
 from tests.stages.short import CONFIGS, overrides
 
@@ -71,7 +70,7 @@ def test_a_run_without_metrics_still_says_where_it_is(tmp_path: Path) -> None:
 
 
 def test_every_evaluation_stage_has_scores_to_print(tmp_path: Path) -> None:
-    source = "".join((ROOT / f"stages/{name}.py").read_text() for name in program.names())
+    source = "".join(path.read_text() for path in (ROOT / "stages").rglob("*.py"))
     assert set(re.findall(r'finish_with_results\([^)]*?kind="(\w+)"', source)) == set(HEADLINES)
     for kind, names in HEADLINES.items():
         times = {name.removeprefix("times."): 1.0 for name in names}

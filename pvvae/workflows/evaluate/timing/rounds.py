@@ -7,8 +7,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
-import numpy as np
-
 # --- What the load of a machine makes of the times that were taken on it.
 
 TOLERANCE = 0.5
@@ -104,6 +102,8 @@ def spread(name: str, seconds: Sequence[float], *, each: float = 1.0) -> dict[st
         seconds: of every round.
         each: how many of what is named are done in a round.
     """
+    import numpy as np  # the command line imports this module, and must start quickly
+
     low, high = (float(value) for value in np.percentile(seconds, SPREAD))
     if name.endswith(("speed", "speed_cached")):
         low, high = each / high, each / low
