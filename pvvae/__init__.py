@@ -1,4 +1,17 @@
-"""The method and its machinery: predictive reconstruction, training, metrics, reports."""
+"""PV-VAE: a video VAE that learns to predict, and a diffusion model on its latents.
+
+Begin with ``model.py``, which is the idea of the paper. The networks are in the package ``arch``.
+
+- The method: ``model.py``, ``vae`` (its loss and training step) and ``denoiser`` (diffusion).
+- The training system: ``training`` (the loop), ``engine`` (DeepSpeed), ``distributed``, ``run``
+  (run folders and checkpoints), ``config`` and ``metrics``.
+- Data: ``data`` loads clips and stored latents, and ``toy`` draws synthetic videos.
+- Using a model: ``pretrained`` finds and loads it, ``autoencoder`` and ``diffusers`` run it, and
+  ``latents.py`` reads its stored latents.
+
+Those are the core. ``workflows`` prepares data, plans, evaluates, compares and reports, and
+``runs.py`` reads runs as data frames. The core imports neither.
+"""
 
 import sys
 

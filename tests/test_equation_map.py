@@ -51,7 +51,7 @@ def _mapped(top: str) -> list[str]:
     return re.findall(r"^  (\w+)/", lines, re.MULTILINE)
 
 
-@pytest.mark.parametrize("top", ["pvvae", "arch", "launchers"])
+@pytest.mark.parametrize("top", ["pvvae", "arch", "stages", "launchers"])
 def test_the_map_has_every_package_and_no_other(top: str) -> None:
     there = [path.parent.name for path in (ROOT / top).glob("*/__init__.py")]
     assert sorted(_mapped(top)) == sorted(there)

@@ -1,4 +1,4 @@
-"""No source exists for tests alone, and test files do not import one another."""
+"""The rules of the source tree and of the tests that import-linter cannot check."""
 
 import ast
 import re
@@ -100,3 +100,24 @@ def test_test_files_share_nothing_and_patch_modules() -> None:
     for pattern, why in APART.items():
         found = [path for path, text in files.items() if re.search(pattern, text, re.MULTILINE)]
         assert found == [], why
+
+
+PACKAGES = [
+    path.parent
+    for top in ("arch", "launchers", "pvvae", "stages")
+    for path in sorted((ROOT / top).rglob("__init__.py"))
+]
+
+
+def test_no_package_has_more_than_twenty_modules() -> None:
+    modules = {one: len(list(one.glob("*.py"))) - 1 for one in PACKAGES}  # without __init__.py
+    assert {one: count for one, count in modules.items() if count > 20} == {}
+
+
+def test_every_package_has_an_overview_that_names_only_files_that_exist() -> None:
+    files = [str(path) for package in PACKAGES for path in package.glob("*.py")]
+    for package in PACKAGES:
+        overview = ast.get_docstring(ast.parse((package / "__init__.py").read_text())) or ""
+        assert "\n\n" in overview, package
+        for name in re.findall(r"``(?:\.\./)*([\w/]+\.py)``", overview):
+            assert any(file.endswith(f"/{name}") for file in files), (package, name)

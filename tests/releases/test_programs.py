@@ -16,6 +16,7 @@ from arch.latte import LatteConfig
 from arch.vit import ViTConfig
 from pvvae.autoencoder import Autoencoder
 from pvvae.pretrained.box import located
+from pvvae.workflows.study.spec.expansion import ORIGINAL_KEYS
 from tests.processes import ROOT
 from tests.releases import surface
 from tests.releases.record import HERE, RELEASES
@@ -108,3 +109,20 @@ def test_folder_arguments_and_names_of_the_box(tmp_path):
     assert json.loads((tmp_path / "config.json").read_text())["_format_version"] == 1
     saved, boxed = map(Autoencoder.from_pretrained, (tmp_path, "box:vit"))
     torch.testing.assert_close(saved.state_dict(), boxed.float().state_dict())
+
+
+def test_the_classes_that_study_hashes_name_have_not_moved():
+    """The keys that were added to a class that is not found would silently enter every hash."""
+    for path in json.loads(ORIGINAL_KEYS.read_text()):
+        module, _, name = path.rpartition(".")
+        assert getattr(importlib.import_module(module), name).__module__ == module
+
+
+def test_modules_that_were_merged_keep_their_own_meaning_of_a_name():
+    from pvvae.report.formats import latex, markdown
+    from pvvae.vae.losses.reconstruction import kl_divergence
+
+    assert (latex.escaped("5%"), markdown.escaped("5%")) == ("5\\%", "5%")
+    assert kl_divergence.__module__ == "pvvae.vae.losses"
+    with pytest.raises(ImportError):
+        from pvvae.report.formats import word  # noqa: F401

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from pvvae.data.clips import DataConfig
     from pvvae.data.schedule import MoreData
     from pvvae.data.shards.index import ShardIndex
+    from pvvae.workflows.plan.compute import MicroBatchFlops
     from pvvae.workflows.plan.stage import Stage
     from pvvae.workflows.report.data_set import PricedBucket
 

@@ -1,5 +1,6 @@
 """Interleaved rounds of a measurement, their spread, and the machine's load during them."""
 
+import math
 import os
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -63,7 +64,7 @@ class Load:
         import torch  # a report reads these facts, and needs none
 
         others = busy_cores(self._began, moment())
-        if not np.isfinite(others):
+        if not math.isfinite(others):
             return {}
         threads = 1 if torch.cuda.is_available() else torch.get_num_threads()
         cores = os.cpu_count() or 1
