@@ -1,1 +1,9 @@
-"""Building blocks of networks: causal convolutions, attention, norms, positions."""
+"""The building blocks that the networks share. Read a network first, and look its layers up here.
+
+- ``causal_conv.py`` and ``resample.py`` have the CNN's convolutions and resampling.
+- ``trunk.py`` has the VAE's Transformer blocks and rotary positions; ``patches.py`` makes patches.
+- ``latte_block.py`` has Latte's block, and ``conditioning.py`` embeds time, class and text.
+- ``attention`` has the attention kernels and masks.
+- ``devices.py`` has linear layers and RMS norms, and ``parameters.py`` initialises weights.
+- ``streaming.py`` processes a clip in chunks, and ``token_group.py`` splits it between processes.
+"""

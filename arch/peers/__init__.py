@@ -1,4 +1,9 @@
-"""VAEs and denoisers of other projects, to compare with; importing it registers them."""
+"""Peers are other projects' networks, for comparison. Importing this package registers them.
+
+Begin with ``diffusers.py``, which names the VAEs of diffusers, such as Wan and CogVideoX.
+``adapter.py`` turns them into backbones. ``external.py`` runs any other VAE from a checkout of its
+code, and ``latte.py`` wraps diffusers' Latte. The trainable version of Wan is ``arch.wan``.
+"""
 
 from arch.peers import diffusers as diffusers
 from arch.peers import external as external

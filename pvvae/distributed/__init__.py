@@ -1,4 +1,9 @@
-"""Processes of a run, and communication between them."""
+"""The processes of a run: their ranks, their communication, and their shares of a step.
+
+Begin with ``collectives.py``, which has ``rank``, ``world_size`` and collective calls such as
+``sum_`` and ``from_main``. ``micro_batches.py`` assigns micro-batches and validation clips to
+processes. ``pvvae.engine`` starts the process group and implements ZeRO and sequence parallelism.
+"""
 
 from pvvae.distributed.collectives import (
     T,

@@ -1,4 +1,14 @@
-"""The wrapper around DeepSpeed. No other package imports DeepSpeed."""
+"""The wrapper around DeepSpeed, which no other package imports.
+
+Begin with ``Engine`` in ``engine.py``: one network with its optimizer and EMA, sharded by ZeRO.
+
+- ``settings.py`` has ``EngineConfig``, and ``OptimizerConfig`` with the learning rate schedules.
+- ``optimizers`` has the alternatives to AdamW, which build on ``update.py`` and ``matrices.py``.
+  ``auto_rate.py`` derives a learning rate from a network's width.
+- ``processes.py`` starts the process group, and ``sequence_parallel.py`` splits a clip's tokens.
+- ``segments.py`` applies activation checkpointing and ``torch.compile``.
+- ``sharding.py``, ``gradients.py`` and ``probing.py`` give access to ZeRO's weights and gradients.
+"""
 
 from pvvae.engine.engine import Engine, step_all_or_none
 from pvvae.engine.processes import pretend, start, stop

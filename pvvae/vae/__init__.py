@@ -1,4 +1,15 @@
-"""The VAE's objective, training step and validation."""
+"""Training the VAE of ``pvvae.model``: its objective, training step and validation.
+
+Begin with ``Objective`` in ``objective.py``, the paper's Eq. 1, whose terms are in ``losses.py``.
+
+- ``trainer.py`` has the step of the VAE and its discriminator, which ``pvvae.training`` repeats.
+- ``config.py`` has ``VAETrainingConfig``, and ``step_zero.py`` fits the initial weights.
+- ``plugins`` has masks, further pixel losses, and regularizers, which ``regularized.py`` runs.
+- ``validation.py`` and ``held_out_scores.py`` measure held-out clips during training.
+- ``teacher.py`` and ``teacher_comparison.py`` distil another VAE.
+- ``predictive_loss.py`` offers the objective to other training loops.
+- ``predictor.py`` tells whether a trained VAE can predict. ``pvvae.autoencoder`` runs trained VAEs.
+"""
 
 TERM_PREFIX = "loss_"
 """A plugin's loss is logged and plotted under this prefix and its label."""

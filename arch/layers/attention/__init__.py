@@ -1,4 +1,8 @@
-"""Scaled dot-product attention: one signature, and the kernels that can compute it."""
+"""Scaled dot-product attention: one signature, and the kernels that can compute it.
+
+Begin with ``attention`` and ``choose`` in ``kernels.py``, which pick flash-attn, xformers, flex
+attention or torch's SDPA from the table ``KERNELS``. ``mask.py`` has the masks that all accept.
+"""
 
 from arch.layers.attention.kernels import Backend, Call, attention, explained
 from arch.layers.attention.mask import Interval, IntervalMask, Mask, PrefixMask
