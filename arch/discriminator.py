@@ -3,8 +3,8 @@
 Source: the 70-pixel PatchGAN of pix2pix (four convolutions of kernel 4, 64 channels doubling up to
 512), which video VAEs use on clips, on frames or on both (VidTok, SSVAE). The paper (section 3.2)
 only says that there is an adversarial loss. Logits are raw; the loss brings its own hinge.
-No BatchNorm: with one clip a process its statistics are those of that clip, and peers report
-training that breaks down.
+There is no BatchNorm: with one clip per process its statistics are those of that clip, and other
+projects report that training breaks down.
 """
 
 from dataclasses import dataclass
@@ -29,7 +29,7 @@ WIDEST = 8
 """No layer is wider than this many times the first (pix2pix)."""
 
 GROUP_CHANNELS = 16
-"""Channels that share statistics in a GroupNorm at least; ours: 4 groups of the 64 base."""
+"""The fewest channels in a GroupNorm's group. Ours: 4 groups at the base width of 64."""
 
 
 @register(DiscriminatorConfig, "patchgan3d")
@@ -64,7 +64,7 @@ class PatchGAN2DConfig(DiscriminatorConfig):
 
 
 class PatchGAN(Discriminator):
-    """What both have in common: the frames that they are too deep for."""
+    """Base of the 2D and 3D discriminators, which checks the smallest frame size."""
 
     halvings: int
     """How often the size of a frame is halved."""
@@ -147,13 +147,13 @@ def _plan(channels: int, layers: int) -> tuple[list[int], list[int]]:
 
 
 def _norms(widths: list[int]) -> nn.ModuleList:
-    """One norm a hidden layer, none after the first (pix2pix)."""
+    """One norm for each hidden layer except the first (pix2pix)."""
     norms = [nn.GroupNorm(_groups(width), width) for width in widths[1:]]
     return nn.ModuleList([nn.Identity(), *norms])
 
 
 def _groups(width: int) -> int:
-    """The most groups of ``GROUP_CHANNELS`` or more that a layer can be parted into evenly."""
+    """The largest number of equal groups that have at least ``GROUP_CHANNELS`` channels each."""
     return next(n for n in range(max(width // GROUP_CHANNELS, 1), 0, -1) if width % n == 0)
 
 

@@ -49,7 +49,7 @@ from arch.registry import family_in
 if TYPE_CHECKING:
     from arch.interop.diffusers_source import Source
 
-# --- Reading the outputs of a network's blocks, for losses on hidden features.
+# --- Hidden features, for losses that read them
 
 
 class Tap(NamedTuple):
@@ -91,7 +91,7 @@ def tapped(
         yield features
 
 
-# --- The base classes of all networks, and the letters that docstrings use for shapes.
+# --- Networks and their configs
 
 
 class Network(nn.Module):

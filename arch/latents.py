@@ -1,4 +1,4 @@
-"""Shape and scale of a backbone's latents, as a denoiser must know them."""
+"""The stride and channels of a backbone's latents, and their Gaussian posterior."""
 
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -9,7 +9,7 @@ from torch import Tensor
 INITIAL_LOGVAR = -4.0
 """Log-variance of a fresh encoder. Ours: at 0 the noise exceeds the mean, and little is learned."""
 CERTAIN = -30.0
-"""Log-variance of a latent that comes without one: the least that a posterior here has."""
+"""Log-variance of a deterministic latent: the lower bound of a posterior's."""
 
 
 class Stride(NamedTuple):
@@ -20,7 +20,7 @@ class Stride(NamedTuple):
 
 
 class LatentFacts(NamedTuple):
-    """What a denoiser must know of latents."""
+    """The number of latent channels, and the compression in time and space."""
 
     channels: int
     stride: Stride

@@ -43,7 +43,7 @@ def _attend(block: Block, x: Tensor) -> Tensor:
 
 
 def _linear(layer: nn.Linear, x: Tensor) -> Tensor:
-    """PyTorch's own, whatever ``layer`` computes with."""
+    """Apply the layer's weights with ``F.linear``, bypassing its own kernel."""
     return F.linear(x.to(layer.weight.dtype), layer.weight, layer.bias)
 
 

@@ -3,8 +3,8 @@
     lr: Annotated[float, Range(0.0, 1.0)]
     heads: Count
 
-Every range has two finite ends, so no NaN and no infinity is in any. The upper end of a count says
-what could only be a slip of the keyboard, not what a machine can hold.
+Every range has finite bounds, so none admits NaN or infinity. The upper bound of a count is there
+to catch typing mistakes, and does not say what a machine can hold.
 """
 
 import dataclasses
@@ -17,7 +17,7 @@ BILLION = 10**9
 """Above every count that has a meaning here. Ours: the largest video data sets have 10^8 clips."""
 
 FAR = 1_000.0
-"""Ends from here on are met by slips alone: a message names the end that was passed."""
+"""If the upper bound is at least this, a message names only the bound that was violated."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -36,7 +36,7 @@ class Range:
         return low and (value < self.most if self.below else value <= self.most)
 
     def wanted(self, value: float) -> str:
-        """What a number must be that is not ``value``, to follow the word "be"."""
+        """The requirement that ``value`` violates, as the words that follow "must be"."""
         if self.most < FAR or self.below:
             ends = "(" if self.above else "[", ")" if self.below else "]"
             return f"in {ends[0]}{self.least:g}, {self.most:g}{ends[1]}"
@@ -46,11 +46,11 @@ class Range:
 
 
 Count = Annotated[int, Range(1, BILLION)]
-"""How many there are of something of which there must be one."""
+"""A count of at least one."""
 Number = Annotated[int, Range(0, BILLION)]
-"""How many there are of something that may be absent; a place in a list."""
+"""A count that may be zero, or an index."""
 Several = Annotated[int, Range(2, BILLION)]
-"""How many there are of something of which there must be two, as samples of a covariance."""
+"""A count of at least two, such as the samples for a covariance."""
 Steps = Annotated[int, Range(1, 99_999_999)]
 """Steps of a run; checkpoints have names of eight digits."""
 Step = Annotated[int, Range(0, 99_999_999)]
@@ -72,11 +72,11 @@ Extra = Annotated[int, Range(0, 1_000)]
 Share = Annotated[float, Range(0.0, 1.0)]
 """A probability, or a part of a whole."""
 Decay = Annotated[float, Range(0.0, 1.0, below=True)]
-"""What is kept of an average at each step."""
+"""The decay of a moving average."""
 Weight = Annotated[float, Range(0.0, 1e6)]
-"""How much a loss counts; ours: 0 leaves it out, and no published weight is near the end."""
+"""A loss weight, where 0 turns the loss off; ours: no published weight is near the upper bound."""
 Positive = Annotated[float, Range(0.0, 1e6, above=True)]
-"""A factor, or a measure of something that is there."""
+"""A factor or quantity above zero."""
 Seed = Annotated[int, Range(0, 2**63 - 1)]
 """Seed of random draws; its largest value is that of an int64."""
 

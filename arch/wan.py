@@ -1,12 +1,11 @@
 """Trainable versions of Wan's VAEs: the layers of diffusers, a whole clip in one pass.
 
-Source: Wan 2.1 and 2.2 (Apache-2.0), as ``AutoencoderKLWan`` of diffusers 0.42, whose names the
-parameters keep. There a clip goes in chunks of four frames, out group by group, and what layers
-look back at lies in Python lists. Nothing but that bookkeeping keeps a clip from passing at once:
-convolutions look back only, norms and attention stay within a frame, and the three places that
-treat the first frame alone are written out in :class:`Resample`. The numbers are the same within
-rounding (tests/arch/test_wan.py). Not taken over is the clamp to [-1, 1] at the end, beyond which
-nothing would be learned. For inference, long clips do go in chunks, which bounds their memory.
+Source: Wan 2.1 and 2.2 (Apache-2.0), as ``AutoencoderKLWan`` of diffusers 0.42, whose parameter
+names are kept. diffusers encodes four frames and decodes one group at a time, and caches earlier
+frames in Python lists. A whole clip can pass at once, because convolutions are causal, norms and
+attention stay within a frame, and :class:`Resample` handles the three places that treat the first
+frame specially. The results agree within rounding (tests/arch/test_wan.py). We omit the final clamp
+to [-1, 1], which would block gradients. At inference, long clips still go in chunks to save memory.
 """
 
 from collections import defaultdict
@@ -275,9 +274,9 @@ class Head(nn.Module):
 class Resample(nn.Module):
     """``WanResample`` for a whole clip, or for its next chunk.
 
-    In time the first frame is passed on as it is, and the others do not see it on the way up; an
-    image therefore has no use for ``time_conv``, which joins with weight zero: ZeRO waits for every
-    trained parameter's gradient.
+    Temporal resampling passes the first frame on unchanged, and in upsampling the others do not see
+    it. An image therefore does not need ``time_conv``. Its output is added with weight zero,
+    because ZeRO waits for every trained parameter's gradient.
     """
 
     def __init__(self, theirs: Any) -> None:
@@ -292,7 +291,7 @@ class Resample(nn.Module):
     def forward(
         self, x: Tensor, feat_cache: Cache | None = None, feat_idx: list[int] | None = None
     ) -> Tensor:
-        """(B, C, T, H, W), halved or doubled; the other arguments are diffusers' of a chunk."""
+        """Halve or double (B, C, T, H, W). The other arguments are diffusers' cache for chunks."""
         if self.mode == "upsample3d":
             x = self._doubled(x, self._before(x, feat_cache, feat_idx))
         batch = len(x)
@@ -338,7 +337,7 @@ class Resample(nn.Module):
         return torch.cat([x[:, :, :1], self.time_conv(x)], dim=2)
 
     def _nothing(self, x: Tensor) -> Tensor:
-        """Zero (), by ``time_conv`` on one pixel: under ZeRO 3 only a call has its weights."""
+        """A zero () that depends on ``time_conv``. ZeRO 3 gathers its weights only in a call."""
         taps = x[:, :, :, :1, :1].expand(-1, -1, 3, -1, -1)
         out: Tensor = self.time_conv(taps)
         return 0.0 * out.sum()

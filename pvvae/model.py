@@ -1,4 +1,8 @@
-"""PV-VAE: the encoder sees only the past, and the decoder reconstructs past and future."""
+"""PV-VAE: the encoder sees only the past, and the decoder reconstructs past and future.
+
+``PredictiveVAE`` adds this to any backbone of ``arch``, and ``pvvae.vae`` trains it. A group is the
+frames that one latent frame encodes. ``arch.interface`` defines the letters in shapes.
+"""
 
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
@@ -43,7 +47,7 @@ class LatentMask(NamedTuple):
         return self.visible is not None or self.kept is not None
 
     def cells(self, shape: Sequence[int], device: torch.device) -> tuple[Tensor, Tensor]:
-        """Two float masks (B, 1, t, h, w) for ``shape`` (B, t, h, w): kept; kept and visible."""
+        """Float masks (B, 1, t, h, w) of the kept cells, and of those both kept and visible."""
         observed = shape[1] - torch.as_tensor(self.dropped).view(-1, 1, 1, 1)
         kept = (torch.arange(shape[1]).view(-1, 1, 1) < observed).expand(*shape)
         chosen = self.visible if self.kept is None else self.kept

@@ -55,7 +55,7 @@ class FrozenFeatures:
         self.patch: int = self.network.config.patch_size
         self.width: int = self.network.config.hidden_size
         self.side: int = pixels.get("side", 224)
-        """Pixels a side that it is used at."""
+        """The side, in pixels, of the frames that the model expects."""
         self.tubelet: int = getattr(self.network.config, "tubelet_size", 0)
         """Frames of a token; 0 for a model of images."""
         if self.tubelet and not video:

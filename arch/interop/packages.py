@@ -1,4 +1,4 @@
-"""Importing diffusers, torchvision and xformers' CUDA runtime, which may be missing or mismatched."""
+"""Loading xformers' CUDA runtime, torchvision and diffusers, which may be missing or mismatched."""
 
 import contextlib
 import ctypes
@@ -12,7 +12,7 @@ from typing import Any
 
 import torch
 
-# --- The CUDA 12 runtime, which xformers' wheels link to although torch brings CUDA 13.
+# --- xformers
 
 DISTRIBUTION = "nvidia-cuda-runtime-cu12"
 LIBRARY = "nvidia/cuda_runtime/lib/libcudart.so.12"
@@ -20,23 +20,17 @@ LIBRARY = "nvidia/cuda_runtime/lib/libcudart.so.12"
 
 @cache
 def load_for_xformers() -> None:
-    """Load the runtime if both are installed. Call this before anything imports xformers.
+    """Load the CUDA 12 runtime, if it and xformers are installed. Call before importing xformers.
 
-    pip puts the library where the dynamic loader does not look. Without it, xformers imports with a
-    warning and then refuses every call.
+    xformers' wheels link to it although torch brings CUDA 13, and pip puts it where the dynamic
+    loader does not look. Without it, xformers imports with a warning and then refuses every call.
     """
     with contextlib.suppress(importlib.metadata.PackageNotFoundError, OSError):
         importlib.metadata.distribution("xformers")
         ctypes.CDLL(str(importlib.metadata.distribution(DISTRIBUTION).locate_file(LIBRARY)))
 
 
-# --- Importing torchvision beside a torch that its binary was not built for.
-# The wheel on the package index is a CUDA build. Beside a CPU torch its library does not load, and
-# ``import torchvision`` stops with "operator torchvision::nms does not exist", because it attaches
-# shape functions to two operators of object detection without asking whether they are there. LPIPS
-# and diffusers use no such operator, so declaring the two, without an implementation, is enough.
-# An import hook does that, so that a user's own ``from diffusers import ...`` works too, as long as
-# it comes after an import of ours.
+# --- torchvision
 
 _SCHEMA = "(Tensor dets, Tensor scores, float iou_threshold) -> Tensor"
 _MISMATCH = (
@@ -46,7 +40,14 @@ _MISMATCH = (
 
 
 class _MissingOperators:
-    """Import hook that finds no module, but prepares for two of torchvision's."""
+    """An import hook that lets torchvision load beside a torch that it was not built for.
+
+    The wheel on the package index is a CUDA build. Beside a CPU torch its library does not load,
+    and ``import torchvision`` stops with "operator torchvision::nms does not exist", because it
+    attaches shape functions to two object detection operators without checking for them. LPIPS and
+    diffusers use neither, so declaring them without an implementation is enough. As a hook, this
+    also serves a user's own ``from diffusers import ...`` that follows an import of ours.
+    """
 
     def __init__(self) -> None:
         self.warns = True
@@ -88,7 +89,7 @@ def import_torchvision() -> None:
         _HOOK.warns = True
 
 
-# --- Optional access to the package diffusers.
+# --- diffusers
 
 WAN = "diffusers.models.autoencoders.autoencoder_kl_wan"
 """Where diffusers keeps the parts of Wan's VAEs."""

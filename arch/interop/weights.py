@@ -1,4 +1,4 @@
-"""Reading and checking other projects' weights, from a file or a diffusers folder. No code is run."""
+"""Reading and checking weights from a file or a diffusers folder, without running any code."""
 
 import json
 from collections.abc import Mapping
@@ -11,7 +11,7 @@ from safetensors import SafetensorError, safe_open
 from safetensors.torch import load_file
 from torch import Tensor, nn
 
-# --- Loading and checking weights: no code is run, every tensor is there, finite and of its shape.
+# --- Single files
 
 SAFE = ".safetensors"
 PICKLES = (".bin", ".ckpt", ".pickle", ".pkl", ".pt", ".pth")
@@ -19,7 +19,7 @@ PICKLES = (".bin", ".ckpt", ".pickle", ".pkl", ".pt", ".pth")
 PICKLED = (b"PK\x03\x04", b"\x80\x02", b"\x80\x03", b"\x80\x04", b"\x80\x05")
 """How such files begin: torch.save's zip, or a pickle of protocol 2 to 5."""
 HEADER = 8
-"""Bytes before the brace that every safetensors file has there: the header's length."""
+"""Bytes at the start of a safetensors file that give its header's length; a brace follows them."""
 MOST_MAPPED = 2**24
 """Bytes of one file that stay in memory after they were read."""
 
@@ -81,7 +81,7 @@ def read_weights(path: Path, *, trusted_pickle: bool = False) -> dict[str, Any]:
 
 
 def check_finite(tensors: Mapping[str, Tensor], *, where: Path | str) -> None:
-    """Refuse weights that can only make everything after them NaN.
+    """Check that no weight is NaN or infinite.
 
     Raises:
         ValueError: naming the first tensor at fault.
@@ -89,7 +89,7 @@ def check_finite(tensors: Mapping[str, Tensor], *, where: Path | str) -> None:
     for name, tensor in tensors.items():
         if not tensor.is_floating_point():
             continue
-        # Of numbers of one byte torch knows little more than how to make others of them.
+        # torch has few operations on 8-bit floats, so they are converted first.
         finite = (tensor.float() if tensor.element_size() == 1 else tensor).isfinite()
         if not finite.all():
             bad = tensor.numel() - int(finite.sum())
@@ -102,8 +102,7 @@ def check_fits(weights: Mapping[str, Any], network: nn.Module, *, where: Path | 
     """Refuse weights that are not exactly those of ``network``.
 
     Raises:
-        ValueError: naming the first that is missing, no tensor, of another shape, or without a
-            place.
+        ValueError: naming the first that is missing, unexpected, misshapen or not a tensor.
     """
     wanted = network.state_dict()
     for name, tensor in wanted.items():
@@ -162,15 +161,15 @@ def _line(error: Exception) -> str:
     return " ".join(f"{type(error).__name__}: {error}".split())[:300]
 
 
-# --- Reading a diffusers model folder: ``config.json`` beside safetensors, never a pickle.
+# --- diffusers folders
 
 CONFIG = "config.json"
 WEIGHTS = "diffusion_pytorch_model.safetensors"
-"""File names that diffusers gives."""
+"""The two files of a diffusers model folder. Its pickles are never opened."""
 
 
 def read_arguments(folder: Path, cls: Any) -> dict[str, Any]:
-    """Arguments of ``cls`` in a folder, its defaults among them.
+    """The constructor arguments of ``cls`` that a folder stores, including the defaults.
 
     Raises:
         ValueError: in one line, for a folder that is not one of ``cls``.
@@ -195,7 +194,7 @@ def read_network(folder: Path, cls: Any) -> dict[str, Tensor]:
 def write_folder(
     folder: Path, cls: Any, arguments: Mapping[str, Any], weights: Mapping[str, Tensor]
 ) -> None:
-    """What diffusers' own ``from_pretrained`` reads."""
+    """Write a folder that diffusers' own ``from_pretrained`` can read."""
     with torch.device("meta"):
         network = cls(**arguments)
     network.load_state_dict(dict(weights), assign=True)

@@ -1,4 +1,9 @@
-"""How the lapped decoders predict padded groups: the last observed frame, corrected and moved."""
+"""How the lapped decoders predict padded groups: the last observed frame, corrected and moved.
+
+Trained by squared error alone, a small decoder learns to fade a moving object long before it learns
+to redraw it elsewhere. A warp along measured and learned optical flow moves it from the first step.
+The warp's constants are ours and untuned; trained weights depend on them.
+"""
 
 import torch
 import torch.nn.functional as F
@@ -9,10 +14,7 @@ from arch.lapped.blocks import BRANCH_GAIN, ConvBlock, zero_linear
 from arch.lapped.transform import PATCH, constant
 from arch.layers.patches import unmerge
 
-# --- Motion compensation of predicted frames: optical flow, measured and then learned, and a warp.
-# Trained by squared error alone, a small decoder learns to fade a moving object long before it
-# learns to redraw it elsewhere. A warp moves it from the first step. The constants are ours and
-# untuned; trained weights depend on them.
+# --- Motion compensation
 
 HISTORY = 2 * PATCH.time
 """Observed frames from which motion is measured."""
@@ -23,7 +25,7 @@ HORIZONS = (3.0, 10.0)
 DAMPING = 1e-3
 """Added to squared gradients, so that a flat region has no flow instead of an arbitrary one."""
 WIDTH, BLOCKS = 32, 3
-"""Of the network that weighs and corrects the measured flows."""
+"""The size of the network that weighs and corrects the measured flows."""
 
 
 class Motion(nn.Module):
@@ -122,7 +124,7 @@ def _gathered(images: Tensor, x: Tensor, y: Tensor) -> Tensor:
     return torch.lerp(torch.lerp(a, b, x - left), torch.lerp(c, d, x - left), y - top)
 
 
-# --- How the lapped decoders make padded groups: the last observed frame, corrected and then moved.
+# --- The predictor
 
 PREDICTION_GAIN = 3.0
 """The error of repeating the last frame is that much larger than that of the fit."""

@@ -13,13 +13,10 @@ from arch.layers.devices import eager, eager_on_cpu, matmul, on_amd
 from arch.layers.parameters import normal_
 from arch.layers.streaming import Past, Stream
 
-# --- A 3D convolution as one matrix product (im2col), for large kernels on few positions of a CPU.
-# torch copies a kernel into channels-last order at every call, and oneDNN copies it again into its
-# own. At the CNN's coarsest level that takes longer than the arithmetic. A product reads the kernel
-# as it is stored, and writes its gradient in that order; only the much smaller input is rearranged.
+# --- Convolution as a matrix product (im2col)
 
 LARGE_KERNEL = 2**20
-"""Weights from which copying a kernel costs more than the extra calls here. Ours."""
+"""The number of weights above which copying a kernel costs more than unfolding's calls. Ours."""
 POSITIONS_PER_CHANNEL = 3
 """Up to this many output positions for each output channel, unfolding the input is cheaper than
 copying the kernel twice. Ours: at 2.5 it was still the cheaper on a Xeon."""
@@ -46,6 +43,11 @@ def unfolded_conv3d(
     frozen_taps: int = 0,
 ) -> Tensor:
     """``F.conv3d`` with no padding in time and "same" zero padding in space; channels-last result.
+
+    This is for large kernels on few positions of a CPU. torch copies a kernel into channels-last
+    order at every call, and oneDNN copies it again into its own. At the CNN's coarsest level that
+    takes longer than the arithmetic. One matrix product reads the kernel as it is stored, and
+    writes its gradient in that order; only the much smaller input is rearranged.
 
     Args:
         x: (B, C, T, H, W).
@@ -128,7 +130,7 @@ class _Product(torch.autograd.Function):
         return of_x, of_weight, None, None
 
 
-# --- Causal 3D convolution: it sees present and past frames, never future ones.
+# --- Causal convolutions
 
 FEW_PIXELS = 128
 """Output positions up to which a CPU convolves an image with all three temporal taps: reading a

@@ -1,4 +1,12 @@
-"""Conditioning a denoiser on time, class and text."""
+"""Conditioning a denoiser on position, time, class and text.
+
+Time and class use adaLN-Zero from DiT: Peebles and Xie, "Scalable Diffusion Models with
+Transformers" (arXiv 2212.09748), section 3.2, with the initial values of its code.
+
+As in Latte's text model, only spatial blocks attend to the text. As in PixArt-alpha (arXiv
+2310.00426), padding is masked and the attention's output starts at zero. The mean of the text's
+tokens joins the time embedding as in SD3 (arXiv 2403.03206).
+"""
 
 from typing import NamedTuple
 
@@ -11,7 +19,7 @@ from arch.layers.attention import PrefixMask, attention
 from arch.layers.devices import linear
 from arch.layers.parameters import fused, normal_
 
-# --- Positions and times as sines and cosines.
+# --- Sinusoids
 
 MAX_PERIOD = 10000.0
 """Longest wavelength over 2 pi (Vaswani et al. 2017)."""
@@ -20,7 +28,7 @@ MAX_PERIOD = 10000.0
 def sinusoids(positions: Tensor, *, width: int) -> Tensor:
     """(..., n) positions -> (..., n, width) float32: all sines first, then all cosines.
 
-    Angles reach 1000, where float32 leaves the fourth digit of a cosine to chance: so in float64.
+    It computes in float64, because angles reach 1000, where float32 loses a cosine's fourth digit.
     """
     half = width // 2
     exponents = torch.arange(half, device=positions.device, dtype=torch.float64) / half
@@ -37,9 +45,7 @@ def plane_positions(h: int, w: int, *, width: int, device: torch.device) -> Tens
     return torch.cat(halves, dim=-1)
 
 
-# --- Conditioning of a denoiser on time and class: embeddings, and adaLN-Zero's modulated norms.
-# Source: Peebles and Xie, "Scalable Diffusion Models with Transformers" (arXiv 2212.09748), section
-# 3.2, with the starting values of its code.
+# --- Time and class
 
 INIT_STD = 0.02
 """Deviation of the fresh weights of time network and label table (Latte, after DiT)."""
@@ -106,7 +112,7 @@ class TimeEmbedding(nn.Module):
 
 
 class Modulation(nn.Module):
-    """``count`` tensors (B, 1 or t, 1, width): tokens of a sample or frame are treated alike."""
+    """adaLN's shifts, scales and gates, which all tokens of a sample or frame share."""
 
     def __init__(self, width: int, count: int) -> None:
         super().__init__()
@@ -114,15 +120,12 @@ class Modulation(nn.Module):
         self.linear = fused(ZeroLinear(width, count * width), parts=count)
 
     def forward(self, condition: Tensor) -> tuple[Tensor, ...]:
-        """Tensors of a condition (B, 1 or t, width)."""
+        """Map a condition (B, 1 or t, width) to ``count`` tensors (B, 1 or t, 1, width)."""
         parts: Tensor = self.linear(F.silu(condition)).float()
         return parts[:, :, None].chunk(self.count, dim=-1)
 
 
-# --- Conditioning on text: cross-attention to its tokens, and their mean for the modulation.
-# As in Latte's text model, only spatial blocks attend to the text. As in PixArt-alpha (arXiv
-# 2310.00426), padding is masked and the attention's output starts at zero. The mean joins the time
-# embedding as in SD3 (arXiv 2403.03206).
+# --- Text
 
 
 class Context(NamedTuple):

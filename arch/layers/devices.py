@@ -1,4 +1,13 @@
-"""Operations whose implementation depends on the device: copies, linear layers and the RMS norm."""
+"""Operations whose implementation depends on the device: copies, linear layers and the RMS norm.
+
+Whether our kernel replaces torch's depends only on a call's arguments and on the processor, never
+on a timing, so a resumed run chooses as the original did.
+
+For large float32 products on a CPU, torch uses MKL, which is less than half as fast as oneDNN on
+AMD processors, and a little faster on Intel's (docs/performance.md). So :class:`Linear` and
+:func:`matmul` use oneDNN on AMD only. Latte calls :func:`linear`, which uses it on every x86
+processor, as its stored runs did. On a GPU, in bfloat16 and under a compiler nothing changes.
+"""
 
 import functools
 import math
@@ -11,19 +20,12 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 from torch.autograd.function import once_differentiable
 
-# --- Copies from the host to a GPU that do not wait for the GPU.
-
 
 def to_device(tensor: Tensor, device: torch.device) -> Tensor:
     """``tensor.to(device)``, queued behind the GPU's work instead of waiting for it to finish."""
     if device.type == "cuda" and tensor.device.type == "cpu":
         return tensor.contiguous().pin_memory().to(device, non_blocking=True)
     return tensor.to(device)
-
-
-# --- The rule for when hand-written kernels replace torch's own.
-# It depends only on a call's arguments and on the processor, never on a timing, so a resumed run
-# chooses as the original did.
 
 
 def eager() -> bool:
@@ -59,19 +61,15 @@ def processor() -> dict[str, str]:
     return {key.strip(): value.strip() for key, _, value in fields}
 
 
-# --- Linear layers of large matrices in float32 on a CPU, by oneDNN.
-# PyTorch uses MKL for them, which on AMD processors is less than half as fast as oneDNN; on Intel's
-# it is a little faster (docs/performance.md). So :class:`Linear` and :func:`matmul` use oneDNN on
-# AMD only. Latte calls :func:`linear`, which uses it on every x86 processor, as its stored runs
-# did. On a GPU, in bfloat16 and under a compiler nothing changes.
+# --- Linear layers
 
 X86 = ("x86_64", "AMD64")
 """On Arm, oneDNN's fast kernels need weights in a layout of their own, which ours are not."""
 LARGE = 2**27
-"""Multiplications of a product from which on oneDNN is taken: 128 rows of a 1024 x 1024 layer.
-Ours: below it the time of a call weighs, and tiny networks stay as they are."""
+"""The fewest multiplications for which oneDNN is used: 128 rows of a 1024 x 1024 layer. Ours: below
+it the overhead of a call matters, and tiny networks stay as they are."""
 THIN = 64
-"""Sides below which a product is bound by memory, and oneDNN not the faster. Ours."""
+"""A product with a side shorter than this is memory-bound, and oneDNN is no faster. Ours."""
 
 
 class Linear(nn.Linear):
@@ -112,7 +110,7 @@ def product(a: Tensor, b: Tensor, bias: Tensor | None = None) -> Tensor:
     """a (n, k) by the transpose of b (m, k), plus a bias (m,) -> (n, m); it has no gradient."""
     if not _suits(a, b, sides=(*a.shape, len(b))):
         return F.linear(a, b, bias)
-    # Of another layout oneDNN makes the product without its fast kernels, a thousand times slower.
+    # With any other layout, oneDNN falls back to a kernel that is a thousand times slower.
     a, b = (t if t.is_contiguous() or t.T.is_contiguous() else t.contiguous() for t in (a, b))
     result: Tensor = torch.ops.mkldnn._linear_pointwise(a, b, bias, "none", [], "")
     return result
@@ -152,7 +150,7 @@ class _Linear(torch.autograd.Function):
         )
 
 
-# --- Normalisation over the channels of one position, so that no future frame leaks in.
+# --- RMS norm
 
 EPS = 1e-6
 """Below bfloat16's smallest useful square; the value every peer uses (Wan, LTX)."""

@@ -1,8 +1,11 @@
 """Latte's block: spatial or temporal attention and an MLP, each with adaLN and a gate.
 
-Source: Ma et al., "Latte" (arXiv 2401.03048), variant 1. The options change nothing when they
-are off. They are QK normalization, rotary positions and SwiGLU, as in
-LightningDiT (arXiv 2501.01423), whose authors found each to help.
+Source: Ma et al., "Latte" (arXiv 2401.03048), variant 1. The options change nothing when they are
+off. They are QK normalization, rotary positions and SwiGLU, as in LightningDiT (arXiv 2501.01423),
+whose authors found each to help.
+
+Autograd would mostly store both the input and the output of an element-wise operation. The
+memory-saving operations here store one and recompute the other. They have no second derivatives.
 """
 
 from typing import Any, Literal, NamedTuple
@@ -13,16 +16,13 @@ from einops import rearrange
 from torch import Tensor, nn
 from torch.autograd.function import once_differentiable
 
-from arch.layers import trunk
 from arch.layers.attention import Backend, PrefixMask, attention
 from arch.layers.conditioning import Linear, Modulation, TextAttention, ZeroLinear
 from arch.layers.devices import eager, linear, product
 from arch.layers.parameters import fused
+from arch.layers.trunk import rotate
 
-# --- Memory-saving operations: the backward pass recomputes what others would store.
-# What autograd keeps of an element-wise operation is mostly what it has been given or has given
-# out, which the next operation keeps as well. Here one of the two is kept and the other computed
-# again, at the price of an element-wise operation. None has second derivatives.
+# --- Memory-saving operations
 
 NORM_EPS = 1e-6
 """LayerNorm epsilon (Latte, after DiT)."""
@@ -39,7 +39,7 @@ def modulated_norm(
         x: tokens (B, t, n, width).
         shift: (B, 1 or t, 1, width), what is added.
         scale: of that shape; ``1 + scale`` is what tokens are multiplied by.
-        dtype: of the layer that follows. A GPU writes the result in it, which saves a copy.
+        dtype: the next layer's dtype. A GPU writes the result in it, which saves a copy.
     """
     dtype = dtype if x.is_cuda and eager() else None
     result: Tensor = _ModulatedNorm.apply(x, shift, scale, dtype)  # type: ignore[no-untyped-call]
@@ -55,7 +55,7 @@ def gated_sum(x: Tensor, gate: Tensor, branch: Tensor) -> Tensor:
 
 
 def gelu_linear(hidden: Tensor, weight: Tensor, bias: Tensor) -> Tensor:
-    """A linear layer (out, in) of GELU, by the tanh formula, of ``hidden`` (..., in).
+    """Apply GELU, by the tanh formula, and then a linear layer (out, in) to ``hidden`` (..., in).
 
     Keeps ``hidden``; its GELU, which the gradient of ``weight`` needs, is computed again.
     """
@@ -126,7 +126,7 @@ class _GeluLinear(torch.autograd.Function):
         return of_hidden, of_weight, rows.sum(0)
 
 
-# --- Latte's block: spatial or temporal attention and an MLP, each with adaLN and a gate.
+# --- The block
 
 SWIGLU_SHARE = 2 / 3
 """Share of the hidden width that SwiGLU uses: its three matrices then cost what two do (Shazeer,
@@ -182,7 +182,7 @@ class Attention(nn.Module):
         q, k, v = (rearrange(part, self.axis.split, heads=self.heads) for part in parts)
         q, k = self.norm_q(q), self.norm_k(k)
         if angle is not None:
-            q, k = trunk.rotate(q, angle), trunk.rotate(k, angle)
+            q, k = rotate(q, angle), rotate(k, angle)
         if self.logits is not None:  # head by head, since all logits at once may take gigabytes
             for queries, keys in zip(q.float().unbind(1), k.float().unbind(1), strict=True):
                 self.logits.append((queries @ keys.mT).abs().max() / q.shape[-1] ** 0.5)
@@ -221,7 +221,7 @@ class GELU(nn.Module):
 
 
 class LinearOfGELU(Linear):
-    """A linear layer of its input's GELU."""
+    """GELU followed by a linear layer, through :func:`gelu_linear`."""
 
     def forward(self, input: Tensor) -> Tensor:
         return gelu_linear(input, self.weight, self.bias)

@@ -4,8 +4,6 @@ from typing import TypeVar
 
 from torch import Tensor, nn
 
-# --- Initial weights from a normal distribution, skipped for networks that are only described.
-
 
 def normal_(weight: Tensor, *, std: float) -> None:
     """Draw a weight from N(0, std^2); one on the meta device, which has no numbers, is left alone.
@@ -15,8 +13,6 @@ def normal_(weight: Tensor, *, std: float) -> None:
     if not weight.is_meta:
         nn.init.normal_(weight, std=std)
 
-
-# --- Layers that compute several projections in one product, such as queries, keys and values.
 
 LayerT = TypeVar("LayerT", bound=nn.Module)
 

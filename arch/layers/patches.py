@@ -12,7 +12,7 @@ from torch import Tensor, nn
 from arch.latents import Stride, repeat_first
 from arch.layers.devices import eager_on_cpu
 
-# --- Conversions between clips (B, 3, T, H, W) and grids of patches (B, t, h, w, values).
+# --- Clips (B, 3, T, H, W) and patches (B, t, h, w, values)
 
 CLIP, PATCHES = "b c (t r) (h p) (w q)", "b t h w (c r p q)"
 ROW = 4
@@ -68,7 +68,7 @@ class _ByRows(torch.autograd.Function):
         return _reordered(grad, *ctx.inverse), None, None, None
 
 
-# --- Principal components of patches, with a fallback for data that has too few of them.
+# --- Principal components
 
 PRIOR_CONTRAST = 0.01
 """Standard deviation of the fallback's pixels: about one level of 255, so any real detail wins."""
@@ -114,11 +114,7 @@ def principal_components(batches: Iterable[Tensor], count: int) -> Tensor:
     return signed
 
 
-# --- Patches of video as the coefficients of a discrete cosine transform, each over its usual size.
-# Neighbouring pixels are alike, so a few slow cosines hold nearly all of a patch. How much each
-# holds is told by the simplest model of video, a first-order Markov process along each axis, whose
-# principal components are nearly these cosines (Ahmed, Natarajan and Rao, "Discrete Cosine
-# Transform", 1974).
+# --- The cosine transform
 
 CORRELATION = 0.95
 """Between neighbouring pixels: the value of the literature on transform coding."""
@@ -131,9 +127,12 @@ DEVIATION = 0.5
 
 
 class PatchCosines(nn.Module):
-    """Pixels of patches to the strongest coefficients, each with a variance near 1, and back.
+    """Maps patches to their strongest DCT coefficients, each with a variance near 1, and back.
 
-    Nothing in it is trained, and nothing is saved with a network's weights.
+    Neighbouring pixels are alike, so a few slow cosines hold nearly all of a patch. Their variances
+    come from the simplest model of video, a first-order Markov process along each axis, whose
+    principal components are nearly these cosines (Ahmed, Natarajan and Rao, "Discrete Cosine
+    Transform", 1974). Nothing here is trained or saved with a network's weights.
     """
 
     forwards: Tensor

@@ -8,26 +8,26 @@ import torch
 from torch import Tensor, nn
 
 Past = tuple[Any, ...]
-"""Nested tuples of tensors; what they mean is the layer's own affair."""
+"""A layer's cache of earlier chunks: nested tuples of tensors that only that layer interprets."""
 
 
 class Stream(ABC):
-    """A layer that looks back in time, and takes a clip in chunks if given what it looks back at.
+    """A causal layer that can process a clip in chunks, given a cache of the earlier ones.
 
-    The chunks' outputs, put together, are the whole clip's output exactly. Nothing is kept in the
-    layer itself: it may be in the middle of any number of clips.
+    The concatenated outputs equal the whole clip's output exactly. The layer itself keeps no state,
+    so it can stream any number of clips at once.
     """
 
     @abstractmethod
     def stream(self, x: Tensor, past: Past | None) -> tuple[Tensor, Past]:
-        """The next chunk, and what to pass with the one after it; the first has no past.
+        """Return a chunk's output and the cache for the next; ``past`` is None for the first.
 
-        What is returned shares no memory with ``x``, so that a chunk can be let go.
+        The results share no memory with ``x``, so that the chunk can be freed.
         """
 
 
 def through(layers: Iterable[nn.Module], x: Tensor, past: Past | None) -> tuple[Tensor, Past]:
-    """A chunk through layers, one after the other, those that look back and those that do not."""
+    """Pass a chunk through ``layers``; return its output and the streaming layers' caches."""
     kept: list[Past] = []
     for layer in layers:
         if isinstance(layer, Stream):
@@ -39,12 +39,12 @@ def through(layers: Iterable[nn.Module], x: Tensor, past: Past | None) -> tuple[
 
 
 def by_group(layers: Iterable[nn.Module], x: Tensor, *, stride: int) -> Tensor:
-    """A whole clip through layers, group by group: less is alive at once, the numbers are the same.
+    """Pass a clip through ``layers`` group by group, which gives the same result in less memory.
 
     Args:
-        layers: such as look back in time are streams.
+        layers: any that depend on earlier frames must be a :class:`Stream`.
         x: (B, C, T, H, W).
-        stride: frames of ``x`` to a group; the first is alone.
+        stride: frames of ``x`` per group; the first frame is a group of its own.
     """
     layers = list(layers)
     pasts: list[Past | None] = [None] * len(layers)
@@ -72,7 +72,7 @@ def check_chunk(frames: int, *, stride: int, first: bool) -> None:
         ValueError: naming the nearest lengths that do.
     """
     alone = 1 if first else 0  # the first frame is a group of its own
-    # torch.compile follows these for a length that varies, and not divmod.
+    # torch.compile can trace // and % of a dynamic length, but not divmod.
     n, rest = (frames - alone) // stride, (frames - alone) % stride
     if frames < 1 or rest:
         low = max(alone + max(n, 0) * stride, 1 if first else stride)

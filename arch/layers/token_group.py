@@ -4,11 +4,11 @@ from torch import Tensor
 
 
 class TokenGroup:
-    """All tokens are here. A subclass knows other processes, each with a part of the tokens.
+    """A network's interface to sequence parallelism. This base class is for a single process.
 
-    A network calls these where what it must hold changes; between the calls it computes with
-    whatever it has. Parts are equally long, the last ones padded with zeros, which are
-    cut off where an axis becomes whole again.
+    ``pvvae.engine.sequence_parallel`` has the subclass that communicates. A network calls these
+    methods wherever the sharded axis changes. All shards are equally long: the last ones are padded
+    with zeros, which are removed when the axis is gathered.
 
     Source: DeepSpeed-Ulysses (arXiv 2309.14509) exchanges tokens for attention heads, DSP (arXiv
     2403.10266) one axis of a clip for the other; both are :meth:`exchange`.
@@ -18,23 +18,23 @@ class TokenGroup:
     """Processes that share a clip."""
 
     def split(self, x: Tensor, *, dim: int) -> Tensor:
-        """The part along ``dim`` that this process computes with, of what all have whole."""
+        """This process's shard along ``dim`` of a tensor that all processes hold in full."""
         return x
 
     def gather(self, x: Tensor, *, dim: int, length: int) -> Tensor:
-        """What the parts along ``dim`` make together, ``length`` long, on every process."""
+        """All-gather the shards along ``dim``, and trim that axis to ``length``."""
         return x
 
     def exchange(self, x: Tensor, *, whole: int, length: int, split: int) -> Tensor:
-        """Parts along axis ``split`` for parts along axis ``whole``, then ``length`` long."""
+        """All-to-all: gather the axis ``whole``, trimmed to ``length``, and shard ``split``."""
         return x
 
 
 def check_heads(heads: int, processes: int) -> None:
-    """Refuse attention heads that cannot be exchanged for tokens: each process needs equally many.
+    """Check that the attention heads divide evenly among the processes.
 
     Raises:
-        ValueError: naming the numbers of processes that can.
+        ValueError: naming the valid numbers of processes.
     """
     if heads % processes:
         fitting = [n for n in range(1, heads + 1) if heads % n == 0]

@@ -18,7 +18,7 @@ from arch.layers.parameters import fused, normal_
 from arch.layers.streaming import Past, Stream
 from arch.ranges import Channels, Count, Depth, Range
 
-# --- Rotary positions along time, height and width.
+# --- Rotary positions
 
 
 def split_head(head_dim: int) -> tuple[int, int, int]:
@@ -45,7 +45,7 @@ def angles(
 ) -> Tensor:
     """Angle of every pair at every position of a (t, h, w) grid: (t * h * w, head_dim / 2).
 
-    ``start`` is the index in time at which the grid begins, a tensor in graphs that hold for any.
+    ``start`` is the time index at which the grid begins; an exported graph passes a tensor.
 
     Positions are absolute indices: normalising them by the grid would make a network wrong at
     every size but the one it was trained on, and a prefix different from the whole.
@@ -71,7 +71,7 @@ def rotate(x: Tensor, angle: Tensor) -> Tensor:
     return torch.cat([one * cos - two * sin, two * cos + one * sin], dim=-1)
 
 
-# --- Transformer blocks over the tokens of a clip: the trunk of both halves of ``vit``.
+# --- Transformer blocks
 
 
 def pack(batches: Sequence[Tensor]) -> Tensor:

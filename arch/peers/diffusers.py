@@ -265,8 +265,6 @@ def _prefixed(where: str) -> Iterator[None]:
         raise ValueError(f"{where}: {error}") from None
 
 
-# --- Stable Diffusion's image VAE as a peer, applied frame by frame, as in Latte's own paper.
-
 LEVELS = "block_out_channels"
 """The key of the class's config that has a width for each resolution."""
 
@@ -274,7 +272,10 @@ LEVELS = "block_out_channels"
 @register(PeerConfig, "sd-vae")
 @dataclass(frozen=True, kw_only=True)
 class ImageVAEConfig(DiffusersConfig):
-    """83.7M, t1 s8 c4; MIT. Stable Diffusion's VAE, or any other ``AutoencoderKL`` with weights."""
+    """83.7M, t1 s8 c4; MIT. Stable Diffusion's VAE, or any other ``AutoencoderKL`` with weights.
+
+    It is applied frame by frame, as in Latte's own paper.
+    """
 
     autoencoder = "AutoencoderKL"
     published = "stabilityai/sd-vae-ft-mse"

@@ -79,7 +79,7 @@ class ExternalConfig(PeerConfig):
     """Compression factors as [time, space]; the first frame has a latent frame of its own."""
 
     def __post_init__(self) -> None:
-        """Refuse facts that cannot be.
+        """Check the layout, the pixel range and the form of ``target``.
 
         Raises:
             ValueError: naming the key.
@@ -93,11 +93,11 @@ class ExternalConfig(PeerConfig):
         ranges.check(self)
 
     def latents(self) -> LatentFacts:
-        """What the user says; a clip that is sent through shows whether it is so."""
+        """The configured channels and stride, which :meth:`build` verifies."""
         return LatentFacts(channels=self.latent_channels, stride=Stride(*self.stride))
 
     def build(self) -> "External":
-        """The network, and one small clip through it to see that the facts hold.
+        """Build the network, and verify the config by passing a small clip through it.
 
         Raises:
             ValueError: in one line, for whatever does not work.
@@ -125,9 +125,8 @@ class ExternalConfig(PeerConfig):
         if not folder.is_dir():
             raise ValueError(f"checkout: no folder {self.checkout}; clone the code there")
         module, _, name = self.target.partition(":")
-        with suppress(
-            ImportError
-        ):  # much code imports it, and fails beside a torch of another build
+        # Many projects import torchvision, which fails beside a torch of another build.
+        with suppress(ImportError):
             import_torchvision()
         sys.path.insert(0, str(folder))
         try:
@@ -170,7 +169,7 @@ class ExternalConfig(PeerConfig):
 
 
 class External(Backbone):
-    """Someone's network, called as its config says."""
+    """A third-party network as a backbone, called as its config describes."""
 
     causal = False  # nothing is known of it
 
@@ -218,7 +217,7 @@ class External(Backbone):
         return (x - self._black) / (self._white - self._black) * 2.0 - 1.0
 
     def check_facts(self) -> None:
-        """One clip of two groups there and back.
+        """Encode and decode a clip of two groups, to check the shapes that the config promises.
 
         Raises:
             ValueError: in one line, with what went wrong.

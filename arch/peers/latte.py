@@ -5,7 +5,7 @@ from torch import Tensor, nn
 from arch.interop.packages import class_of_diffusers
 
 CAPTION = 8
-"""Width of the captions that it insists on and, without cross-attention, does not look at."""
+"""Width of the dummy captions, which diffusers requires but ignores without cross-attention."""
 
 
 class DiffusersLatte(nn.Module):

@@ -24,7 +24,7 @@ from arch.ranges import Channels, Depth, Range
 from arch.registry import register
 from arch.tube.transport import Transport, fitted_maps
 
-# --- Residual blocks of the tube denoiser. Tokens are (B, h, w, width), in float32.
+# --- Residual blocks, on float32 tokens (B, h, w, width)
 
 MEMORY_IN, MEMORY_OUT = 48, 96
 """Channels of a cell that the memory reads and writes. Ours, chosen on a CPU."""
@@ -129,10 +129,10 @@ class Memory(nn.Module):
         return result
 
 
-# --- A denoiser that learns fast: one token for each latent cell, with all groups as its channels.
+# --- The denoiser
 
 FREQUENCIES = 8
-"""Of the time embedding, half an octave apart."""
+"""The number of frequencies in the time embedding, which are half an octave apart."""
 CHANGE = 0.5
 """Expected deviation of the change from a given latent, relative to that of the latent. Ours."""
 MIN_TIME = 0.05

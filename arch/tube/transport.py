@@ -17,7 +17,7 @@ from torch import Tensor, nn
 from arch.lapped.predictor import warp
 from arch.layers.conditioning import Linear, ZeroLinear
 
-# --- Optical flow between two feature maps, by the Lucas-Kanade method: an input of the network.
+# --- Lucas-Kanade optical flow
 
 WINDOWS = (4.0, 4.0, 1.5, 0.7)
 """Deviations of the Gaussian windows in half cells, one for each refinement. Ours."""
@@ -66,7 +66,7 @@ def _window(size: int, deviation: float, *, like: Tensor) -> Tensor:
     return torch.softmax(-0.5 * distance.clamp(max=40.0), dim=1)  # denormal numbers are slow
 
 
-# --- A warp of the last given latent along classical optical flow, with learned corrections.
+# --- The warp
 
 SIDE, FEATURES = 8, 5
 """Points of the feature map along a cell's side, and its channels. Ours: colour and its change."""

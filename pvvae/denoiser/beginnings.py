@@ -1,4 +1,4 @@
-"""The frames that samples begin with: of clips in shards, or of video and image files."""
+"""The conditioning frames that samples continue, read from shards or from videos and images."""
 
 import math
 from abc import ABC, abstractmethod
@@ -40,7 +40,7 @@ class Beginnings(ABC):
 
     @abstractmethod
     def name(self, index: int) -> str:
-        """Where they come from."""
+        """The name of the clip or file that these frames come from."""
 
     @abstractmethod
     def group_counts(self, num: int) -> set[int]:
@@ -79,7 +79,7 @@ class FileBeginnings(Beginnings):
     files: list[Path]
     facts: GeneratorFacts
     wanted: int
-    """Frames to take of a video; a shorter one gives the whole groups that it has."""
+    """Frames to take from a video; a shorter video gives all of its whole groups."""
     group: int
     """Frames in each group after the first."""
     size: tuple[int, int]
@@ -161,7 +161,7 @@ class FileBeginnings(Beginnings):
 
 @dataclass(frozen=True)
 class MixedBeginnings(Beginnings):
-    """The samples take these in turn, each ``repeats`` times: files, or frames without a class."""
+    """Files, or frames without a class, which the samples take in turn, each ``repeats`` times."""
 
     parts: Sequence[FileBeginnings | Frames]
     group: int

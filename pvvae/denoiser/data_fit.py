@@ -1,4 +1,4 @@
-"""What a denoiser's run fits to its latents before step 1: the channels' scale, and its start."""
+"""What a denoiser's run fits to its latents before step 1: channel scales and initial weights."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -74,7 +74,7 @@ class DenoiserFit:
 
 
 def clips_with(cells: int, scale: LatentScale) -> int:
-    """The number of latents that have this many cells."""
+    """The number of clips whose latents together have at least ``cells`` cells."""
     _, t, h, w = scale.shape
     return -(-cells // (t * h * w))
 

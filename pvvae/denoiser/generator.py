@@ -31,7 +31,7 @@ from pvvae.run.folder import checkpoint_folders, is_run, step_of_folder
 from pvvae.run.progress import say
 from pvvae.vae.predictor import prediction_facts
 
-# --- A generator: a trained denoiser with its metadata and VAE, from a run, export or the box.
+# --- Loading
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -256,7 +256,7 @@ def _versions(source: str | PeerConfig) -> Iterator[tuple[int | None, Predictive
             yield step_of_folder(folder), load_vae(Path(source), step=step_of_folder(folder))
 
 
-# --- The class of each sample, chosen by name.
+# --- Choosing classes
 
 
 def class_choices(generator: Sampleable, asked: Sequence[str]) -> list[int]:
@@ -282,7 +282,7 @@ def continued_label(
 
     Args:
         generator: continues the clip.
-        own: the clip's class, which is taken if it was learned; otherwise "no class" is.
+        own: the clip's class. If the generator has not learned it, the null label is used.
         asked: a single class overrides the clip's own; of several, the clip's must be one.
         where: the clip, for messages.
 
@@ -316,7 +316,7 @@ def split_classes(text: str, known: Sequence[str]) -> tuple[str, ...]:
     return tuple(name for name in names if name)
 
 
-# --- Exporting a generator: as a pipeline with its VAE, or as the metadata of a single file.
+# --- Exporting
 
 
 def export_generator(
@@ -327,13 +327,13 @@ def export_generator(
     step: int | None = None,
     average: bool = True,
 ) -> AutoencoderConfig:
-    """Write a generator as a pipeline of diffusers; the config of the VAE in it.
+    """Write a generator as a diffusers pipeline, and return the config of its VAE.
 
     Args:
-        generator: is exported.
-        folder: is filled.
+        generator: the generator to export.
+        folder: the output folder.
         vae: replaces the generator's own, and must have the same encoder.
-        step: of a run's checkpoint; None means the newest.
+        step: the step of the checkpoint to export; None means the newest.
         average: whether to take a run's averaged weights.
 
     Raises:

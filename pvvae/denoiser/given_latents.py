@@ -34,7 +34,7 @@ def encode_given_alone(backbone: Backbone, x: Tensor, *, known: int) -> Posterio
 def leaking_backbone(
     latents: LatentSource, *, given: Collection[int] | None = None
 ) -> Backbone | None:
-    """The network that made the latents, on this device, if they hold frames after the given ones.
+    """The latents' backbone, on this device, if it leaks later frames into the given groups.
 
     ``given`` are the numbers of groups that may be given; None is any.
     """
@@ -64,9 +64,9 @@ def with_encoded_prefixes(
     """``z`` (B, c, t, h, w), its first ``known`` (B,) groups encoded from their frames alone.
 
     Args:
-        backbone: made ``z``.
+        backbone: the network that encoded ``z``.
         z: latents of whole clips, not normalised.
-        known: on the CPU.
+        known: the number of given groups of each clip, on the CPU.
         pixels: the clips (B, 3, T, H, W). Cached latents have none, so they are decoded.
     """
     z = z.clone()

@@ -24,7 +24,7 @@ ASSUMED = {"latent_channels": 64, "groups": 5, "num_classes": 0}
 def with_latent_shape(
     denoiser: Mapping[str, Any], latents: Any, *, run: Any = None, text: Any = None
 ) -> dict[str, Any]:
-    """The plain config ``denoiser`` with those keys of ``ASSUMED`` that it has.
+    """Complete the plain config ``denoiser`` with the channels, groups and classes of its latents.
 
     Args:
         denoiser: keys that it sets are kept, unless they are null.

@@ -90,13 +90,13 @@ def check_decoder(vae: PredictiveVAE, scale: LatentScale, *, key: str, name: str
     """Refuse to decode latents of another encoder.
 
     Args:
-        vae: shall decode.
-        scale: of the latents; where no encoder was noted, the number of channels must do.
-        key: of the config that names the VAE.
-        name: of the VAE.
+        vae: the VAE that is to decode them.
+        scale: the latents' metadata. If it names no encoder, only the channels are compared.
+        key: the config key that names the VAE, for messages.
+        name: the VAE's name, for messages.
 
     Raises:
-        ConfigError: in one line.
+        ConfigError: if the channels or the encoder differ.
     """
     channels = vae.backbone.latent_channels
     if channels != scale.channels:

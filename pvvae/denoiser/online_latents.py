@@ -1,6 +1,6 @@
 """Latents encoded during training: no cache on disk, fresh crops and flips.
 
-Costs a pass through the frozen encoder a step; extract_latents pays it once.
+This costs a pass through the frozen encoder at every step, whereas extract_latents encodes once.
 """
 
 from collections.abc import Iterator, Sequence
@@ -41,7 +41,7 @@ from pvvae.pretrained.learned_latents import MEASURED
 from pvvae.pretrained.vae_source import bare_backbone, check_trained, open_vae
 
 FILE = MEASURED
-"""In the folder of a run that encodes online: the scale it found before its first step."""
+"""The file in the run folder with the latents' scale, as measured before the first step."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -75,7 +75,7 @@ class OnlineConfig(ClipShape):
         check_ranges(self)
 
     def check(self, demand: Demand) -> None:
-        """Refuse what cannot be opened; whether the VAE fits is seen when it is loaded.
+        """Check that the clips can be opened, and that a VAE from a run accepts their shape.
 
         Raises:
             ConfigError: naming key or folder.
@@ -89,7 +89,7 @@ class OnlineConfig(ClipShape):
             self.shape_in(Path(self.vae))
 
     def clips_of(self, folder: str, *, limit: int | None = None) -> HeldOutClips:
-        """Clips of a folder that are always the same, at the rate of those that are learned.
+        """Fixed clips of a folder, without augmentation, at the training frame rate.
 
         Raises:
             ConfigError: if there are none, or all are too short or too small.
@@ -99,7 +99,7 @@ class OnlineConfig(ClipShape):
         )
 
     def shape_in(self, run: Path) -> tuple[int, int, int, int]:
-        """(c, t, h, w) of what the backbone of ``run`` makes of a clip, without its weights.
+        """The latent shape (c, t, h, w) under the backbone of ``run``, without loading weights.
 
         Raises:
             ConfigError: if it does not take the clips, or ``run`` holds no VAE.
@@ -110,7 +110,7 @@ class OnlineConfig(ClipShape):
         """These clips as the config of training data.
 
         Raises:
-            ConfigError: for numbers that make no sense.
+            ConfigError: for invalid values.
         """
         bucket = Bucket(
             frames=self.frames, height=self.height, width=self.width, batch=demand.batch
@@ -137,10 +137,10 @@ class OnlineConfig(ClipShape):
 
 
 class OnlineLatents(LatentSource):
-    """Clips through a frozen encoder; every process holds it whole."""
+    """Encodes training clips with a frozen encoder, of which every process has a full copy."""
 
     def __init__(self, config: OnlineConfig, demand: Demand) -> None:
-        """Load the encoder; the scale is to be found next.
+        """Load the encoder and open the clips. Call :meth:`find_scale` next.
 
         Raises:
             ConfigError: for clips or a VAE that are missing or do not fit together.
@@ -178,7 +178,7 @@ class OnlineLatents(LatentSource):
         self.classes = tuple(self._clips.index.classes)
 
     def find_scale(self, run: Path) -> None:
-        """Find the scale, or read what ``run`` found when it began; a collective call."""
+        """Measure the latents' scale, or read the one that ``run`` stored; a collective call."""
         path = run / FILE
         facts: dict[str, Any] | None = distributed.from_main(
             lambda: read_object(path) if path.is_file() else None
@@ -237,8 +237,7 @@ class OnlineLatents(LatentSource):
         return Posterior(found.mean.float(), found.logvar.float())
 
     def _measured(self) -> dict[str, Any]:
-        """Channel statistics as plain data, of clips cut as extract_latents cuts them: from the
-        middle, and not mirrored."""
+        """Channel statistics of centred, unmirrored clips, as extract_latents measures them."""
         clips = self._config.clips_of(self._config.train, limit=self._config.measured)
         order = items_of_sp_group(len(clips), sp_size=1)
 

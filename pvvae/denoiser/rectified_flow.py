@@ -23,10 +23,7 @@ from pvvae.config import check_ranges, decode
 from pvvae.denoiser.plugins import Flow, SolverConfig
 from pvvae.errors import ConfigError
 
-# --- Distributions of the flow's time in training, and the time shift by latent dimension.
-# Time is 0 at the data and 1 at noise, as in :mod:`pvvae.denoiser.rectified_flow`. Esser et al.
-# (SD3, arXiv 2403.03206) introduced the shift for higher resolutions. RAE (arXiv 2510.11690) lets
-# it grow with the number of elements in an image's latent, including channels.
+# --- Timesteps
 
 Time = TypeVar("Time", float, Tensor)
 
@@ -51,8 +48,10 @@ TIME_LAWS: dict[str, Callable[[torch.Generator, int], Tensor]] = {
 def shift_of(shape: Sequence[int], *, base: Count | None) -> float:
     """The shift s = sqrt(d / base) for a latent (c, t, h, w) of d elements; 1 if base is None.
 
-    RAE counts an image's channels and positions; counting a video's groups too is our extension.
-    The paper's t4 s16 c64 of 17 x 256 x 256 has d = 81,920, so s = 4.47 at RAE's base of 4,096.
+    Esser et al. (SD3, arXiv 2403.03206) introduced the shift for higher resolutions. RAE (arXiv
+    2510.11690) lets it grow with an image's channels and positions; counting a video's groups too
+    is our extension. The paper's t4 s16 c64 of 17 x 256 x 256 has d = 81,920, so s = 4.47 at RAE's
+    base of 4,096.
     """
     return math.sqrt(math.prod(shape) / base) if base is not None else 1.0
 
@@ -71,7 +70,7 @@ def grid(steps: int, *, shift: float) -> list[tuple[float, float]]:
     return list(pairwise(times if shift == 1 else [shifted(time, shift) for time in times]))
 
 
-# --- Rectified flow: path, loss, samplers and guidance, for any network.
+# --- The flow and its sampler
 
 Velocity = Callable[[Tensor, Tensor], Tensor]
 """(x (B, ...), time (B,)) -> velocity (B, ...); an unconditional denoiser is one."""

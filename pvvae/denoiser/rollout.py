@@ -19,7 +19,7 @@ from pvvae.metrics.i3d import MIN_FRAMES
 from pvvae.pretrained.generator_files import GeneratorFacts
 
 MOST_PIXELS = 4096 * 4096
-"""Of a sample's frame. Ours: twice a frame of 4K video, and 256 times one of the paper."""
+"""The most pixels in a sample's frame. Ours: twice a 4K frame, and 256 times the paper's."""
 
 Denoise = Callable[[Tensor | None, int], Tensor]
 """(known (B, c, k, h, w) or None, window index) -> (B, c, t, h, w), both normalised."""
@@ -105,7 +105,7 @@ def default_known(facts: GeneratorFacts, *, first: bool, frames: int | None) -> 
 
 
 def learned_groups(groups: int, learned: Sequence[int] | None) -> int:
-    """The most of ``groups`` that a denoiser was ever given; all of them if it knows no fewer."""
+    """The largest number in ``learned`` that is at most ``groups``; ``groups`` if there is none."""
     return max((count for count in learned or () if count <= groups), default=groups)
 
 

@@ -36,17 +36,17 @@ from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import is_run, read_config
 from pvvae.run.progress import say
 
-# --- The prompt of each sample: given by the user, or drawn from the training captions.
+# --- Prompts
 
 LARGEST_FILE = 2**24
-"""Bytes of a file of prompts. Ours: 50,000 prompts of 50 words."""
+"""The most bytes in a file of prompts. Ours: 50,000 prompts of 50 words."""
 LONGEST_PROMPT = 2**16
-"""Characters of one of its lines. Ours: far more than any encoder reads."""
+"""The most characters in a prompt. Ours: far more than any encoder reads."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Prompts:
-    """The samples take these in turn."""
+    """Prompts and negative prompts, which the samples take in turn, and their encoder."""
 
     encoder: TextEncoder
     texts: Sequence[str]
@@ -68,7 +68,7 @@ class Prompts:
     def conditioned(
         self, denoiser: Callable[..., Tensor], block: range, *, device: torch.device
     ) -> tuple[LabelledVelocity, Tensor, Tensor]:
-        """A velocity whose labels number texts, and the labels (B,) of prompts and negatives."""
+        """A denoiser whose labels index texts, and the labels (B,) of prompts and of negatives."""
         negatives = [self.negatives[i % len(self.negatives)] for i in block]
         text = self.encoder([*map(self.of, block), *negatives], device=device)
 
@@ -137,7 +137,7 @@ def _training_captions(run: Path) -> tuple[Callable[[int], str], Sequence[int]]:
     return latent_captions(latents).__getitem__, among
 
 
-# --- Sampling videos: draw each sample's noise and class, run the denoiser, and decode.
+# --- Classes and generation
 
 Done = Callable[[float], None]
 """Called with the fraction of a batch that is done, from 0 to 1."""
@@ -152,7 +152,7 @@ class Labels:
     choices: Sequence[int]
     """Classes to draw from; empty if the data have none."""
     clips: Sequence[int] = ()
-    """Training clips of each class, by label, in whose shares it draws; none for equal shares."""
+    """Training clips per class, in proportion to which classes are drawn; empty for uniform."""
     given: Sequence[int] | None = None
     """The class of each sample, if they are fixed instead of drawn."""
     purpose: str = "label"

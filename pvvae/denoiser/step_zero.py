@@ -1,4 +1,4 @@
-"""A generator's denoiser as it was before its first update: the control of every measure."""
+"""A generator's denoiser before its first update, which evaluations use as a control."""
 
 from contextlib import suppress
 from pathlib import Path

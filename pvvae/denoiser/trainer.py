@@ -53,7 +53,7 @@ from pvvae.training.monitoring.throughput import (
     say_attention,
 )
 
-# --- Text in a denoiser's training: checking the captions, and measuring whether they are used.
+# --- Captions
 
 
 def check_captions(captions: SourceCaptions) -> None:
@@ -101,7 +101,7 @@ def text_gain(differences: Sequence[float]) -> dict[str, float]:
     return values
 
 
-# --- The training step of the denoiser: rectified flow on normalised latents (section 4.1).
+# --- Training
 
 VALIDATION_TIMES = (0.1, 0.3, 0.5, 0.7, 0.9)
 """Times at which the validation loss is measured: evenly spaced, without the two ends."""
@@ -233,10 +233,8 @@ class DenoiserTrainer:
         rate = self.config.optimizer.rate(step, self.config.steps)
         total = torch.zeros((), device=distributed.device())
         logged: dict[str, Tensor] = {}
-        passes, clips = (
-            len(self.micro_batches) * self.sp_groups,
-            0,
-        )  # forward passes of all sequence-parallel groups
+        passes = len(self.micro_batches) * self.sp_groups  # forward passes of all groups
+        clips = 0
         for _ in self.micro_batches:
             with self.wait.measured():
                 batch = next(self._batches)
@@ -265,7 +263,7 @@ class DenoiserTrainer:
         return once(values, sp_size=self.config.sequence_parallel)
 
     def _draw_ahead(self, step: int, shape: torch.Size) -> None:
-        """Draw the noise for the first micro-batch of ``step`` while the GPU runs the backward pass."""
+        """Draw the noise of ``step``'s first micro-batch while the GPU runs the backward pass."""
         draw = self.latents.schedule.draw(
             step, self.micro_batches[0], rollbacks=self._rollbacks, sp_groups=self.sp_groups
         )

@@ -1,8 +1,8 @@
 """Scores of a few samples during training of the denoiser: FVD, motion, and exact ones for balls.
 
-The paper says "52% faster convergence" and no more; here FVD is compared at equal steps. A small
-fixed set of noise and of real clips gives the curve; its last point is no number to publish
-(``evaluate_generation`` is).
+The paper reports "52% faster convergence" without a protocol; here FVD is compared at equal steps.
+The curve comes from a small fixed set of noise and real clips, so publish the result of
+``evaluate_generation`` instead of its last point.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -39,7 +39,7 @@ from pvvae.pretrained.vae_source import open_vae
 from pvvae.run.progress import say
 from pvvae.toy.tracking import ball_scores, summarise_scores
 
-# --- Training steps until samples first reached a given FVD.
+# --- Steps to a target FVD
 
 LOW, HIGH = "fvd_low", "fvd_high"
 """Ends of the 95% interval of ``fvd`` over clips, in metrics.jsonl."""
@@ -53,8 +53,8 @@ def steps_to_fvd(lines: Sequence[Mapping[str, Any]], target: float) -> str:
     is not interpolated.
 
     Args:
-        lines: of metrics.jsonl, kind ``held_out``, in their order.
-        target: an FVD.
+        lines: the ``held_out`` lines of metrics.jsonl, in order.
+        target: the FVD to reach.
     """
     looks = [line for line in lines if line["step"] > 0 and "fvd" in line]
     if not looks:
@@ -81,8 +81,7 @@ def _shown(line: Mapping[str, Any]) -> str:
     return f"{line['fvd']:.1f}{between}, after {line['step']:,}"
 
 
-# --- Scores of a few samples during training of the denoiser: FVD, motion, and exact ones for
-# balls.
+# --- Scoring samples
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -126,7 +125,7 @@ class SampleFVDConfig:
     """Metric plugins that score these samples, as in ``{KEY: {name: ...}}``."""
 
     def __post_init__(self) -> None:
-        """Refuse what has no distance.
+        """Check that the settings allow the requested scores.
 
         Raises:
             ConfigError: naming the key.
@@ -188,10 +187,10 @@ class _Measured:
 
 @dataclass(frozen=True)
 class _RealBlock:
-    """Some real clips."""
+    """What is kept of one block (batch) of real clips."""
 
     problems: list[str]
-    """Why clips of it could not be read."""
+    """The error message of each clip that could not be read."""
     real: _Measured = field(default_factory=_Measured)
     """The measurements of the others."""
     recon: _Measured = field(default_factory=_Measured)
@@ -206,12 +205,12 @@ class _RealBlock:
 
 
 class SampleFVD:
-    """Scores samples during training; its noise and real clips stay, on any number of processes."""
+    """Scores samples during training, with the same noise and real clips at any process count."""
 
     def __init__(
         self, config: SampleFVDConfig, latents: LatentSource, *, seed: int, sp_size: int
     ) -> None:
-        """Look at the real clips, as they are and as the VAE rebuilds them.
+        """Measure the real clips and their reconstructions; a collective call.
 
         Raises:
             ConfigError: if VAE or clips are missing, or too short for I3D.
@@ -278,11 +277,11 @@ class SampleFVD:
         beside ``real_...`` and ``reconstruction_...``.
 
         Args:
-            denoiser: its velocity.
-            classes: of the denoiser, 0 for none; labels are drawn from those that have latents.
-            folder: of the run, where the samples are put together as a video.
-            step: that names it.
-            encoder: of a denoiser with text; each sample gets the caption of its real clip.
+            denoiser: returns the velocity.
+            classes: its number of classes, or 0. Labels are drawn from those that have latents.
+            folder: the run folder, which gets a video of the samples.
+            step: the training step, for the video's name.
+            encoder: the text encoder, if any. Each sample gets the caption of its real clip.
         """
         made = map_over_sp_groups(
             self._blocks,
@@ -307,7 +306,7 @@ class SampleFVD:
         return values | ({"motion_explained": 1 - error / length} if length else {})
 
     def _interval(self, fvd: float, generated: Tensor) -> dict[str, float]:
-        """Ends of the 95% interval over clips, where steps to an FVD are asked for."""
+        """The ends of FVD's 95% interval over clips, for :func:`steps_to_fvd`."""
         real = torch.cat(self._real.i3d)
         found = jackknife_interval(fvd, frechet_distance, real, generated, seed=self._seed)
         return {} if found is None else {LOW: max(found[0], 0.0), HIGH: found[1]}
@@ -338,7 +337,7 @@ class SampleFVD:
 
     @torch.inference_mode()
     def _known(self, clips: HeldOutClips, block: int) -> "_RealBlock":
-        """What is known of the real clips of a block."""
+        """Read, reconstruct and measure the real clips of a block."""
         found = list(read_ahead(clips, self._indices(block), workers=0))
         problems = [str(clip) for clip in found if isinstance(clip, ConfigError)]
         read = [to_pixels(clip.frames) for clip in found if not isinstance(clip, ConfigError)]
@@ -370,9 +369,9 @@ class SampleFVD:
     def _sample(
         self, denoiser: Callable[..., Tensor], classes: int, block: int, encoder: TextEncoder | None
     ) -> tuple[Tensor, _Measured, Tensor]:
-        """Clips of a block to show (M, T, H, W, C), uint8, and features and flow errors of all.
+        """Sample a block; return uint8 clips to show (M, T, H, W, C), features and flow errors.
 
-        Every process is told of them: all of 2,048 clips of 17 x 256 x 256 would be 7 GB in each.
+        Every process gets the result, and all 2,048 clips of 17 x 256 x 256 would be 7 GB in each.
         """
         indices, given = self._indices(block), self._given[block]
         errors = torch.empty(0, 2, dtype=torch.float64)
@@ -405,7 +404,7 @@ class SampleFVD:
         z = self._latents.denormalize(z)
         clips = to_uint8(self._backbone.decode(z))
         left = max(0, self._config.shown - block * self._config.batch)
-        shown = torch.from_numpy(clips[:left].copy())  # a view would be sent with all that it is of
+        shown = torch.from_numpy(clips[:left].copy())  # a view would be sent with its whole storage
         if (truth := self._flows[block]) is not None:
             errors = flow_errors(future_flow(torch.from_numpy(clips[:, self._seen :])), truth)
         return shown, self._measured(clips, z, block), errors

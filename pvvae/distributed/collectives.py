@@ -1,4 +1,8 @@
-"""A process's rank and signs of life, and the few collectives that the engine does not cover."""
+"""A process's rank and heartbeat, and the few collectives that the engine does not cover.
+
+Everything also works in a single process without a process group. Commands that run no network ask
+for their rank too, so torch, which takes seconds to import, is imported only where it is used.
+"""
 
 import os
 import sys
@@ -12,9 +16,6 @@ if TYPE_CHECKING:
     import torch
     from torch import Tensor
 
-# --- Rank, world size, and the few collectives that the engine does not cover.
-# Works the same with one process and no process group at all. Commands that need no network ask who
-# they are too, so torch, which takes seconds to import, is only looked for where it is used.
 
 T = TypeVar("T")
 
@@ -58,7 +59,10 @@ def barrier() -> None:
 
 
 def once(values: Mapping[str, "Tensor"], *, sp_size: int) -> dict[str, "Tensor"]:
-    """Divide by the sequence-parallel group size, so that a sum over processes counts each sequence-parallel group once."""
+    """Divide by ``sp_size``, so that a sum over processes counts each micro-batch once.
+
+    All processes of a sequence-parallel group hold the same values.
+    """
     return {name: value / sp_size for name, value in values.items()}
 
 
@@ -70,17 +74,17 @@ def sum_(values: "Tensor") -> "Tensor":
 
 
 def agree(ok: bool) -> bool:
-    """Whether all processes say yes."""
+    """Whether ``ok`` is true on all processes; a collective call."""
     import torch
 
     return bool(sum_(torch.full((), 0.0 if ok else 1.0, device=device())).item() == 0)
 
 
 def from_main(make: Callable[[], T]) -> T:
-    """What ``make`` returns on the main process, which alone calls it; on every process.
+    """Call ``make`` on the main process only, and return its result on every process.
 
     Raises:
-        ConfigError: what ``make`` raised, on every process: one that was not told would wait.
+        ConfigError: from ``make``. Every process raises it, or the others would wait forever.
     """
     made: T | None = None
     problem: str | None = None
@@ -110,11 +114,11 @@ def gather_objects(value: object) -> list[object]:
 
 
 def leave(status: int) -> NoReturn:
-    """End this process of a group at once, once everything is written.
+    """Flush the output and exit immediately, without Python's normal shutdown.
 
-    An orderly end lets Python die before gloo's threads, of which one may still hold the tensors of
-    the last collective, and aborts when it lets go of them ("terminate called without an active
-    exception", about once in a hundred ends on a busy machine; torch 2.13).
+    In a normal shutdown, Python ends before gloo's threads. One of them may still hold the tensors
+    of the last collective, and aborts when it frees them ("terminate called without an active
+    exception", about once in a hundred exits on a busy machine; torch 2.13).
     """
     sys.stdout.flush()
     sys.stderr.flush()
@@ -142,18 +146,18 @@ def share_cores() -> None:
     torch.set_num_threads(max(1, visible_cores() // max(1, local)))
 
 
-# --- Signs of life of this process: something has just been done, whatever it was.
+# --- The heartbeat, by which ``pvvae.run.group_hang`` tells slow work from a hang
 
 _next = count()
 _signs = 0
 
 
 def alive() -> None:
-    """Say that a piece of work has ended: after each, where there are many or long ones."""
+    """Record a heartbeat. Long work outside training steps calls this after each of its parts."""
     global _signs
     _signs = next(_next) + 1
 
 
 def signs() -> int:
-    """How many there have been."""
+    """The number of heartbeats so far."""
     return _signs

@@ -1,6 +1,9 @@
 """Micro-batches: the parts of a training step, and their assignment to processes.
 
-A micro-batch belongs to a sequence-parallel group: to one process, or to as many as share each clip (``sequence_parallel``).
+Each micro-batch is computed by one sequence-parallel group: consecutive processes that split the
+tokens of every clip. ``sp_size`` is the number of processes in a sequence-parallel group (the
+config's ``sequence_parallel``), and ``sp_groups`` is the number of groups. By default ``sp_size``
+is 1, and every process is a group of its own.
 """
 
 from collections.abc import Callable
@@ -13,32 +16,32 @@ from pvvae.errors import ConfigError
 
 
 def own_micro_batches(micro_batches: int, *, sp_size: int) -> range:
-    """The batches of this process's sequence-parallel group in a step, by number, as ``Schedule.draw`` deals them.
+    """Indices, for ``Schedule.draw``, of the micro-batches of this process's group in a step.
 
-    Each is a micro-batch, where those can be shared evenly.
+    If the groups cannot share ``micro_batches`` evenly, the schedule divides the step's clips into
+    more and smaller ones, so an index may exceed the configured number.
     """
     mine, sp_groups = sp_group_and_count(sp_size)
     return range(mine, turns(micro_batches, sp_groups) * sp_groups, sp_groups)
 
 
 def turns(micro_batches: int, sp_groups: int) -> int:
-    """Batches that each sequence-parallel group passes through its networks in a step."""
+    """The number of gradient accumulation steps: micro-batches per group, rounded up."""
     return -(-micro_batches // sp_groups)
 
 
 def sp_group_and_count(sp_size: int) -> tuple[int, int]:
-    """Which sequence-parallel group this process is in, and how many there are, of ``sp_size`` processes each."""
+    """The index of this process's group, and the number of groups."""
     return distributed.rank() // sp_size, distributed.world_size() // sp_size
 
 
 def check_clips(clips: int, processes: int, *, key: str, sp_size: int) -> None:
-    """Refuse more processes than could ever have a clip each.
+    """Check that a step can have at least one clip for each group.
 
     Args:
-        clips: in a step, at most.
-        processes: in all.
-        key: the config's, that gives a step more clips.
-        sp_size: processes that share a clip.
+        clips: the largest number of clips in a step.
+        processes: the number of processes in the run.
+        key: the config key that increases ``clips``, for the message.
 
     Raises:
         ConfigError: naming the key.
@@ -48,13 +51,13 @@ def check_clips(clips: int, processes: int, *, key: str, sp_size: int) -> None:
         larger = next(n for n in _divisors(processes) if processes // n <= clips)
         raise ConfigError(
             f"{key}: a step has at most {clips} clips, too few for {processes} processes"
-            f"{f' in groups of {sp_size}' if sp_size > 1 else ''}; use at most {clips * sp_size}, a larger "
-            f"{key}, or sequence_parallel={larger} where the network can share a clip"
+            f"{f' in groups of {sp_size}' if sp_size > 1 else ''}; use at most {clips * sp_size}, "
+            f"a larger {key}, or sequence_parallel={larger} where the network can share a clip"
         )
 
 
 def check_sp_groups(processes: int, *, sp_size: int) -> int:
-    """Refuse processes that cannot be parted into sequence-parallel groups; how many sequence-parallel groups they are.
+    """Check that the processes divide into whole groups, and return the number of groups.
 
     Raises:
         ConfigError: naming ``sequence_parallel``.
@@ -69,7 +72,7 @@ def check_sp_groups(processes: int, *, sp_size: int) -> int:
 
 
 def check_sharing(network: Shareable, *, sp_size: int) -> None:
-    """Refuse sequence-parallel groups that cannot compute the network's clips together.
+    """Check that the network supports sequence parallelism over ``sp_size`` processes.
 
     Raises:
         ConfigError: naming ``sequence_parallel``.
@@ -92,9 +95,9 @@ T = TypeVar("T")
 
 
 def items_of_sp_group(count: int, *, sp_size: int) -> list[int]:
-    """Which of 0 to ``count`` - 1 this process's sequence-parallel group works on in :func:`map_over_sp_groups`, in order.
+    """The indices below ``count`` that :func:`map_over_sp_groups` gives to this group, in order.
 
-    All sequence-parallel groups have equally many: the last one is repeated where they cannot be shared evenly.
+    All groups get equally many. If ``count`` does not divide evenly, the last index is repeated.
     """
     mine, sp_groups = sp_group_and_count(sp_size)
     return [
@@ -104,21 +107,18 @@ def items_of_sp_group(count: int, *, sp_size: int) -> list[int]:
 
 
 def map_over_sp_groups(count: int, work: Callable[[int], T], *, sp_size: int) -> list[T]:
-    """``work(0)`` to ``work(count - 1)``, in this order, on every process; a collective call.
+    """Compute ``[work(0), ..., work(count - 1)]`` and return it everywhere; a collective call.
 
-    Every process works equally often, some once more for nothing: ZeRO 3 gathers weights in step.
-
-    Args:
-        count: at least 1.
-        work: done for each number by one sequence-parallel group, by all of its processes alike.
-        sp_size: processes that share each piece.
+    ``count`` must be at least 1. Each index goes to one group, all of whose processes call ``work``
+    with it. ZeRO 3 needs equally many forward passes on all processes to gather weights, so a group
+    that has run out of indices repeats the last one.
     """
     mine, sp_groups = sp_group_and_count(sp_size)
     done: dict[int, T] = {}
     for turn, number in enumerate(items_of_sp_group(count, sp_size=sp_size)):
         found = work(number)
         alive()
-        if turn * sp_groups + mine == number:
+        if turn * sp_groups + mine == number:  # not a repetition
             done[number] = found
     whole: dict[int, T] = {}
     for part in distributed.gather_objects(done):

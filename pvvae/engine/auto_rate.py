@@ -37,8 +37,8 @@ def auto_rate(plain: Mapping[str, Any]) -> float:
 def network_width(plain: Mapping[str, Any]) -> int | None:
     """The width of the network that a stage trains.
 
-    A CNN counts as twice its decoder's most channels, as the paper's two networks have 1,024 and
-    2,048.
+    A CNN's width is twice that of its widest decoder level, because the paper's CNN has 1,024
+    channels where its Transformer has 2,048.
     """
     network = plain.get("denoiser", plain.get("backbone"))
     if not isinstance(network, Mapping):

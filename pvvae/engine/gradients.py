@@ -11,8 +11,6 @@ from torch import Tensor, nn
 from pvvae import distributed
 from pvvae.engine.settings import overridden
 
-# --- Passing gradients to ZeRO in the same order on every process, even if their graphs differ.
-
 Reduce = Callable[..., None]
 
 
@@ -85,9 +83,6 @@ class OrderedReduction:
             )
 
 
-# --- Access to ZeRO's reduced gradients before the optimizer's step.
-
-
 class Gradients:
     """This process's shard of one network's reduced gradient."""
 
@@ -109,7 +104,7 @@ class Gradients:
         processes, it is a collective call: all must scale by the same factor.
         """
         norm = (distributed.sum_(self.square()) if square is None else square).sqrt()
-        # A GPU would have to be waited for to compare.
+        # On a GPU, comparing the norm would force a synchronization.
         if limit and not (norm.is_cpu and norm < limit):
             nn.utils.clip_grads_with_norm_(self._parameters, limit, norm)
         return norm

@@ -13,7 +13,7 @@ from arch.layers.parameters import fused_parts
 from pvvae import distributed
 from pvvae.engine.sharding import Place, Sharding
 
-# --- A network's weight matrices, and which process works on each of them at what time.
+# --- Assigning matrices to processes
 
 ROUND_ELEMENTS = 2**26
 """Elements that a process assembles at a time, unless one parameter has more. Ours: 128 MiB in
@@ -30,14 +30,14 @@ class Matrix(NamedTuple):
 
     @property
     def elements(self) -> int:
-        """Of all parts."""
+        """The number of elements in all parts together."""
         return self.parts * self.rows * self.columns
 
 
 Batch = list[Matrix]
 """Matrices with equal rows and columns."""
 Round = list[list[Batch]]
-"""By rank, the batches that it works on between two exchanges."""
+"""For each rank, the batches that it works on between two exchanges."""
 
 
 def matrices_of(network: nn.Module, shapes: Mapping[str, torch.Size]) -> list[Matrix]:
@@ -62,7 +62,7 @@ def schedule(
     Args:
         matrices: in the same order on all processes.
         holders: by name, the number of elements that each rank holds, if any.
-        processes: that share the work.
+        processes: the number of processes that share the work.
     """
 
     def work(matrix: Matrix) -> int:
@@ -107,10 +107,10 @@ def planned_holders(
     return found
 
 
-# --- Applying a function to whole matrices whose elements are spread over processes.
+# --- Exchanging slices
 
 Transform = Callable[[Tensor], Tensor]
-"""From matrices (n, rows, columns) to as many of that shape."""
+"""Maps a stack of matrices (n, rows, columns) to another of the same shape."""
 
 
 class MatrixExchange:

@@ -9,7 +9,7 @@ from pvvae import distributed, seeding
 from pvvae.engine.sharding import Sharding
 
 SAMPLES = 256
-"""Elements of each parameter. Ours: the size of an error is then known to a tenth."""
+"""Elements sampled from each parameter. Ours: enough to estimate an error's size within 10%."""
 PERIOD = 65_537
 """Elements after which the noise repeats: a prime, so that no two rows have the same."""
 
@@ -47,6 +47,6 @@ def first_moments(sharding: Sharding) -> dict[str, Tensor]:
 
 
 def _spread(elements: int) -> Tensor:
-    """Odd steps, so that not all lie in the same few columns."""
+    """Evenly spaced indices. The spacing is odd, so that they do not fall into a few columns."""
     step = (elements // SAMPLES - 1) | 1 if elements > SAMPLES else 1
     return torch.arange(0, elements, step)[:SAMPLES]

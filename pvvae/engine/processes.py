@@ -1,4 +1,4 @@
-"""Starting and ending torch's process group, and reducing gradients over it."""
+"""Starting and ending torch's process group, and building DeepSpeed's engine on it."""
 
 import datetime
 import importlib
@@ -27,11 +27,11 @@ from pvvae.engine.settings import EngineConfig, OptimizerConfig, deepspeed_setti
 from pvvae.errors import ConfigError
 from pvvae.run.processes import follow_lifeline
 
-# --- A DeepSpeed engine that sends each gradient shard only to the process that owns it.
+# --- DeepSpeed's engine
 
 
 class ReducingEngine(DeepSpeedEngine):  # type: ignore[misc]
-    """Reduces gradients as the ZeRO paper does, also for ZeRO 1 in bf16 (DeepSpeed 0.19.8)."""
+    """Sends each gradient shard only to its owner, also for ZeRO 1 in bf16 (DeepSpeed 0.19.8)."""
 
     def _do_optimizer_sanity_check(self, basic_optimizer: Any) -> str | None:
         # For ZeRO 1 in bf16, DeepSpeed picks a separate optimizer that all-reduces the full
@@ -67,9 +67,6 @@ def deepspeed_engine(
     )
 
 
-# --- Starting and ending torch's process group.
-
-
 def bare_engine(network: nn.Module, *, config: EngineConfig, optimizer: OptimizerConfig) -> Any:
     """A plain DeepSpeed engine without gradient accumulation, as a baseline for benchmarks.
 
@@ -85,6 +82,8 @@ def bare_engine(network: nn.Module, *, config: EngineConfig, optimizer: Optimize
     )
     return deepspeed_engine(network, trained, settings)
 
+
+# --- The process group
 
 TIMEOUT = datetime.timedelta(minutes=30)
 """How long a collective may wait. DeepSpeed's was 30 minutes until 0.19.6 made it 10, which a

@@ -1,4 +1,7 @@
-"""Making a network cheaper to train: activation checkpointing, torch.compile and channels last."""
+"""Activation checkpointing, torch.compile and the memory format of 3D convolutions.
+
+In training, the first two apply to a network's segments: the blocks in ``Network.segments``.
+"""
 
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
@@ -12,7 +15,7 @@ from torch.utils.checkpoint import checkpoint
 from arch.interface import Network
 from pvvae.errors import ConfigError
 
-# --- Activation checkpointing: recompute a segment's activations instead of storing them.
+# --- Activation checkpointing
 
 
 def segments_of(network: nn.Module, *, why: str) -> tuple[nn.Module, ...]:
@@ -79,7 +82,7 @@ def _twice(forward: Callable[..., Any], again: Around) -> Callable[..., Any]:
     return run
 
 
-# --- torch.compile: segment by segment for training, whole for sampling.
+# --- Compilation
 
 GRAPHS = 1024
 """Recompilation limit per function. We need one graph for each segment class, input shape and
@@ -151,11 +154,11 @@ def leave_hooks_out(network: nn.Module) -> None:
                 hooks[key] = torch.compiler.disable(hook)  # type: ignore[no-untyped-call]
 
 
-# --- The order in memory of what 3D convolutions read and write.
+# --- Memory format
 
 
 def channels_first(network: nn.Module) -> None:
-    """Copy the inputs and outputs of its 3D convolutions into plain order where they are not."""
+    """Make the inputs and outputs of the network's 3D convolutions contiguous, in NCTHW order."""
     for module in network.modules():
         if isinstance(module, nn.Conv3d):
             module.register_forward_pre_hook(_plain_inputs)

@@ -1,7 +1,7 @@
-"""Sequence parallelism: a sequence-parallel group of consecutive processes splits the tokens of each clip.
+"""Sequence parallelism: a group of consecutive processes splits the tokens of each clip.
 
-Outside the split blocks, every process of a sequence-parallel group computes the same, full gradient. Inside them,
-each computes the gradient of its own tokens, multiplied by the sequence-parallel group size. ZeRO's mean over
+Outside the split blocks, every process of a group computes the same, full gradient. Inside them,
+each computes the gradient of its own tokens, multiplied by the group's size. ZeRO's mean over
 processes then gives the right gradient for both kinds of parameters. This is the reason for the
 factors in the backward passes of :class:`_Split` and :class:`_Gather`.
 """
@@ -22,10 +22,10 @@ class SequenceParallelGroup(Protocol):
 
     size: int
     rank: int
-    """Rank of this process within its sequence-parallel group."""
+    """Rank of this process within its group."""
 
     def gather(self, x: Tensor) -> list[Tensor]:
-        """All-gather: the ``x`` of every process of the sequence-parallel group, by rank."""
+        """All-gather: the ``x`` of every process of the group, by rank."""
 
     def deal(self, parts: Tensor) -> Tensor:
         """All-to-all: send ``parts[i]`` of (P, ...) to rank i, and return the parts received."""
@@ -35,7 +35,7 @@ class ProcessSubgroup:
     """Consecutive processes of the process group."""
 
     def __init__(self, size: int) -> None:
-        """Create all sequence-parallel groups, which torch requires of every process; a collective call."""
+        """Create all groups, which torch requires of every process; a collective call."""
         sp_groups = dist.new_subgroups(size, timeout=collective_timeout())  # type: ignore[no-untyped-call]
         self._group: dist.ProcessGroup = sp_groups[0]
         self.size, self.rank = size, self._group.rank()
@@ -53,7 +53,7 @@ class ProcessSubgroup:
 
 
 class SimulatedGroup:
-    """A fake sequence-parallel group for estimating one process's FLOPs and memory. Only the shapes are right."""
+    """A fake group for estimating one process's FLOPs and memory. Only the shapes are right."""
 
     rank = 0
 
@@ -68,12 +68,12 @@ class SimulatedGroup:
 
 
 def share_clips(network: Shareable, *, sp_size: int, absent: bool = False) -> None:
-    """Turn on sequence parallelism in sequence-parallel groups of ``sp_size`` consecutive processes; a collective call.
+    """Turn on sequence parallelism; a collective call.
 
     Args:
-        network: before an engine shards it.
-        sp_size: processes per sequence-parallel group; 1 changes nothing.
-        absent: use a fake sequence-parallel group, for planning.
+        network: must not have been sharded by an engine yet.
+        sp_size: processes per group; 1 changes nothing.
+        absent: use a :class:`SimulatedGroup`, for planning.
 
     Raises:
         ValueError: if the network does not support it.
@@ -85,7 +85,7 @@ def share_clips(network: Shareable, *, sp_size: int, absent: bool = False) -> No
 
 
 class ShardedTokens(TokenGroup):
-    """Tokens shared by a sequence-parallel group, whose processes must make the same calls in the same order."""
+    """Tokens shared by a group, whose processes must make the same calls in the same order."""
 
     def __init__(self, group: SequenceParallelGroup) -> None:
         self.processes, self._group = group.size, group
@@ -103,7 +103,7 @@ class ShardedTokens(TokenGroup):
         return moved.narrow(whole, 0, length)
 
     def _padded(self, x: Tensor, dim: int) -> Tensor:
-        """``x`` zero-padded along ``dim`` to a multiple of the sequence-parallel group size."""
+        """``x`` zero-padded along ``dim`` to a multiple of the group's size."""
         missing = -x.shape[dim] % self.processes
         return F.pad(x, [0, 0] * (x.ndim - 1 - dim) + [0, missing]) if missing else x
 

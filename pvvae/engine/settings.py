@@ -18,8 +18,6 @@ from pvvae.engine.sharding import MOMENTS, Sharding
 from pvvae.engine.update import Update, UpdateCost
 from pvvae.errors import ConfigError
 
-# --- Temporary changes to attributes of torch and DeepSpeed.
-
 
 @contextmanager
 def overridden(owner: object, **values: object) -> Iterator[None]:
@@ -32,7 +30,7 @@ def overridden(owner: object, **values: object) -> Iterator[None]:
         yield
 
 
-# --- Optimizer and ZeRO settings, all explicit because DeepSpeed's defaults change.
+# --- The optimizer and ZeRO
 
 
 @family_in("pvvae.engine.optimizers")
@@ -84,7 +82,7 @@ class OptimizerConfig:
         return UpdateCost()
 
     def for_probing(self) -> Self:
-        """The same work, but no weight changes and the first of ``states`` is the last gradient."""
+        """A copy that changes no weights, and keeps the last gradient as its first state."""
         return replace(self, lr=0.0, betas=(0.0, 0.999), schedule="constant")
 
     @classmethod
@@ -205,7 +203,7 @@ def deepspeed_settings(
     accumulation: int,
     on_cpu: bool,
 ) -> dict[str, Any]:
-    """Translate our settings into DeepSpeed's config dictionary.
+    """Translate our settings into DeepSpeed's config, explicitly, since its defaults change.
 
     Args:
         config: sharding and precision.
@@ -265,12 +263,12 @@ def deepspeed_settings(
     }
 
 
-# --- torch's process-wide switches for cuDNN autotuning, TF32 and deterministic kernels.
+# --- GPU kernels and precision
 
 
 @dataclass(frozen=True, kw_only=True)
 class KernelFlags:
-    """Which GPU kernels torch may choose."""
+    """torch's process-wide switches for cuDNN autotuning, TF32 and deterministic kernels."""
 
     autotune: bool = False
     tf32: bool = False
@@ -316,9 +314,6 @@ def _deterministic() -> Iterator[None]:
             yield
     finally:
         torch.use_deterministic_algorithms(enabled, warn_only=warn_only)
-
-
-# --- Checking that the GPU supports the chosen precision.
 
 
 def check_precision(config: EngineConfig) -> None:

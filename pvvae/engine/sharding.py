@@ -60,7 +60,7 @@ class Sharding:
 
     @property
     def is_split(self) -> bool:
-        """Whether each element has one process, and is not held by all."""
+        """Whether the weights are partitioned over the processes, instead of replicated."""
         return self._stage > 0
 
     def network_elements(self) -> int:

@@ -38,13 +38,13 @@ class UpdateCost:
     """What an optimizer adds to AdamW's step on the slowest process, for ``pvvae plan``."""
 
     flops: int = 0
-    """Of matrix products, in the engine's precision."""
+    """FLOPs of matrix products, in the engine's precision."""
     moved: int = 0
     """Bytes read and written in the device's memory."""
     sent: int = 0
-    """Bytes sent to single other processes."""
+    """Bytes sent point to point to other processes."""
     launches: int = 0
-    """Kernels and collectives."""
+    """The number of kernel launches and collectives."""
     memory: int = 0
     """Peak bytes of temporary tensors."""
 

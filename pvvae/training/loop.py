@@ -1,7 +1,7 @@
 """The training loop: take a step, log, validate, save.
 
-When to save is decided in ``saving.py``, when to roll back in ``recovery.py``, and when to stop
-early in ``best_step.py``.
+:func:`run_loop` is the loop, and :class:`Saver` decides when to save a checkpoint. ``recovery.py``
+decides when to roll back and when to stop early.
 """
 
 import math
@@ -24,7 +24,7 @@ from pvvae.training.recovery import BestStep, OnCollapse, Recovery
 from pvvae.training.trainer import Trainer
 from pvvae.training.training_log import TrainingLog
 
-# --- When a training run saves a checkpoint, and when it leaves on request.
+# --- Saving checkpoints
 
 
 class Saver:
@@ -107,7 +107,7 @@ class Saver:
         )
 
 
-# --- The training loop: take a step, log, validate, save.
+# --- The loop
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -1,4 +1,4 @@
-"""Going back to a checkpoint: at a start, after non-finite steps or a collapse, or to the best step."""
+"""Returning to a checkpoint: to resume, to undo a divergence, or to end at the best step."""
 
 import math
 import shlex
@@ -15,7 +15,7 @@ from pvvae.training.collapse import DENOISER_KEYS, LOWER_RATE, Verdict
 from pvvae.training.trainer import Trainer
 from pvvae.training.training_log import TrainingLog
 
-# --- Early stopping: ending a run at the step with its best validation score.
+# --- Early stopping
 
 
 class BestStep:
@@ -97,7 +97,7 @@ class BestStep:
         say(line)
 
 
-# --- Going back to a checkpoint: at a start, after non-finite steps, and after a collapse.
+# --- Resuming and rolling back
 
 OnCollapse = Literal["roll_back", "warn", "ignore"]
 ADVICE = (

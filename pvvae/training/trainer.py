@@ -1,4 +1,4 @@
-"""The interface between the training loop and what it trains."""
+"""The interface between the training loop and what it trains, and the ``tuning`` settings."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -49,12 +49,12 @@ class Trainer(Protocol):
         """Restore the state from the checkpoint in ``folder``."""
 
 
-# --- The key with which a run asks its launcher for the fastest options.
-
-
 @dataclass(frozen=True, kw_only=True)
 class TuningConfig:
-    """What ``tune=true`` sets. It needs ``pvvae`` or slurm.sbatch to start the run."""
+    """What ``tune=true`` sets. It needs ``pvvae`` or slurm.sbatch to start the run.
+
+    With it, a run asks its launcher for the fastest options.
+    """
 
     folder: str
     """Folder that caches the fastest options found for each stage, network and GPU type."""

@@ -1,4 +1,4 @@
-"""The statistics of latents and the motion explained, as each validation measures them."""
+"""Validation scores beyond pixel errors: statistics of the latents, and the predicted motion."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -24,7 +24,7 @@ from pvvae.metrics.motion import LAST, future_flow_errors
 from pvvae.model import PredictiveVAE
 from pvvae.run.folder import is_in_overfitting_test, read_metrics
 
-# --- Statistics of held-out latents, computed at each validation.
+# --- Statistics of the latents
 
 
 @dataclass(frozen=True)
@@ -93,7 +93,7 @@ class HeldOutLatents:
         )
 
 
-# --- The motion that the prediction explains on the validation clips, as evaluations measure it.
+# --- Predicted motion, measured as in evaluations
 
 EXPLAINED, FROZEN = "predicted_motion_explained", "frozen_motion_explained"
 ERROR, LENGTH = "flow_error", "flow_length"
@@ -102,7 +102,10 @@ POSITION, FROZEN_POSITION = "position_error", "frozen_position_error"
 
 
 def motion_sums(predicted: Tensor, x: Tensor, *, seen: int) -> dict[str, float]:
-    """The two sums of a clip (1, 3, T, H, W); empty if too few frames follow the ``seen``."""
+    """A clip's flow error and flow length; empty if too few frames follow the ``seen`` ones.
+
+    ``predicted`` and ``x`` are (1, 3, T, H, W).
+    """
     futures = (clip[:, :, seen:].nan_to_num(nan=0.0) for clip in (predicted, x))
     errors = future_flow_errors(*(torch.from_numpy(to_uint8(future)) for future in futures))
     return {} if errors is None else dict(zip((ERROR, LENGTH), errors[0].tolist(), strict=True))
@@ -130,7 +133,7 @@ def position_errors(vae: PredictiveVAE, x: Tensor, *, seed: int, number: int) ->
 
 
 def with_motion_explained(means: Mapping[str, float]) -> dict[str, float]:
-    """Means over the clips, with the score in place of the two sums; without it if none moves."""
+    """Replace the flow error and length by the share of motion explained, if anything moves."""
     rest = {name: value for name, value in means.items() if name not in (ERROR, LENGTH)}
     if not means.get(LENGTH):
         return rest

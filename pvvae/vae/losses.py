@@ -1,4 +1,4 @@
-"""The terms of Eq. 1: the errors of pixels and of their differences, KL, LPIPS and the GAN losses."""
+"""The terms of Eq. 1: KL, the errors of pixels and of their changes, LPIPS and the GAN losses."""
 
 from collections.abc import Callable
 from copy import deepcopy
@@ -17,7 +17,7 @@ from arch.layers.devices import to_device
 from pvvae.errors import ConfigError
 from pvvae.metrics.lpips import TRUNKS, check_frames, lpips_network
 
-# --- L_MSE and L_Diff of Eq. 1: error of frames, and of their temporal differences.
+# --- KL, L_MSE and L_Diff
 
 
 def kl_divergence(
@@ -98,7 +98,7 @@ def _mean_square(errors: Tensor, weights: Tensor | None) -> Tensor:
     return (squares if weights is None else squares * weights).flatten(1).mean(1)
 
 
-# --- The perceptual term of Eq. 1 (L_LPIPS): LPIPS between reconstruction and clip, differentiable.
+# --- L_LPIPS
 
 _EPSILON = 1e-10
 """Added to the squared length of a feature before its root. Without it a feature of length zero has
@@ -202,7 +202,7 @@ class Perceptual(nn.Module):
 
 
 def _chosen(clip: Tensor, *, frames: Tensor) -> Tensor:
-    """Frames (B, C, F, H, W) of ``clip`` (B, C, T, H, W) by index, alike or clip by clip."""
+    """Select frames (B, C, F, H, W) of ``clip`` by indices (F,), or (B, F) for each clip."""
     if frames.dim() == 1:
         return clip.index_select(2, frames)
     if frames.dim() != 2 or len(frames) != len(clip):
@@ -211,7 +211,7 @@ def _chosen(clip: Tensor, *, frames: Tensor) -> Tensor:
     return picked.transpose(1, 2)
 
 
-# --- L_GAN of Eq. 1: losses of discriminator and generator, and the adaptive weight.
+# --- L_GAN
 
 
 @dataclass(frozen=True)
@@ -222,17 +222,17 @@ class Anchors:
     fake: float
 
     def moved(self, *, real: float, fake: float, decay: float) -> "Anchors":
-        """A step further, towards the mean logits of that step."""
+        """The averages after an update with one step's mean logits."""
         keep, take = decay, 1.0 - decay
         return Anchors(keep * self.real + take * real, keep * self.fake + take * fake)
 
 
 def lecam(real: Tensor, fake: Tensor, anchors: Anchors | None) -> Tensor:
-    """R_LC for each clip: logits (B, patches) twice -> (B,); zero before there are anchors.
+    """LeCAM's R_LC for each clip: logits (B, patches) twice -> (B,); zero without anchors.
 
-    Logits of clips are held to the average of reconstructions and the other way round, by the
-    square of their distance (LeCAM's equation 4). Only in the direction that tells them apart,
-    as in the authors' code and all that followed it: a logit beyond its anchor is left alone.
+    It is the squared distance of real logits from the average fake logit, and vice versa (LeCAM's
+    equation 4). As in the authors' code and all that followed it, the penalty is one-sided: a real
+    logit below the fake average, or a fake logit above the real one, costs nothing.
     """
     if anchors is None:
         return torch.zeros_like(real).mean(1)
@@ -278,7 +278,7 @@ class AdaptiveWeight:
         self._input = args[0].detach()
 
     def gradients(self, reconstruction: Tensor, adversarial: Tensor) -> Tensor:
-        """Gradients (2, P) at the head's weights from two (B, C, T, H, W) at its last output.
+        """Backpropagate two gradients (B, C, T, H, W) at the head's output to its weights (2, P).
 
         They add up over the parts of a batch, as the gradients at its outputs do.
         """

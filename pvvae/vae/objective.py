@@ -1,7 +1,7 @@
 """The VAE's loss (Eq. 1 and plugins), shared by training, validation, plans and benchmarks.
 
-A micro-batch (one micro-batch of a step) passes through ``draw_micro_batch``, ``reconstruct``,
-``Objective.slot_gradients`` and ``Objective.backward_loss``, in that order.
+A micro-batch passes through ``draw_micro_batch``, ``reconstruct``, ``Objective.slot_gradients`` and
+``Objective.backward_loss``, in that order. "Slot" in a name means a micro-batch.
 """
 
 import functools
@@ -64,7 +64,7 @@ class ObjectiveConfig:
     drop: Literal["batch", "slot", "sample"] = "batch"
     """Whether the number k of withheld frame groups is drawn once per step (batch), per micro-batch
     (slot) or per clip (sample). With a shared k, the dropped groups need not be encoded. Our
-    default is batch: with r = 1 it saves the encoder 2 of 5 groups on average, whereas with micro-batch
+    default is batch: with r = 1 it saves the encoder 2 of 5 groups on average, whereas with slot
     all processes would wait for the one that drops least."""
     weight_rec: Weight = 10.0
     """Weight of the reconstruction loss (lambda_rec). Our default: other VAEs pair an L1 loss with
@@ -184,7 +184,7 @@ class ObjectiveConfig:
 
     @property
     def by_slot(self) -> bool:
-        """Whether a random draw is shared within a micro-batch but differs between micro-batches."""
+        """Whether a random draw is shared within a micro-batch but differs between them."""
         some_frames = self.lpips_frames is not None and self.weight_lpips > 0
         return self.active_masking.by_slot or some_frames
 
@@ -314,7 +314,7 @@ def reconstruct(
     dtype: torch.dtype,
     transform: bool = True,
 ) -> MicroBatchOutput:
-    """Run a micro-batch through the VAE or its engine. ``transform=False`` skips latent transforms."""
+    """Run a micro-batch through the VAE or its engine, with latent transforms if ``transform``."""
     x, dropped = inputs.x, inputs.dropped
     mask = LatentMask(dropped, inputs.visible, inputs.kept)
     losses, decoded, kept, known, codes = {}, None, None, None, None

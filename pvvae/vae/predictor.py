@@ -17,7 +17,7 @@ from pvvae.run.folder import is_run, read_config, run_of
 
 
 def prediction_facts(source: Path, *, seen: tuple[Path, ...] = ()) -> PredictionFacts:
-    """The facts of a run of any release, an export, or ``box:NAME``; unknown for anything else.
+    """Whether a run, an export or ``box:NAME`` can predict; unknown for any other source.
 
     Raises:
         ConfigError: if the config of ``source`` itself cannot be read.
@@ -35,7 +35,7 @@ def prediction_facts(source: Path, *, seen: tuple[Path, ...] = ()) -> Prediction
 
 
 def boxed_facts(folder: Path) -> PredictionFacts | None:
-    """What the box around ``folder`` says of this VAE; None if it lies in no box."""
+    """The facts that a bundled model's manifest gives; None if ``folder`` is not in a box."""
     folder = folder.resolve()
     if not (folder.parent / MANIFEST).is_file():
         return None

@@ -1,4 +1,4 @@
-"""A VAE before its first update: the initial weights and the PCA baseline that are fitted to clips."""
+"""A VAE before its first update: its fitted or copied weights, and its PCA baseline."""
 
 from functools import cached_property
 from pathlib import Path
@@ -19,8 +19,6 @@ from pvvae.run.folder import is_run, read_config
 from pvvae.run.progress import say
 from pvvae.vae.config import VAETrainingConfig, build_vae
 from pvvae.vae.teacher import load_teacher
-
-# --- Fitting to the training clips before step 1: the initial weights and the PCA baseline.
 
 
 class DataFit:
@@ -67,9 +65,6 @@ class DataFit:
     def _clips(self) -> list[Tensor]:
         count = min(FIT_CLIPS, 2 * len(self._data.samples))
         return fit_crops(self._data.preview(count), self._backbone)
-
-
-# --- A VAE before its first update, with all that is fitted or copied into it.
 
 
 def copy_from_teacher(

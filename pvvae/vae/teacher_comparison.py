@@ -24,7 +24,7 @@ from pvvae.vae.validation import SHOWN
 
 @torch.no_grad()
 def compare_with_teacher(config: VAETrainingConfig) -> None:
-    """Both decode the teacher's latents, in turn and in fp32; one process does it."""
+    """Score and time both decoders on the teacher's latents, in fp32 and on one process."""
     run, device = Path(config.run), distributed.device()
     if config.teacher is None or (clips := config.held_out.open(config.data)) is None:
         return

@@ -53,7 +53,7 @@ from pvvae.vae.regularized import regularized
 from pvvae.vae.step_zero import DataFit, copy_from_teacher
 from pvvae.vae.validation import HeldOut
 
-# --- The discriminator's update within a training step.
+# --- The discriminator
 
 ANCHORS = "lecam.json"
 """The checkpoint file that holds LeCAM's moving averages, if LeCAM is on."""
@@ -78,7 +78,7 @@ class DiscriminatorTrainer:
         Args:
             x: clips (B, C, T, H, W).
             recon: their reconstructions, from the same pass through the VAE as the generator's.
-            weight: of the micro-batch within the step.
+            weight: the micro-batch's weight within the step.
 
         Returns:
             Losses and logits, one scalar each, as means over the clips.
@@ -122,7 +122,7 @@ class DiscriminatorTrainer:
             self._anchors = Anchors(**read_object(path)) if path.exists() else None
 
 
-# --- The training step of the three VAE stages: images, predictive video, decoder fine-tuning.
+# --- The VAE
 
 
 def train(
@@ -222,11 +222,11 @@ class StepSums:
 
     def __init__(self) -> None:
         self.losses: dict[str, Tensor] = {}
-        """Losses weighted by each micro-batch's share of the step, and counts of clips and pixels."""
+        """Losses weighted by each micro-batch's share, and counts of clips and pixels."""
         self.squares: dict[str, Tensor] = {}
         """Squared norm of each weighted loss's gradient at the reconstructions."""
         self.moments: list[Tensor] = []
-        """Moments of the latents, and then the counts of any codes, micro-batch by micro-batch."""
+        """For each micro-batch, the moments of its latents followed by any code counts."""
 
     def add(
         self,
@@ -358,8 +358,8 @@ class VAETrainer:
         looks = self._look(batches, shares, step) if self._adapts(step) else [None] * len(batches)
         sums, taken = StepSums(), False
         for batch, share, look in zip(batches, shares, looks, strict=True):
-            # Each micro-batch's backward pass ends before the next forward pass, so only one graph is in
-            # memory at a time.
+            # Each micro-batch's backward pass ends before the next forward pass, so only one graph
+            # is in memory at a time.
             micro_batch = look.micro_batch if look and look.micro_batch else self._forward(batch)
             gradients = look.gradients if look else self._pixel_gradients(micro_batch, step)
             weight = share * len(self.micro_batches) * self.sp_groups
@@ -380,12 +380,12 @@ class VAETrainer:
             return self.forward(batch, graph=graph)
 
     def _look(self, batches: Sequence[ClipBatch], shares: Sequence[float], step: int) -> list[Look]:
-        """Compute every micro-batch's pixel gradients with the adaptive GAN weight, before any backward.
+        """Compute all pixel gradients with the adaptive GAN weight, before any backward pass.
 
         The weight is shared by the whole step, so that it does not depend on how the batch is
-        split. It therefore needs the last layer's gradients from all micro-batches on all processes. A
-        single micro-batch keeps its graph. Several graphs would not fit in memory, so with several micro-batches
-        the forward passes are repeated later.
+        split. It therefore needs the last layer's gradients from all micro-batches on all
+        processes. A single micro-batch keeps its graph. Several graphs would not fit in memory, so
+        their forward passes are repeated later.
         """
         alone = len(batches) == 1
         looks = []
@@ -410,10 +410,8 @@ class VAETrainer:
     def _conclude(self, sums: StepSums) -> dict[str, Tensor]:
         """After an update, record statistics, update LeCAM's averages and return the losses."""
         sp_size = self.config.sequence_parallel
-        losses, self._squares = (
-            once(sums.losses, sp_size=sp_size),
-            once(sums.squares, sp_size=sp_size),
-        )
+        losses = once(sums.losses, sp_size=sp_size)
+        self._squares = once(sums.squares, sp_size=sp_size)
         self._moments = torch.stack(sums.moments).sum(0) / sp_size + (
             0.0 if self._moments is None else self._moments
         )

@@ -130,12 +130,12 @@ class HeldOut:
         Returns:
             The metrics, and on the main process the video's path. The metrics are ``mse diff lpips
             psnr kl score``, those of :meth:`HeldOutLatents.numbers` and :func:`cheap_measures`,
-            and the baseline's
-            ``pca_psnr``. Videos add ``prediction_mse`` (of the withheld half, with pixels in [0,
-            1]), ``repeated_mse`` (the same for repeating the last observed frame) and their
-            quotient ``prediction_ratio``. If enough frames are withheld and anything moves in them,
-            there is also ``predicted_motion_explained``, beside ``frozen_motion_explained``.
-            Bouncing balls add ``position_error`` and ``frozen_position_error``.
+            and the baseline's ``pca_psnr``. Videos add ``prediction_mse`` (of the withheld half,
+            with pixels in [0, 1]), ``repeated_mse`` (the same for repeating the last observed
+            frame) and their quotient ``prediction_ratio``. If enough frames are withheld and
+            anything moves in them, there is also ``predicted_motion_explained``, beside
+            ``frozen_motion_explained``. Bouncing balls add ``position_error`` and
+            ``frozen_position_error``.
         """
         if self.clips is None:
             return {}, None
@@ -253,7 +253,7 @@ class HeldOut:
 
 
 def _nontrivial(rows: Sequence[dict[str, Tensor]], folder: Path, *, step: int) -> dict[str, float]:
-    """The PSNR without flat or exact frames, which is printed too, if they inflate it."""
+    """If flat or exact frames inflate the PSNR, print and return the PSNR without them."""
     found = inflation([row["psnr"] for row in rows], [row["flat"] for row in rows])
     if found and distributed.is_main() and not is_in_overfitting_test(folder):
         say(f"validation at step {step:,}: {found.note}")

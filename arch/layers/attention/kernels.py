@@ -1,4 +1,4 @@
-"""The attention kernels, and the choice of one for each call."""
+"""The attention kernels, and the choice of one for each call; networks call :func:`attention`."""
 
 import importlib
 import importlib.metadata
@@ -23,12 +23,10 @@ from torch.nn.attention.flex_attention import BlockMask, create_block_mask, flex
 from arch.interop.packages import load_for_xformers
 from arch.layers.attention.mask import IntervalMask, Mask, PrefixMask
 
-# --- The facts about an attention call by which a kernel is chosen.
-
 
 @dataclass(frozen=True)
 class Call:
-    """Where attention runs, on what, and whether gradients are wanted."""
+    """The properties of an attention call by which a kernel is chosen."""
 
     device: str
     """Kind of device: "cpu", "cuda" …"""
@@ -58,7 +56,7 @@ def capability(device: torch.device) -> tuple[int, int] | None:
     return torch.cuda.get_device_capability(device)
 
 
-# --- Importing optional packages, only when they are needed.
+# --- Optional packages
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 
@@ -112,13 +110,14 @@ def _is_older(distribution: str, than: str) -> bool:
         return True
 
 
-# --- Marks on kernels that were installed without a GPU. No network uses one until it is verified.
-
 UNVERIFIED = "has not been verified on a GPU; `pvvae doctor` on a GPU node does that"
 
 
 def mark_of(name: str) -> Path:
-    """The file that exists while a package is unverified. It is deleted with the environment."""
+    """The file that marks a kernel which was installed without a GPU, and is not yet verified.
+
+    No network uses a marked kernel. The file is deleted with the environment.
+    """
     return Path(sys.prefix, f"pvvae-unverified-{name}")
 
 
@@ -133,11 +132,14 @@ def _has_mark(name: str) -> bool:
     return os.path.exists(mark_of(name))
 
 
-# --- Kernels whose only mask is the lengths of sequences that are packed one after the other.
+# --- Kernels for packed sequences
 
 
 class PackedKernel(ABC):
-    """Tokens before heads: q (B, N, heads, D), k and v (B, M, heads, D)."""
+    """A kernel whose only mask is the lengths of sequences that are packed one after the other.
+
+    Its inputs have tokens before heads: q (B, N, heads, D), k and v (B, M, heads, D).
+    """
 
     @abstractmethod
     def obstacle(self, call: Call) -> str | None:
@@ -151,7 +153,7 @@ class PackedKernel(ABC):
     def packed(
         self, q: Tensor, k: Tensor, v: Tensor, *, queries: list[int], keys: list[int]
     ) -> Tensor:
-        """Attend within sequences that lie in one row, of the given lengths.
+        """Attend within each of several concatenated sequences.
 
         Args:
             q: queries of all sequences (N, heads, D).
@@ -182,7 +184,7 @@ class PackedKernel(ABC):
         return self.packed(q.flatten(0, 1), k, v, queries=mask.queries, keys=seen).view(q.shape)
 
     def _by_run(self, q: Tensor, k: Tensor, v: Tensor, mask: IntervalMask) -> Tensor:
-        """A call for each run: in a row, the keys that several see would have to be copied."""
+        """One call for each run, since packing would have to copy the keys that runs share."""
         parts = []
         asking = torch.split(q, mask.queries, dim=1)
         for part, (_, begin, end) in zip(asking, mask.runs, strict=True):
@@ -190,14 +192,14 @@ class PackedKernel(ABC):
         return torch.cat(parts, dim=1)
 
 
-# --- The flash-attn packages: version 2, version 3 for Hopper, and version 4 in CuTe.
+# --- flash-attn
 
 WRONG = "gives wrong gradients"
 
 
 @dataclass(frozen=True, kw_only=True)
 class FlashKernel(PackedKernel):
-    """One version. All compute in half precision."""
+    """flash-attn 2, 3 (for Hopper) or 4 (written in CuTe). All compute in half precision."""
 
     module: str
     install: str
@@ -209,7 +211,7 @@ class FlashKernel(PackedKernel):
     backward_on: tuple[int, ...]
     largest_head: int
     names_longest: bool
-    """Whether packed sequences need the longest length besides all of them."""
+    """Whether a packed call needs ``max_seqlen_q`` and ``max_seqlen_k``."""
 
     traceable: bool = True
     """Whether it registers operators, so that torch.compile keeps it inside a graph."""
@@ -300,7 +302,7 @@ def _determinism() -> dict[str, bool]:
 
 
 def _output(result: Any) -> Tensor:
-    """Versions 3 and 4 return the output alone or before other things, as they were built."""
+    """The attention output. Some builds of versions 3 and 4 return it first in a tuple."""
     out: Tensor = result[0] if isinstance(result, tuple) else result
     return out
 
@@ -310,7 +312,7 @@ def _ends(lengths: list[int], like: Tensor) -> Tensor:
     return torch.tensor([0, *lengths]).cumsum(0).to(like.device, torch.int32, non_blocking=True)
 
 
-# --- xformers' memory-efficient attention, whose masks are objects of its own.
+# --- xformers
 
 OPERATORS = "xformers.ops"
 LIBRARY = "xformers._cpp_lib"
@@ -318,7 +320,7 @@ BIASES = "xformers.ops.fmha.attn_bias"
 
 
 class EfficientKernel(PackedKernel):
-    """Takes every precision, on GPUs alone.
+    """xformers' memory-efficient attention, which takes float32 too, but runs only on GPUs.
 
     Of its masks only ``BlockDiagonalMask`` has gradients in every operator (0.0.35; the one for
     padded keys has none in CUTLASS), so that is the one we use.
@@ -358,22 +360,24 @@ def installation_fault() -> str | None:
     return None
 
 
-# --- torch's flex attention: any mask in one kernel, which skips blocks that no query sees.
-# torch.compile makes the kernel for each size; without it flex writes every logit. So it is
-# compiled on GPUs, and left as it is on CPUs, where it serves to check the others.
+# --- Flex attention
 
 SMALLEST_HEAD = 16
 """Smallest head of the compiled kernel: Triton's matrix products have no smaller side."""
 
 MASKS = 64
-"""Kept for sizes that come again; ours: more than buckets x observed groups."""
+"""The number of block masks that are cached. Ours: more than buckets x observed groups."""
 
 GRAPHS = 1024
 """Shapes that may be compiled. Beyond torch's own limit of 8, flex would write every logit."""
 
 
 class FlexKernel:
-    """One call whatever is seen; gradients on GPUs alone (torch 2.13)."""
+    """torch's flex attention: any mask in one kernel, which skips blocks that no query sees.
+
+    Unless it is compiled for each size, it stores every logit. So it is compiled on GPUs, and runs
+    eagerly on CPUs, where it serves to check the others. Only GPUs have its gradients (torch 2.13).
+    """
 
     def obstacle(self, call: Call) -> str | None:
         """Why it cannot take a call, or None."""
@@ -414,8 +418,7 @@ def _compiled() -> Callable[..., Any]:
     return torch.compile(flex_attention, dynamic=False)
 
 
-# --- Attention over a few tokens, such as Latte's five latent frames, by plain matrix products.
-# Fused kernels pad each sequence to a tile of up to 128 tokens, in time and in scratch memory.
+# --- Short sequences
 
 SHORT = 16
 """Sequences below this length are short. Ours: less than one tile of a tensor core."""
@@ -427,9 +430,10 @@ def is_short(q: Tensor, k: Tensor) -> bool:
 
 
 def short_attention(q: Tensor, k: Tensor, v: Tensor) -> Tensor:
-    """Unmasked attention, computed in float32 or better.
+    """Unmasked attention over a few tokens, by plain matrix products in float32 or better.
 
-    Like a fused kernel it keeps only its inputs for the backward pass, so memory plans still hold.
+    Fused kernels would pad Latte's five latent frames to a tile of up to 128 tokens, which costs
+    time and scratch memory. Like them, this stores only its inputs, so memory plans still hold.
     """
     out: Tensor = _ShortAttention.apply(q, k, v)  # type: ignore[no-untyped-call]
     return out
@@ -462,7 +466,7 @@ def _wide(x: Tensor) -> Tensor:
     return x.to(torch.promote_types(x.dtype, torch.float32), memory_format=order)
 
 
-# --- Splitting batches that are too large for one launch of a GPU kernel.
+# --- Batches too large for one kernel launch
 
 SEQUENCES = 65_535
 """Flash kernels put the batch on an axis of the CUDA grid that ends here."""
@@ -502,13 +506,13 @@ def _rows(mask: Mask, part: slice) -> Mask:
     return PrefixMask(mask.seen[part], mask.dense[part]) if isinstance(mask, PrefixMask) else mask
 
 
-# --- The kernels by name, and which of them takes a call.
+# --- Choosing a kernel
 
 Backend = Literal["auto", "flash-attn-4", "flash-attn-3", "flash-attn", "xformers", "flex", "sdpa"]
 
 
 class Kernel(Protocol):
-    """Computes attention among (B, heads, N, D) and (B, heads, M, D), if nothing is in the way."""
+    """An implementation of attention for q (B, heads, N, D) and k, v (B, heads, M, D)."""
 
     def obstacle(self, call: Call) -> str | None:
         """Why it cannot take a call, or None."""
@@ -538,7 +542,7 @@ class TorchKernel:
         return None
 
     def __call__(self, q: Tensor, k: Tensor, v: Tensor, mask: Mask) -> Tensor:
-        """Run by run without a mask: exact, and nothing is computed to be thrown away."""
+        """An interval mask becomes one unmasked call per run, so no hidden logit is computed."""
         if isinstance(mask, PrefixMask):
             with sdpa_kernel(WITH_MASKS):
                 return F.scaled_dot_product_attention(q, k, v, attn_mask=mask.dense)

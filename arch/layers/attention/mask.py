@@ -33,10 +33,10 @@ class IntervalMask:
         """The last ``groups`` groups of ``size`` tokens, each seeing itself and what came before.
 
         Args:
-            groups: those that ask.
-            size: tokens of a group.
+            groups: the number of groups that have queries.
+            size: tokens per group.
             window: how many groups one sees, its own included; None is all of them.
-            before: groups that are only looked at.
+            before: the number of earlier groups, which have only keys.
         """
         ends = [(before + group + 1) * size for group in range(groups)]
         seen = [end if window is None else min(window * size, end) for end in ends]
@@ -70,17 +70,17 @@ class IntervalMask:
     def bounds(self, device: torch.device) -> tuple[Tensor, Tensor]:
         """First key that each query sees and the first beyond them, both (1, queries)."""
         runs = torch.tensor(self.runs, device=device)
-        # With its size given, the device is not asked for it.
+        # Giving the output's size avoids a synchronization with the device.
         each = runs.repeat_interleave(runs[:, 0], dim=0, output_size=sum(self.queries))
         return each[None, :, 1].contiguous(), each[None, :, 2].contiguous()
 
 
 @dataclass(frozen=True, eq=False)
 class PrefixMask:
-    """All queries of a clip see its first keys, of each clip another number."""
+    """All queries of a clip see a prefix of its keys, whose length differs between clips."""
 
     seen: Tensor
-    """(B,) how many."""
+    """(B,) the number of visible keys."""
 
     dense: Tensor
     """Boolean (B, 1, 1, keys): True where a query may look."""

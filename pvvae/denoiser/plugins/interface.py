@@ -81,7 +81,7 @@ class Flow:
 
 @dataclass(frozen=True, kw_only=True)
 class DenoiserPluginConfig:
-    """Base of the two families."""
+    """Base of the configs of loss terms and solvers."""
 
     name: ClassVar[str]
     manual: ClassVar[str] = "docs/objective.md"

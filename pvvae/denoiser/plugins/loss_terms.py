@@ -1,4 +1,4 @@
-"""The shipped loss terms of the denoiser, beside the flow loss."""
+"""The denoiser's optional loss terms: the Huber loss, and REPA (Yu et al. 2024)."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -10,8 +10,6 @@ from arch.interface import FrozenFeatures
 from arch.ranges import Channels, Positive, Weight
 from arch.registry import register
 from pvvae.denoiser.plugins.interface import FeatureTermConfig, LossTermConfig, Prediction
-
-# --- The Huber loss of the velocity, which counts large errors less than the squared error does.
 
 
 @register(LossTermConfig, "huber")
@@ -26,9 +24,6 @@ class HuberConfig(LossTermConfig):
         velocity, target = prediction.velocity, prediction.target
         halves = F.huber_loss(velocity, target, reduction="none", delta=self.delta)
         return 2 * prediction.mean(halves)
-
-
-# --- REPA (Yu et al. 2024): a block of the denoiser learns a frozen network's view of the clip.
 
 
 @register(LossTermConfig, "repa")

@@ -49,7 +49,10 @@ class MuonConfig(OptimizerConfig):
 
     @classmethod
     def rate_at_width(cls, width: int) -> float:
-        """The best rates fell faster than the square root, which would keep the spectral norm."""
+        """Proportional to 1 / width.
+
+        1 / sqrt(width) would preserve the update's spectral norm, but the best rates fell faster.
+        """
         return RATE_AT_WIDTH_ONE / width
 
     def build(self, network: nn.Module, sharding: Sharding, engine: EngineConfig) -> "Muon":

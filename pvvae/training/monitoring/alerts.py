@@ -1,11 +1,11 @@
-"""Warnings that a run waits for its data, stays below its planned speed, or has stopped learning."""
+"""Alerts that a run waits for its data, stays below its planned speed, or has stopped learning."""
 
 from collections.abc import Callable, Mapping
 from functools import cache
 
 from pvvae.errors import ConfigError
 
-# --- Telling the user, once, that a run keeps waiting for its data.
+# --- Waiting for data
 
 SHARE = 0.25
 """Share of the time above which waiting is worth a remedy. Ours."""
@@ -14,13 +14,13 @@ WAITING_SECONDS = 300.0
 
 
 class DataWait:
-    """Follows the share of waiting from one log line to the next."""
+    """Warns once if a run keeps waiting for its data."""
 
     def __init__(self) -> None:
         self._lasted, self._said = 0.0, False
 
     def advice(self, times: Mapping[str, float], *, steps: int) -> str | None:
-        """A line for the user when waiting first has lasted; ``times`` covers ``steps`` steps."""
+        """The warning, if it is due now. ``times`` are the timings of the last ``steps`` steps."""
         share = times.get("data_wait_share", 0.0)
         self._lasted = self._lasted + steps * times["seconds_per_step"] if share > SHARE else 0.0
         if self._said or self._lasted < WAITING_SECONDS:
@@ -33,7 +33,7 @@ class DataWait:
         )
 
 
-# --- Telling the user, once, that a run stays far below its planned speed.
+# --- Slow steps
 
 TIMES = 2.0
 """How many times as long as planned a step may take. Ours: more than a plan is expected to err."""
@@ -47,14 +47,14 @@ Planned = Callable[[], float | None]
 
 
 class SlowSteps:
-    """Follows the time of a step from one log line to the next."""
+    """Warns once if steps keep taking far longer than planned."""
 
     def __init__(self, planned: Planned) -> None:
         self._planned, self._said = cache(planned), False
         self._recent: list[tuple[float, Mapping[str, float]]] = []
 
     def advice(self, times: Mapping[str, float], *, steps: int) -> str | None:
-        """A line for the user when slowness first has lasted; ``times`` covers ``steps`` steps."""
+        """The warning, if it is due now. ``times`` are the timings of the last ``steps`` steps."""
         if self._said:
             return None
         self._recent.append((steps * times["seconds_per_step"], times))
@@ -85,31 +85,31 @@ def _remedy(lines: list[Mapping[str, float]]) -> str:
     return f"Check the links between the GPUs (`pvvae doctor`, NCCL_SOCKET_IFNAME); {tuning}"
 
 
-# --- Detecting networks that have stopped learning.
-# REPA-E's recipe in fp16 lost its discriminator and then its denoiser at some 90,000 steps: losses
-# and gradient norms went to exactly 0, and it trained on (End2End-Diffusion/REPA-E, issue 30).
+# --- Networks that have stopped learning
 
 SATURATED = 16.0
-"""Logit beyond which the gradient of a logistic loss, exp(-16) = 1e-7, is rounding of float32."""
+"""Logit beyond which a logistic loss's gradient, exp(-16) = 1e-7, is lost in float32 rounding."""
 
 
 class DeadNetworks:
-    """Counts steps in a row at which a network's gradient is exactly 0, or a discriminator is sure.
+    """Counts consecutive steps with a gradient of exactly 0, or with a saturated discriminator.
 
-    Every process that is given the same values gives the same answers.
+    REPA-E's recipe in fp16 lost its discriminator and then its denoiser at some 90,000 steps:
+    losses and gradient norms went to exactly 0, and it trained on (End2End-Diffusion/REPA-E, issue
+    30). Every process that is given the same values gives the same answers.
     """
 
     def __init__(self, most: int | None) -> None:
-        """``most`` steps in a row are too many; None counts none."""
+        """The run must end after ``most`` such steps in a row; None turns the check off."""
         self._most = most
         self._steps: dict[str, int] = {}
 
     def step(self, norms: Mapping[str, float], *, done: int) -> str | None:
-        """Look at the gradient norms of a step that was taken; why the run must end, if it must.
+        """Check a step's gradient norms, and return the reason to end the run, if there is one.
 
         Args:
-            norms: by name, equal on all processes.
-            done: steps with this one.
+            norms: each network's gradient norm by name, equal on all processes.
+            done: the number of finished steps, including this one.
         """
         for name, norm in norms.items():
             if self._too_long(name, norm == 0.0, steps=1):
@@ -120,7 +120,7 @@ class DeadNetworks:
         return None
 
     def line(self, means: Mapping[str, float | str], *, steps: int, done: int) -> str | None:
-        """Look at the logged means of ``steps`` steps; why the run must end, if it must."""
+        """Check the mean logits of ``steps`` steps; return the reason to end the run, if any."""
         real, fake = means.get("logit_real"), means.get("logit_fake")
         if not isinstance(real, float) or not isinstance(fake, float):
             return None
@@ -145,10 +145,6 @@ ADVICE = (
 
 
 def end_if(reason: str | None, folder: object) -> None:
-    """End the run if ``reason`` gives one.
-
-    Raises:
-        ConfigError: that says so in one line.
-    """
+    """End the run with a ConfigError that gives the ``reason`` and advice, unless it is None."""
     if reason is not None:
         raise ConfigError(f"{folder}: {reason}; {ADVICE}")

@@ -1,4 +1,4 @@
-"""Means over the steps since the last line of the log."""
+"""The steps between two log lines: their means, spikes and timings, and the progress line."""
 
 import json
 import time
@@ -18,26 +18,26 @@ from pvvae.files import raise_if_unwritable, write_json
 from pvvae.run.checkpoints import Write
 from pvvae.training.monitoring.throughput import Wait, Work, pace
 
-# --- Step time of each rank, and the slowest by name.
+# --- The time of each rank
 
 RANKS_FILE = "ranks.jsonl"
-"""In the run folder: a line for each line of the log."""
+"""The file in the run folder that gets the timings of all ranks at every log line."""
 
 
 @dataclass(frozen=True)
 class RankTime:
-    """What one process did in an interval, in seconds a step."""
+    """One process's timings over an interval, in seconds per step."""
 
     step: float
     """A whole step: nearly the same on all processes, which wait for each other."""
     data: float
     """Waiting for data."""
     forward: float
-    """Forward passes, which no other process makes longer, unless under ZeRO 3."""
+    """Forward passes. They never wait for other processes, except under ZeRO 3."""
 
 
 def slowest(times: Sequence[RankTime]) -> tuple[int, float]:
-    """The process with most of its own to do, and how much longer than the median it takes."""
+    """The rank that spends longest on data and forward passes, and its ratio to the median."""
     own = [time.data + time.forward for time in times]
     most = max(range(len(own)), key=lambda rank: own[rank])
     usual = median(own)
@@ -48,7 +48,7 @@ def note_ranks(folder: Path, step: int, mine: RankTime) -> dict[str, float]:
     """Write the times of all processes to the run folder; a collective call.
 
     Returns:
-        ``slowest_rank`` and ``slowest_ratio``, to the median; nothing of a process alone.
+        ``slowest_rank`` and ``slowest_ratio``, from :func:`slowest`; empty for a single process.
     """
     if distributed.world_size() == 1:
         return {}
@@ -68,22 +68,20 @@ def note_ranks(folder: Path, step: int, mine: RankTime) -> dict[str, float]:
     return {"slowest_rank": rank, "slowest_ratio": ratio}
 
 
-# --- Means over the steps since the last line of the log.
+# --- Spikes
 
 SPIKES_FILE = "spikes.json"
-"""In a checkpoint: the last values of each series; a resumed run would count others without."""
-UNLOGGED = "unlogged_steps.json"
-"""In a checkpoint taken between two log lines: the steps since the last line."""
+"""The checkpoint file with each series' recent values, so a resumed run finds the same spikes."""
 LEAST_DEVIATION = 1e-10
-"""Below it a series stands still, and rounding would spike. OLMo-core's."""
+"""Below this deviation a series is constant, and rounding would look like spikes. OLMo-core's."""
 
 
 class Spikes:
     """A value spikes if it exceeds its mean over the last steps by many deviations.
 
-    As OLMo-core's StabilityMonitorCallback: nothing spikes before the window is full, and a spike
-    is part of the window afterwards, so that a new level spikes only for a while. Steps that were
-    skipped are no steps here. Every process that is given the same values gives the same answers.
+    As in OLMo-core's StabilityMonitorCallback, nothing spikes before the window is full. A spike
+    then joins the window, so a new level spikes only for a while. Skipped steps are left out. Every
+    process that is given the same values gives the same answers.
     """
 
     def __init__(self, *, window: int, sigma: float) -> None:
@@ -92,14 +90,14 @@ class Spikes:
         self._series: dict[str, deque[float]] = {}
 
     def look(self, values: Mapping[str, float]) -> list[str]:
-        """Names of those of a step's values that spike, in order; all belong to the past then."""
+        """Add a step's values to their series, and return the sorted names of those that spike."""
         found = [name for name, value in sorted(values.items()) if self._leaps(name, value)]
         for name, value in values.items():
             self._past(name).append(value)
         return found
 
     def snapshot(self) -> Write:
-        """Copy the series; what is returned writes the copy, on the main process."""
+        """Copy the series, and return a function that writes the copy on the main process."""
         series = {name: list(past) for name, past in self._series.items()}
 
         def write(folder: Path) -> list[Path]:
@@ -111,7 +109,7 @@ class Spikes:
         return write
 
     def load(self, folder: Path) -> None:
-        """Take up a checkpoint's series, none if it has none."""
+        """Restore the series from a checkpoint. They start empty if it has none."""
         path = folder / SPIKES_FILE
         series = read_object(path) if path.exists() else {}
         with expected_form(path):
@@ -131,6 +129,8 @@ class Spikes:
         return self._series.setdefault(name, deque(maxlen=self._window))
 
 
+# --- The progress line
+
 _NUMBERS = 6  # losses that fit in a line
 LABELS = {
     "flow": "flow loss",
@@ -145,11 +145,11 @@ LABELS = {
 }
 """How progress lines name the keys of metrics.jsonl, most important first."""
 SLOW = 1.1
-"""Time of the slowest process, by the median, above which a line names it. Ours: less is noise."""
+"""The ``slowest_ratio`` above which the line names the slowest rank. Ours: less is noise."""
 
 
 def summary(done: int, steps: int, values: Mapping[str, Any], times: Mapping[str, float]) -> str:
-    """Step, the first losses, what was skipped or spiked, pace and memory, whichever there are."""
+    """The progress line: the step, the main losses, any skips and spikes, speed and memory."""
     losses = [f"{name} {value}" for name, value in first(values, _NUMBERS).items()]
     parts = [f"step {done:,} of {steps:,}", *losses]
     if values.get("skipped"):
@@ -189,8 +189,12 @@ def _label(name: str) -> str:
     return name.replace("_", " ")
 
 
+# --- Means over an interval
+
+UNLOGGED = "unlogged_steps.json"
+"""In a checkpoint taken between two log lines: the steps since the last line."""
 COUNTS = ("clips", "pixels")
-"""Values that say how much a step did, not how it went."""
+"""The values of a step that are summed for the throughput, instead of averaged like losses."""
 
 
 @dataclass(frozen=True)
@@ -205,7 +209,7 @@ class _Unlogged:
 
 
 class LogInterval:
-    """Means over its steps, what spiked in them, and how fast they were."""
+    """Collects the steps since the last log line, and computes their means, spikes and speed."""
 
     def __init__(
         self,
@@ -218,9 +222,9 @@ class LogInterval:
         """Begin without steps.
 
         Args:
-            wait: what the trainer waits for data.
-            work: what it has worked on.
-            spikes: knows the steps before; None looks for none.
+            wait: the trainer's timer of waiting for data.
+            work: the trainer's FLOP counter.
+            spikes: the spike detector; None turns detection off.
             peak: FLOP/s that one process could do, if known.
         """
         self._wait, self._work, self._spikes, self._peak = wait, work, spikes, peak
@@ -229,7 +233,7 @@ class LogInterval:
         self._earlier = _Unlogged()
         self.times: dict[str, float] = {}
         self.own = RankTime(0.0, 0.0, 0.0)
-        """What this process did in the steps of the last line."""
+        """This process's timings in the last closed interval."""
         self.begin()
 
     def begin(self) -> None:
@@ -245,7 +249,7 @@ class LogInterval:
         self._count += 1
 
     def add(self, values: Mapping[str, Tensor], norms: Mapping[str, float]) -> None:
-        """A step's values, this process's part of each, and norms, whole on all processes."""
+        """Record a step: this process's share of each value, and the global gradient norms."""
         self._count += 1
         self._taken.append(({name: v.detach() for name, v in values.items()}, dict(norms)))
 
@@ -280,7 +284,7 @@ class LogInterval:
         )
 
     def close(self, *, replaced: int = 0) -> dict[str, float | str]:
-        """Means over the steps taken and all processes; a collective call; empties it.
+        """End the interval, and return its means over steps and processes; a collective call.
 
         ``skipped`` counts the steps that were not taken, ``spikes`` those in which something
         spiked; ``spiked`` says what. ``replaced`` is as in :meth:`snapshot`.
@@ -317,7 +321,7 @@ class LogInterval:
         return means
 
     def _summed(self) -> list[dict[str, float]]:
-        """Values of each step taken, over all processes, in one message."""
+        """Each step's values, summed over processes in one all-reduce."""
         # Every process has the same names: which losses are on depends on the step alone.
         parts = [values[name].double() for values, _ in self._taken for name in sorted(values)]
         if not parts:

@@ -23,8 +23,8 @@ def latent_moments(
 ) -> Tensor:
     """Sums (c + 7,) over a batch's observed elements; they add up over batches and processes.
 
-    For each channel the KL, then the elements of a channel; then of the first groups and of the
-    later ones: elements, sum of means, and sum of second moments.
+    The first c are each channel's KL, and the next is the number of elements per channel. Then come
+    the count, sum of means and sum of second moments of first groups, and the same of later ones.
 
     Args:
         posterior: moments (B, c, t, h, w).
@@ -52,7 +52,7 @@ def latent_moments(
 def latent_health(
     moments: Tensor, *, channels: int | None = None, has_kl: bool = True
 ) -> dict[str, float | list[float]]:
-    """What :func:`latent_moments` of a whole step or more say.
+    """The logged statistics of :func:`latent_moments`, summed over one or more whole steps.
 
     ``kl_channel`` is the mean KL of an element of each channel, ``channels_active`` how many are
     above 0.01; ``latent_mean_…`` and ``latent_std_…`` are of sampled latents, before any

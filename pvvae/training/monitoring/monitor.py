@@ -1,4 +1,4 @@
-"""All monitors of a training loop behind one interface."""
+"""The stall watchdog and the profiler, and ``Monitor``, which runs them for the training loop."""
 
 import os
 import sys
@@ -23,16 +23,15 @@ from pvvae.run.run import HANG_SECONDS
 from pvvae.training.monitoring.interval import LogInterval, Spikes
 from pvvae.training.monitoring.throughput import Wait, Work, peak_flops
 
-# --- Detecting a hanging step, and printing the stack of every thread.
+# --- The stall watchdog
 
 
 class Stall:
-    """Watches one process: when it has not shown a sign of life for long, says so and dumps stacks.
+    """A watchdog that warns and dumps every thread's stack when its process makes no progress.
 
-    One process that hangs makes all others wait for it within a collective call, until that times
-    out after half an hour and takes the evidence along. Each process writes its own stacks, and the
-    one whose are not in a collective call is the culprit. Says it once, and again only after
-    another sign of life.
+    If one process hangs, the others wait in a collective call, which times out after half an hour
+    and leaves no evidence. So each process writes its own stacks, and the culprit is the one that
+    is not in a collective call. Each stall is reported once.
     """
 
     def __init__(
@@ -49,10 +48,10 @@ class Stall:
 
         Args:
             folder: where ``stacks_RANK.txt`` is appended to.
-            rank: of this process, for the line.
-            seconds: without a sign of life that are too many.
-            hangs: seconds that one step may take before this process ends; None is any number.
-            clock: tells seconds.
+            rank: this process's rank, for messages.
+            seconds: the time without progress that counts as a stall.
+            hangs: seconds that one step may take before this process exits; None sets no limit.
+            clock: returns the time in seconds.
             leave: ends the process with a status.
         """
         self.path = folder / f"stacks_{rank:05d}.txt"
@@ -64,20 +63,16 @@ class Stall:
         self._end = threading.Event()
 
     def alive(self, what: str) -> None:
-        """A sign of life; ``what`` has just ended."""
+        """Record progress. ``what`` names the work that has just ended, for messages."""
         self._last, self._what, self._said = self._clock(), what, False
         self._step = None
 
     def step_begins(self) -> None:
-        """A step has been begun: unlike an evaluation it cannot take long."""
+        """Start timing a step, which, unlike a validation, has a time limit."""
         self._step = self._clock()
 
     def check_hang(self) -> None:
-        """End this process if a step hangs: the launcher ends the others, and the run can go on.
-
-        A collective call that one process does not reach would wait for half an hour, and then take
-        the stacks along.
-        """
+        """Exit if a step hangs. The launcher then ends the others, and the run can be resumed."""
         began = self._step
         if self._hangs is None or began is None or self._clock() - began < self._hangs:
             return
@@ -90,7 +85,7 @@ class Stall:
         self._leave(HUNG)
 
     def check(self) -> bool:
-        """Whether there is something to say; if so, it is said and written."""
+        """Report a new stall and dump the stacks; return whether there was one."""
         quiet = self._clock() - self._last
         if self._said or quiet < self._seconds:
             return False
@@ -117,11 +112,11 @@ class Stall:
         threading.Thread(target=watch, name="stall", daemon=True).start()
 
     def stop(self) -> None:
-        """Watch no longer."""
+        """Stop the watchdog's thread."""
         self._end.set()
 
 
-# --- All monitors of a training loop behind one interface.
+# --- The profiler and the monitor
 
 ROWS = 40  # of the table: what takes time is among the first few
 
@@ -135,7 +130,7 @@ class Profile:
         self._profiler: torch.profiler.profile | None = None
 
     def before(self, step: int) -> None:
-        """``step`` is about to be taken."""
+        """Start or stop the recording, if that is due before ``step``."""
         if step == self._start:
             self._profiler = torch.profiler.profile(record_shapes=True, profile_memory=True)
             self._profiler.start()
@@ -205,10 +200,10 @@ class MonitorConfig:
 
 
 class Monitor:
-    """Listens to a training loop."""
+    """The training loop's interface to the watchdog, the profiler and the spike detector."""
 
     def __init__(self, config: MonitorConfig, *, folder: Path) -> None:
-        """``folder`` is the run's."""
+        """Stack traces and profiles are written into the run's ``folder``."""
         self._stall: Stall | None = None
         self._profile: Profile | None = None
         self._peak = peak_flops(config.peak_tflops)
@@ -227,7 +222,7 @@ class Monitor:
 
     @contextmanager
     def on(self) -> Iterator[None]:
-        """Watch while this lasts."""
+        """Run the watchdog within this context, and finish any profile when it ends."""
         with ExitStack() as stack:
             if self._stall is not None:
                 self._stall.alive("the start")
@@ -238,18 +233,18 @@ class Monitor:
             yield
 
     def window(self, wait: Wait, work: Work) -> LogInterval:
-        """For the steps up to the next line of the log; ``wait`` and ``work`` are the trainer's."""
+        """A new log interval that reads the trainer's ``wait`` and ``work``."""
         return LogInterval(wait, work, spikes=self._spikes, peak=self._peak)
 
     def before(self, step: int) -> None:
-        """``step`` is about to be taken."""
+        """Tell the watchdog and the profiler that ``step`` begins."""
         if self._stall is not None:
             self._stall.step_begins()
         if self._profile is not None:
             self._profile.before(step)
 
     def alive(self, what: str) -> None:
-        """``what`` has ended."""
+        """Tell the watchdog that the work named ``what`` has ended."""
         if self._stall is not None:
             self._stall.alive(what)
 
@@ -258,6 +253,6 @@ class Monitor:
         return (lambda _: []) if self._spikes is None else self._spikes.snapshot()
 
     def load(self, folder: Path) -> None:
-        """Take up a checkpoint."""
+        """Restore the spike detector from a checkpoint."""
         if self._spikes is not None:
             self._spikes.load(folder)

@@ -1,4 +1,4 @@
-"""The speed of training: clips and FLOPs per second, time spent waiting for data, and peak memory."""
+"""The speed and memory use of training, and the specifications of the GPUs that we know."""
 
 import resource
 import time
@@ -16,7 +16,7 @@ from pvvae import distributed
 from pvvae.errors import ConfigError
 from pvvae.run.progress import say
 
-# --- Clips per second, share of time spent waiting for data, and peak memory.
+# --- Time and memory
 
 _STATM = Path("/proc/self/statm")
 _PAGE = resource.getpagesize()
@@ -27,7 +27,7 @@ class Wait:
     """Seconds that this process has waited for its data."""
 
     def __init__(self) -> None:
-        """None so far."""
+        """Start at zero."""
         self.seconds = 0.0
 
     @contextmanager
@@ -49,13 +49,13 @@ class ForwardTime:
     """Seconds of this process's forward passes, by the GPU's clock where there is one."""
 
     def __init__(self) -> None:
-        """None so far."""
+        """Start at zero."""
         self._seconds = 0.0
         self._events: list[tuple[torch.cuda.Event, torch.cuda.Event]] = []
 
     @contextmanager
     def measured(self) -> Iterator[None]:
-        """Count what is done here; nothing waits for the GPU."""
+        """Time the enclosed code, without synchronizing with the GPU."""
         if torch.cuda.is_available():
             begin, end = _cuda_event(), _cuda_event()
             begin.record()
@@ -90,14 +90,14 @@ def pace(
     flops: float = 0.0,
     peak: float | None = None,
 ) -> dict[str, float]:
-    """Values of one interval.
+    """The throughput of one log interval, by the names that the log uses.
 
     Args:
-        seconds: how long it took, evaluation and checkpoints left out.
-        waited: of these, for data.
-        steps: taken or skipped.
-        clips, pixels: of all processes, in steps that were taken.
-        flops: of all processes; 0 if they are not counted.
+        seconds: its duration, without validations and checkpoints.
+        waited: the part of ``seconds`` that was spent waiting for data.
+        steps: the number of steps, including skipped ones.
+        clips, pixels: totals over all processes, without skipped steps.
+        flops: the total over all processes; 0 if FLOPs are not counted.
         peak: FLOP/s that all processes could do, if known.
     """
     found = {
@@ -115,10 +115,10 @@ def pace(
 
 
 def memory() -> dict[str, float]:
-    """GiB of the process that has most; a collective call.
+    """The largest memory use of any process, in GiB; a collective call.
 
-    On CUDA the peak that tensors took since the last call, else what the process holds now, its
-    data workers left out.
+    On CUDA this is the peak allocated to tensors since the last call. On a CPU it is the current
+    resident memory, without that of the data workers.
     """
     if torch.cuda.is_available():
         held = torch.cuda.max_memory_allocated()
@@ -137,7 +137,7 @@ def _resident() -> int:
         return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
 
 
-# --- Model FLOP/s, and their share of the accelerators' peak.
+# --- GPUs
 
 GB = 10**9
 
@@ -152,7 +152,7 @@ class Device:
     fp32_flops: float
     """Peak fp32 FLOP/s, without tensor cores; from the same sheets."""
     memory: int
-    """Bytes as sold."""
+    """The advertised memory, in bytes."""
     link: float
     """Bytes a second that it can send to the others of its node."""
 
@@ -198,10 +198,10 @@ DEVICES = {
         name="RTX 3070", bf16_flops=40.6e12, fp32_flops=20.3e12, memory=8 * GB, link=PCIE
     ),
 }
-"""By the word that chooses them."""
+"""The known GPUs, by the value of ``--device``."""
 
 OTHERS = {"ti", "super", "laptop", "d"}
-"""Words in a GPU's name that make it another one, with another peak."""
+"""Words in a GPU's name that mark a variant with a different peak."""
 
 RESERVED = 0.08
 """Part of the memory that no tensor gets. Ours: CUDA's context, NCCL's buffers, the workspaces of
@@ -220,15 +220,15 @@ def device_named(word: str) -> Device:
 
 
 def usable(device: Device) -> int:
-    """Bytes for tensors."""
+    """The bytes of a GPU's memory that are available to tensors."""
     return int(device.memory * (1.0 - RESERVED))
 
 
 def say_attention(network: Network, *, dtype: torch.dtype, key: str = "backbone") -> None:
-    """One line, if the network lets its user choose.
+    """Print which attention kernel training uses, if the network offers a choice.
 
     Raises:
-        ConfigError: if the kernel that was asked for cannot be had here.
+        ConfigError: if the requested kernel cannot run on this device.
     """
     try:
         line = network.attention_used(distributed.device(), dtype)
@@ -238,17 +238,20 @@ def say_attention(network: Network, *, dtype: torch.dtype, key: str = "backbone"
         say(line)
 
 
+# --- Counting FLOPs
+
+
 class MicroBatchWork(NamedTuple):
     """What decides the FLOPs of one micro-batch."""
 
     shape: tuple[int, int, int, int]
     """(B, T, H, W) of its clips; (B, t, h, w) of latents."""
     dropped: int = 0
-    """Groups that the encoder is spared."""
+    """Trailing groups that are not encoded."""
     gan: bool = False
     """Whether the discriminator is at work."""
     forward_passes: int = 1
-    """Forward passes: 2 if the micro-batch is seen before its backward pass is due."""
+    """Forward passes: 2 if the adaptive GAN weight needs an extra one."""
 
 
 CountFlops = Callable[[MicroBatchWork], float]
@@ -256,7 +259,7 @@ CountFlops = Callable[[MicroBatchWork], float]
 
 
 class Work:
-    """FLOPs of this process, counted when asked for and not while it works."""
+    """Tallies this process's micro-batches, and computes their FLOPs only when asked."""
 
     def __init__(self, count: CountFlops | None) -> None:
         """Count with ``count``; if it is None, nothing is counted."""
@@ -266,7 +269,7 @@ class Work:
         self._known: dict[MicroBatchWork, float] = {}
 
     def add(self, micro_batch: MicroBatchWork) -> None:
-        """One micro-batch has been worked on."""
+        """Record a finished micro-batch."""
         if self._count is not None:
             self._done[micro_batch] += 1
 

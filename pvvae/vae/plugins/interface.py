@@ -144,7 +144,7 @@ class Regularizer(nn.Module):
 
 @dataclass(frozen=True, kw_only=True)
 class PluginConfig:
-    """Base of the three families."""
+    """Base of the configs of masks, regularizers and pixel losses."""
 
     name: ClassVar[str]
     manual: ClassVar[str] = "docs/objective.md"
@@ -190,7 +190,7 @@ class OnFeatures(ABC):
     as in REPA."""
 
     def blocks(self, depth: int) -> Sequence[int]:
-        """The blocks that the loss reads, of the ``depth`` that there are."""
+        """The indices of the blocks that the loss reads, in a network of ``depth`` blocks."""
         return (max(round(2 * depth / 7) - 1, 0) if self.block is None else self.block,)
 
     @abstractmethod

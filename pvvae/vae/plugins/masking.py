@@ -29,7 +29,7 @@ class MaskingConfig(PluginConfig, ABC):
 
     @property
     def by_slot(self) -> bool:
-        """Whether :meth:`draw` uses ``draws.slot_position``, so that micro-batches cannot be merged."""
+        """Whether :meth:`draw` uses ``draws.slot_position``, so micro-batches cannot be merged."""
         return False
 
     @property

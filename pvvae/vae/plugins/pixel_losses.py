@@ -1,4 +1,4 @@
-"""The shipped losses on pixels, beside those of Eq. 1."""
+"""Pixel losses beyond Eq. 1: a log error that follows PSNR, and ViTok-v2's DINO perceptual loss."""
 
 from dataclasses import dataclass
 
@@ -10,8 +10,6 @@ from arch.interface import DEFAULT_MODEL, FrozenFeatures
 from arch.ranges import Length, Positive, Weight
 from arch.registry import register
 from pvvae.vae.plugins.interface import Draws, PixelLossConfig
-
-# --- A pixel loss that follows PSNR: the logarithm of each frame's squared error.
 
 
 @register(PixelLossConfig, "log_error")
@@ -39,9 +37,6 @@ class LogError(nn.Module):
         errors = F.mse_loss(recon, target, reduction="none").sum((3, 4)).sum(1)
         errors = errors / recon[0, :, 0].numel()
         return torch.log1p(errors / self.floor).mean(1)
-
-
-# --- The DINO perceptual loss, as used by ViTok-v2.
 
 
 @register(PixelLossConfig, "dino")

@@ -21,7 +21,7 @@ from pvvae.vae.plugins.interface import (
     RegularizerConfig,
 )
 
-# --- Noise on the latents, which the decoder learns to remove (l-DeTok, RAE).
+# --- Latent noise (l-DeTok, RAE)
 
 PUBLISHED_SCALE = {"interpolate": 3.0, "add": 0.8}
 
@@ -54,7 +54,7 @@ class LatentNoise(Regularizer):
         return inputs._replace(z=z + level * (noise if self.adds else noise - z))
 
 
-# --- Local correlation regularization (SSVAE): neighbouring latents should be alike.
+# --- Local correlation (SSVAE)
 
 EPSILON = 1e-6
 
@@ -113,7 +113,7 @@ class LocalCorrelation(Regularizer):
         return torch.stack([sums[:, 0], sums[:, 1:].sum(1)], dim=1)
 
 
-# --- Equivariance (EQ-VAE): scaled and rotated latents decode to the scaled and rotated clip.
+# --- Scale equivariance (EQ-VAE)
 
 
 @register(RegularizerConfig, "scale_equivariance")

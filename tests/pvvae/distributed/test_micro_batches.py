@@ -1,4 +1,4 @@
-"""Micro-batches are shared out over sequence-parallel groups of processes, each micro-batch once."""
+"""Each micro-batch goes to exactly one sequence-parallel group."""
 
 import pytest
 import torch

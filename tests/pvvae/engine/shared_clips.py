@@ -1,4 +1,4 @@
-"""A group of processes computes clips in sequence-parallel groups: ``python -m tests.pvvae.engine.shared_clips TEAM``.
+"""Compute clips with sequence parallelism: ``python -m tests.pvvae.engine.shared_clips SP_SIZE``.
 
 Prints, as one line of JSON, the largest differences from what each process computes alone.
 """
@@ -162,7 +162,7 @@ def in_plain_torch(network: nn.Module, run: Run, x: Tensor, sp_size: int) -> dic
 
 
 def in_an_engine(stage: int, sp_size: int) -> dict[str, float]:
-    """Gradients that ZeRO has reduced, each sequence-parallel group with a clip of its own, against plain torch's."""
+    """Gradients that ZeRO has reduced, with one clip for each group, against plain torch's."""
 
     def loss(network: nn.Module, number: int) -> Tensor:
         x = drawn(1, 3, 17, 8, 12, seed=10 + number).float()
@@ -227,7 +227,7 @@ def in_bf16(sp_size: int) -> dict[str, float]:
 
 
 def planned(sp_size: int) -> dict[str, float]:
-    """Bytes of activations that a rehearsal alone counts, to those that a sequence-parallel group saves; and those of
+    """Bytes of activations that a rehearsal alone counts, to those that a group saves; and those of
     a whole network, and of its blocks alone, to one process's."""
 
     def saved(network: nn.Module, x: Tensor) -> int:

@@ -1,4 +1,4 @@
-"""A clip computed by a sequence-parallel group equals one computed alone: values, and gradients after ZeRO's mean."""
+"""Sequence parallelism changes neither a clip's values nor its gradients after ZeRO's mean."""
 
 import json
 from math import ceil
@@ -9,11 +9,11 @@ from tests.processes import run_group
 
 pytestmark = [pytest.mark.matrix, pytest.mark.timeout(300)]
 
-TEAMS = ((2, 2), (4, 4), (2, 4))
-"""Size of a sequence-parallel group and of the group; of two sequence-parallel groups each has a clip of its own."""
+GROUP_SIZES = ((2, 2), (4, 4), (2, 4))
+"""Processes per sequence-parallel group, and in all. Each group has a clip of its own."""
 
 
-@pytest.fixture(scope="module", params=TEAMS, ids=lambda sizes: "{}of{}".format(*sizes))
+@pytest.fixture(scope="module", params=GROUP_SIZES, ids=lambda sizes: "{}of{}".format(*sizes))
 def found(request):
     """The size of a sequence-parallel group, and what each process of a group found."""
     sp_size, processes = request.param
