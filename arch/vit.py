@@ -24,10 +24,10 @@ from arch.interface import (
     WithBottleneck,
 )
 from arch.latents import INITIAL_LOGVAR, repeat_first
-from arch.layers import token_group as sharing
 from arch.layers.attention import Call, explained
 from arch.layers.patches import PatchCosines
 from arch.layers.streaming import Past, Stream, check_chunk
+from arch.layers.token_group import TokenGroup, check_heads
 from arch.layers.trunk import SelfAttention, TransformerStack, TrunkConfig, linear
 from arch.ranges import Cells, Depth
 from arch.registry import register
@@ -169,9 +169,9 @@ class ViT(Backbone):
         return explained(self.backend, Call.on(device, dtype, self.head_dim, learns=True))
 
     def check_sharing(self, processes: int) -> None:
-        sharing.check_heads(self.heads, processes)
+        check_heads(self.heads, processes)
 
-    def share(self, sequence: sharing.TokenGroup) -> None:
+    def share(self, sequence: TokenGroup) -> None:
         """Sequence parallelism: embedding and head see all tokens, the blocks only a shard."""
         super().share(sequence)
         for module in self.modules():

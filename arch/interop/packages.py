@@ -15,7 +15,7 @@ import torch
 # --- xformers
 
 DISTRIBUTION = "nvidia-cuda-runtime-cu12"
-LIBRARY = "nvidia/cuda_runtime/lib/libcudart.so.12"
+CUDA_RUNTIME_LIBRARY = "nvidia/cuda_runtime/lib/libcudart.so.12"
 
 
 @cache
@@ -27,7 +27,9 @@ def load_for_xformers() -> None:
     """
     with contextlib.suppress(importlib.metadata.PackageNotFoundError, OSError):
         importlib.metadata.distribution("xformers")
-        ctypes.CDLL(str(importlib.metadata.distribution(DISTRIBUTION).locate_file(LIBRARY)))
+        ctypes.CDLL(
+            str(importlib.metadata.distribution(DISTRIBUTION).locate_file(CUDA_RUNTIME_LIBRARY))
+        )
 
 
 # --- torchvision

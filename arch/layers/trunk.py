@@ -11,11 +11,11 @@ from einops import rearrange
 from torch import Tensor, nn
 
 from arch import ranges
-from arch.layers import token_group as sharing
 from arch.layers.attention import Backend, Interval, IntervalMask, Mask, PrefixMask, attention
 from arch.layers.devices import EPS, Linear, RMSNorm
 from arch.layers.parameters import fused, normal_
 from arch.layers.streaming import Past, Stream
+from arch.layers.token_group import TokenGroup
 from arch.ranges import Channels, Count, Depth, Range
 
 # --- Rotary positions
@@ -144,7 +144,7 @@ class TransformerStack(Stream, nn.Module):
         self.rope_base = config.rope_base
         self.causal = config.attention == "block_causal"
         self.window = config.window
-        self.sequence = sharing.TokenGroup()
+        self.sequence = TokenGroup()
         self.blocks = nn.ModuleList(TransformerBlock(config) for _ in range(blocks))
         self.norm = RMSNorm(config.width, eps=EPS) if has_norm else nn.Identity()
 
@@ -260,7 +260,7 @@ class SelfAttention(nn.Module):
         self.heads = config.heads
         self.window = config.window
         self.backend = config.attention_backend
-        self.sequence = sharing.TokenGroup()
+        self.sequence = TokenGroup()
         self.qkv = fused(linear(config.width, 3 * config.width), parts=3)
         self.norm_q = RMSNorm(config.width // config.heads, eps=EPS)
         self.norm_k = RMSNorm(config.width // config.heads, eps=EPS)

@@ -38,7 +38,7 @@ from pvvae.run.progress import say
 
 # --- Prompts
 
-LARGEST_FILE = 2**24
+LARGEST_PROMPT_FILE = 2**24
 """The most bytes in a file of prompts. Ours: 50,000 prompts of 50 words."""
 LONGEST_PROMPT = 2**16
 """The most characters in a prompt. Ours: far more than any encoder reads."""
@@ -85,10 +85,10 @@ def read_prompts(path: Path) -> tuple[str, ...]:
     Raises:
         ConfigError: if it cannot be read, is too large, or has none.
     """
-    if path.is_file() and (size := path.stat().st_size) > LARGEST_FILE:
+    if path.is_file() and (size := path.stat().st_size) > LARGEST_PROMPT_FILE:
         raise ConfigError(
             f"{path}: has {size / 2**20:,.1f} MB, and a file of prompts may have "
-            f"{LARGEST_FILE >> 20}; split it, and sample from each part"
+            f"{LARGEST_PROMPT_FILE >> 20}; split it, and sample from each part"
         )
     notes: set[str] = set()
     try:

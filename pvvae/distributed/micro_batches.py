@@ -21,8 +21,8 @@ def own_micro_batches(micro_batches: int, *, sp_size: int) -> range:
     If the groups cannot share ``micro_batches`` evenly, the schedule divides the step's clips into
     more and smaller ones, so an index may exceed the configured number.
     """
-    mine, sp_groups = sp_group_and_count(sp_size)
-    return range(mine, turns(micro_batches, sp_groups) * sp_groups, sp_groups)
+    sp_group, sp_groups = sp_group_and_count(sp_size)
+    return range(sp_group, turns(micro_batches, sp_groups) * sp_groups, sp_groups)
 
 
 def turns(micro_batches: int, sp_groups: int) -> int:
@@ -99,10 +99,10 @@ def items_of_sp_group(count: int, *, sp_size: int) -> list[int]:
 
     All groups get equally many. If ``count`` does not divide evenly, the last index is repeated.
     """
-    mine, sp_groups = sp_group_and_count(sp_size)
+    sp_group, sp_groups = sp_group_and_count(sp_size)
     return [
         min(number, count - 1)
-        for number in range(mine, -(-count // sp_groups) * sp_groups, sp_groups)
+        for number in range(sp_group, -(-count // sp_groups) * sp_groups, sp_groups)
     ]
 
 
@@ -113,14 +113,14 @@ def map_over_sp_groups(count: int, work: Callable[[int], T], *, sp_size: int) ->
     with it. ZeRO 3 needs equally many forward passes on all processes to gather weights, so a group
     that has run out of indices repeats the last one.
     """
-    mine, sp_groups = sp_group_and_count(sp_size)
-    done: dict[int, T] = {}
-    for turn, number in enumerate(items_of_sp_group(count, sp_size=sp_size)):
-        found = work(number)
+    sp_group, sp_groups = sp_group_and_count(sp_size)
+    own_results: dict[int, T] = {}
+    for position, number in enumerate(items_of_sp_group(count, sp_size=sp_size)):
+        result = work(number)
         alive()
-        if turn * sp_groups + mine == number:  # not a repetition
-            done[number] = found
-    whole: dict[int, T] = {}
-    for part in distributed.gather_objects(done):
-        whole |= cast(dict[int, T], part)
-    return [whole[index] for index in range(count)]
+        if position * sp_groups + sp_group == number:  # not a repetition
+            own_results[number] = result
+    results: dict[int, T] = {}
+    for part in distributed.gather_objects(own_results):
+        results |= cast(dict[int, T], part)
+    return [results[index] for index in range(count)]

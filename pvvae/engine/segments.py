@@ -84,7 +84,7 @@ def _twice(forward: Callable[..., Any], again: Around) -> Callable[..., Any]:
 
 # --- Compilation
 
-GRAPHS = 1024
+RECOMPILE_LIMIT = 1024
 """Recompilation limit per function. We need one graph for each segment class, input shape and
 training mode. Shapes are few (buckets x observed groups), but exceed torch's default of 8, after
 which it warns and falls back to eager mode. This limit should never be reached."""
@@ -109,8 +109,8 @@ def compile_segments(network: nn.Module) -> None:
 
 def compile_static(function: Callable[..., Any]) -> Callable[..., Any]:
     """Compile ``function`` once for each shape of its inputs."""
-    torch._dynamo.config.recompile_limit = GRAPHS
-    torch._dynamo.config.accumulated_recompile_limit = GRAPHS
+    torch._dynamo.config.recompile_limit = RECOMPILE_LIMIT
+    torch._dynamo.config.accumulated_recompile_limit = RECOMPILE_LIMIT
     return torch.compile(function, dynamic=False)
 
 

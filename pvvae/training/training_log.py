@@ -16,7 +16,7 @@ from pvvae.run.progress import say, say_step
 from pvvae.run.run import Run
 from pvvae.training.collapse import CollapseDetector
 from pvvae.training.monitoring.alerts import DataWait, DeadNetworks, Planned, SlowSteps, end_if
-from pvvae.training.monitoring.interval import first, note_ranks, summary
+from pvvae.training.monitoring.interval import main_losses, note_ranks, summary
 from pvvae.training.monitoring.monitor import Monitor, MonitorConfig
 from pvvae.training.monitoring.throughput import memory
 from pvvae.training.trainer import Trainer
@@ -89,7 +89,7 @@ class TrainingLog:
             if advice := adviser.advice(times, steps=self.every):
                 say(advice)
         end_if(self._dead.line(means, steps=self.every, done=done), run.folder)
-        bar.set_postfix(first(means, 4), refresh=False)
+        bar.set_postfix(main_losses(means, 4), refresh=False)
 
     def validate(self, done: int) -> float | None:
         """Validate and log; returns the score, if there is one."""

@@ -28,7 +28,7 @@ from pvvae.run.folder import is_in_overfitting_test, read_metrics
 
 
 @dataclass(frozen=True)
-class _Look:
+class _ClipStatistics:
     """One clip's contribution to the statistics of the normalised latents."""
 
     scatter: Tensor
@@ -72,20 +72,20 @@ class HeldOutLatents:
             classes=(),
             encoder="",
         )
-        looks = map_over_sp_groups(count, lambda i: self._look(i, scale), sp_size=sp_size)
-        scatters = torch.stack([look.scatter for look in looks])
-        energy = sum(look.energy for look in looks)
+        clips = map_over_sp_groups(count, lambda i: self._statistics(i, scale), sp_size=sp_size)
+        scatters = torch.stack([clip.scatter for clip in clips])
+        energy = sum(clip.energy for clip in clips)
         found = {
             "latent_rank": rank_of_scatters(scatters) if scatters.isfinite().all() else torch.nan,
-            "latent_sec": sum(look.beyond for look in looks) / energy if energy else torch.nan,
+            "latent_sec": sum(clip.beyond for clip in clips) / energy if energy else torch.nan,
         }
-        distances = [look.distance for look in looks if look.distance is not None]
+        distances = [clip.distance for clip in clips if clip.distance is not None]
         return found | ({"latent_ltd": fmean(distances)} if distances else {})
 
-    def _look(self, index: int, scale: LatentScale) -> _Look:
+    def _statistics(self, index: int, scale: LatentScale) -> _ClipStatistics:
         z = scale.normalize(self._mine[index].mean)
         energy = dct_energy(z)
-        return _Look(
+        return _ClipStatistics(
             scatter=channel_scatter(z[0]).flatten(),
             beyond=energy_beyond(energy, RHOS[0]),
             energy=float(energy.sum()),
@@ -96,7 +96,7 @@ class HeldOutLatents:
 # --- Predicted motion, measured as in evaluations
 
 EXPLAINED, FROZEN = "predicted_motion_explained", "frozen_motion_explained"
-ERROR, LENGTH = "flow_error", "flow_length"
+FLOW_ERROR, FLOW_LENGTH = "flow_error", "flow_length"
 """A clip's sums over its moving pixels: the prediction's endpoint error, and the true motion."""
 POSITION, FROZEN_POSITION = "position_error", "frozen_position_error"
 
@@ -108,7 +108,11 @@ def motion_sums(predicted: Tensor, x: Tensor, *, seen: int) -> dict[str, float]:
     """
     futures = (clip[:, :, seen:].nan_to_num(nan=0.0) for clip in (predicted, x))
     errors = future_flow_errors(*(torch.from_numpy(to_uint8(future)) for future in futures))
-    return {} if errors is None else dict(zip((ERROR, LENGTH), errors[0].tolist(), strict=True))
+    return (
+        {}
+        if errors is None
+        else dict(zip((FLOW_ERROR, FLOW_LENGTH), errors[0].tolist(), strict=True))
+    )
 
 
 def position_errors(vae: PredictiveVAE, x: Tensor, *, seed: int, number: int) -> dict[str, float]:
@@ -134,11 +138,11 @@ def position_errors(vae: PredictiveVAE, x: Tensor, *, seed: int, number: int) ->
 
 def with_motion_explained(means: Mapping[str, float]) -> dict[str, float]:
     """Replace the flow error and length by the share of motion explained, if anything moves."""
-    rest = {name: value for name, value in means.items() if name not in (ERROR, LENGTH)}
-    if not means.get(LENGTH):
+    rest = {name: value for name, value in means.items() if name not in (FLOW_ERROR, FLOW_LENGTH)}
+    if not means.get(FLOW_LENGTH):
         return rest
     # A frozen frame has no flow, so its error is the true length, and its score is 0.
-    return rest | {EXPLAINED: 1 - means[ERROR] / means[LENGTH], FROZEN: 0.0}
+    return rest | {EXPLAINED: 1 - means[FLOW_ERROR] / means[FLOW_LENGTH], FROZEN: 0.0}
 
 
 def motion_line(values: Mapping[str, float], *, run: Path, step: int, withheld: int) -> str | None:

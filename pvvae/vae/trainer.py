@@ -55,7 +55,7 @@ from pvvae.vae.validation import HeldOut
 
 # --- The discriminator
 
-ANCHORS = "lecam.json"
+ANCHORS_FILE = "lecam.json"
 """The checkpoint file that holds LeCAM's moving averages, if LeCAM is on."""
 
 
@@ -108,7 +108,7 @@ class DiscriminatorTrainer:
 
     def small_state(self) -> dict[str, Any]:
         """What a checkpoint keeps besides the engine's state, by file name."""
-        return {} if self._anchors is None else {ANCHORS: asdict(self._anchors)}
+        return {} if self._anchors is None else {ANCHORS_FILE: asdict(self._anchors)}
 
     def load(self, folder: Path) -> None:
         """Restore the engine's state and LeCAM's averages from a checkpoint."""
@@ -117,7 +117,7 @@ class DiscriminatorTrainer:
 
     def load_anchors(self, folder: Path) -> None:
         """Restore only LeCAM's averages. A checkpoint of another stage may have none."""
-        path = folder / ANCHORS
+        path = folder / ANCHORS_FILE
         with expected_form(path):
             self._anchors = Anchors(**read_object(path)) if path.exists() else None
 
@@ -209,7 +209,7 @@ class Forward:
 
 
 @dataclass(frozen=True)
-class Look:
+class FirstPass:
     """A micro-batch's results from the first pass, which computes the adaptive GAN weight."""
 
     micro_batch: MicroBatchOutput | None
@@ -355,13 +355,14 @@ class VAETrainer:
         # over clips (or pixels), even if their sizes differ.
         over = self.config.objective.mean_over or "clips"
         shares = [self.data.schedule.share(batch.draw, step, over=over) for batch in batches]
-        looks = self._look(batches, shares, step) if self._adapts(step) else [None] * len(batches)
+        adapts = self._adapts(step)
+        firsts = self._first_pass(batches, shares, step) if adapts else [None] * len(batches)
         sums, taken = StepSums(), False
-        for batch, share, look in zip(batches, shares, looks, strict=True):
+        for batch, share, first in zip(batches, shares, firsts, strict=True):
             # Each micro-batch's backward pass ends before the next forward pass, so only one graph
             # is in memory at a time.
-            micro_batch = look.micro_batch if look and look.micro_batch else self._forward(batch)
-            gradients = look.gradients if look else self._pixel_gradients(micro_batch, step)
+            micro_batch = first.micro_batch if first and first.micro_batch else self._forward(batch)
+            gradients = first.gradients if first else self._pixel_gradients(micro_batch, step)
             weight = share * len(self.micro_batches) * self.sp_groups
             loss, losses = self.objective.backward_loss(micro_batch, gradients)
             self.generator.backward(weight * loss)
@@ -379,7 +380,9 @@ class VAETrainer:
         with self.work.forward.measured():
             return self.forward(batch, graph=graph)
 
-    def _look(self, batches: Sequence[ClipBatch], shares: Sequence[float], step: int) -> list[Look]:
+    def _first_pass(
+        self, batches: Sequence[ClipBatch], shares: Sequence[float], step: int
+    ) -> list[FirstPass]:
         """Compute all pixel gradients with the adaptive GAN weight, before any backward pass.
 
         The weight is shared by the whole step, so that it does not depend on how the batch is
@@ -388,17 +391,17 @@ class VAETrainer:
         their forward passes are repeated later.
         """
         alone = len(batches) == 1
-        looks = []
+        firsts = []
         for batch in batches:
             micro_batch = self._forward(batch, graph=alone)
             # Must follow directly: the adaptive weight uses the last layer's most recent input.
             gradients = self._pixel_gradients(micro_batch, step)
-            looks.append(Look(micro_batch if alone else None, gradients))
-        parts = zip(shares, looks, strict=True)
+            firsts.append(FirstPass(micro_batch if alone else None, gradients))
+        parts = zip(shares, firsts, strict=True)
         heads = [s * k.gradients.at_head for s, k in parts if k.gradients.at_head is not None]
         mine = torch.stack(heads).sum(0) / self.config.sequence_parallel
         scale = self.objective.scale(distributed.sum_(mine))
-        return [Look(look.micro_batch, look.gradients.scaled(scale)) for look in looks]
+        return [FirstPass(first.micro_batch, first.gradients.scaled(scale)) for first in firsts]
 
     def _pixel_gradients(self, micro_batch: MicroBatchOutput, step: int) -> PixelGradients:
         """The pixel losses of a micro-batch, and their gradients at the reconstruction."""

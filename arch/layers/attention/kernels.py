@@ -194,7 +194,7 @@ class PackedKernel(ABC):
 
 # --- flash-attn
 
-WRONG = "gives wrong gradients"
+WRONG_GRADIENTS = "gives wrong gradients"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -243,7 +243,7 @@ class FlashKernel(PackedKernel):
         if not is_older(self.install, self.sound_from):
             return None
         return (
-            f"before {self.sound_from} {WRONG} for heads of {call.head_dim} channels; "
+            f"before {self.sound_from} {WRONG_GRADIENTS} for heads of {call.head_dim} channels; "
             "`pvvae doctor --install-kernels` upgrades it"
         )
 
@@ -314,9 +314,9 @@ def _ends(lengths: list[int], like: Tensor) -> Tensor:
 
 # --- xformers
 
-OPERATORS = "xformers.ops"
-LIBRARY = "xformers._cpp_lib"
-BIASES = "xformers.ops.fmha.attn_bias"
+XFORMERS_OPS = "xformers.ops"
+XFORMERS_LIBRARY = "xformers._cpp_lib"
+XFORMERS_BIASES = "xformers.ops.fmha.attn_bias"
 
 
 class EfficientKernel(PackedKernel):
@@ -336,14 +336,14 @@ class EfficientKernel(PackedKernel):
         return installation_fault()
 
     def plain(self, q: Tensor, k: Tensor, v: Tensor) -> Tensor:
-        out: Tensor = loaded(OPERATORS).memory_efficient_attention(q, k, v)
+        out: Tensor = loaded(XFORMERS_OPS).memory_efficient_attention(q, k, v)
         return out
 
     def packed(
         self, q: Tensor, k: Tensor, v: Tensor, *, queries: list[int], keys: list[int]
     ) -> Tensor:
-        bias = loaded(BIASES).BlockDiagonalMask.from_seqlens(queries, keys)
-        attend = loaded(OPERATORS).memory_efficient_attention
+        bias = loaded(XFORMERS_BIASES).BlockDiagonalMask.from_seqlens(queries, keys)
+        attend = loaded(XFORMERS_OPS).memory_efficient_attention
         out: Tensor = attend(q[None], k[None], v[None], attn_bias=bias)
         return out[0]
 
@@ -352,9 +352,9 @@ class EfficientKernel(PackedKernel):
 def installation_fault() -> str | None:
     """Why the installed xformers can take no call at all, or None."""
     load_for_xformers()
-    if not importable(OPERATORS):
+    if not importable(XFORMERS_OPS):
         return "cannot be imported; install xformers"
-    library = module_or_none(LIBRARY)
+    library = module_or_none(XFORMERS_LIBRARY)
     if library is not None and not vars(library).get("_built_with_cuda", True):
         return "cannot load its CUDA library; run `pvvae doctor --install-kernels xformers`"
     return None
@@ -365,10 +365,10 @@ def installation_fault() -> str | None:
 SMALLEST_HEAD = 16
 """Smallest head of the compiled kernel: Triton's matrix products have no smaller side."""
 
-MASKS = 64
+CACHED_MASKS = 64
 """The number of block masks that are cached. Ours: more than buckets x observed groups."""
 
-GRAPHS = 1024
+RECOMPILE_LIMIT = 1024
 """Shapes that may be compiled. Beyond torch's own limit of 8, flex would write every logit."""
 
 
@@ -397,7 +397,7 @@ class FlexKernel:
         return out
 
 
-@lru_cache(maxsize=MASKS)
+@lru_cache(maxsize=CACHED_MASKS)
 def block_mask(mask: IntervalMask | PrefixMask, queries: int, device: torch.device) -> BlockMask:
     """Each query's interval of keys, and the blocks in which it lies; once for all layers."""
     begin, end = mask.bounds(queries) if isinstance(mask, PrefixMask) else mask.bounds(device)
@@ -413,8 +413,8 @@ def block_mask(mask: IntervalMask | PrefixMask, queries: int, device: torch.devi
 @cache
 def _compiled() -> Callable[..., Any]:
     limits = torch._dynamo.config
-    limits.recompile_limit = max(limits.recompile_limit, GRAPHS)
-    limits.accumulated_recompile_limit = max(limits.accumulated_recompile_limit, GRAPHS)
+    limits.recompile_limit = max(limits.recompile_limit, RECOMPILE_LIMIT)
+    limits.accumulated_recompile_limit = max(limits.accumulated_recompile_limit, RECOMPILE_LIMIT)
     return torch.compile(flex_attention, dynamic=False)
 
 
@@ -470,7 +470,7 @@ def _wide(x: Tensor) -> Tensor:
 
 SEQUENCES = 65_535
 """Flash kernels put the batch on an axis of the CUDA grid that ends here."""
-ELEMENTS = 2**31 - 1
+MAX_ELEMENTS = 2**31 - 1
 """Largest scratch buffer that 32-bit indices reach."""
 TILE_TOKENS, TILE_CHANNELS = 128, 32
 """flash-attn's backward pass pads its scratch buffer to multiples of these."""
@@ -481,7 +481,7 @@ def batch_limit(q: Tensor, mask: Mask) -> int:
     _, heads, tokens, channels = q.shape
     lengths = mask.queries if isinstance(mask, IntervalMask) else [tokens]
     padded = sum(n + -n % TILE_TOKENS for n in lengths) * (channels + -channels % TILE_CHANNELS)
-    return max(1, min(SEQUENCES // len(lengths), ELEMENTS // max(1, heads * padded)))
+    return max(1, min(SEQUENCES // len(lengths), MAX_ELEMENTS // max(1, heads * padded)))
 
 
 def in_batches(
@@ -628,7 +628,7 @@ def explained(backend: Backend, call: Call) -> str:
         why = "flash-attn needs an NVIDIA GPU"
     elif backend == "auto" and name == "flash-attn-4":
         why = "compiled blocks use another kernel"
-    elif WRONG in why:
+    elif WRONG_GRADIENTS in why:
         why = f"flash-attn-4 {FLASH4.known_fault(call)}"
     elif UNVERIFIED in why:
         why = f"{next(filter(is_unverified, FASTEST_FIRST))} {UNVERIFIED}"

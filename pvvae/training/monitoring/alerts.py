@@ -7,7 +7,7 @@ from pvvae.errors import ConfigError
 
 # --- Waiting for data
 
-SHARE = 0.25
+WAIT_SHARE = 0.25
 """Share of the time above which waiting is worth a remedy. Ours."""
 WAITING_SECONDS = 300.0
 """How long it must last. Ours: longer than workers take to start and a page cache to fill."""
@@ -22,7 +22,9 @@ class DataWait:
     def advice(self, times: Mapping[str, float], *, steps: int) -> str | None:
         """The warning, if it is due now. ``times`` are the timings of the last ``steps`` steps."""
         share = times.get("data_wait_share", 0.0)
-        self._lasted = self._lasted + steps * times["seconds_per_step"] if share > SHARE else 0.0
+        self._lasted = (
+            self._lasted + steps * times["seconds_per_step"] if share > WAIT_SHARE else 0.0
+        )
         if self._said or self._lasted < WAITING_SECONDS:
             return None
         self._said = True
@@ -35,7 +37,7 @@ class DataWait:
 
 # --- Slow steps
 
-TIMES = 2.0
+SLOW_FACTOR = 2.0
 """How many times as long as planned a step may take. Ours: more than a plan is expected to err."""
 SLOW_SECONDS = 600.0
 """How long it must last. Ours: longer than compiling and autotuning take."""
@@ -63,7 +65,11 @@ class SlowSteps:
         lines, self._recent = [line for _, line in self._recent], []
         fastest, planned = min(line["seconds_per_step"] for line in lines), self._planned()
         # Waiting for data has a line of its own.
-        if planned is None or fastest < TIMES * planned or times.get("data_wait_share", 0) > SHARE:
+        if (
+            planned is None
+            or fastest < SLOW_FACTOR * planned
+            or times.get("data_wait_share", 0) > WAIT_SHARE
+        ):
             return None
         self._said = True
         return (

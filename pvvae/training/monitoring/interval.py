@@ -131,7 +131,7 @@ class Spikes:
 
 # --- The progress line
 
-_NUMBERS = 6  # losses that fit in a line
+_LOSSES_PER_LINE = 6  # losses that fit in a line
 LABELS = {
     "flow": "flow loss",
     "mse": "MSE",
@@ -144,13 +144,13 @@ LABELS = {
     "discriminator": "discriminator loss",
 }
 """How progress lines name the keys of metrics.jsonl, most important first."""
-SLOW = 1.1
+SLOW_RANK_RATIO = 1.1
 """The ``slowest_ratio`` above which the line names the slowest rank. Ours: less is noise."""
 
 
 def summary(done: int, steps: int, values: Mapping[str, Any], times: Mapping[str, float]) -> str:
     """The progress line: the step, the main losses, any skips and spikes, speed and memory."""
-    losses = [f"{name} {value}" for name, value in first(values, _NUMBERS).items()]
+    losses = [f"{name} {value}" for name, value in main_losses(values, _LOSSES_PER_LINE).items()]
     parts = [f"step {done:,} of {steps:,}", *losses]
     if values.get("skipped"):
         parts.append(f"{values['skipped']} skipped")
@@ -167,14 +167,14 @@ def summary(done: int, steps: int, values: Mapping[str, Any], times: Mapping[str
         "memory_gib": "{:.3g} GiB",
     }
     parts += [unit.format(times[name]) for name, unit in units.items() if name in times]
-    if times.get("slowest_ratio", 0.0) > SLOW:
+    if times.get("slowest_ratio", 0.0) > SLOW_RANK_RATIO:
         parts.append(
             f"rank {times['slowest_rank']} takes {times['slowest_ratio']:.2g} times the median"
         )
     return ", ".join(parts)
 
 
-def first(values: Mapping[str, Any], count: int) -> dict[str, str]:
+def main_losses(values: Mapping[str, Any], count: int) -> dict[str, str]:
     """The ``count`` most important losses by their labels, rounded to three digits."""
     ordered = {name: values[name] for name in LABELS if name in values} | dict(values)
     losses = [(k, v) for k, v in ordered.items() if isinstance(v, float) and k != "lr"]

@@ -118,7 +118,7 @@ class Stall:
 
 # --- The profiler and the monitor
 
-ROWS = 40  # of the table: what takes time is among the first few
+PROFILE_ROWS = 40  # of the table: what takes time is among the first few
 
 
 class Profile:
@@ -146,7 +146,7 @@ class Profile:
         path = self._folder / f"step_{self._start:08d}.json"
         self._profiler.export_chrome_trace(str(path))
         order = "self_device_time_total" if torch.cuda.is_available() else "self_cpu_time_total"
-        table = self._profiler.key_averages().table(sort_by=order, row_limit=ROWS)
+        table = self._profiler.key_averages().table(sort_by=order, row_limit=PROFILE_ROWS)
         path.with_suffix(".txt").write_text(table + "\n")
         self._profiler = None
 

@@ -200,7 +200,7 @@ DEVICES = {
 }
 """The known GPUs, by the value of ``--device``."""
 
-OTHERS = {"ti", "super", "laptop", "d"}
+VARIANT_WORDS = {"ti", "super", "laptop", "d"}
 """Words in a GPU's name that mark a variant with a different peak."""
 
 RESERVED = 0.08
@@ -292,7 +292,7 @@ def peak_flops(peak_tflops: float | None) -> float | None:
     if not torch.cuda.is_available():
         return None
     name = torch.cuda.get_device_name().lower().split()  # such as "NVIDIA H100 80GB HBM3"
-    if OTHERS & set(name):
+    if VARIANT_WORDS & set(name):
         return None
     words = {part for each in name for part in each.split("-")}  # "NVIDIA A100-SXM4-80GB"
     return next((device.bf16_flops for word, device in DEVICES.items() if word in words), None)

@@ -23,7 +23,7 @@ from pvvae.vae.plugins.interface import (
 
 # --- Latent noise (l-DeTok, RAE)
 
-PUBLISHED_SCALE = {"interpolate": 3.0, "add": 0.8}
+NOISE_SCALES = {"interpolate": 3.0, "add": 0.8}
 
 
 @register(RegularizerConfig, "latent_noise")
@@ -45,7 +45,7 @@ class LatentNoise(Regularizer):
     def __init__(self, config: LatentNoiseConfig) -> None:
         super().__init__()
         self.adds = config.mode == "add"
-        self.scale = config.scale or PUBLISHED_SCALE[config.mode]
+        self.scale = config.scale or NOISE_SCALES[config.mode]
 
     def transform(self, inputs: DecoderInput, draws: Draws) -> DecoderInput:
         z = inputs.z

@@ -13,10 +13,10 @@ from torch import Tensor
 
 from arch.layers.attention import kernels
 from arch.layers.attention.kernels import (
-    BIASES,
     FLASH2,
     FLASH3,
     FLASH4,
+    XFORMERS_BIASES,
     EfficientKernel,
     FlashKernel,
 )
@@ -99,7 +99,9 @@ class Textbookxformers(ModuleType):
 
 @pytest.mark.parametrize("name", MASKS)
 def test_xformers_masks_hide_what_is_not_seen(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    pytest.importorskip(BIASES, reason="xformers, whose own masks these are, is not installed")
+    pytest.importorskip(
+        XFORMERS_BIASES, reason="xformers, whose own masks these are, is not installed"
+    )
     monkeypatch.setitem(sys.modules, "xformers.ops", Textbookxformers("xformers.ops"))
     kernels.module_or_none.cache_clear()
     q, k, v = qkv(name)
