@@ -11,14 +11,14 @@ from einops import rearrange
 from torch import Tensor, nn
 
 from arch import ranges
-from arch.layers import token_group as sharing
 from arch.layers.attention import Backend, Interval, IntervalMask, Mask, PrefixMask, attention
 from arch.layers.devices import EPS, Linear, RMSNorm
 from arch.layers.parameters import fused, normal_
 from arch.layers.streaming import Past, Stream
+from arch.layers.token_group import TokenGroup
 from arch.ranges import Channels, Count, Depth, Range
 
-# --- Rotary positions along time, height and width.
+# --- Rotary positions
 
 
 def split_head(head_dim: int) -> tuple[int, int, int]:
@@ -45,7 +45,7 @@ def angles(
 ) -> Tensor:
     """Angle of every pair at every position of a (t, h, w) grid: (t * h * w, head_dim / 2).
 
-    ``start`` is the index in time at which the grid begins, a tensor in graphs that hold for any.
+    ``start`` is the time index at which the grid begins; an exported graph passes a tensor.
 
     Positions are absolute indices: normalising them by the grid would make a network wrong at
     every size but the one it was trained on, and a prefix different from the whole.
@@ -71,7 +71,7 @@ def rotate(x: Tensor, angle: Tensor) -> Tensor:
     return torch.cat([one * cos - two * sin, two * cos + one * sin], dim=-1)
 
 
-# --- Transformer blocks over the tokens of a clip: the trunk of both halves of ``vit``.
+# --- Transformer blocks
 
 
 def pack(batches: Sequence[Tensor]) -> Tensor:
@@ -144,7 +144,7 @@ class TransformerStack(Stream, nn.Module):
         self.rope_base = config.rope_base
         self.causal = config.attention == "block_causal"
         self.window = config.window
-        self.sequence = sharing.TokenGroup()
+        self.sequence = TokenGroup()
         self.blocks = nn.ModuleList(TransformerBlock(config) for _ in range(blocks))
         self.norm = RMSNorm(config.width, eps=EPS) if has_norm else nn.Identity()
 
@@ -260,7 +260,7 @@ class SelfAttention(nn.Module):
         self.heads = config.heads
         self.window = config.window
         self.backend = config.attention_backend
-        self.sequence = sharing.TokenGroup()
+        self.sequence = TokenGroup()
         self.qkv = fused(linear(config.width, 3 * config.width), parts=3)
         self.norm_q = RMSNorm(config.width // config.heads, eps=EPS)
         self.norm_k = RMSNorm(config.width // config.heads, eps=EPS)

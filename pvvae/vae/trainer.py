@@ -53,9 +53,9 @@ from pvvae.vae.regularized import regularized
 from pvvae.vae.step_zero import DataFit, copy_from_teacher
 from pvvae.vae.validation import HeldOut
 
-# --- The discriminator's update within a training step.
+# --- The discriminator
 
-ANCHORS = "lecam.json"
+ANCHORS_FILE = "lecam.json"
 """The checkpoint file that holds LeCAM's moving averages, if LeCAM is on."""
 
 
@@ -78,7 +78,7 @@ class DiscriminatorTrainer:
         Args:
             x: clips (B, C, T, H, W).
             recon: their reconstructions, from the same pass through the VAE as the generator's.
-            weight: of the micro-batch within the step.
+            weight: the micro-batch's weight within the step.
 
         Returns:
             Losses and logits, one scalar each, as means over the clips.
@@ -108,7 +108,7 @@ class DiscriminatorTrainer:
 
     def small_state(self) -> dict[str, Any]:
         """What a checkpoint keeps besides the engine's state, by file name."""
-        return {} if self._anchors is None else {ANCHORS: asdict(self._anchors)}
+        return {} if self._anchors is None else {ANCHORS_FILE: asdict(self._anchors)}
 
     def load(self, folder: Path) -> None:
         """Restore the engine's state and LeCAM's averages from a checkpoint."""
@@ -117,12 +117,12 @@ class DiscriminatorTrainer:
 
     def load_anchors(self, folder: Path) -> None:
         """Restore only LeCAM's averages. A checkpoint of another stage may have none."""
-        path = folder / ANCHORS
+        path = folder / ANCHORS_FILE
         with expected_form(path):
             self._anchors = Anchors(**read_object(path)) if path.exists() else None
 
 
-# --- The training step of the three VAE stages: images, predictive video, decoder fine-tuning.
+# --- The VAE
 
 
 def train(
@@ -209,7 +209,7 @@ class Forward:
 
 
 @dataclass(frozen=True)
-class Look:
+class FirstPass:
     """A micro-batch's results from the first pass, which computes the adaptive GAN weight."""
 
     micro_batch: MicroBatchOutput | None
@@ -222,11 +222,11 @@ class StepSums:
 
     def __init__(self) -> None:
         self.losses: dict[str, Tensor] = {}
-        """Losses weighted by each micro-batch's share of the step, and counts of clips and pixels."""
+        """Losses weighted by each micro-batch's share, and counts of clips and pixels."""
         self.squares: dict[str, Tensor] = {}
         """Squared norm of each weighted loss's gradient at the reconstructions."""
         self.moments: list[Tensor] = []
-        """Moments of the latents, and then the counts of any codes, micro-batch by micro-batch."""
+        """For each micro-batch, the moments of its latents followed by any code counts."""
 
     def add(
         self,
@@ -355,13 +355,14 @@ class VAETrainer:
         # over clips (or pixels), even if their sizes differ.
         over = self.config.objective.mean_over or "clips"
         shares = [self.data.schedule.share(batch.draw, step, over=over) for batch in batches]
-        looks = self._look(batches, shares, step) if self._adapts(step) else [None] * len(batches)
+        adapts = self._adapts(step)
+        firsts = self._first_pass(batches, shares, step) if adapts else [None] * len(batches)
         sums, taken = StepSums(), False
-        for batch, share, look in zip(batches, shares, looks, strict=True):
-            # Each micro-batch's backward pass ends before the next forward pass, so only one graph is in
-            # memory at a time.
-            micro_batch = look.micro_batch if look and look.micro_batch else self._forward(batch)
-            gradients = look.gradients if look else self._pixel_gradients(micro_batch, step)
+        for batch, share, first in zip(batches, shares, firsts, strict=True):
+            # Each micro-batch's backward pass ends before the next forward pass, so only one graph
+            # is in memory at a time.
+            micro_batch = first.micro_batch if first and first.micro_batch else self._forward(batch)
+            gradients = first.gradients if first else self._pixel_gradients(micro_batch, step)
             weight = share * len(self.micro_batches) * self.sp_groups
             loss, losses = self.objective.backward_loss(micro_batch, gradients)
             self.generator.backward(weight * loss)
@@ -379,26 +380,28 @@ class VAETrainer:
         with self.work.forward.measured():
             return self.forward(batch, graph=graph)
 
-    def _look(self, batches: Sequence[ClipBatch], shares: Sequence[float], step: int) -> list[Look]:
-        """Compute every micro-batch's pixel gradients with the adaptive GAN weight, before any backward.
+    def _first_pass(
+        self, batches: Sequence[ClipBatch], shares: Sequence[float], step: int
+    ) -> list[FirstPass]:
+        """Compute all pixel gradients with the adaptive GAN weight, before any backward pass.
 
         The weight is shared by the whole step, so that it does not depend on how the batch is
-        split. It therefore needs the last layer's gradients from all micro-batches on all processes. A
-        single micro-batch keeps its graph. Several graphs would not fit in memory, so with several micro-batches
-        the forward passes are repeated later.
+        split. It therefore needs the last layer's gradients from all micro-batches on all
+        processes. A single micro-batch keeps its graph. Several graphs would not fit in memory, so
+        their forward passes are repeated later.
         """
         alone = len(batches) == 1
-        looks = []
+        firsts = []
         for batch in batches:
             micro_batch = self._forward(batch, graph=alone)
             # Must follow directly: the adaptive weight uses the last layer's most recent input.
             gradients = self._pixel_gradients(micro_batch, step)
-            looks.append(Look(micro_batch if alone else None, gradients))
-        parts = zip(shares, looks, strict=True)
+            firsts.append(FirstPass(micro_batch if alone else None, gradients))
+        parts = zip(shares, firsts, strict=True)
         heads = [s * k.gradients.at_head for s, k in parts if k.gradients.at_head is not None]
         mine = torch.stack(heads).sum(0) / self.config.sequence_parallel
         scale = self.objective.scale(distributed.sum_(mine))
-        return [Look(look.micro_batch, look.gradients.scaled(scale)) for look in looks]
+        return [FirstPass(first.micro_batch, first.gradients.scaled(scale)) for first in firsts]
 
     def _pixel_gradients(self, micro_batch: MicroBatchOutput, step: int) -> PixelGradients:
         """The pixel losses of a micro-batch, and their gradients at the reconstruction."""
@@ -410,10 +413,8 @@ class VAETrainer:
     def _conclude(self, sums: StepSums) -> dict[str, Tensor]:
         """After an update, record statistics, update LeCAM's averages and return the losses."""
         sp_size = self.config.sequence_parallel
-        losses, self._squares = (
-            once(sums.losses, sp_size=sp_size),
-            once(sums.squares, sp_size=sp_size),
-        )
+        losses = once(sums.losses, sp_size=sp_size)
+        self._squares = once(sums.squares, sp_size=sp_size)
         self._moments = torch.stack(sums.moments).sum(0) / sp_size + (
             0.0 if self._moments is None else self._moments
         )

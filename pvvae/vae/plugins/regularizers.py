@@ -21,9 +21,9 @@ from pvvae.vae.plugins.interface import (
     RegularizerConfig,
 )
 
-# --- Noise on the latents, which the decoder learns to remove (l-DeTok, RAE).
+# --- Latent noise (l-DeTok, RAE)
 
-PUBLISHED_SCALE = {"interpolate": 3.0, "add": 0.8}
+NOISE_SCALES = {"interpolate": 3.0, "add": 0.8}
 
 
 @register(RegularizerConfig, "latent_noise")
@@ -45,7 +45,7 @@ class LatentNoise(Regularizer):
     def __init__(self, config: LatentNoiseConfig) -> None:
         super().__init__()
         self.adds = config.mode == "add"
-        self.scale = config.scale or PUBLISHED_SCALE[config.mode]
+        self.scale = config.scale or NOISE_SCALES[config.mode]
 
     def transform(self, inputs: DecoderInput, draws: Draws) -> DecoderInput:
         z = inputs.z
@@ -54,7 +54,7 @@ class LatentNoise(Regularizer):
         return inputs._replace(z=z + level * (noise if self.adds else noise - z))
 
 
-# --- Local correlation regularization (SSVAE): neighbouring latents should be alike.
+# --- Local correlation (SSVAE)
 
 EPSILON = 1e-6
 
@@ -113,7 +113,7 @@ class LocalCorrelation(Regularizer):
         return torch.stack([sums[:, 0], sums[:, 1:].sum(1)], dim=1)
 
 
-# --- Equivariance (EQ-VAE): scaled and rotated latents decode to the scaled and rotated clip.
+# --- Scale equivariance (EQ-VAE)
 
 
 @register(RegularizerConfig, "scale_equivariance")
