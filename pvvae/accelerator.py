@@ -1,4 +1,9 @@
-"""Choosing DeepSpeed's accelerator before it is imported, and recognizing a driver that is too old."""
+"""Preparing a process for torch: its accelerator, threads and malloc, and old NVIDIA drivers.
+
+The accelerator must be chosen before DeepSpeed is imported. That import makes torch count GPUs
+through NVML, which works with any driver. So ``torch.cuda.is_available()`` proves nothing, and a
+driver that is too old fails only at the first real use of a GPU.
+"""
 
 import ctypes
 import importlib.metadata
@@ -14,9 +19,7 @@ from pathlib import Path
 
 from pvvae.errors import ConfigError
 
-# --- Recognizing an NVIDIA driver that is too old for the installed torch, and saying what to do.
-# Importing DeepSpeed makes torch count GPUs through NVML, which works with any driver. So
-# ``torch.cuda.is_available()`` proves nothing, and the first real use of a GPU raises an error.
+# --- Old drivers
 
 OLDEST_DRIVER = {11: 450, 12: 525, 13: 580}
 """The oldest driver that runs programs of each major CUDA version (NVIDIA's release notes)."""
@@ -126,12 +129,12 @@ def pip_command(*words: str) -> str:
     return shlex.join([sys.executable, "-m", "pip", "install", *words])
 
 
-# --- Choosing DeepSpeed's accelerator before DeepSpeed is imported.
+# --- Devices, threads and memory
 
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3
 """glibc's names (malloc.h) for mallopt."""
 NEVER = 2**31 - 1
-"""Bytes, as mallopt takes an int: no tensor on a CPU of ours is larger."""
+"""The largest threshold in bytes that mallopt takes. None of our CPU tensors is larger."""
 OLD_LIMIT = 2**25
 """The largest mmap threshold that glibc before 2.35 accepts."""
 
@@ -143,7 +146,7 @@ GIVEN = "PYTHON_PVVAE_VISIBLE_DEVICES"
 processes that it starts, whatever it was; on other machines they get no variables but those whose
 names begin with PYTHON and a few other words."""
 CHOSEN = "DS_ACCELERATOR"
-"""DeepSpeed's: what it computes on. A choice for this machine, which others must not inherit."""
+"""DeepSpeed's variable for the device type. Other machines must not inherit its value."""
 NUMBERS = re.compile(r"\d[\d,]*")
 DRIVER = "libcuda.so.1"
 """The library of an NVIDIA driver that torch loads. Containers may have it without nvidia-smi."""
@@ -176,10 +179,10 @@ def kernel_line(error: Exception) -> str | None:
 
 
 def given_devices(*, others: bool = False) -> dict[str, str]:
-    """For a launcher's environment, so that its processes see the GPUs that this one sees.
+    """Variables for a launcher, so that its processes see the GPUs that this one sees.
 
-    On ``others``, machines that are not this one, GPUs of the same numbers: UUIDs are of one
-    machine alone, and where one starts a run there may be none.
+    With ``others``, the processes run on other machines. Only GPU numbers are passed on then: UUIDs
+    belong to one machine, and the launching machine may have no GPU.
     """
     given = os.environ.get(VISIBLE)
     if given is None or (others and not NUMBERS.fullmatch(given)):
@@ -213,11 +216,10 @@ def limit_spinning() -> None:
 
 
 def keep_freed_memory() -> None:
-    """Let a process keep what its tensors free, where the C library is glibc; for the CPU alone.
+    """Make glibc keep the memory that CPU tensors free.
 
-    Left to itself it gives large pieces back to the system, which clears them again, page by page,
-    at the next step: some hundredths of the time of tiny steps (docs/performance.md). On a GPU
-    torch's own allocator does the same.
+    By default it returns large blocks to the system, which zeroes them again at the next step. That
+    costs a few percent of a tiny step (docs/performance.md). On a GPU, torch keeps memory itself.
     """
     try:
         mallopt = ctypes.CDLL(None).mallopt

@@ -1,4 +1,4 @@
-"""Files at addresses: asked for again where a server stalls, cuts its answer or errs.
+"""Reading files from URLs, with retries if a server stalls, fails or truncates its answer.
 
 ``http(s)://`` needs nothing else; for ``s3://`` and others fsspec wants a package of its own
 (s3fs), and says which.
@@ -11,18 +11,17 @@ from pathlib import Path
 from pvvae.errors import ConfigError
 
 SECONDS = 30.0
-"""Silence of a server after which it is asked again. Ours: object stores answer within one."""
+"""The timeout after which a request is retried. Ours: object stores answer within a second."""
 PAUSES = (1.0, 5.0, 15.0)
-"""Seconds before each further try, also of a disk. Ours: a clip that stays away holds up a reader,
-not the run."""
+"""Seconds before each retry, also for disks. Ours: a late clip delays a worker, not the run."""
 CLIENT = {"User-Agent": "pvvae"}
-"""Who asks: Cloudflare refuses what calls itself Python-urllib."""
+"""Request headers. Cloudflare refuses the default user agent, Python-urllib."""
 GONE = (401, 403, 404, 410)
-"""Statuses of HTTP that do not pass by themselves."""
+"""HTTP statuses that are permanent, and so are not retried."""
 
 
 def is_remote(folder: Path | str) -> bool:
-    """Whether a folder is an address."""
+    """Whether a folder is given as a URL."""
     return isinstance(folder, str) and "://" in folder
 
 
@@ -32,7 +31,7 @@ def read_address(url: str, part: tuple[int, int] | None = None) -> bytes:
     Raises:
         ConfigError: if the address does not give it.
     """
-    # Here, as below: every command imports this file, and few read an address.
+    # Imported late, because every command imports this file, and few read a URL.
     from http.client import HTTPException
     from urllib.error import HTTPError
 
@@ -83,7 +82,7 @@ def _get(url: str, part: tuple[int, int] | None) -> bytes:
     except OSError:
         raise
     except Exception as error:
-        # Clients of S3 and Google have kinds of their own where the connection is lost, or nothing
-        # says who asks, which does not pass by itself.
+        # The S3 and Google clients raise their own types for a lost connection, which is retried,
+        # and for missing credentials, which are not.
         kind = type(error).__name__
         raise (PermissionError if "Credentials" in kind else OSError)(f"{kind}: {error}") from error

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 LONGEST = 2000
-"""Characters of a line about a mistake. Ours: the longest that names all keys has 900."""
+"""The most characters of an error message. Ours: the longest, which lists all keys, has 900."""
 NO_MEMORY = (
     "out of memory",
     "can't allocate memory",
@@ -32,7 +32,7 @@ class ConfigError(ValueError):
 
 @contextmanager
 def said_of(where: str) -> Iterator[None]:
-    """Let a ValueError be a line that begins with ``where``: ``arch`` knows no keys, and no users.
+    """Turn a ValueError into a ConfigError that names ``where``, since ``arch`` knows no keys.
 
     Raises:
         ConfigError: for any ValueError inside; one that is a ConfigError passes as it is.
@@ -46,13 +46,13 @@ def said_of(where: str) -> Iterator[None]:
 
 
 def system_line(error: OSError) -> str:
-    """What the operating system refuses, after the file that it is about."""
+    """An OSError as one line that begins with its file name."""
     where = f"{error.filename}: " if error.filename else ""
     return one_line(f"{where}{error.strerror or error}")
 
 
 def memory_line(error: Exception) -> str | None:
-    """A line about memory that was not there, of the machine or of a GPU; None for other errors."""
+    """One line with a remedy for running out of host or GPU memory; None for other errors."""
     said = str(error).strip()
     is_certain = isinstance(error, MemoryError) or any(words in said for words in NO_MEMORY)
     if not is_certain and not any(words in said for words in NO_WORKSPACE):
@@ -66,9 +66,9 @@ def memory_line(error: Exception) -> str | None:
 
 
 def shown(value: object, most: int = 80) -> str:
-    """A value as a message has it: texts bare, anything else as Python writes it, ``most`` long.
+    """A value for a message, in up to ``most`` characters: a string as it is, or else its repr.
 
-    What stands for more than a memory holds is cut while it is written.
+    Nested values are abbreviated while they are formatted, so a huge one cannot exhaust memory.
     """
     return one_line(value if isinstance(value, str) else _short().repr(value), most)
 

@@ -1,6 +1,6 @@
 """Atomic writes: after a kill or on a full disk, the old file or the new one is there, whole.
 
-And what a folder holds on a disk that other machines write to.
+It also lists folders on disks that other machines write to.
 """
 
 import errno
@@ -35,7 +35,7 @@ REFUSALS = (
     errno.EIO,
     errno.ESTALE,
 )
-"""What an operating system says when it does not let one write, or no longer can."""
+"""Error numbers that mean that writing is not allowed, or no longer possible."""
 
 
 def write_atomic(path: Path, write: Callable[[Path], object], *, shared: bool = False) -> None:
@@ -120,7 +120,7 @@ def apply_umask(path: Path) -> None:
         return
     if stat.S_IMODE(path.stat().st_mode) & 0o077:
         return
-    # Asking for the umask means to set it, for all threads; a new file tells without.
+    # Reading the umask would set it for all threads, so look at the mode of a new file instead.
     new = path.with_name(f".{uuid.uuid4().hex}.partial")
     new.touch()
     try:
@@ -198,9 +198,9 @@ def write_array(path: Path, array: "np.ndarray", *, shared: bool = False) -> Non
 
 @dataclass(frozen=True)
 class _Written:
-    """A file as numpy writes to one that is none of the system's, so that a full disk is named.
+    """A wrapper that makes numpy call ``write``, so that a full disk raises its error number.
 
-    To the system's own it writes by itself, and says of a full disk how many bytes are missing.
+    numpy writes to a real file directly, and then reports only how many bytes are missing.
     """
 
     write: Callable[[bytes], int]

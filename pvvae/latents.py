@@ -10,8 +10,13 @@ from torch import Tensor
 from torch.utils.data import Dataset
 
 from arch.interface import PeerConfig, Posterior
-from pvvae.data.latents import captions as captions_module
-from pvvae.data.latents.captions import say_mirrored_classes
+from pvvae.data.latents.captions import (
+    CAPTIONS_FILE,
+    LatentCaptions,
+    clips_of,
+    latent_captions,
+    say_mirrored_classes,
+)
 from pvvae.data.latents.metadata import STATISTICS, encoder_digest, vae_of_latents
 from pvvae.data.latents.shards import LatentDataset
 from pvvae.errors import ConfigError, quoted
@@ -183,14 +188,14 @@ class StoredLatents(Dataset[LatentItem]):
         return replace(source, weights=str(path_in_run(self._run, source.weights or "")))
 
 
-def _captions_of(latents: LatentDataset) -> captions_module.LatentCaptions | None:
-    if (latents.folder / captions_module.CAPTIONS_FILE).is_file():
-        return captions_module.latent_captions(latents)
-    index = captions_module.clips_of(latents.folder)
+def _captions_of(latents: LatentDataset) -> LatentCaptions | None:
+    if (latents.folder / CAPTIONS_FILE).is_file():
+        return latent_captions(latents)
+    index = clips_of(latents.folder)
     if index is None or not index.captions_digest:
         return None
     try:
-        return captions_module.latent_captions(latents)
+        return latent_captions(latents)
     except ConfigError as error:  # the first releases did not record which clip a latent is
         say(f"{latents.folder}: all captions are empty: {error}")
         return None

@@ -212,7 +212,7 @@ def _frame(rows: Iterable[Row]) -> "DataFrame":
 
 
 def _column(values: Sequence[Any]) -> list[Any]:
-    """Values of one type: numbers, truths or texts as they are, all else and mixtures as JSON."""
+    """Make a column of one type. Numbers, booleans and strings stay; the rest becomes JSON."""
     known = [value for value in values if value is not None]
     if all(isinstance(value, bool) for value in known):
         return list(values)

@@ -23,7 +23,7 @@ from pvvae.config.reading import list_of_texts, read_config_file
 from pvvae.errors import ConfigError, one_line, quoted, shown
 from pvvae.packages import HOME
 
-# --- Where the shipped configs are, in a wheel and in a checkout.
+# --- Shipped configs
 
 PACKAGED = HOME.resolve() / "launchers" / "configs"
 """Where setup.py puts them: a top-level ``configs`` in site-packages is another project's."""
@@ -42,13 +42,13 @@ def shipped_name(path: Path) -> str | None:
     return whole.relative_to(ROOT.parent).as_posix() if whole.is_relative_to(ROOT) else None
 
 
-# --- YAML to frozen dataclasses and back.
+# --- Reading, decoding and encoding
 
 ConfigT = TypeVar("ConfigT")
 
 
 MOST_FILES = 100
-"""Files that one config extends, all taken together. Ours: shipped ones extend three."""
+"""The most files that one config may extend, directly or not. Ours: shipped ones extend three."""
 
 
 class _OutOfRangeError(ConfigError):
@@ -66,7 +66,7 @@ def read_yaml(path: Path) -> dict[str, Any]:
 
 
 def _read(path: Path, *, below: tuple[Path, ...], count: Iterator[int]) -> dict[str, Any]:
-    """One file, extended by those of ``below``, of which ``count`` counts all."""
+    """Read one file. ``below`` are the files that extend it; ``count`` counts all files read."""
     data = read_config_file(path)
     whole = path.resolve()
     if whole in below:
@@ -199,7 +199,7 @@ def _optional(target: Any, data: Any, where: str) -> Any:
             return _value(option, data, where)
         except ConfigError as error:
             failures.append(error)
-    # Of the right kind but too large says more than of the wrong kind.
+    # A range error is more helpful than a type error of another member of the union.
     raise next((error for error in failures if isinstance(error, _OutOfRangeError)), failures[-1])
 
 
@@ -266,7 +266,7 @@ def _dataclass(target: Any, data: Any, where: str) -> Any:
 
 
 def _called(target: type[Any]) -> str:
-    """A config class by name; every stage's is called Config."""
+    """The name of a config class in messages. Every stage's class is called Config."""
     name = target.__name__
     return f"stage {registry.file_name(target)}" if name == "Config" else name
 
@@ -291,7 +291,7 @@ def _article(target: Any) -> str:
     return words.get(target, f"a {getattr(target, '__name__', target)}")
 
 
-# --- Comparing configs across releases: a key that a stored config lacks has its default.
+# --- Comparing configs across releases
 
 
 def defaults_of(config: Any) -> dict[str, Any]:
@@ -306,7 +306,10 @@ def defaults_of(config: Any) -> dict[str, Any]:
 
 
 def with_defaults(stored: Any, config: Any) -> Any:
-    """``stored`` plus the defaults of the keys that only ``config`` has, at any depth."""
+    """``stored`` plus the defaults of the keys that only ``config`` has, at any depth.
+
+    A config that an earlier release stored lacks the keys that were added since.
+    """
     if isinstance(stored, list) and isinstance(config, tuple) and len(stored) == len(config):
         return [with_defaults(*pair) for pair in zip(stored, config, strict=True)]
     if isinstance(stored, Mapping) and isinstance(config, Mapping):

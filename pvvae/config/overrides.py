@@ -9,7 +9,7 @@ from pvvae.config.reading import parse_yaml
 from pvvae.errors import ConfigError, quoted
 
 DEEPEST_KEY = 20
-"""Parts of a ``key.path``. Ours: the deepest has five."""
+"""The most parts that a ``key.path`` may have. Ours: the deepest has five."""
 OPTIMIZERS = ("optimizer", "discriminator_optimizer")
 """Sections that keep their keys under another ``name``, since all optimizers share them."""
 
@@ -39,7 +39,7 @@ def apply_overrides(data: Mapping[str, Any], overrides: Sequence[str]) -> dict[s
 
 
 def read_overrides(words: Sequence[str]) -> dict[str, Any]:
-    """Values by ``key.path``, read from ``key.path=value`` words; of two for one key the last.
+    """Parse ``key.path=value`` words into values by path. The last word for a key wins.
 
     Raises:
         ConfigError: for a word without ``=``, or a value that is not YAML.

@@ -1,6 +1,7 @@
-"""Reading text, YAML and JSON files of any content: an object, or one line about what is wrong.
+"""Reading text, YAML and JSON files, with a one-line error for any that is malformed.
 
-Sizes are bounded before anything is built.
+Sizes are checked before anything is built: a few hundred bytes of YAML aliases can expand to more
+than fits in memory, and a few thousand brackets exceed Python's recursion limit.
 """
 
 import hashlib
@@ -20,24 +21,22 @@ from yaml.composer import Composer
 
 from pvvae.errors import ConfigError, quoted, shown
 
-# --- A loader of YAML that makes nothing but what a config is made of.
-# Sizes are bounded before anything is built: a few hundred bytes of aliases can stand for more than
-# a memory holds, and a few thousand brackets for more calls than Python nests.
+# --- A restricted YAML loader
 
 MOST_NODES = 50_000
 """Values in a YAML file, each as often as aliases repeat it. Ours: a hundred times those of
 the largest file that is shipped."""
 DEEPEST = 40
-"""Levels of nesting. Ours: six are used, and Python's limit on calls allows some hundred."""
+"""The most levels of nesting. Ours: six are used, and Python can recurse some hundred deep."""
 WHOLE = 2**63
-"""Whole numbers are smaller, as in every format that they go to from here."""
+"""Integers must fit in 64 bits, as in every format in which they are later stored."""
 
 Events: Any = yaml.CSafeLoader if yaml.__with_libyaml__ else yaml.SafeLoader
-"""Reads the text: libyaml, eight times as fast as Python on the shipped configs, where it is."""
+"""The parser: libyaml if it is installed, which reads the shipped configs eight times as fast."""
 
 
 class _Bounded(Composer):
-    """Composes nodes within bounds, from the events of another class."""
+    """A composer that limits the depth and the number of nodes."""
 
     check_event: Any
     peek_event: Any
@@ -51,7 +50,7 @@ class _Bounded(Composer):
         """Values below each node that is composed, aliases counted as what they stand for."""
 
     def compose_node(self, parent: Any, index: Any) -> Any:
-        """One value, and what it stands for counted."""
+        """Compose one node, and count the values that it expands to."""
         alias = self.check_event(yaml.AliasEvent)
         mark = self.peek_event().start_mark
         self._depth += 1
@@ -82,7 +81,7 @@ class PlainLoader(_Bounded, Events):  # type: ignore[misc]
 
 
 def _check_once(mapping: yaml.MappingNode) -> None:
-    """Refuse a key that stands twice or is wrongly indented, of which PyYAML says nothing."""
+    """Refuse a duplicate or wrongly indented key, which PyYAML accepts silently."""
     seen: set[str] = set()
     for key in (key for key, _ in mapping.value if isinstance(key, yaml.ScalarNode)):
         if not key.style and key.value.startswith("\xa0"):  # it would be a key of the level above
@@ -128,7 +127,7 @@ def _refuse(loader: PlainLoader, node: Any) -> None:
 
 
 CORE = ("null", "str", "seq", "map")
-"""Types that PyYAML constructs; for numbers and truths it lets errors of Python through."""
+"""Types that are left to PyYAML. For bad numbers and booleans it would raise Python's errors."""
 CONSTRUCTORS: dict[Any, Any] = {
     f"tag:yaml.org,2002:{name}": yaml.SafeLoader.yaml_constructors[f"tag:yaml.org,2002:{name}"]
     for name in CORE
@@ -138,7 +137,7 @@ CONSTRUCTORS: dict[Any, Any] = {
     "tag:yaml.org,2002:bool": _construct_bool,
     None: _refuse,
 }
-"""By tag; None is PyYAML's word for any other."""
+"""The constructor of each tag. PyYAML uses the entry None for unknown tags."""
 PlainLoader.yaml_constructors = CONSTRUCTORS
 PlainLoader.yaml_implicit_resolvers = {
     first: [(tag, form) for tag, form in resolvers if not tag.endswith(":timestamp")]
@@ -146,7 +145,7 @@ PlainLoader.yaml_implicit_resolvers = {
 }
 
 
-# --- Reading text, YAML and JSON files of any content: an object, or one line about what is wrong.
+# --- Reading files
 
 MOST_YAML = 2**18
 """Bytes of a YAML file. Ours: a hundred times the largest that is shipped, read in a second."""
@@ -166,19 +165,19 @@ MISTAKES = (
     TypeError,
     ValueError,
 )
-"""What Python raises where plain data has another shape than who takes it apart expects."""
+"""The exceptions that code raises when parsed data does not have the structure it expects."""
 
 
 @contextmanager
 def expected_form(path: Path | str, *others: type[Exception]) -> Iterator[None]:
-    """Say of a file that it is damaged, where taking it apart fails in any way.
+    """Report a file as damaged if the block that parses it fails.
 
     Args:
         path: the file, or where else the data come from.
-        others: what libraries raise that read such a file.
+        others: further exception types, such as those of the library that reads the file.
 
     Raises:
-        ConfigError: for whatever a file of another form raises inside; those from inside pass.
+        ConfigError: in place of these exceptions. A ConfigError from the block passes unchanged.
     """
     try:
         yield
@@ -256,7 +255,7 @@ def read_yaml_text(path: Path) -> Any:
 
 
 def read_config_file(path: Path) -> dict[str, Any]:
-    """A YAML file that holds a mapping of words.
+    """A YAML file that holds a mapping with string keys.
 
     Raises:
         ConfigError: if there is no such file, or as :func:`read_yaml_text`, or for anything else.

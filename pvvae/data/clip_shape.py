@@ -16,7 +16,7 @@ def latent_grid(
     Args:
         backbone: may be on the meta device.
         clip: its frames, height and width.
-        where: what the line about a mistake begins with; without it that is the key of a stage.
+        where: the prefix of error messages; by default, the config key that is at fault.
 
     Raises:
         ConfigError: for clips that the backbone does not take, with the nearest that it does.
@@ -81,9 +81,9 @@ class ClipShape(FrameSize):
         fps: float | None = None,
         partly: bool = False,
     ) -> HeldOutClips:
-        """Clips of this shape to look at, always the same pixels: all of a folder of shards, or
-        ``limit`` of them; every ``stride``-th frame, or ``fps`` a second;
-        ``partly`` as for :func:`pvvae.data.held_out.held_out_clips`.
+        """Deterministic clips of this shape from a folder of shards.
+
+        The arguments are those of :func:`pvvae.data.held_out.held_out_clips`.
 
         Raises:
             ConfigError: if there are no shards, or their samples are too short or too small.

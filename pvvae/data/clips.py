@@ -1,4 +1,4 @@
-"""Clips for training: the batch of any micro-batch of any step, from shards to pixels in [-1, 1]."""
+"""Training clips: their config, and each step's batches as pixels in [-1, 1] on the device."""
 
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
@@ -39,16 +39,16 @@ from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 from pvvae.run.quarantine import Quarantine, Unusable
 
-# --- Batches on their way to the device: one ahead, as bytes, which become floats there.
+# --- Copying batches to the device
 
 T = TypeVar("T")
 
 
 class SentClips:
-    """Clips that are copied to a device; if it is a GPU, out of pinned memory while it computes."""
+    """Clips that are copied to the device as uint8. On a GPU, the copy overlaps computation."""
 
     def __init__(self, clips: Frames, device: torch.device) -> None:
-        """Send (B, T, H, W, 3), uint8, whose memory may be written to again at once."""
+        """Start copying ``clips`` (B, T, H, W, 3). The caller may reuse their memory at once."""
         stored, self._arrival = torch.from_numpy(clips), None
         if device.type != "cuda":
             self._bytes = stored.clone()
@@ -59,7 +59,7 @@ class SentClips:
             self._arrival = copying.record_event()
 
     def arrived(self) -> Tensor:
-        """The clips on the device: what is computed from now on waits for them."""
+        """The clips on the device. Later work on the current stream waits for their copy."""
         if self._arrival is not None:
             computing = torch.cuda.current_stream(self._bytes.device)
             computing.wait_event(self._arrival)  # not for the stream: the next are on it already
@@ -73,14 +73,14 @@ class SentClips:
 
 @lru_cache
 def _copying(device: torch.device) -> torch.cuda.Stream:
-    """One for all copies: each stream keeps memory of its own."""
+    """The CUDA stream for all copies. There is only one, since each stream caches memory."""
     return torch.cuda.Stream(device)  # type: ignore[no-untyped-call]
 
 
 def one_ahead(items: Iterable[T]) -> Iterator[T]:
-    """Hand over each of ``items`` when the next has been taken.
+    """Yield each item only after the next one has been fetched.
 
-    What goes wrong with an item is raised in its turn, after those before it.
+    An error in fetching an item is raised after all earlier items have been yielded.
     """
     waiting: deque[T] = deque()
     try:
@@ -94,7 +94,7 @@ def one_ahead(items: Iterable[T]) -> Iterator[T]:
     yield from waiting
 
 
-# --- Clips for training: the batch of any micro-batch of any step, from shards to pixels in [-1, 1].
+# --- Training clips
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -180,7 +180,7 @@ class ClipBatch:
     x: Tensor
     """(B, 3, T, H, W) float32 in [-1, 1], on the device of this process."""
     positions: Tensor
-    """(B,) int64: places among all clips of the run; each seeds what is drawn for its clip."""
+    """(B,) int64 positions among all clips of the run. Each seeds its clip's random draws."""
     labels: Tensor | None
     """(B,) int64, if the samples have classes."""
     keys: tuple[str, ...]
@@ -257,7 +257,7 @@ class TrainingClips:
         }
         gone = sum(index.clips_in(index.cut) for index in self.samples.indexes)
         self.quarantine = Quarantine(len(self.samples), gone=gone)
-        """Clips that others stand in for."""
+        """The unusable clips, which others have replaced."""
         self._reader = ClipReader(
             self._fitting,
             seed=seed,
@@ -285,13 +285,13 @@ class TrainingClips:
             raise ConfigError(f"{error}, or leave out data.buckets[{i}]") from None
 
     def _mixture(self, folders: Sequence[MoreData], bucket: Bucket, seed: int) -> Mixture:
-        """What the buckets of one kind take from."""
+        """The mixture of data sets for buckets of this one's kind, image or video."""
         chosen = serving(folders, bucket)
         numbers = [self.samples.numbers(folder) for folder in chosen]
         return Mixture(numbers, [folders[folder].weight for folder in chosen], seed=seed)
 
     def _choose(self, draw: MicroBatchDraw) -> NDArray[np.int64]:
-        """What stands at each place of a micro-batch: whose turn it is, or another if that cannot fit."""
+        """The scheduled samples, with substitutes for those that do not fit the bucket."""
         if not self._mixtures:
             ids = self.schedule.sample_ids(draw.positions)
         else:
@@ -311,7 +311,7 @@ class TrainingClips:
     def preview(self, count: int) -> Iterator[Tensor]:
         """Batches (B, 3, T, H, W) on the CPU, of ``count`` clips in all, drawn as training draws.
 
-        They do not depend on the run's micro-batches or steps, and leave no trace in the quarantine.
+        They do not depend on the run's batching or length, and add nothing to the quarantine.
         """
         other = copy(self)
         other.schedule = Schedule(
@@ -337,14 +337,13 @@ class TrainingClips:
         rollbacks: int = 0,
         sp_groups: int = 1,
     ) -> Iterator[list[ClipBatch]]:
-        """For each step from ``start_step`` to the last: the batches of ``micro_batches``, in their order.
+        """Yield the batches numbered ``micro_batches`` for each step from ``start_step`` on.
 
-        After ``rollbacks`` the run has other data. ``micro_batches`` may be numbers of the batches that
-        ``sp_groups`` are dealt (see ``Schedule.draw``). A sample that is damaged, or too short or too
-        small for its bucket, is left out: another takes its place, and it is in :attr:`quarantine`.
-        With ``config.workers`` they are read ahead, and the next batch is on its way to the device
-        while a step computes. Closing the iterator ends the workers, and so does the death of this
-        process; that of a worker, or one that hangs, changes nothing.
+        ``rollbacks`` and ``sp_groups`` are as in ``Schedule.draw``. A sample that is damaged, or
+        too short or too small for its bucket, is replaced and added to :attr:`quarantine`. With
+        ``config.workers``, batches are prefetched. The next batch is copied to the device while a
+        step computes. The workers exit when the iterator is closed or this process dies. A worker
+        that dies or hangs is replaced.
 
         Raises:
             ConfigError: if a sample cannot be used, nor any that would take its place.
@@ -360,13 +359,13 @@ class TrainingClips:
         stored = batches.read_ahead(start_step * len(micro_batches), workers=self.config.workers)
         device = distributed.device()
         with closing(stored):
-            # Each is sent at once: its memory is written to again.
+            # Each batch is copied at once, because the workers reuse its buffer.
             sent = one_ahead((batch, SentClips(batch.clips, device)) for batch in stored)
             for _ in range(start_step, self.schedule.steps):
                 yield [self._batch(*batch) for batch in islice(sent, len(micro_batches))]
 
     def _batch(self, stored: StoredBatch, clips: SentClips) -> ClipBatch:
-        """What a step takes; only now do clips that could not be used count."""
+        """Build a step's batch. Unusable clips are recorded now, and not when prefetched."""
         ids = [found.sample for found in stored.found]
         found_at = [self.samples.at(i) for i in ids]
         samples = [index.sample(number) for index, number in found_at]

@@ -1,7 +1,7 @@
 """Names of files that are not the user's data, and names that cannot be printed."""
 
 MAC_FOLDER = "__MACOSX"
-"""Where archives made on a Mac keep what belongs to other files' names."""
+"""The folder in which archives that were made on a Mac keep the metadata of their files."""
 
 
 def is_hidden(name: str) -> bool:

@@ -52,7 +52,7 @@ class FixedClips(ABC):
 
     @abstractmethod
     def with_facts(self, i: int, frames: Frames) -> HeldOutClip:
-        """Clip ``i``, whose pixels have been read."""
+        """Clip ``i`` with its metadata, given its decoded ``frames``."""
 
     @abstractmethod
     def name(self, i: int) -> str:
@@ -192,16 +192,16 @@ def held_out_clips(
     """All clips of a folder in their order, or ``limit`` of them, spread evenly over the videos.
 
     Args:
-        folder: of shards.
-        frames: of a clip.
-        height: of a clip.
-        width: of a clip.
-        limit: most clips.
+        folder: the folder of shards.
+        frames: frames per clip.
+        height: frame height in pixels.
+        width: frame width in pixels.
+        limit: the largest number of clips.
         stride: keep every stride-th frame.
-        fps: keep those shown nearest to this rate instead, by their times; samples that are known
-            to be too short for it, or slower, are left out.
-        partly: whether those that do not fit are left out, and shards may be gone or cut, since who
-            asks can do without some.
+        fps: resample to this frame rate instead, by timestamps. Samples that are known to be too
+            short for it, or to have a lower rate, are left out.
+        partly: whether the caller can do without some clips. Samples that do not fit are then left
+            out, and shards may be missing or truncated.
         seed: draws which clip of a video is among the ``limit``; None takes its first.
         windows: whether a long sample gives all its consecutive clips. With ``all``, the clips
             among the ``limit`` are always drawn.
@@ -239,8 +239,8 @@ def say_left_out(problems: Sequence[str], *, of: int) -> None:
     """Name clips that could not be read and are no part of what is measured.
 
     Args:
-        problems: why, one of each clip.
-        of: clips that there were.
+        problems: the reason for each unreadable clip.
+        of: the total number of clips.
 
     Raises:
         ConfigError: if more than half are lost.

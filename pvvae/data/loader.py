@@ -1,4 +1,8 @@
-"""Reading the clips of each batch, in worker processes or in the training process."""
+"""Reading the clips of each batch, in worker processes or in the training process.
+
+A worker that dies or hangs is replaced. torch's DataLoader would instead end the training process
+at an arbitrary point, or wait forever, and it needs shared memory that containers lack.
+"""
 
 import mmap
 import os
@@ -32,37 +36,35 @@ from pvvae.run.group_hang import HUNG
 from pvvae.run.processes import end_with_parent
 from pvvae.run.progress import say_here
 
-# --- The pool of loader processes: one that dies or hangs is replaced, and never stops a run.
-# torch's DataLoader ends the training process when a worker dies, wherever it is just then, waits
-# without end for one that hangs, and needs shared memory that containers lack.
+# --- Worker processes
 
 T = TypeVar("T")
 Note = Callable[[int], None]
-"""Told which sample is read next, so that others know whose fault an end is."""
+"""A callback that is given each sample before it is read, to trace a crash or hang to it."""
 
 CHANCES = 2
-"""Times that the same sample may end or hold up its reader before it counts as unusable. Ours: a
-process can be killed, and a disk can hang, by chance; twice with one sample is the sample."""
+"""How often a sample may crash or stall its worker before it counts as unusable. Ours: one failure
+may be a killed process or a hanging disk, but two point to the sample."""
 MESSAGE = 2**16  # bytes of an answer; ours: a few lines of text at most are in one
 
 
 @dataclass(frozen=True, kw_only=True)
 class Patience:
-    """Seconds that one sample may take."""
+    """The timeouts for reading one sample."""
 
     named: float = 20.0
-    """Until it is named on the terminal. Ours: no clip takes as long, and a human still reads it as
-    soon as a run stands still."""
+    """Seconds until a warning names the sample. Ours: no clip takes as long, and the user soon
+    learns why a run has stalled."""
     ended: float = 120.0
-    """Until its reader is given up. Ours: network disks recover from the loss of a server within a
-    minute or two."""
+    """Seconds until its reader is killed. Ours: network disks recover from the loss of a server
+    within a minute or two."""
 
 
 class Readers(Generic[T]):
-    """Numbered tasks, done in any order by forked processes, handed over in the order asked for.
+    """A pool of forked workers that do numbered tasks in any order.
 
-    ``read`` is a pure function that may write to memory shared before: a task whose process ended
-    is given to another, from its beginning.
+    If a worker dies, another one repeats its task. So ``read`` must have no side effects, except
+    for writing to memory that was shared before the fork.
     """
 
     def __init__(
@@ -78,11 +80,11 @@ class Readers(Generic[T]):
 
         Args:
             read: does a task, and notes each sample before it reads it.
-            count: of processes.
-            name: of a sample, for messages.
-            avoided: samples that ``read`` must not touch, and why; those that end or hold up their
-                readers are added, and readers begun afterwards know of them.
-            patience: with one sample.
+            count: the number of worker processes.
+            name: returns a sample's name, for messages.
+            avoided: samples that ``read`` must skip, with the reasons. Those that keep crashing or
+                stalling a worker are added, and restarted workers inherit them.
+            patience: the timeouts for one sample.
         """
         self._read, self._name, self._avoided, self._patience = read, name, avoided, patience
         self._asked: dict[int, None] = {}
@@ -96,7 +98,7 @@ class Readers(Generic[T]):
         self._start()
 
     def ask(self, task: int) -> None:
-        """Have a task done soon."""
+        """Queue a task."""
         self._asked[task] = None
         self._unsent.append(task)
         self._send()
@@ -123,7 +125,7 @@ class Readers(Generic[T]):
         self._answers.close()
 
     def _start(self) -> None:
-        # Messages arrive whole, each at one reader, and no lock is left behind by the dead.
+        # Each message arrives whole at one worker, and a dead worker leaves no lock behind.
         kind = (socket.AF_UNIX, socket.SOCK_SEQPACKET)
         (self._tasks, tasks), (self._answers, answers) = (socket.socketpair(*kind) for _ in "ab")
         self._tasks.setblocking(False)
@@ -144,7 +146,7 @@ class Readers(Generic[T]):
         answers.close()
 
     def _serve(self, i: int, tasks: socket.socket, answers: socket.socket, parent: int) -> None:
-        """What a process does, until it is killed or the one that started it has ended."""
+        """A worker's loop, which runs until it is killed or its parent exits."""
         signal.signal(signal.SIGINT, signal.SIG_IGN)  # a terminal sends it to all; the parent tells
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
         end_with_parent()
@@ -173,11 +175,11 @@ class Readers(Generic[T]):
             try:
                 self._tasks.send(str(self._unsent[0]).encode())
             except (BlockingIOError, BrokenPipeError):
-                return  # enough for now, or all have ended, which is seen to when they are missed
+                return  # the socket is full, or all workers have died, which _listen handles
             self._unsent.popleft()
 
     def _listen(self) -> None:
-        """Wait a moment for an answer; see to what has gone wrong if none comes."""
+        """Wait briefly for a result. If none comes, handle dead and stalled workers."""
         ends = [process.sentinel for process in self._processes]
         ready = connection.wait([self._answers, *ends], timeout=self._patience.named / 4)
         if self._answers in ready and self._hear():
@@ -237,20 +239,20 @@ class Readers(Generic[T]):
             process.join(timeout=1.0)  # one that waits for a dead disk ends when that answers
 
 
-# --- A watch over what a process reads itself: a disk that hangs is named, and ends it in the end.
+# --- Watching reads without workers
 
 NOTHING = -1
-"""Is noted in the place of a sample once that has been read."""
+"""The sample number that is noted when no sample is being read."""
 OWN = Patience(ended=1800.0)
-"""Patience with such a read. Ours: another process would wait in a collective call for as long."""
+"""The timeouts without workers. Ours: another process waits as long in a collective call."""
 LOOKS = 4
-"""Looks within the time after which a sample is named. Ours: it is named 5 seconds late at most."""
+"""Checks within the time after which a sample is named. Ours: it is at most 5 seconds late."""
 
 
 class OwnReads:
-    """Watches one thread that reads, since that cannot say what it waits for.
+    """A watchdog for a thread of this process that reads samples, and may hang on a disk.
 
-    No other can take its place, as with ``Readers``; but the same command goes on another time.
+    Unlike a worker, the thread cannot be replaced. The process exits, and the run can be resumed.
     """
 
     def __init__(
@@ -264,10 +266,9 @@ class OwnReads:
         """Watch within :meth:`watched`.
 
         Args:
-            name: of a sample, for messages.
-            ended: seconds after which the process is ended; those in which it was stopped itself do
-                not count.
-            clock: tells seconds.
+            name: returns a sample's name, for messages.
+            ended: seconds until the process exits, not counting time in which it was suspended.
+            clock: returns the time in seconds.
             leave: ends the process with a status.
         """
         self._name, self._ended, self._clock, self._leave = name, ended, clock, leave
@@ -279,7 +280,7 @@ class OwnReads:
         self._now = (sample, self._clock())
 
     def check(self) -> None:
-        """Name a sample that is read for long, once; end the process if it is read for too long.
+        """Warn once about a slow sample, and exit if it exceeds the timeout.
 
         To be called ``LOOKS`` times within the time after which a sample is named.
         """
@@ -302,7 +303,7 @@ class OwnReads:
 
     @contextmanager
     def watched(self) -> Iterator[Note]:
-        """Check from a thread of its own while this lasts; gives :meth:`note`."""
+        """Run the checks in a background thread during the block, and yield :meth:`note`."""
         end = threading.Event()
 
         def watch() -> None:
@@ -316,7 +317,7 @@ class OwnReads:
             end.set()
 
 
-# --- Loading one clip of a batch: located, cropped, flipped, and replaced if it cannot be used.
+# --- Reading one clip
 
 SUBSTITUTES = 16
 """Samples that are tried in the place of one that cannot be used. Ours: of a set with a tenth of
@@ -325,16 +326,16 @@ damaged clips, all fail for one position in 10^16."""
 
 @dataclass(frozen=True)
 class FoundClip:
-    """What stands at a place of the run."""
+    """The sample that was read for one position of the run."""
 
     sample: int
     """Number of the sample that was used."""
     unusable: tuple[tuple[int, str], ...] = ()
-    """Samples that were to stand there and could not be used, and why."""
+    """Samples that were tried first and could not be used, with the reasons."""
 
 
 class ClipReader:
-    """Reads the clip of any place: the same pixels in any process, whenever it is asked."""
+    """Reads, crops and flips the clip of any position, with the same result in every process."""
 
     def __init__(
         self,
@@ -354,7 +355,7 @@ class ClipReader:
         """See ``DataConfig`` and ``TrainingClips``."""
         self.samples, self._fitting = fitting.samples, fitting
         self.avoided: dict[int, str] = {}
-        """Samples that are not to be touched, since they ended or held up who read them."""
+        """Samples that are skipped because they crashed or stalled a worker, with the reasons."""
         self._seed, self._stride, self._fps = seed, stride, fps
         self._min_scale, self._flip, self._resize = min_scale, flip, resize
         self._camera_motion, self._key_frames = camera_motion, key_frames
@@ -370,14 +371,14 @@ class ClipReader:
     ) -> FoundClip:
         """Fill ``out`` (T, H, W, 3) with ``sample``, or with another if it is damaged or unfit.
 
-        Which other follows from seed and position, so that a run that goes on, and one with other
-        processes or workers, sees the same clips.
+        The substitute depends only on seed and position. So a resumed run sees the same clips,
+        whatever its number of processes or workers.
 
         Args:
-            sample: whose turn it is.
+            sample: the scheduled sample.
             position: place among all clips of the run.
             bucket: the shape wanted.
-            out: is written to.
+            out: receives the frames.
             note: is told each sample before it is read.
 
         Raises:
@@ -396,13 +397,13 @@ class ClipReader:
         raise ConfigError(unusable[0][1])
 
     def _substitutes(self, sample: int, position: int, bucket: Bucket) -> Iterator[int]:
-        """Others of the same folder: one of videos may stand beside one of images."""
+        """Random substitutes from the same data set, since another may hold only images."""
         generator = seeding.numpy_generator(self._seed, "substitute", position)
         folder = self.samples.folder_of(sample)
         yield from self._fitting.draw(bucket, folder, generator, SUBSTITUTES)
 
     def _clip(self, i: int, position: int, bucket: Bucket, out: Frames) -> None:
-        """Write sample ``i`` to ``out``, cut and flipped as ``position`` has it."""
+        """Write sample ``i`` to ``out``, with the crop and flip that ``position`` seeds."""
         # All numbers are drawn whether they are used or not, so that none depends on another.
         generator = seeding.numpy_generator(self._seed, "clip", position)
         begin, scale, left, top, flip = generator.random(5).tolist()
@@ -442,30 +443,30 @@ class ClipReader:
             crop.write(clip, out, mirrored=mirrored)
 
 
-# --- Batches in the order of their micro-batches, loaded here or prefetched by workers.
+# --- Reading batches
 
 AHEAD = 2
-"""Batches for each process that reads ahead. Ours: one that is read while another waits."""
+"""Batches that are prefetched for each worker. Ours: one is read while another waits."""
 
 
 ChooseClips = Callable[[MicroBatchDraw], NDArray[np.int64]]
-"""The sample for each place of a micro-batch."""
+"""Returns the sample for each position of a micro-batch."""
 
 
 @dataclass(frozen=True)
 class StoredBatch:
-    """A batch as it is stored: bytes, a quarter of the memory of floats."""
+    """A decoded batch in uint8, which takes a quarter of the memory of floats."""
 
     clips: Frames
     """(B, T, H, W, 3) uint8; of batches that were read ahead, valid until the next is taken."""
     draw: MicroBatchDraw
-    """Where in the run they stand."""
+    """The clips' bucket and their positions in the run."""
     found: tuple[FoundClip, ...]
-    """What stands at each of them."""
+    """The sample that was read for each position."""
 
 
 class Batches:
-    """The batches of some micro-batches, numbered: all micro-batches of a step, then those of the next."""
+    """Reads a process's micro-batches, which are numbered consecutively across steps."""
 
     def __init__(
         self,
@@ -477,7 +478,7 @@ class Batches:
         rollbacks: int = 0,
         sp_groups: int = 1,
     ) -> None:
-        """Batches of samples that ``choose`` names; ``Schedule.draw`` has the other words."""
+        """``choose`` picks the samples. The keyword arguments are those of ``Schedule.draw``."""
         self._schedule, self._reader, self._choose = schedule, reader, choose
         self._micro_batches, self._rollbacks, self._sp_groups = micro_batches, rollbacks, sp_groups
         self._rows = max(bucket.batch for bucket in schedule.buckets)
@@ -540,11 +541,11 @@ class Batches:
             readers.ask(task)
 
     def _tasks(self, number: int, draw: MicroBatchDraw) -> range:
-        """Numbers of the clips of a batch."""
+        """The task numbers of a batch, one for each clip."""
         return range(number * self._rows, number * self._rows + len(draw.positions))
 
     def _reading(self, places: Sequence[mmap.mmap]) -> Callable[[int, Note], FoundClip]:
-        """What a process does for a task: one clip of one batch, in its place."""
+        """The workers' task, which reads one clip into its batch's shared buffer."""
 
         def read(task: int, note: Note) -> FoundClip:
             number, row = divmod(task, self._rows)

@@ -30,7 +30,7 @@ class RandomCrops(CroppedClips):
             min_scale: smallest side of a crop, relative to the largest that fits.
             camera_motion: share of the crops that pan and zoom.
             flips: whether half of the crops are mirrored, but none of a clip that names a side.
-            seed: of all draws.
+            seed: the seed of all draws.
         """
         super().__init__(clips, per_clip=per_clip)
         self._min_scale, self._camera_motion = min_scale, camera_motion

@@ -1,4 +1,4 @@
-"""Looking at evaluation clips ahead with worker processes, in order."""
+"""Prefetching evaluation clips with worker processes, in a fixed order."""
 
 import mmap
 from collections.abc import Callable, Generator, Sequence
@@ -17,11 +17,11 @@ from pvvae.errors import ConfigError
 T = TypeVar("T")
 
 AHEAD = 4
-"""Clips for each process that reads. Ours: those of a batch come at once."""
+"""Clips that are prefetched for each worker. Ours: those of a batch are needed at once."""
 SOME = Patience()
-"""Patience with clips that one can do without."""
+"""The timeouts for clips that may be left out."""
 ENDLESS = Patience(ended=inf)
-"""Patience with clips that a result is of: a slow one must not change which they are."""
+"""No timeout, for clips on which a score depends: a slow disk must not change the set."""
 
 
 def look_ahead(
@@ -32,18 +32,17 @@ def look_ahead(
     name: Callable[[int], str],
     patience: Patience = ENDLESS,
 ) -> Generator[T | ConfigError, None, None]:
-    """What is found at each of these numbers, one by one, while processes look at the next.
+    """Yield ``look(number, place)`` for each number of ``order``, computed ahead by workers.
 
-    In the place of one that cannot be looked at comes the error that says why. Closing the iterator
-    ends the processes.
+    A ConfigError is yielded in place of the result. Closing the iterator ends the workers.
 
     Args:
-        look: finds a few lines at most, given a number and its place in ``order``; a pure function
-            that may write to memory shared before.
+        look: takes a number and its index in ``order``. Its result must be small, and its only side
+            effect may be to write to memory that was shared before.
         order: the numbers, some perhaps more than once.
-        workers: processes that look; with 0 this one does.
-        name: of a number, for messages.
-        patience: with one number.
+        workers: the number of worker processes; 0 works in this process.
+        name: returns the name of a number's item, for messages.
+        patience: the timeouts for one item.
     """
     workers = min(workers, len(order))
     if not workers:
@@ -87,7 +86,7 @@ def read_ahead(
 ) -> Generator[HeldOutClip | ConfigError, None, None]:
     """The clips of these numbers, one by one; closing the iterator ends the processes that read.
 
-    In the place of one that cannot be read comes the error that says why.
+    A clip that cannot be read yields its error instead.
     """
     workers = min(workers, len(order))
     if not workers:
@@ -112,7 +111,7 @@ def read_ahead(
 def read_all(
     clips: FixedClips, order: Sequence[int], *, workers: int
 ) -> Generator[HeldOutClip, None, None]:
-    """The clips of these numbers as :func:`read_ahead` gives them, for a result that is of all.
+    """Like :func:`read_ahead`, for callers that need every clip.
 
     Raises:
         ConfigError: naming the first that cannot be read.

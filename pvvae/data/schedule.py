@@ -1,4 +1,10 @@
-"""Which samples each micro-batch of each step gets, as a pure function of the seed and the step."""
+"""Which samples each micro-batch of each step gets, as a pure function of the seed and the step.
+
+A run draws an endless sequence of samples, and a clip's position is its index in that sequence. In
+the paper "each process randomly samples a varying number of images or videos based on the
+resolution" (section 3.2). Here each micro-batch draws its resolution instead. So any number of
+processes trains on the same clips, and a run resumes at any step without replaying earlier ones.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -17,18 +23,18 @@ from pvvae.data.shards.index import ShardIndex
 from pvvae.data.shards.sizes import Selection, fitting
 from pvvae.errors import ConfigError
 
-# --- Random permutations in constant memory, each place computed by itself.
+# --- Permutations in constant memory
 
 ROUNDS = 6
 """Ours: four make a Feistel network a random permutation if its rounds are random functions (Luby
 and Rackoff, 1988); two more for rounds that are only good hashes."""
 FEW = 16
-"""Numbers up to which Python's own arithmetic takes less time than numpy's. Ours, measured."""
+"""Up to this many numbers, plain Python is faster than numpy. Ours, measured."""
 _WORD = 2**64 - 1
 
 
 def hashed(numbers: NDArray[np.uint64]) -> NDArray[np.uint64]:
-    """SplitMix64's output function (Steele, Lea and Flood, OOPSLA 2014): one number for each."""
+    """SplitMix64's output function (Steele, Lea and Flood, OOPSLA 2014), applied elementwise."""
     with np.errstate(over="ignore"):
         z = (numbers ^ (numbers >> np.uint64(30))) * np.uint64(0xBF58476D1CE4E5B9)
         z = (z ^ (z >> np.uint64(27))) * np.uint64(0x94D049BB133111EB)
@@ -36,7 +42,7 @@ def hashed(numbers: NDArray[np.uint64]) -> NDArray[np.uint64]:
 
 
 def permuted(places: NDArray[np.int64], count: int, *, seed: int, epoch: int) -> NDArray[np.int64]:
-    """Where the permutation of ``count`` numbers that belongs to seed and epoch has ``places``.
+    """The entries at ``places`` of the permutation of ``range(count)`` for this seed and epoch.
 
     A Feistel network permutes the least power of four that is large enough; what lands outside is
     sent through it again until it lies inside, which takes four passes at most on average.
@@ -58,7 +64,7 @@ def permuted(places: NDArray[np.int64], count: int, *, seed: int, epoch: int) ->
 
 
 def _sent_through(number: int, count: int, *, half: int, keys: list[int]) -> int:
-    """One number, through the network until it lies below ``count``."""
+    """Apply the Feistel network to one number until the result is below ``count``."""
     mask = (1 << half) - 1
     while True:
         left, right = number >> half, number & mask
@@ -72,34 +78,32 @@ def _sent_through(number: int, count: int, *, half: int, keys: list[int]) -> int
             return number
 
 
-# --- Dealing the clips of a step to sequence-parallel groups of processes, whatever their number.
-# Under ZeRO each process waits for the others at every pass through a network, so all sequence-parallel groups get
-# equally many batches. A batch has clips of one shape.
+# --- Dividing a step among the processes
 
 
 class MicroBatchSize(NamedTuple):
-    """What is known of a micro-batch before it is dealt."""
+    """The size of a micro-batch."""
 
     bucket: int
-    """Number of its clips' shape."""
+    """The index of its bucket."""
     clips: int
     pixels: int
-    """Pixels of one clip, which stand for what it costs."""
+    """Pixels of one clip, as an estimate of its cost."""
 
 
 class Hand(NamedTuple):
-    """One batch."""
+    """Clips of one shape that a sequence-parallel group computes in one forward pass."""
 
     bucket: int
-    """Number of its clips' shape."""
+    """The index of their bucket."""
     places: NDArray[np.int64]
-    """(clips,) places of its clips in the step."""
+    """(clips,) indices of the clips within the step."""
     first: int
-    """Place of the first clip of their micro-batch; where micro-batches are mixed, of the batch."""
+    """The index of their micro-batch's first clip, or of this batch's if clips were pooled."""
     pixels: int
     """Pixels of one clip."""
     counted: bool = True
-    """False of a copy that a sequence-parallel group gets where there are fewer clips than batches."""
+    """False for padding: a copy of another batch, for a group that would otherwise have none."""
 
     @property
     def cost(self) -> int:
@@ -111,15 +115,16 @@ class Hand(NamedTuple):
 def deal(
     micro_batches: tuple[MicroBatchSize, ...], *, sp_groups: int, mixed: bool
 ) -> tuple[Hand, ...]:
-    """All batches of a step: the first of each sequence-parallel group, then the second of each, and so on.
+    """Assign a step's clips to n sequence-parallel groups: group i gets batches i, i + n, ...
 
-    Micro-batches that can be shared evenly are the batches. Otherwise the costliest batch is made as small
-    as it can be. A sequence-parallel group with a costly batch gets cheap ones beside it, and all sequence-parallel groups have clips of
-    one size at a time, as far as there are enough.
+    All groups get equally many batches, because under ZeRO every pass waits for all processes. If n
+    divides the number of micro-batches, these stay whole. Otherwise they are split so that the
+    costliest batch is as cheap as possible. The groups' total costs are balanced, and batches that
+    run at the same time have the same shape where possible.
 
     Args:
-        micro_batches: of the step.
-        sp_groups: that share it.
+        micro_batches: the sizes of the step's micro-batches.
+        sp_groups: the number of groups, n. Without sequence parallelism, each is one process.
         mixed: whether a batch may have clips of several micro-batches.
     """
     firsts = accumulate((micro_batch.clips for micro_batch in micro_batches[:-1]), initial=0)
@@ -135,14 +140,14 @@ def deal(
     if sp_groups in (1, len(micro_batches)):
         return tuple(whole)
     hands = whole if len(micro_batches) % sp_groups == 0 else _recut(whole, sp_groups, mixed=mixed)
-    # Of as many pixels larger clips cost more, for attention sees more of them at once.
+    # For equal totals of pixels, larger clips cost more, because attention spans more tokens.
     hands.sort(key=lambda hand: (hand.cost, hand.pixels), reverse=True)
     hands += [hands[-1]._replace(counted=False)] * (-len(hands) % sp_groups)
     return _balanced(hands, sp_groups)
 
 
 def _recut(whole: list[Hand], sp_groups: int, *, mixed: bool) -> list[Hand]:
-    """Cut the clips into batches that sequence-parallel groups can share evenly, or fewer if each has one clip."""
+    """Split micro-batches into the next multiple of ``sp_groups``; ``mixed`` pools each bucket."""
     piles: dict[int, list[Hand]] = {}
     for number, hand in enumerate(whole):
         piles.setdefault(hand.bucket if mixed else number, []).append(hand)
@@ -150,7 +155,7 @@ def _recut(whole: list[Hand], sp_groups: int, *, mixed: bool) -> list[Hand]:
 
 
 def _cut(piles: list[list[Hand]], batches: int) -> list[Hand]:
-    """The clips of all piles in as many batches, or in fewer where each has one clip."""
+    """Split the pools into ``batches`` batches in all, or fewer if there are too few clips."""
     clips = [np.concatenate([hand.places for hand in pile]) for pile in piles]
     cuts = [len(pile) for pile in piles]
 
@@ -169,7 +174,7 @@ def _cut(piles: list[list[Hand]], batches: int) -> list[Hand]:
 
 
 def _balanced(hands: list[Hand], sp_groups: int) -> tuple[Hand, ...]:
-    """Batches in falling order of cost, round by round to the sequence-parallel group that has the least so far."""
+    """Order batches, given by falling cost: each round's costliest goes to the idlest group."""
     dealt: list[Hand] = []
     costs = [0] * sp_groups
     for start in range(0, len(hands), sp_groups):
@@ -180,23 +185,18 @@ def _balanced(hands: list[Hand], sp_groups: int) -> tuple[Hand, ...]:
     return tuple(dealt)
 
 
-# --- Which clips, at which resolution, each micro-batch of each step gets: a pure function of seed and
-# place.
-# In the paper "each process randomly samples a varying number of images or videos based on the
-# resolution" (section 3.2). Here the unit is a micro-batch, of which a process holds one or several: the
-# number of processes appears nowhere, so any number of them trains on the same batches, and a run
-# taken up at step k repeats no step before it.
+# --- The schedule
 
 _FAR = 1 << 40
-"""Positions between the data of a run and its data after a rollback: more than any run uses."""
+"""The offset that each rollback adds to positions. It is more than any run uses."""
 MOST_BUCKETS = 255
-"""What the numbers of a whole run's buckets are kept in has room for: a byte each."""
+"""The most buckets, since each micro-batch's choice is stored in one byte."""
 MOST_SORTED = 1 << 20
-"""Samples up to which an epoch's order is sorted and kept, as it has been since the first version;
-that of more is computed place by place. Ours: a tenth of a second and 8 MB a process."""
+"""Up to this many samples, an epoch's order is computed whole, as in the first release. Larger data
+sets use :func:`permuted`. Ours: this takes a tenth of a second and 8 MB in each process."""
 PIECE = 512
-"""Places that are computed at once where an order is not sorted. Ours: the first draw takes half a
-millisecond, and a hundred after it find theirs done."""
+"""Entries of a larger data set's order that are computed and cached at once. Ours: the first draw
+takes half a millisecond, and the next hundred hit the cache."""
 _CHUNK = 1 << 17  # draws hashed at once: 1 MB an array, which stays in a core's cache
 
 
@@ -235,27 +235,27 @@ class Bucket:
 
 
 MeanOver = Literal["clips", "pixels"]
-"""What counts alike in the mean of a step's losses, whose clips have several shapes."""
+"""Whether clips or pixels have equal weight in the mean loss of a step with several shapes."""
 BucketPer = Literal["slot", "step"]
-"""What draws a bucket: each micro-batch its own, or all micro-batches of a step one."""
+"""Whether a bucket is drawn for each micro-batch (``slot``), or once for the whole step."""
 
 
 @dataclass(frozen=True)
 class MicroBatchDraw:
-    """What one micro-batch of one step is made of, or another batch that a step is dealt in."""
+    """The bucket and positions of a micro-batch, or of a batch that was split from such."""
 
     bucket: Bucket
     positions: NDArray[np.int64]
-    """(batch,) places in the endless sequence of samples, each used once in a run."""
+    """(batch,) positions in the endless sequence of samples, each used once in a run."""
     micro_batch_position: int
-    """Place of the micro-batch's first clip: what its clips have in common is drawn for that."""
+    """The position of the micro-batch's first clip, which seeds the draws that its clips share."""
     step_position: int
-    """Place of the step's first clip."""
+    """The position of the step's first clip."""
     kind_position: int
-    """Place of that clip among those of its kind alone, images or videos."""
+    """That clip's position if only clips of its kind, images or videos, are counted."""
     counted: bool = True
-    """Whether these clips count. Where a step has fewer clips than processes some take one that
-    another has: every process must pass through its networks equally often."""
+    """Whether these clips count in the loss. If a step has too few clips, some processes get
+    uncounted copies, because every process must run its networks equally often."""
 
 
 class Schedule:
@@ -273,18 +273,17 @@ class Schedule:
         bucket_per: BucketPer = "slot",
         mixed: bool = True,
     ) -> None:
-        """Draw all buckets now: a million steps of 16 micro-batches take a fifth of a second and 40 MB.
+        """Draw all buckets now. A million steps of 16 micro-batches take 0.2 s and 40 MB.
 
         Args:
             buckets: their order matters to the draw.
             micro_batches: batches in one step.
             num_samples: samples in the dataset; an epoch visits each of them once.
-            image_ratio: probability that a step is of images, where there are both kinds of
-                bucket. The micro-batches of a step agree: a step's loss has or has not a motion term.
-            bucket_per: whether all micro-batches of a step have the bucket that the first one draws.
-            mixed: whether clips of several micro-batches may share a batch where a step is dealt to a
-                number of sequence-parallel groups that micro-batches cannot be shared by; not if a micro-batch's clips have draws in
-                common.
+            image_ratio: the probability that a step trains on images, if there are both kinds of
+                bucket. No step mixes them, since its loss either has a motion term or has none.
+            bucket_per: with ``step``, all micro-batches use the bucket that the first one draws.
+            mixed: whether clips of several micro-batches may share a batch when a step is split. It
+                must be False if the clips of a micro-batch share random draws.
 
         Raises:
             ConfigError: for an empty dataset or buckets that could never be drawn.
@@ -312,12 +311,12 @@ class Schedule:
     def draw(
         self, step: int, micro_batch: int, *, rollbacks: int = 0, sp_groups: int = 1
     ) -> MicroBatchDraw:
-        """What ``micro_batch`` gets in ``step``; or batch ``micro_batch`` of those that ``sp_groups`` are dealt.
+        """Batch number ``micro_batch`` of ``step``, when ``sp_groups`` groups share the step.
 
-        Sequence-parallel group i of n has the batches i, i + n, ...; where micro-batches can be shared evenly they are micro-batches.
+        Group i of n has the batches i, i + n, ...; see :func:`deal`.
 
-        After ``rollbacks`` the shapes are the same and everything else is new: positions that the
-        run has not used, with other clips and with other draws for them.
+        Each rollback keeps the shapes, but moves to unused positions, and so to other clips and
+        other random draws.
 
         Raises:
             IndexError: outside ``steps`` and the batches of a step.
@@ -336,7 +335,7 @@ class Schedule:
         )
 
     def most_pixels(self, step: int, *, sp_groups: int) -> int:
-        """Pixels of the sequence-parallel group that has the most of them in ``step``."""
+        """The pixels that the busiest sequence-parallel group computes in ``step``."""
         hands = self._dealt(step, sp_groups)
         return max(
             sum(hand.cost for hand in hands[sp_size::sp_groups]) for sp_size in range(sp_groups)
@@ -366,7 +365,7 @@ class Schedule:
         )
 
     def share(self, draw: MicroBatchDraw, step: int, *, over: MeanOver) -> float:
-        """Part that a micro-batch of ``step``, or a part of one, has in the mean of the step's losses."""
+        """The weight of ``draw`` in the mean loss of ``step``."""
 
         def size(bucket: Bucket) -> int:
             return bucket.pixels if over == "pixels" else 1
@@ -461,10 +460,10 @@ def _check(buckets: Sequence[Bucket], *, num_samples: int, image_ratio: float) -
         )
 
 
-# --- Mixtures of data sets: which sample stands at which place, by the sets' weights.
+# --- Mixtures of data sets
 
 BLOCK = 1024
-"""Places among which every folder has its share exactly. Ours: weights are met to a thousandth."""
+"""Each block of this many positions gives every data set its share. Ours: exact to a thousandth."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -486,7 +485,7 @@ class MoreData:
 
 
 def serving(folders: Sequence[MoreData], bucket: Bucket) -> list[int]:
-    """Numbers of the folders that a bucket takes from: those for its kind alone, if there are."""
+    """Indices of the data sets that a bucket draws from: those only for its kind, if any."""
     kind = "image" if bucket.is_image else "video"
     own = [i for i, folder in enumerate(folders) if folder.buckets == kind]
     return own or [i for i, folder in enumerate(folders) if folder.buckets == "all"]
@@ -496,7 +495,7 @@ class Samples:
     """The samples of one or several folders under one numbering."""
 
     def __init__(self, indexes: Sequence[ShardIndex]) -> None:
-        """In the order of the folders."""
+        """Number the samples consecutively, in the order of ``indexes``."""
         self.indexes = tuple(indexes)
         self._ends = np.cumsum([len(index) for index in indexes])
 
@@ -524,14 +523,14 @@ class Samples:
 
 
 class Mixture:
-    """An endless sequence over folders of which each has its share; each epoch of one is shuffled.
+    """An endless sequence that mixes data sets by weight, and reshuffles each for every epoch.
 
-    Any place is found without the ones before it: among ``BLOCK`` places each folder has as many as
-    its weight says, in an order that belongs to the block.
+    Any position can be computed without those before it: each block of ``BLOCK`` positions has a
+    fixed number from each data set, in an order that the block's number seeds.
     """
 
     def __init__(self, numbers: Sequence[range], weights: Sequence[float], *, seed: int) -> None:
-        """Samples of each folder, and how often they are drawn.
+        """Take each data set's range of sample numbers, and its weight.
 
         Raises:
             ConfigError: for a folder that would never be drawn.
@@ -562,7 +561,7 @@ class Mixture:
         return found
 
     def _samples_of(self, folder: int, block: int, turns: NDArray[np.int64]) -> NDArray[np.int64]:
-        """The folder's samples at places of a block that are its own."""
+        """A data set's samples at those ``turns`` of a block that fall to it."""
         begin = int(self._ends[folder - 1]) if folder else 0
         each, numbers = int(self._ends[folder]) - begin, self._numbers[folder]
         epochs, places = np.divmod(block * each + turns - begin, len(numbers))
@@ -574,24 +573,24 @@ class Mixture:
         return numbers.start + chosen
 
 
-# --- Data sets of mixed sizes and lengths: every bucket gets clips that it can take.
+# --- Samples that fit a bucket
 
 
 class FittingSamples:
     """Which samples a bucket can take, as far as the indexes know their sizes and rates."""
 
     def __init__(self, samples: Samples, *, seed: int) -> None:
-        """All of them, until :meth:`look` has found others."""
+        """All samples count as fitting until :meth:`look` has checked them."""
         self.samples, self._seed = samples, seed
         self._some: dict[tuple[Bucket, int], Selection] = {}
 
     def look(self, bucket: Bucket, folder: int, *, stride: int, fps: float | None) -> None:
-        """Find those of a folder that have clips of the bucket, by ``stride`` or by ``fps``.
+        """Find the samples of a data set that are long and large enough for ``bucket``.
 
-        Says how many have none, and why.
+        It prints how many are not, and why.
 
         Raises:
-            ConfigError: if none has.
+            ConfigError: if no sample fits.
         """
         index = self.samples.indexes[folder]
         frames = bucket.span(stride) if fps is None else bucket.frames
@@ -600,7 +599,7 @@ class FittingSamples:
             self._some[bucket, folder] = found
 
     def draw(self, bucket: Bucket, folder: int, generator: Generator, count: int) -> list[int]:
-        """``count`` samples of a folder that the bucket can take, each drawn by itself."""
+        """Draw ``count`` samples of a data set that fit the bucket, with replacement."""
         numbers = self.samples.numbers(folder)
         some = self._some.get((bucket, folder))
         if some is None:
@@ -608,9 +607,9 @@ class FittingSamples:
         return [numbers[some[i]] for i in generator.integers(len(some), size=count).tolist()]
 
     def replaced(self, ids: NDArray[np.int64], draw: MicroBatchDraw) -> NDArray[np.int64]:
-        """``ids``, in which others of the same folder stand for samples that do not fit.
+        """``ids``, with each sample that does not fit replaced by one of the same data set.
 
-        Which ones follows from seed and position alone.
+        The substitutes depend only on seed and position.
         """
         ids = ids.copy()
         for (bucket, folder), some in self._some.items():

@@ -13,11 +13,11 @@ from pvvae.files import write_json
 from pvvae.run.folder import checkpoint_folders, is_run, read_config
 from pvvae.run.progress import say
 
-# --- Epochs and distinct clips of a run: ``data.json`` in its folder.
-# A longer run over few clips and a shorter one over many draw the same number of samples. Only
-# these facts tell them apart.
+# --- Epochs and distinct clips
 
 FILE = "data.json"
+"""In the run folder: the :func:`data_facts`. Only they tell many epochs over few clips from few
+epochs over many, since both draw the same number of samples."""
 PLANAR = "planar_crops"
 """Key in it: whether a VAE's run crops videos before they become RGB."""
 
@@ -38,9 +38,9 @@ def data_facts(schedule: Schedule, *, unique: int, steps: int | None = None) -> 
     """What a run over the whole schedule sees.
 
     Args:
-        schedule: of the run.
-        unique: different clips in its data, of which there may be mirrored samples too.
-        steps: at which the run ended, if it stopped early.
+        schedule: the run's schedule.
+        unique: the number of distinct clips in its data, without mirrored copies.
+        steps: the step at which the run ended, if it stopped early.
 
     Returns:
         ``unique_samples``: different clips that are drawn, fewer than there are where the run ends
@@ -83,20 +83,20 @@ def record_data(
     write_json(run / FILE, facts | known | formats.stamp())
 
 
-# --- Whether all processes that a run is given make its steps shorter.
+# --- Idle processes
 
 LOOKED_AT = 100
-"""First steps whose clips are dealt out to see. Ours: some hundredths of a second."""
+"""The number of steps over which loads are compared. Ours: some hundredths of a second."""
 ALIKE = 1.01
-"""Pixels are as many up to this factor. Ours: one hundredth is not worth a GPU."""
+"""Loads within this factor count as equal. Ours: one hundredth is not worth a GPU."""
 WORTH_SAYING = 0.9
-"""Part of the sequence-parallel groups that has to be enough. Ours: one idle GPU of 24 is no reason to take 23."""
+"""Warn only if this share of the groups is enough. Ours: one idle GPU of 24 does not matter."""
 
 
 def enough_sp_groups(schedule: Schedule, sp_groups: int) -> int:
-    """The fewest sequence-parallel groups whose busiest has no more to do in a step than the busiest of ``sp_groups``.
+    """The fewest sequence-parallel groups that take a step as fast as ``sp_groups`` do.
 
-    All of ``sp_groups`` if hardly fewer are enough.
+    The busiest group's pixels decide. If the saving is small, the result is ``sp_groups``.
     """
     steps = range(min(schedule.steps, LOOKED_AT))
 
@@ -109,7 +109,7 @@ def enough_sp_groups(schedule: Schedule, sp_groups: int) -> int:
 
 
 def idle_line(processes: int, *, enough: int) -> str:
-    """What to tell who gives a run more processes than are of use."""
+    """The warning for a run that has more processes than it can use."""
     return (
         f"{processes} processes: the slowest has as much to do in a step as with {enough} "
         "(see docs/cluster.md)"

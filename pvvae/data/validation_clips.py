@@ -14,15 +14,13 @@ from pvvae.distributed.collectives import alive
 from pvvae.distributed.micro_batches import items_of_sp_group
 from pvvae.errors import ConfigError
 
-# --- Dividing a run's held-out clips into those that guide choices and those that are reported.
-
 T = TypeVar("T")
 TEST = "test_"
 """Prefix of the metrics of the held-out clips that are no validation clips."""
 
 
 class ValidationSplit:
-    """Which of the measured clips are validation clips; the others are test clips."""
+    """Splits held-out clips into validation clips, which guide choices, and test clips."""
 
     def __init__(self, shards: str, clips: Sequence[int]) -> None:
         """``shards`` is a subset of the held-out folder, and ``clips`` has the measured clips' ids.
@@ -56,8 +54,6 @@ def clip_id(key: str, source: str) -> int:
     return seeding.key(0, "clip", key, source)
 
 
-# --- The clips that a training run is measured on: read once, when it starts.
-
 ReadInOrder = Callable[[Sequence[int]], Generator[T | ConfigError, None, None]]
 """Gives the clips of some numbers one by one, or says why one cannot be read."""
 
@@ -69,12 +65,12 @@ class ValidationClips(Generic[T]):
     """
 
     def __init__(self, read: ReadInOrder[T], *, count: int, sp_size: int) -> None:
-        """Read them, each by the sequence-parallel group that will look at it; a collective call.
+        """Read each clip in the sequence-parallel group that will score it; a collective call.
 
         Args:
-            read: gives them.
+            read: yields the clips with the given numbers.
             count: clips that are wanted, from number 0.
-            sp_size: processes that look at each clip together.
+            sp_size: the number of processes in a group.
 
         Raises:
             ConfigError: if most cannot be read.
@@ -83,7 +79,7 @@ class ValidationClips(Generic[T]):
         self._numbers = list(range(count))
         while problems := self._read_all():
             say_left_out(list(problems.values()), of=count)
-            # Others now come to each sequence-parallel group, which reads them anew.
+            # This shifts the remaining clips to other groups, so all are read again.
             self._numbers = [i for i in self._numbers if i not in problems]
 
     def _read_all(self) -> dict[int, str]:
@@ -113,12 +109,12 @@ class ValidationClips(Generic[T]):
         return len(self._numbers)
 
     def __getitem__(self, place: int) -> T:
-        """The clip at ``place``, for the sequence-parallel group that :func:`map_over_sp_groups` gives it to."""
+        """The clip at ``place``. Only the group that ``map_over_sp_groups`` gives it has it."""
         return self._kept[place]
 
 
 def frames_of(clips: HeldOutClips, *, workers: int) -> ReadInOrder[Frames]:
-    """How ``workers`` processes read these clips for each process; with 0 that one does."""
+    """A reader of the clips' frames with ``workers`` worker processes; 0 reads in this one."""
 
     def read(order: Sequence[int]) -> Generator[Frames | ConfigError, None, None]:
         with closing(read_ahead(clips, order, workers=workers)) as found:

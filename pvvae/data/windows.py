@@ -10,8 +10,8 @@ from pvvae.data.shards.sizes import unfit
 
 Windows = Literal["all", "first"]
 SURELY = 0.25
-"""Part of a step by which the last frame may come early. Ours: half of what reading allows, since
-files round times, and a clip that is measured has no substitute."""
+"""The fraction of a frame interval by which the last frame may come early. Ours: half of what
+reading allows, since files round times, and a clip that is measured has no substitute."""
 LONGEST_CLIP = 33
 """Arrays of up to this many frames were cut as clips when they were packed, and stay one clip."""
 

@@ -26,7 +26,7 @@ from pvvae.files import names_in, raise_if_unwritable
 from pvvae.run.completeness import MANIFEST, missing_part
 from pvvae.run.folder import checkpoint_folders, step_of_folder
 
-# --- The manifest of a checkpoint: step, state, and checksums of its files.
+# --- The manifest
 
 
 def read_manifest(path: Path) -> dict[str, Any] | None:
@@ -95,7 +95,7 @@ def _is_description(name: str, described: Any) -> bool:
     )
 
 
-# --- Writing and reading checkpoints, safe against a kill at any moment.
+# --- Writing, finding and removing checkpoints
 
 UNFINISHED = re.compile(r"\.step_\d{8}\.(partial|removed)")
 """Names of folders that are being filled or removed."""
@@ -174,8 +174,8 @@ class Writer:
 
         Args:
             step: steps done.
-            write: writes copies of this process's state into the folder it is given, which no other
-                process's files may have the names of, and lists what it wrote; called later.
+            write: called later with a folder. It writes a copy of this process's state under file
+                names that no other process uses, and returns their paths.
             facts: plain data for :attr:`Checkpoint.facts`; ``score``, if there, ranks checkpoints.
             fallback: the newest checkpoint up to this step is kept too.
 

@@ -1,4 +1,9 @@
-"""What a run's stage has declared, read from ``provenance.json`` without importing the stage."""
+"""Looking up what a stage has declared, without importing it, and reading ``provenance.json``.
+
+``plain`` is a config as a dictionary, whose key ``stage`` names the stage. If this process has
+imported that stage, its declaration is used, and otherwise the copy in the run's provenance.
+Failing both, it is guessed from names, which serves runs, stages and plugins from before 0.6.
+"""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -12,9 +17,8 @@ from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError
 from pvvae.run.interface import DECLARED, NETWORKS, Input, Interface, Output
 
-# --- Reading a run's ``provenance.json``, whose version stamp covers the whole run folder.
-
 PROVENANCE = "provenance.json"
+"""In the run folder. Its version stamp covers the whole folder."""
 STOPS_COLLAPSE = "stops_collapse"
 """Key that is true if the release that began the run rolls back after a collapse by default."""
 NEW_DATA_STEP = "new_data_step"
@@ -22,7 +26,7 @@ NEW_DATA_STEP = "new_data_step"
 
 
 def read_provenance(folder: Path) -> dict[str, Any]:
-    """The file's content; empty if it is missing or unreadable, since a run works without it.
+    """A run's provenance; empty if it is missing or unreadable, since a run works without it.
 
     Raises:
         NewerFormatError: if the run is from a newer release.
@@ -35,10 +39,9 @@ def read_provenance(folder: Path) -> dict[str, Any]:
     return provenance
 
 
-# --- The interface of a stage that declares none, guessed from names as releases before 0.6 did.
-# It serves the runs that those releases stored, and users' stages and plugins that were written for
-# them. These tables never grow: a new stage declares its interface.
+# --- Guessed interfaces
 
+# These tables never grow: a new stage declares its interface.
 OUTPUTS: Mapping[str, Output] = {
     "image_pretrain": "image_vae", "predictive": "video_vae", "decoder_finetune": "decoder",
     "extract_latents": "latents", "latte": "denoiser", "generate": "samples",
@@ -99,10 +102,7 @@ def guessed_input(key: str, stage: str) -> Input:
     )
 
 
-# --- Looking up what a stage has declared, without importing the stage.
-# The functions take a config as a dictionary, ``plain``, whose key ``stage`` names the stage. If
-# this process has imported that stage, its declaration is used. Otherwise the copy that is stored
-# in the run folder ``run`` is used. If there is neither, ``undeclared.py`` guesses from the names.
+# --- Declared interfaces
 
 INTERFACE = "interface"
 """The key under which a run's provenance.json stores the declaration of its stage."""

@@ -1,4 +1,4 @@
-"""Discarding what a run stored: moving a replaced run aside and back, and removing optimizer states."""
+"""Moving a replaced run aside and back, and removing optimizer states from checkpoints."""
 
 import json
 import shutil
@@ -24,7 +24,7 @@ from pvvae.run.fingerprints import (
 from pvvae.run.processes import lock_folder
 from pvvae.run.resume import WEIGHTS_ONLY
 
-# --- Runs that ``--rerun`` has replaced: moving them aside and back, and finding their inputs.
+# --- Runs that ``--rerun`` has replaced
 
 RETRAINED = ".retrained"
 """Marks a run that ``--retrain`` has replaced, which the same settings must not bring back."""
@@ -118,7 +118,7 @@ def version_read_by(run: Path, stored: Mapping[str, Any], key: str) -> Path | No
     return next((one for one in (*versions, home) if fingerprint(str(one)) == then), None)
 
 
-# --- Removing the optimizer's state from a checkpoint, which keeps its weights and its fingerprint.
+# --- Optimizer states
 
 PARTS = "*/part_*.safetensors"
 """The files of a checkpoint that ``fragments.py`` writes."""
@@ -136,7 +136,9 @@ def optimizer_bytes(part: Path) -> int:
 
 
 def remove_optimizer(checkpoint: Path) -> None:
-    """Rewrite a checkpoint's files one by one. Its weights can be read after a kill at any moment.
+    """Remove the optimizer's state from a checkpoint, which keeps its weights and fingerprint.
+
+    The files are rewritten one by one, so the weights can be read after a kill at any moment.
 
     Raises:
         ConfigError: if the checkpoint is damaged, or the disk refuses.

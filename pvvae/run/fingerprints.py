@@ -1,4 +1,8 @@
-"""Finding the files that a run refers to, and the digests that identify them by content."""
+"""Finding the files that a run refers to, and the digests that identify them by content.
+
+Checkpoints, packed shards and latents are known by their manifest or index. Other files are known
+by their names, their sizes and a bounded sample of their bytes. A copy has the same digest.
+"""
 
 import functools
 import hashlib
@@ -20,7 +24,7 @@ from pvvae.run.completeness import NOTES as RUN_NOTES
 from pvvae.run.data_seen import digest_of_index, index_digest
 from pvvae.run.declarations import interface_of
 
-# --- Finding what a run refers to, from any working folder.
+# --- Resolving paths from any working folder
 
 NAMED = ("box:", "hub:")
 """Prefixes of names that are not paths."""
@@ -87,9 +91,7 @@ def version_number(replaced: Path) -> int:
     return int(number) if number.isdecimal() else 0
 
 
-# --- Digests that identify a run's inputs by content, wherever they are copied to.
-# Checkpoints, packed shards and latents are known by their manifest or index. Other files have
-# none, and are known by their names, their sizes and a bounded sample of their bytes.
+# --- Fingerprints
 
 INPUTS = "inputs.json"
 """In a run folder: the fingerprint of each input, by the key that names it."""

@@ -209,7 +209,7 @@ def _may_be_run(folder: Path) -> bool:
         return True
 
 
-# --- The last lines of a run's metrics, without parsing the thousands before them.
+# --- Summaries of the metrics
 
 KIND = re.compile(r'^\{.*?"kind": "(\w+)".*\}$')
 """A whole line, as runs write them."""
@@ -218,7 +218,7 @@ COUNTED = ("skipped", "spikes")
 
 @dataclass(frozen=True)
 class NewestMetrics:
-    """The latest state of a run, from its metrics.jsonl."""
+    """The latest state of a run, read without parsing the earlier lines of its metrics.jsonl."""
 
     lines: dict[str, dict[str, Any]]
     """The last line of each kind, by kind, in the order in which these stand in the file."""
@@ -258,9 +258,6 @@ class NewestMetrics:
         return cls(lines, {name: count for name, count in trouble.items() if count})
 
 
-# --- The GPU-hours that a run has spent in its training steps.
-
-
 def device_hours(folder: Path) -> dict[int, float]:
     """For each logged step, the hours that all processes together have trained up to it.
 
@@ -287,7 +284,7 @@ def device_hours(folder: Path) -> dict[int, float]:
     return hours
 
 
-# --- Recognizing the runs of an overfitting test.
+# --- Overfitting tests
 
 ORIGINS = "clips/source.json"
 """In the run that picks the test's clips: where each of them is from."""

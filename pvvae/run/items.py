@@ -20,8 +20,6 @@ from pvvae.run.processes import Stopped, stop_asked
 from pvvae.run.progress import FILE, ItemProgress, progress
 from pvvae.run.run import Run
 
-# --- Resumable loops over independent items, each result saved at once.
-
 T = TypeVar("T")
 NOTE_EVERY = 5.0
 """Seconds between updates of the progress file. Ours: often enough for `pvvae status`."""
@@ -138,7 +136,7 @@ class ResumableItems(Generic[T]):
         )
 
 
-# --- Per-clip results of an evaluation, kept on disk until it is finished.
+# --- Saving results
 
 
 class BackgroundWorker:
@@ -168,7 +166,7 @@ ItemRow = Mapping[str, Tensor]
 
 
 class ItemResults:
-    """A folder with one file for each clip. Each file is written atomically."""
+    """Per-clip results of an unfinished evaluation, each in an atomically written file."""
 
     def __init__(self, folder: Path, *, remember: bool = True) -> None:
         """Use a folder, which is made when the first row is kept.

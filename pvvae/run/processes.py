@@ -1,4 +1,7 @@
-"""The lifetime of a run's processes: locks, ending with the parent, and requests to stop."""
+"""The lifetime of a run's processes: locks, ending with the parent, and requests to stop.
+
+The locks are the kernel's file locks, which are released however their holder dies.
+"""
 
 import fcntl
 import os
@@ -12,9 +15,6 @@ from typing import IO
 
 from pvvae import distributed
 from pvvae.errors import ConfigError
-
-# --- Locks that keep two processes out of one run, and end child processes with their parent.
-# Both use the kernel's file locks, which are released however their holder dies.
 
 LIFELINE_VARIABLE = "PVVAE_LIFELINE"
 PATIENCE = 15.0  # seconds; ours: longer than a killed run's processes take to notice
@@ -114,12 +114,12 @@ def unlock_folder(lock: IO[str]) -> None:
         fcntl.flock(lock, fcntl.LOCK_UN)
 
 
-# --- A request from outside to save and stop, made by creating a file.
-# A signal would not work: it kills the launcher, it may reach the processes in different steps, and
-# its handler could save in the middle of one. So the program that gets the signal, such as Slurm's
-# batch script, creates a file, and the loop checks for that file where it is safe to stop.
+# --- Requests to stop
 
 STOP_FILE_VARIABLE = "PVVAE_STOP_FILE"
+"""Names a file whose creation asks the run to save and stop. A signal would kill the launcher,
+could reach the processes in different steps, and its handler could save in the middle of one. So
+the signal's receiver, such as Slurm's batch script, creates this file, and the loop polls it."""
 STOPPED = 75
 """The exit status of a stage that saved and stopped on request: EX_TEMPFAIL of sysexits.h."""
 

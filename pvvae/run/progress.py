@@ -1,4 +1,4 @@
-"""Progress bars, and the file in which a run without steps records its progress."""
+"""Progress bars, messages, and the file in which a run without steps records its progress."""
 
 import math
 import os
@@ -16,8 +16,6 @@ from pvvae import distributed
 from pvvae.config.reading import read_object
 from pvvae.distributed import collectives
 from pvvae.errors import ConfigError
-
-# --- Progress bars with remaining time, on the main process alone.
 
 PLACE = "PVVAE_PLACE"
 """The variable with this command's position in its pipeline, such as 3/21, which the bar shows."""
@@ -117,16 +115,15 @@ def log_line(text: str) -> bool:
     return False
 
 
-# --- Progress of a run without steps, in a small file of its folder.
-# A training run has ``metrics.jsonl`` instead. Only ``pvvae status`` reads this file. A resumed run
-# ignores it, and looks at which results are on disk.
+# --- The progress file
 
 FILE = "progress.json"
+"""Only ``pvvae status`` reads it. A resumed run looks at which results are on disk instead."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ItemProgress:
-    """What the file holds."""
+    """The progress of a run without steps. A training run has ``metrics.jsonl`` instead."""
 
     done: int
     """The number of clips whose results are on disk, from all processes."""
@@ -154,7 +151,7 @@ class ItemProgress:
         return found if is_time and all(type(count) is int for count in counts) else None
 
 
-# --- Progress bars for loops that are usually too short to need one.
+# --- Bars for loops that are usually short
 
 T = TypeVar("T")
 QUIET = 0.3
@@ -164,7 +161,7 @@ FEW = 200
 
 
 def tracked(items: Iterable[T], title: str, *, total: int = 0, few: int = FEW) -> Iterator[T]:
-    """The items, with a bar once they have taken long; it only counts if no total is known."""
+    """Yield the items, with a bar once the loop is slow. Without a total, the bar only counts."""
     total = len(items) if isinstance(items, Sized) else total
     rest, deadline = iter(items), monotonic() + QUIET
     for done, item in enumerate(rest, 1):

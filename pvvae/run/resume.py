@@ -1,4 +1,8 @@
-"""Whether a run may continue, and with which of the settings that it began with."""
+"""Whether a run may continue, and with which of the settings that it began with.
+
+``check_same_config`` refuses or accepts changed keys and inputs; ``outdated.py`` says which changes
+of inputs matter. This module imports nothing heavy.
+"""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -22,12 +26,12 @@ from pvvae.run.folder import checkpoint_folders, is_begun, is_finished, read_con
 from pvvae.run.inputs import Change, OutOfDateError, has_moved, in_words
 from pvvae.run.outdated import blocking, outdating
 
-# --- What the user asked for when starting a run, as opposed to what the release supplied.
+# --- What the user asked for
 
 
 @dataclass(frozen=True, kw_only=True)
 class Request:
-    """The sources of a run's settings."""
+    """The sources of a run's settings: what the release supplied, and what the user set."""
 
     shipped: tuple[str, ...]
     """The shipped configs that the user named or extended."""
@@ -85,7 +89,7 @@ def _paths(data: Mapping[str, Any], prefix: str = "") -> Iterator[str]:
             yield f"{prefix}{key}".removesuffix(".like")  # which states a whole network
 
 
-# --- Settings that let a run of an earlier release continue as it began.
+# --- Migrating runs of earlier releases
 
 MIGRATED = "migrated"
 """Key in provenance.json: the settings that were migrated, by path."""
@@ -196,9 +200,7 @@ def former_folders(data: Mapping[str, Any], stated: tuple[str, ...]) -> dict[str
     return found
 
 
-# --- Whether a run may continue: which keys, data and inputs may differ from those it began with.
-# ``outdated.py`` says which changes of inputs matter, and ``migrations.py`` what an earlier release
-# meant. This module refuses or accepts them. It imports nothing heavy.
+# --- What may change when a run resumes
 
 FREE_KEYS = (
     *("run", "tracking", "plugins", "watch", "sequence_parallel", "real_features"),
@@ -424,7 +426,7 @@ def check_inputs(folder: Path, plain: Mapping[str, Any], *, done: bool) -> None:
     """Refuse to reuse or add to results of inputs that have changed.
 
     Args:
-        folder: of a run that has results.
+        folder: the folder of a run that has results.
         plain: its resolved config.
         done: whether it has nothing left to do.
 
@@ -474,7 +476,7 @@ def _redo(folder: Path) -> str:
     return f"redo it with `pvvae train {folder / 'config.yaml'} --overwrite`"
 
 
-# --- Continuing a run with its stored settings after shipped configs or defaults have changed.
+# --- Keeping stored settings when shipped configs or defaults change
 
 FREE = (
     *FREE_KEYS,

@@ -69,7 +69,7 @@ from pvvae.run.resume import (
 )
 from pvvae.run.tracking import Tracker, TrackingConfig
 
-# --- Which of a config's plugin files its run uses, so that editing another one outdates nothing.
+# --- Unused plugins
 
 NETWORK_INPUTS = ("weights", "encoder", "generator")
 
@@ -77,7 +77,8 @@ NETWORK_INPUTS = ("weights", "encoder", "generator")
 def unused_plugins(config: Any, plain: Mapping[str, Any]) -> set[str]:
     """The plugins that only define networks, losses or stages which ``config`` does not choose.
 
-    A stage that evaluates a trained network may need any plugin but a metric to rebuild it.
+    They are not recorded as inputs, so editing them outdates nothing. A stage that evaluates a
+    trained network may need any plugin but a metric to rebuild it.
     """
     reads_network = any(one.holds in NETWORK_INPUTS for one in declared_inputs(plain).values())
     rebuilds = reads_network and not interface_of(plain).trains
@@ -111,7 +112,7 @@ def _choices(module: ModuleType) -> list[type]:
     return [one for one in own if one.__name__ == "Config" or "name" in vars(one)]
 
 
-# --- The run folder: config, metrics and checkpoints; the same command resumes the run.
+# --- The run
 
 HANG_SECONDS = 600.0
 """Seconds that a step of training may take on several GPUs. Ours: the slowest step compiles kernels
@@ -352,7 +353,7 @@ def _clock() -> str:
 
 
 def _commit() -> str | None:
-    """The project's, if it came with its history and git is here."""
+    """The project's git commit; None outside a checkout, or without git."""
     root = Path(__file__).resolve().parents[2]
     if not (root / ".git").exists():  # an environment may lie inside the user's own repository
         return None

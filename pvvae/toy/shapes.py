@@ -11,13 +11,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 SIDE, FRAMES = 64, 17
-"""Pixels of a frame that all lengths below are of; a frame of another side shows the same."""
+"""The frame side to which the lengths below refer, and the frames per clip."""
 WAYS = {"down": 1j, "left": -1, "right": 1, "up": -1j}
 """Directions on the screen as x + iy, y downwards; ``round`` goes in a circle."""
 CLASSES = (*WAYS, "round")
 GROUND = (30, 33, 40)
 COLOURS = ((241, 196, 15), (39, 174, 96), (214, 48, 49), (80, 150, 240), (236, 240, 241))
-"""Ours, to be told apart."""
+"""The shapes' colours. Ours: they are easy to tell apart."""
 CORNERS = (3, 4, 0)
 """A triangle, a square, a disc."""
 RADIUS = (9.0, 13.0)
@@ -65,7 +65,7 @@ def draw(
 
 
 def _path(way: str, speed: float, rng: np.random.Generator) -> NDArray[np.complex128]:
-    """(17,) places, anywhere."""
+    """The centres (17,) of a shape that goes this way, up to an offset."""
     time = np.arange(FRAMES)
     if way in WAYS:
         return np.asarray(WAYS[way] * speed * time, np.complex128)

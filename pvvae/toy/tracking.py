@@ -31,11 +31,11 @@ FAINT = 60.0
 """Levels by which the brightest spot must differ from the ground, all three colours together. Ours:
 a shape that was drawn differs by 200 and more."""
 STRAIGHT = 0.85
-"""Least length of a straight line from the first place to the last, relative to the way between
-them. Ours: a round way of 2.7 radians, the least there is, has 0.72."""
+"""The least ratio of displacement to path length for a straight course. Ours: the shortest circular
+course, of 2.7 radians, has 0.72."""
 STILL = 0.05
-"""Way below which a shape stands still, relative to the frame's height: its centre trembles a
-little. Ours: real ones go five times as far."""
+"""The path length, relative to the frame's height, below which a shape counts as still: its centre
+jitters a little. Ours: real ones go five times as far."""
 PARTS = 5
 """Places along a course, each the mean of a fifth of the frames. Ours: as many as a clip has groups
 of frames, and noise of single frames is averaged out."""
@@ -73,7 +73,7 @@ class Course:
     times: NDArray[np.float64]
     """(PARTS,), in frames."""
     height: int
-    """Pixels of a frame."""
+    """The frame's height in pixels."""
 
     @property
     def velocities(self) -> NDArray[np.complex128]:
@@ -115,7 +115,7 @@ class Course:
 
 
 def centres_of(clip: NDArray[np.uint8]) -> NDArray[np.complex128]:
-    """(T,) centre of gravity of what stands out in frames (T, H, W, 3); the middle of bare ones."""
+    """The shape's centres (T,) in frames (T, H, W, 3); the middle of a frame without one."""
     apart = _contrast(clip)
     mass = np.where(apart > apart.max(axis=(1, 2), keepdims=True) / 2, apart, 0.0)
     return _centres(mass)

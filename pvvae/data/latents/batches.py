@@ -69,7 +69,7 @@ class Demand:
     validated: int
     """Number of held-out latents to validate on, counted from the first."""
     sp_size: int
-    """Number of processes that share each of them (sequence parallelism)."""
+    """Number of processes that share each validation latent (sequence parallelism)."""
     text: bool = False
     """Whether captions are needed."""
 
@@ -122,9 +122,9 @@ class LatentSource(ABC):
     captions: SourceCaptions | None = None
     """None unless they are needed."""
     windows: Windows = "all"
-    """Which clips of a stored video it learns."""
+    """Whether all clips of each stored video are used, or only its first."""
     known: int | None = None
-    """First groups that were encoded without the later frames."""
+    """The number of leading frame groups that were encoded without the later frames."""
 
     @property
     @abstractmethod
@@ -149,7 +149,7 @@ class LatentSource(ABC):
         rollbacks: int = 0,
         sp_groups: int = 1,
     ) -> Iterator[LatentBatch]:
-        """Yield a batch for each of ``micro_batches`` in order, for every step from ``start_step`` on.
+        """Yield the batches numbered ``micro_batches`` for each step from ``start_step`` on.
 
         The data order depends on ``rollbacks``. ``micro_batches`` may also index batches that were
         redistributed over ``sp_groups``: see ``Schedule.draw``.
@@ -363,7 +363,7 @@ class CachedLatents(LatentSource):
 
 
 def spread(among: Sequence[int], count: int) -> list[int]:
-    """Up to ``count`` of them, evenly spaced."""
+    """Up to ``count`` evenly spaced items of ``among``."""
     count = min(count, len(among))
     return [among[i * len(among) // count] for i in range(count)]
 

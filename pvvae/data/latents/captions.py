@@ -1,4 +1,8 @@
-"""The captions of stored latents, and whether mirroring contradicts a caption or a class."""
+"""The captions of stored latents, and whether mirroring contradicts a caption or a class.
+
+Captions are stored beside the latents, and are not part of their digest. So the same latents serve
+with and without text, and captions that are added later need no new encoding.
+"""
 
 import hashlib
 from collections.abc import Iterable
@@ -24,10 +28,6 @@ from pvvae.files import write_atomic, write_json
 from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import is_run, read_config
 from pvvae.run.progress import say
-
-# --- The captions of cached latents, stored as text beside them.
-# They are no part of the latents' digest: the same latents serve with and without text, and
-# captions that are added to the clips later need no new encoding.
 
 CAPTIONS_FILE = "captions.safetensors"
 
@@ -132,11 +132,11 @@ def _looked_up(latents: LatentDataset, index: ShardIndex) -> LatentCaptions:
     return LatentCaptions.of(() if i is None else index.captions(i) for i in found)
 
 
-# --- Whether cached latents may be mirrored against their class or caption.
-# An extraction spares the clips that name a side when it begins. Those from before 0.5.0 did not,
-# and captions may be edited afterwards.
+# --- Mirrored latents
 
 MIRRORING_FILE = "mirroring.json"
+"""Records the captions by which an extraction left clips unmirrored that say left or right. They
+may be edited afterwards. Releases before 0.5.0 mirrored such clips too, and wrote no file."""
 EXAMINED = 2000
 """Clips that are counted for the message."""
 REMEDY = "extract the latents again into a new run, which leaves those unmirrored"

@@ -1,4 +1,7 @@
-"""Which frames stored latents were made from: their rate, and the windows that old releases encoded."""
+"""Which frames stored latents were made from: their windows and their frame rate.
+
+Releases before 0.5 encoded only the first window (clip) of each stored video.
+"""
 
 import shlex
 from collections.abc import Iterable
@@ -18,15 +21,15 @@ from pvvae.run.fingerprints import path_in_run
 from pvvae.run.folder import is_begun, is_run, read_config
 from pvvae.run.resume import migrated_settings
 
-# --- Latents from before pvvae 0.5, which encoded only the first clip of each stored video.
+# --- Latents of first windows only
 
 TOLD = ".told_first_windows"
-"""In such a run, once its user has been told."""
+"""Marks a run whose user has been shown :func:`first_windows_note`."""
 WINDOWED_STAGES = ("extract_latents", "evaluate_generation", "evaluate_reconstruction")
 
 
 def missed_clips(run: Path) -> tuple[int, int] | None:
-    """The clips that such a run could take, and all that there are; None if it missed none."""
+    """The clips that a run from before 0.5 could take, and the total; None if it missed none."""
     with suppress(ConfigError):
         stored = read_config(run) if is_begun(run) else {}
         if stored.get("stage") == "extract_latents" and "windows" in migrated_settings(run, stored):
@@ -81,10 +84,10 @@ def _windows(run: Path, stage: str) -> str | None:
     return None
 
 
-# --- The frame rate of training clips, kept with their latents so that samples can play at it.
+# --- Frame rate
 
 FILE = "rate.json"
-"""In a run of extract_latents."""
+"""In a run of extract_latents: the frame rate of its clips, at which samples are played."""
 
 
 def stored_rate(index: ShardIndex) -> float | None:

@@ -19,18 +19,15 @@ from pvvae.config.reading import expected_form
 from pvvae.errors import ConfigError, shown
 from pvvae.run.folder import read_config
 
-# --- The format of cached latents: their names, and opening and checking their files.
-
 STATISTICS = "stats.json"
 HEADER = 2**16
-"""Bytes at the beginning of a shard that have its header. Ours: with 1,000 channels that is 50 KB
-long."""
+"""Bytes that are read ahead to cover a shard's header. Ours: 1,000 channels need 50 KB."""
 FLOATS = frozenset(("F16", "BF16", "F32", "F64"))
 """Number formats of stored moments, in safetensors' words."""
 
 
 def check_facts(facts: Mapping[str, Any]) -> None:
-    """Refuse facts about latents (mean, std, shape, classes, encoder) that are of other kinds.
+    """Validate the metadata of latents: mean, std, shape, classes and encoder.
 
     Raises:
         ValueError: naming the first at fault.
@@ -89,9 +86,6 @@ def open_shard(path: Path) -> tuple[Any, Tensor, tuple[int, ...]]:
         return shard, labels, shape[1:]
 
 
-# --- Mean and standard deviation of each latent channel, accumulated over shards.
-
-
 @dataclass(frozen=True)
 class ChannelStatistics:
     """Sums over latents from which each channel's mean and deviation follow, in float64.
@@ -101,11 +95,11 @@ class ChannelStatistics:
 
     clips: int
     cells: int
-    """Values a channel: clips times t, h, w."""
+    """The number of values in each channel: clips times t, h and w."""
     sum_mean: Tensor
     """(c,) sum of posterior means."""
     sum_square: Tensor
-    """(c,) sum of squared means plus variances: of squared samples, in expectation."""
+    """(c,) sum of squared means plus variances, which is the expected sum of squared samples."""
 
     @classmethod
     def of(cls, mean: Tensor, logvar: Tensor) -> "ChannelStatistics":
@@ -120,7 +114,7 @@ class ChannelStatistics:
         )
 
     def as_text(self) -> str:
-        """All of it, exactly, for :meth:`from_text`."""
+        """Serialise the sums as JSON without loss, for :meth:`from_text`."""
         sums = {"sum_mean": self.sum_mean.tolist(), "sum_square": self.sum_square.tolist()}
         return json.dumps({"clips": self.clips, "cells": self.cells, **sums})
 
@@ -152,11 +146,8 @@ class ChannelStatistics:
         return (self.sum_square / self.cells - self.mean.square()).clamp_min(0.0).sqrt()
 
 
-# --- Metadata of cached latents: shape, normalisation, classes, and the VAE that made them.
-
-
 class LatentScale:
-    """Size and scale of latents; what is learned and sampled has mean 0 and deviation 1."""
+    """The shape and classes of latents, and their normalisation to mean 0 and deviation 1."""
 
     def __init__(
         self,
@@ -170,11 +161,11 @@ class LatentScale:
         data_deviation: Sequence[float] | None = None,
         recoding: float = 0.0,
     ) -> None:
-        """Keep the facts.
+        """Store the metadata.
 
         Args:
-            mean: of each channel of sampled latents.
-            deviation: of each channel, likewise.
+            mean: the mean of each channel of sampled latents.
+            deviation: the standard deviation of each channel of sampled latents.
             shape: (c, t, h, w) of every latent.
             classes: names of their labels.
             encoder: digest of the weights that made them, empty where it was not noted.
@@ -216,7 +207,7 @@ class LatentScale:
 
     @property
     def channels(self) -> int:
-        """c."""
+        """The number of latent channels, c."""
         return self.shape[0]
 
     def normalize(self, z: Tensor) -> Tensor:
@@ -247,7 +238,7 @@ def _recoded(z: Tensor, radians: float) -> Tensor:
 
 
 def encoder_digest(encoder: nn.Module) -> str:
-    """sha256 of all weights, by name: fine-tuning a decoder leaves that of its encoder as it is."""
+    """The sha256 of an encoder's named weights. Fine-tuning the decoder does not change it."""
     digest = hashlib.sha256()
     for name, value in sorted(encoder.state_dict().items()):
         whole = value.detach().cpu().contiguous()

@@ -31,10 +31,10 @@ from pvvae.files import write_atomic, write_json
 from pvvae.run.progress import say
 
 INDEX = "index.safetensors"
-"""Labels, sizes and shape of a folder's shards, so that each is opened when it is read. A folder of
-few shards that an earlier version wrote has none: its shards are all looked at first."""
+"""The labels, sizes and shape of a folder's shards, so that they can be opened lazily. Small
+folders of earlier releases have no index, and all their shards are opened at the start."""
 KEPT_OPEN = 256
-"""Shards. Ours: a process may map 65,530 files, and has others to map."""
+"""The most shards that stay open. Ours: a process may map 65,530 files, and has others to map."""
 _RECENT = Lock()
 """Guards the order of open shards, which several threads read."""
 NUMBERED = "[0-9]*.safetensors"
@@ -72,7 +72,7 @@ def write_shard(
                 f"{path}: {name} has values that are NaN, or too large for {dtype}; look at the VAE"
             )
     tensors = {name: tensor.contiguous().cpu() for name, tensor in tensors.items()}
-    # Of what is stored, so that the shard need not be read again to know it.
+    # The statistics of the rounded values are stored too, so that the shard need not be read again.
     sums = {SUMS: ChannelStatistics.of(tensors["mean"], tensors["logvar"]).as_text()}
     tensors |= {"label": labels.long().cpu()}
     if clips is not None:
@@ -111,10 +111,10 @@ def write_statistics(
     """Complete a folder of latents: without this file it counts as unfinished.
 
     Args:
-        folder: of the shards.
-        statistics: of all of them.
+        folder: the folder of the shards.
+        statistics: the statistics of all shards.
         classes: names of the labels.
-        source: of the clips, in words.
+        source: a description of where the clips came from.
         encoder: digest of the weights that made the latents, if it is known.
         unique: different clips among them; all of them, if it is not given.
     """
@@ -213,7 +213,7 @@ class LatentDataset(LatentScale):
         return vars(self) | {"_opened": OrderedDict()}  # open files cannot be pickled
 
     def _find(self) -> tuple[int, ...]:
-        """Find out which latents there are; their shape."""
+        """Load the labels and the shards' boundaries, and return the shape of the latents."""
         index = self.folder / INDEX
         if index.is_file():
             with expected_form(index, SafetensorError):
@@ -259,7 +259,7 @@ class LatentDataset(LatentScale):
         return int(np.searchsorted(self._ends, index, side="right"))
 
     def _shard(self, number: int, rows: slice) -> Any:
-        """A shard, which has the latents ``rows``; it stays open while it is among the last."""
+        """The open shard that holds the latents ``rows``, from a least-recently-used cache."""
         if (opened := self._opened.get(number)) is None:
             path = shard_path(self.folder, number)
             opened, labels, shape = open_shard(path)
@@ -324,7 +324,7 @@ def _shards(folder: Path) -> list[Path]:
     return paths
 
 
-# --- Which cached latents are of the clips in a subset, so that all data sizes share one cache.
+# --- Subsets
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -339,7 +339,7 @@ class LatentSubset:
 
 
 def latent_subset(latents: LatentDataset, shards: str) -> LatentSubset:
-    """The latents of the clips in the folder ``shards``.
+    """The latents of the clips in the folder ``shards``, so that all subsets share one cache.
 
     Raises:
         ConfigError: if none of these clips has a latent.

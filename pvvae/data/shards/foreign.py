@@ -30,10 +30,10 @@ from pvvae.errors import ConfigError
 from pvvae.run.processes import end_with_parent
 from pvvae.run.progress import progress, say
 
-# --- What a scan of foreign tars has found so far, for one process at a time to go on with.
+# --- Resuming a scan
 
 COLUMNS = tuple(field.name for field in fields(Sample) if field.name != "digest")
-"""What is kept of a sample. Earlier versions left out the last ones; their lines count as none."""
+"""The recorded fields of a sample. Lines of earlier releases lack some, and are ignored."""
 
 
 @dataclass(frozen=True)
@@ -50,13 +50,13 @@ class TarContents:
 
 
 class ScanRecord:
-    """A line for each tar, written as soon as it has been looked at."""
+    """The journal from which a scan resumes. It has one JSON line for each scanned tar."""
 
     def __init__(self, file: IO[str] | None, *, headers: bool = False) -> None:
         """Without a file nothing is kept."""
         self._file = file
         self.headers = headers
-        """Whether this scan reads the headers of videos; one that does not is another."""
+        """Whether this scan reads the headers of videos. Lines of the other kind are ignored."""
 
     @property
     def is_kept(self) -> bool:
@@ -66,7 +66,7 @@ class ScanRecord:
     def known(self, paths: Sequence[Path]) -> dict[int, TarContents]:
         """Contents, by place in ``paths``, of the tars that have not changed since they were read.
 
-        A line that was cut when a scan was killed counts as none.
+        A line that was truncated when a scan was killed is ignored.
         """
         if self._file is None:
             return {}
@@ -157,7 +157,7 @@ def _read(tar: Mapping[str, Any], number: int) -> TarContents:
     )
 
 
-# --- Indexing WebDataset shards that other programs made (video2dataset, img2dataset, ...).
+# --- Scanning tars
 
 MEDIA = (
     "npy",
@@ -166,20 +166,19 @@ MEDIA = (
 )
 """Extensions that hold pixels, in order of preference: what is decoded already comes first."""
 LARGEST = 2**31 - 1
-"""Frames, rows, columns and rates above this are no facts. Ours: what containers can count to."""
+"""Larger frame counts, sizes and rates count as unknown. Ours: the limit of containers."""
 FEW = 16
-"""Tars that one process looks at while others would be started. Ours: a second or two."""
+"""The fewest tars that are worth a worker process. Ours: they take a second or two."""
 
 
 def scan_foreign(folder: Path, record: ScanRecord) -> Contents:
     """What is in a folder of tars; ``record`` has what an earlier scan found, and keeps the rest.
 
     A label is the number in ``KEY.cls``, or ``label`` (a number or a name) in ``KEY.json``, whose
-    ``source``, ``frames``, ``height``, ``width`` and ``fps`` are believed as well. Labels count
-    only if every sample has one; the first without is among the rejects otherwise. A caption
-    is ``KEY.txt``, or in the JSON. Broken tars and samples are among the rejects, and named; whole
-    samples of a tar that was cut count. Where ``record`` is of headers, MP4 files say what their
-    JSON does not.
+    ``source``, ``frames``, ``height``, ``width`` and ``fps`` are trusted too. Labels are used only
+    if every sample has one; otherwise the first without is listed among the rejects. A caption is
+    ``KEY.txt``, or in the JSON. Broken tars and samples are rejects too, but the whole samples of a
+    truncated tar are used. With ``record.headers``, MP4 headers supply what the JSON lacks.
 
     Raises:
         ConfigError: for a missing folder, one without tars, or no pixels in any.
@@ -243,7 +242,7 @@ def _scan_all(paths: Sequence[Path], record: ScanRecord) -> list[TarContents]:
 
 
 def scan_tar(path: Path, number: int, *, headers: bool = False) -> TarContents:
-    """The samples of shard ``number``; damage is noted, and costs what it touches alone.
+    """The samples of shard ``number``. Damaged ones are recorded and skipped.
 
     With ``headers`` those of videos are read where their JSON leaves something out.
     """
@@ -338,7 +337,7 @@ def _sample(
 
 
 def _with_header(sample: Sample, path: Path) -> Sample:
-    """A sample with what the list of its frames says, if it is an MP4 that is whole."""
+    """Fill in a sample's unknown length, size and rate from its header, if it is a whole MP4."""
     is_known = sample.frames and sample.height and sample.width and sample.fps
     if is_known or f".{sample.extension}" not in VIDEO_SUFFIXES:
         return sample

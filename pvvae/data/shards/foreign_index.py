@@ -1,7 +1,7 @@
 """The index of shards that other programs made: one scan finds it, and it is kept beside them.
 
-A scan says the same of the same shards whenever it is made, as runs know their clips by the index.
-It therefore leaves the headers of videos alone unless it is asked for them.
+Runs recognise their data by its index, so a scan of the same shards must always give the same one.
+It therefore reads the headers of videos only on request.
 """
 
 import os
@@ -24,10 +24,10 @@ SCAN = ".index.pvvae.scan"
 
 
 def foreign_index(folder: Path, *, headers: bool = False) -> Contents:
-    """What is in a folder of foreign shards, scanned if they are not those of the index there.
+    """The index of a folder of foreign shards, which are scanned if it is missing or stale.
 
     Args:
-        folder: of the shards.
+        folder: the folder of the shards.
         headers: whether the scan must have read the headers of videos, which say what their JSON
             does not. A later scan of other shards there reads them too.
 

@@ -48,7 +48,7 @@ PACKED_INDEX = "index.json"
 RECORDS = "sources.jsonl"
 """Beside it: a line for the tars of each unit, followed by one for each of its sources."""
 SUBSET = "subset.json"
-"""What a subset is of; its index has the same under ``settings``."""
+"""Records how a subset was taken. Its index has the same facts under ``settings``."""
 BALL = "ball"
 """The extension of a sample that holds the numbers of a bouncing ball, and no pixels."""
 UNFINISHED = {
@@ -59,7 +59,7 @@ UNFINISHED = {
 
 
 class ShardIndex:
-    """Samples 0 .. N - 1 of a folder, as columns, which forked workers share for good."""
+    """Samples 0 .. N - 1 of a folder, in numpy columns that forked workers never copy."""
 
     def __init__(
         self,
@@ -74,7 +74,7 @@ class ShardIndex:
         self.where = str(folder) if remote is None else remote.url
         """The folder or its address, for messages."""
         self.cut = tuple(cut)
-        """Names of shards that are gone or have lost their end; empty but where that is allowed."""
+        """The names of missing or truncated shards; empty unless :meth:`open` allowed those."""
         columns = dict(contents.columns)
         texts = columns.pop(CAPTION, None)
         self._captions = contents.captions if texts is None else Captions.of(texts)
@@ -85,9 +85,8 @@ class ShardIndex:
         """The index of a folder; foreign shards are scanned once, and the result kept beside them.
 
         Args:
-            folder: of the shards, or its address (``https://``, ``s3://``).
-            cut: whether packed shards may be gone or have lost their end, since who reads them
-                can do without some.
+            folder: the folder of the shards, or its URL (``https://``, ``s3://``).
+            cut: whether to accept packed shards that are missing or truncated.
             headers: whether foreign shards must have been scanned with the headers of their videos
                 (``foreign_index``).
 
@@ -159,11 +158,11 @@ class ShardIndex:
         return self._contents.columns[name]
 
     def least(self, name: str) -> int:
-        """The least known number of a column, if the index has noted it; 0 otherwise."""
+        """The smallest positive value of a column, if the index stores it; otherwise 0."""
         return self._contents.least.get(name, 0)
 
     def only(self, chosen: NDArray[np.int64]) -> Contents:
-        """What an index of these samples alone would say, of the same shards."""
+        """The contents of an index that lists only the ``chosen`` samples of the same shards."""
         columns = {name: column[chosen] for name, column in self._contents.columns.items()}
         return replace(self._contents, columns=columns | self.caption_column(chosen), least={})
 
@@ -259,8 +258,10 @@ class ShardIndex:
         return data
 
     def _check(self, i: int, data: bytes) -> None:
-        """Refuse a file that has changed; of an array a flipped bit is one wrong pixel, and to look
-        for it would cost more than to read the array."""
+        """Refuse a file whose bytes have changed.
+
+        Arrays are skipped: a flipped bit is one wrong pixel, and checking costs more than reading.
+        """
         digest = self.column("digest")[i]
         if not digest or self.column("extension")[i] == b"npy":
             return
@@ -272,7 +273,7 @@ class ShardIndex:
 
 
 def _open_remote(remote: "RemoteFolder") -> ShardIndex:
-    """An index out of another machine's folder, which must have been made there.
+    """Download and open the index of a remote folder, which must have one already.
 
     Raises:
         ConfigError: if there is none, or it cannot be had.
@@ -281,7 +282,7 @@ def _open_remote(remote: "RemoteFolder") -> ShardIndex:
     try:
         path = remote.fetch(PACKED_INDEX)
     except ConfigError:
-        pass  # those of others have none
+        pass  # foreign shards have none
     else:
         facts = read_index(path)
     if facts is None:
@@ -300,7 +301,7 @@ def _open_remote(remote: "RemoteFolder") -> ShardIndex:
 
 
 def _fetch_columns(remote: "RemoteFolder", stored: object, *, beside: Path) -> None:
-    """Have the file that columns of an index are in, if they are not in the index itself.
+    """Download the file of an index's columns, if they are not in the index itself.
 
     Raises:
         ConfigError: if the address does not give it.
@@ -336,7 +337,7 @@ def _check_subset(folder: Path) -> None:
         raise ConfigError(f"{folder / PACKED_INDEX}: not of the subset of {SUBSET}; {advice}")
 
 
-# --- The pixels of a part of a sample: which frames, and how each kind of storage gives them.
+# --- Reading a clip
 
 
 def read_clip(
@@ -353,9 +354,9 @@ def read_clip(
 
     Args:
         stride: keep every stride-th frame.
-        fps: keep those shown nearest to this rate instead, by their times.
+        fps: resample to this frame rate instead, by timestamps.
         choose: picks the start, given the number of possible ones; the first by default.
-        looked: says which part will be looked at; the rest of the pixels may be anything.
+        looked: returns the region that the caller needs. Pixels outside it are undefined.
 
     Raises:
         ConfigError: naming the sample, if it is damaged, has too few frames, or shows them more

@@ -16,8 +16,8 @@ from pvvae.errors import ConfigError
 from pvvae.files import raise_if_unwritable, write_bytes
 
 GIGABYTES = 50.0
-"""Bound of the cache, unless ``$PVVAE_REMOTE_GB`` says another. Ours: fits beside a system."""
-ROOM = 0.8  # part of the bound that is left when the oldest are removed: not at every clip
+"""The cache's size, unless ``$PVVAE_REMOTE_GB`` sets it. Ours: it fits on a system disk."""
+ROOM = 0.8  # eviction shrinks the cache to this share, so that it is not needed for every clip
 DIGITS = 32
 """Digits of a sha256 that name a file here. Ours: none is met twice by chance."""
 
@@ -47,7 +47,7 @@ class RemoteFolder:
         return path
 
     def fetch_once(self, name: str, *, sha256: str, beside: Path) -> None:
-        """Put a whole file ``beside`` a fetched one that has its digest, unless it is there.
+        """Download a file with this digest into the folder of ``beside``, unless it is there.
 
         One process of a machine asks for it, while the others wait.
 
@@ -72,10 +72,10 @@ class RemoteFolder:
         """A part of a file, out of the cache if it is there.
 
         Args:
-            name: of the file.
-            extent: the part.
-            sha256: of the whole file, or of this part, if it is known: what another of this name
-                had is not read.
+            name: the file's name.
+            extent: the byte range.
+            sha256: the digest of the file or of the range, if known. It is part of the cache key,
+                so a replaced file is downloaded again.
 
         Raises:
             ConfigError: if the address does not give it.
@@ -123,7 +123,7 @@ class RemoteFolder:
 
     @contextmanager
     def _locked(self) -> Iterator[Path]:
-        """Alone among all processes of this machine; the file that has the sum of all sizes."""
+        """Lock the cache against other processes, and yield the file that holds its total size."""
         with (self._clips / ".lock").open("a") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             yield self._clips / ".total"

@@ -1,4 +1,8 @@
-"""What an index stores about each sample: columns and captions in memory-mapped files."""
+"""The stored format of an index: one row for each sample, kept as columns, and the captions.
+
+Large indexes are memory-mapped, so ten million samples open at once. All processes of a machine
+share the pages, and read only those that they use.
+"""
 
 import hashlib
 import json
@@ -18,20 +22,18 @@ from pvvae.config.reading import file_digest
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
 
-# --- Columns of an index as one file that is mapped, not read: ten million samples open at once.
-# All processes of a machine share its pages, and what is never asked for is never read.
+# --- Memory-mapped columns
 
 ALIGNED = 64  # bytes; ours: a cache line, more than any number needs
 
 Parts = Iterable[NDArray[Any]]
-"""A column as arrays, one after the other, which come anew each time that they are asked for; so
-that not all of it need be in memory."""
+"""A column in chunks that can be iterated repeatedly, so that it need not fit in memory."""
 
 
 def write_columns(
     path: Path, columns: Mapping[str, Parts], *, shared: bool = False
 ) -> dict[str, Any]:
-    """Write columns one after the other; the plain data that :func:`map_columns` needs.
+    """Write columns into one file, and return the metadata that :func:`map_columns` needs.
 
     Equal columns give equal bytes, whatever their parts. ``shared`` as for ``write_atomic``.
 
@@ -77,7 +79,7 @@ def map_columns(folder: Path, facts: Mapping[str, Any]) -> dict[str, NDArray[Any
     """The columns of a file, mapped into memory.
 
     Args:
-        folder: in which the file lies.
+        folder: the folder of the file.
         facts: what :func:`write_columns` returned.
 
     Raises:
@@ -95,7 +97,7 @@ def map_columns(folder: Path, facts: Mapping[str, Any]) -> dict[str, NDArray[Any
         end = begin + count * np.dtype(kinds[name]).itemsize
         if end > len(memory):
             break
-        # A plain array: a memmap's every slice would carry a page of Python along.
+        # A plain array, because slicing a memmap runs slow Python code.
         found[name] = np.asarray(memory[begin:end]).view(kinds[name])
     if end != len(memory):
         raise ValueError(f"{path.name} has {len(memory)} bytes, {end} are expected")
@@ -112,23 +114,21 @@ def _places(kinds: Mapping[str, str], count: int) -> Iterator[tuple[str, int]]:
 
 
 def _kind(column: Parts) -> str:
-    """What holds all values, in the order of bytes of every machine that this runs on."""
+    """The little-endian dtype that holds all values of a column."""
     return np.result_type(*(part.dtype for part in column)).newbyteorder("<").str
 
 
 def _least(column: Parts) -> int:
-    """The least number above zero, which stands for "not known"; 0 if there is none."""
+    """The smallest positive value, since 0 means unknown; 0 if there is none."""
     return min((int(known.min()) for part in column if len(known := part[part > 0])), default=0)
 
 
-# --- The captions of an index, in one memory-mapped file beside it.
-# The file holds the texts in UTF-8, then the offset and length of each sample's text as int64.
-# Consecutive samples with the same caption, such as the clips of one video, share its bytes. In
-# version 2, a sample may have several captions, with a byte between them that UTF-8 never uses.
+# --- Captions
 
 SPAN = 16
 """Bytes of one sample's offset and length."""
 SEPARATOR = b"\xff"
+"""Separates the captions of one sample. UTF-8 never uses this byte."""
 SEVERAL = 2
 """The format version of files in which a sample has several captions; others keep version 1."""
 
@@ -145,7 +145,11 @@ def unpacked(data: bytes) -> tuple[str, ...]:
 
 @dataclass(frozen=True, kw_only=True, eq=False)
 class Captions:
-    """The captions of each sample; the default has none."""
+    """The captions of each sample; the default has none.
+
+    The data holds the texts in UTF-8, then each sample's offset and length as int64. Consecutive
+    samples with the same caption, such as the clips of one video, share its bytes.
+    """
 
     data: NDArray[np.uint8] | None = None
     samples: int = 0
@@ -250,7 +254,7 @@ def _encoded(texts: Iterable[bytes]) -> Iterator[bytes]:
     yield np.asarray(spans, "<i8").tobytes()
 
 
-# --- What an index says about shards: one row a sample, kept as columns, and its file.
+# --- The index file
 
 FORMAT = "pvvae-shards-1"
 """Format of an index that holds its samples itself."""
@@ -262,8 +266,8 @@ can look at it, and a folder has one file less."""
 OURS = frozenset(("settings", "classes", "shards", "samples"))
 """Keys that together tell an index of ours from another program's of the same name."""
 DETAILS = ("digest", "key_every")
-"""Fields of :class:`Sample` that an index may lack. They have a line of their own, which is no part
-of what a run knows its data by (``pvvae/run/data_seen.py``): the clips are the same without."""
+"""Optional fields of :class:`Sample`. They do not affect the clips, so they are stored on a line
+that the index's digest ignores (``pvvae/run/data_seen.py``)."""
 CAPTION = "caption"
 """The field of :class:`Sample` that has a file of its own. That file is listed among the details,
 so runs still resume after their data has gained captions."""
@@ -290,7 +294,7 @@ class Sample:
     width: int
     fps: float
     digest: str = ""
-    """Digest of the stored bytes (``digests.py``); empty where none was noted."""
+    """The ``tars.stored_digest`` of its bytes; empty if none was recorded."""
     key_every: int = 0
     """Most frames from one key frame to the next, or to the end; 1 of arrays and images."""
     caption: str = ""
@@ -335,13 +339,13 @@ class Contents:
     """A field of :class:`Sample` for all samples; text is UTF-8 bytes."""
     rejects: tuple[Reject, ...] = ()
     least: Mapping[str, int] = field(default_factory=dict)
-    """Least known number of a column, where the columns are too long to look for it."""
+    """The smallest positive value of each integer column, if they are too long to search."""
     captions: Captions = field(default_factory=Captions)
     """Those of a stored index. Before it is stored, they are the column "caption", of bytes."""
 
 
 def columns_of(samples: Iterable[Sample]) -> dict[str, NDArray[Any]]:
-    """Samples as one array a field."""
+    """Turn samples into one array for each field."""
     rows = list(samples)
     columns = {
         name: _column(kind, [getattr(r, name) for r in rows]) for name, kind in KINDS.items()
@@ -368,10 +372,10 @@ def save_contents(
     """Write an index; equal contents give equal bytes.
 
     Args:
-        path: of the index; the files beside it are called as it is.
-        contents: what it shall say.
+        path: the index file. The files beside it get the same stem.
+        contents: what to store.
         settings: what the shards were made with.
-        columns: those to write in the place of ``contents``' own, if not all is in memory.
+        columns: chunked columns that replace those of ``contents``, if these do not fit in memory.
         shared: as for ``write_atomic``.
 
     Raises:

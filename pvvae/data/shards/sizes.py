@@ -10,14 +10,12 @@ from pvvae.data.shards.index import ShardIndex
 from pvvae.errors import ConfigError
 from pvvae.run.progress import say
 
-# --- Some of very many samples, at a bit each.
-
 BLOCK = 2**12
-"""Samples whose chosen ones are counted together. Ours: to find one, 512 bytes are looked at."""
+"""Samples in each block of a :class:`Selection`. Ours: a look-up then scans 512 bytes."""
 
 
 class Selection:
-    """Chosen numbers in order: number ``k`` of them is found without a list of all."""
+    """A set of sample numbers at one bit per sample, which finds its k-th member quickly."""
 
     def __init__(self, chosen: NDArray[np.bool_]) -> None:
         """``chosen`` says of each sample whether it is among them."""
@@ -46,32 +44,30 @@ class Selection:
         return np.flatnonzero(np.unpackbits(self._bits)).astype(np.int64, copy=False)
 
 
-# --- Which samples cannot give clips of a frame rate, as far as their index says.
-
 BoolArray = NDArray[np.bool_]
 LATE = 0.5
-"""Part of a step by which a frame may be away from its moment when clips are read."""
+"""How far a frame may be from its target time, as a fraction of the target frame interval."""
 
 
 class Unfit(NamedTuple):
-    """What stands in the way, for each sample."""
+    """For each sample, why it may not give a clip at some frame rate."""
 
     short: BoolArray
-    """Lasts too short."""
+    """It is too short."""
     slow: BoolArray
-    """Shows fewer frames a second: some would be taken twice."""
+    """Its frame rate is lower, so some frames would be repeated."""
     unknown: BoolArray
     """The index does not say its rate, which is found when it is read."""
 
 
 def unfit(index: ShardIndex, *, frames: int, fps: float, late: float = LATE) -> Unfit:
-    """Samples that have no ``frames`` frames at ``fps`` a second.
+    """Which samples cannot give ``frames`` frames at ``fps``, as far as the index knows.
 
     Args:
-        index: of the samples.
-        frames: of a clip.
-        fps: of the clip.
-        late: less than ``LATE`` leaves out those that are a matter of rounding.
+        index: the samples.
+        frames: frames per clip.
+        fps: the clip's frame rate.
+        late: the tolerance. Less than ``LATE`` also rejects samples whose fit depends on rounding.
     """
     stored, rate, steps = index.column("frames"), index.column("fps"), frames - 1
     # Arrays that say no rate are read as if they had this one.
@@ -83,9 +79,6 @@ def unfit(index: ShardIndex, *, frames: int, fps: float, late: float = LATE) -> 
         slow=known & (steps > 0) & (steps * rate / fps <= steps - late),
         unknown=unknown,
     )
-
-
-# --- Samples that are known to be too short, too slow or too small for what is asked of them.
 
 
 def require_size(index: ShardIndex, *, frames: int, height: int, width: int) -> None:
@@ -125,17 +118,17 @@ def fitting(
     fps: float | None = None,
     late: float = LATE,
 ) -> Selection | None:
-    """The samples that are not known to lack something; None if that is all of them.
+    """The samples not known to be too short, slow or small; None if that is all of them.
 
     Says how many are left out, and why.
 
     Args:
-        index: of the samples.
-        frames: of a clip.
-        height: of a clip.
-        width: of a clip.
+        index: the samples.
+        frames: frames per clip.
+        height: frame height in pixels.
+        width: frame width in pixels.
         fps: frames a second, if clips are taken by their times.
-        late: part of a step by which the last frame may then come early (``unfit``).
+        late: the tolerance of :func:`unfit`.
 
     Raises:
         ConfigError: if none is left, saying what would help.
@@ -174,7 +167,7 @@ def fitting(
 def _lacking(
     index: ShardIndex, *, frames: int, height: int, width: int
 ) -> Iterator[tuple[str, int, NDArray[np.int64]]]:
-    """Columns in which samples have too little, what is needed there, and their numbers."""
+    """Yield each dimension in which samples are too small, its minimum, and those samples."""
     for name, least in (("frames", frames), ("height", height), ("width", width)):
         if index.least(name) >= least:
             continue

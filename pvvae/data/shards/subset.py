@@ -1,4 +1,8 @@
-"""Subsets and unions of data sets, each an index of its own beside links to the same tars."""
+"""Subsets and unions of data sets, each an index of its own beside links to the same tars.
+
+A subset takes the samples that rank lowest by a hash of seed and key, rounding their number down.
+So the subsets of one folder and seed are nested, and half of a half is the quarter.
+"""
 
 import hashlib
 import os
@@ -28,15 +32,10 @@ from pvvae.data.shards.samples import (
 from pvvae.errors import ConfigError
 from pvvae.files import raise_if_unwritable, write_json
 
-# --- Nested subsets of shards: an index of fewer samples beside links to the same tars.
-# Samples are ranked by a hash of seed and key, and a fraction takes the lowest ranks, rounded down.
-# So of one folder and one seed each smaller subset lies within each larger one, whatever the
-# fractions; and half of a half is the quarter.
-
 
 @dataclass(frozen=True, kw_only=True)
 class Subset:
-    """What was taken of what."""
+    """The record of how a subset was taken from its source."""
 
     source: str
     """The folder, as it was named."""
@@ -108,7 +107,7 @@ def split_shards(
         raise ConfigError(f"--fraction: must be above 0 and below 1 with --split, got {fraction}")
     if len(names) < 2:
         raise ConfigError(f"{source}: has one {unit}, and a split needs two; add more")
-    # Ranked apart from subsets, of which the smaller would otherwise be held out whole.
+    # Another seed than that of subsets, or the small subsets would be held out entirely.
     share, order = max(fraction, Fraction(1, len(names))), seeding.key(seed, "split")
     held = np.isin(owner, lowest(names, fraction=share, seed=order))
     train, held_out = (
@@ -221,11 +220,11 @@ def link_tar(tar: Path, link: Path) -> None:
         raise
 
 
-# --- Several folders of shards as one: links to their tars, and one index of all samples.
+# --- Unions
 
 
 def join_shards(sources: Sequence[Path], out: Path) -> int:
-    """Make ``out`` a folder of shards with all samples of ``sources``; how many.
+    """Make ``out`` a folder of shards with all samples of ``sources``, and return their number.
 
     No clip is copied. A folder that is named twice counts twice. Classes of one name are one class;
     if a folder has none, no label of any is used.

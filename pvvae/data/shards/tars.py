@@ -14,13 +14,19 @@ from typing import Any, BinaryIO, NamedTuple
 
 from pvvae.addresses import PAUSES
 from pvvae.data.file_names import is_hidden, printable
-from pvvae.data.tables.text import CAPTION_SUFFIXES, LONGEST, captions_in, decoded_caption
+from pvvae.data.tables.text import (
+    CAPTION_SUFFIXES,
+    LONGEST,
+    TOO_LARGE,
+    captions_in,
+    decoded_caption,
+)
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
 
 SAMPLED = 2**16
-"""Bytes at either end of a file that its key is made of. Ours: what differs only in between gets
-one key, which puts it on one side of a split and changes nothing else."""
+"""Bytes at each end of a file that are hashed for its key. Ours: files that differ only in between
+share a key, which merely puts them on the same side of a split."""
 
 Members = Mapping[str, bytes]
 """What a sample holds: extension (without the dot) to contents."""
@@ -64,7 +70,7 @@ def list_tar(path: Path) -> dict[str, dict[str, Extent]]:
     Hidden members (``._a.mp4`` of a Mac) are left out.
 
     Raises:
-        ConfigError: as :func:`list_whole` says of it.
+        ConfigError: for any problem that :func:`list_whole` finds.
     """
     found, problem = list_whole(path)
     if problem is not None:
@@ -106,7 +112,7 @@ PASSING = (
     errno.ECONNRESET,
     errno.EREMOTEIO,
 )
-"""What network disks say while a server is away; the same read works a little later."""
+"""Transient errors of network disks, after which a read is retried."""
 
 
 def read_extent(path: Path, extent: Extent) -> bytes:
@@ -138,7 +144,7 @@ def read_captions(
         return (caption,), doubt
     captions = captions_in(facts)
     if sum(map(len, captions)) > LONGEST:
-        return (), "larger than 1 MB, so not used"
+        return (), TOO_LARGE
     if any("\ufffd" in text for text in captions):
         doubt = "not UTF-8 in its JSON, so some characters are lost"
     return captions, doubt
@@ -152,7 +158,7 @@ def _read_once(path: Path, extent: Extent) -> bytes:
     """
     cut = ConfigError(f"{path}: shorter than its index says; copy or pack it again")
     with io.FileIO(path) as file:
-        # A read makes room for all that it is asked for, be there as much or not.
+        # Checked first, because read() allocates the full size even if the file is shorter.
         if extent.offset + extent.size > os.fstat(file.fileno()).st_size:
             raise cut
         file.seek(extent.offset)
@@ -230,7 +236,7 @@ def _ends(path: Path, extent: Extent | None = None) -> bytes:
         return size.to_bytes(8, "big") + head + file.read(min(SAMPLED, size))
 
 
-# --- Digests of clips as they are stored: a flipped bit that decodes, to other pixels, shows.
+# --- Checksums, which reveal flipped bits that still decode
 
 DIGITS = 16
 """Digits of a sha256 that are kept. Ours: a damaged clip passes once in 10^19."""

@@ -16,10 +16,10 @@ from pvvae.data.video.images import IMAGE_SUFFIXES
 from pvvae.data.video.video import VIDEO_SUFFIXES
 from pvvae.errors import ConfigError, quoted
 
-# --- Keeping text from being taken for a formula when a spreadsheet opens a CSV file.
+# --- Escaping spreadsheet formulas
 
 FORMULA = re.compile(r"'*(?:\s*[=+\-@]|[\t\r\n])")
-"""How such text begins. Text that already has apostrophes gets one more, so that none is lost."""
+"""The start of a formula. Text that already has apostrophes gets one more, so none is lost."""
 
 
 def guarded(text: str) -> str:
@@ -32,7 +32,7 @@ def unguarded(cell: str) -> str:
     return cell[1:] if cell.startswith("'") and FORMULA.match(cell) else cell
 
 
-# --- Delimited text: finding its separator and header, or reading it as a list without a header.
+# --- Reading rows
 
 SEPARATORS = ",;\t| "
 HEADER_WITHIN = 50

@@ -17,9 +17,7 @@ from pvvae.data.tables.text import KNOWN, LONGEST, folded, matching, numbered, r
 from pvvae.errors import ConfigError, shown
 from pvvae.run.progress import tracked
 
-# --- The rows of a JSON file that holds one object, as data sets publish their annotations.
-# The object has a key for each video (ActivityNet Captions), a key for each split, or sections: one
-# that lists the videos, and others that refer to them (MSR-VTT, COCO).
+# --- JSON documents
 
 SECTIONS = (
     *("clips", "videos", "images", "database", "data", "items", "samples", "rows", "splits"),
@@ -34,7 +32,10 @@ REFERENCES = (*(name for name in KNOWN["file"] if name != "id"), "image_id")
 
 
 def document_rows(value: Any, *, column: str, wanted: Collection[str]) -> list[Any]:
-    """The rows in a document or in one of its sections.
+    """The rows in a JSON document of annotations, or in one of its sections.
+
+    It has a key for each video (ActivityNet Captions), a key for each split, or sections: one that
+    lists the videos, and others that refer to them (MSR-VTT, COCO).
 
     Args:
         value: the parsed JSON.
@@ -122,7 +123,7 @@ def _joined(videos: list[Any], entries: Any, wanted: Collection[str]) -> list[An
     return [{**entry, **v} for v in videos for entry in by_video.get(str(v.get(key)), [{}])]
 
 
-# --- Rows from JSON Lines, from indented objects, or from one JSON array.
+# --- JSON Lines, indented objects and arrays
 
 BETWEEN_VALUES = re.compile(r"(?:[\s,\x1e]|(?:#|//).*)*")
 
@@ -199,7 +200,7 @@ def _spread_values(path: Path | str, text: str, first: int) -> Iterator[tuple[in
         yield number, value
 
 
-# --- The reader behind every command that takes a table or a list of files.
+# --- Tables of any format
 
 JSON_SUFFIXES = (".jsonl", ".ndjson", ".json")
 
@@ -227,8 +228,7 @@ class TableReader:
                 yield from delimited_rows(self.path, lines, self._wanted, self.note)
 
     def load(self, also: Collection[str] = ()) -> tuple[list[str], list[Row]]:
-        """The names of all columns, and all rows without the cells that can have no role,
-        unless they are among ``also``.
+        """The names of all columns, and all rows with only the known, wanted and ``also`` ones.
 
         An oversized cell is emptied, with a note. Its row keeps its other cells, such as the split.
         """

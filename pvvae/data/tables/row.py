@@ -11,13 +11,13 @@ from typing import Any
 
 from pvvae.errors import ConfigError, quoted
 
-# --- What data sets call their splits, in cells and in the names of folders and files.
+# --- Names of splits
 
 TRAINING = frozenset(("train", "training"))
 HELD_OUT = frozenset(
     ("val", "valid", "validation", "validate", "test", "testing", "held_out", "heldout", "holdout")
 ) | {"dev", "eval", "evaluation"}
-"""What data sets call the two sides, in any case."""
+"""What data sets call their held-out split, in lower case."""
 BESIDE = re.compile(r"\d+p?|(raw)?(videos?|frames|images|clips)")
 """What else a folder's name may say: ``train_256`` (Kinetics on Academic Torrents), ``videos_val``
 (MMAction2)."""
@@ -25,7 +25,7 @@ FOLD = re.compile(r"(?:split|fold|(?:train|val|test)list)[_-]?(\d{1,2})(?![\da-z
 
 
 def side(name: str) -> bool | None:
-    """Whether a folder of this name is kept from training; None if it says nothing of that."""
+    """True if a folder's name means held out, False if it means training, and otherwise None."""
     words = re.split("[_-]", name.lower())
     word = "_".join(word for word in words if not BESIDE.fullmatch(word))
     if word in TRAINING:
@@ -51,7 +51,7 @@ def fold_in(name: str) -> int | None:
     return int(found[1]) if found else None
 
 
-# --- One row of a table, and its cells as text, times and frame numbers.
+# --- Rows
 
 CLOCK = re.compile(r"(?:(\d+):)?(\d+):(\d+(?:\.\d+)?)")
 """A time such as 0:00:08.600 or 1:05."""

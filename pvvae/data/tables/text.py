@@ -14,7 +14,7 @@ from typing import Any, TextIO
 
 from pvvae.errors import ConfigError
 
-# --- Decoding text whose encoding is not declared.
+# --- Encodings
 
 BOMS = {
     "utf-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),
@@ -95,7 +95,7 @@ def encoding_of(data: bytes) -> str:
     return "utf-8"
 
 
-# --- What data sets call their columns.
+# --- Column names
 
 KNOWN: dict[str, tuple[str, ...]] = {
     "file": (
@@ -143,7 +143,7 @@ def matching(names: Iterable[str], wanted: Iterable[str]) -> list[str]:
 
 
 def numbered(names: Iterable[str], wanted: Iterable[str]) -> list[str]:
-    """The ``names`` that are the first of ``wanted`` to occur, also with a number: caption_2."""
+    """The ``names`` that match the first of ``wanted`` to occur, ignoring numbers (caption_2)."""
     bare = {name: folded(name).rstrip(digits) for name in names}
     keys = (folded(name).rstrip(digits) for name in wanted)
     key = next((key for key in keys if key in bare.values()), None)
@@ -164,7 +164,7 @@ def describe(names: Iterable[str], used: Mapping[str, str | None]) -> str:
     return f"columns used: {roles}; ignored: {ignored or 'none'}"
 
 
-# --- Captions as people store them: a text file, a tar's member, a JSON value or a table's cell.
+# --- Captions
 
 CAPTION_SUFFIXES = ("txt", "caption", "text")
 """Files and tar members that hold a caption, in order of preference."""
@@ -215,7 +215,7 @@ def captions_in(facts: Mapping[str, Any]) -> tuple[str, ...]:
 
 
 def caption_in(facts: Mapping[str, Any]) -> str:
-    """The first of them; empty if there is none."""
+    """The first caption in a sample's metadata; empty if there is none."""
     return next(iter(captions_in(facts)), "")
 
 

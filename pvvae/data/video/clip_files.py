@@ -17,7 +17,7 @@ from pvvae.data.video.video import (
 from pvvae.errors import ConfigError
 from pvvae.files import write_atomic
 
-# --- Clips stored as ``.npy`` arrays: uint8 (T, H, W, 3).
+# --- Reading arrays
 
 NPY = ".npy"
 """A clip as it was computed: uint8 (T, H, W, 3). It loses nothing, unlike any video file."""
@@ -61,7 +61,7 @@ def _mapped(path: Path) -> Frames:
     return array
 
 
-# --- Clips (T, H, W, 3), uint8, as files to look at: STEM.mp4, STEM.gif, STEM/0000.png and so on.
+# --- Writing clips for viewing
 
 COLUMNS = 4
 """Clips in a row; ours."""
@@ -79,11 +79,11 @@ def contact_sheet(clips: list[Frames]) -> Frames:
 
 
 MILLISECONDS = 1000 // SAMPLE_FPS
-"""Of a frame at the default rate."""
+"""The duration of a frame at the default rate."""
 
 
 def write_mp4(stem: Path, clip: Frames, *, fps: float = SAMPLE_FPS) -> None:
-    """H.264, which loses a little."""
+    """Write ``STEM.mp4`` in H.264, which is lossy."""
     write_video(stem.with_name(f"{stem.name}.mp4"), clip, fps=fps)
 
 
@@ -93,7 +93,7 @@ def write_gif(stem: Path, clip: Frames, *, fps: float = SAMPLE_FPS) -> None:
 
 
 def write_frames(stem: Path, clip: Frames) -> None:
-    """A folder of PNG, which lose nothing."""
+    """Write lossless frames as ``STEM/0000.png`` and so on."""
     for number, frame in enumerate(clip):
         held = BytesIO()
         Image.fromarray(frame).save(held, "png")

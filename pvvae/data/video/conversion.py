@@ -14,7 +14,7 @@ from PIL import Image
 
 from pvvae.data.video.corrections import HLG, PQ, on_white, tone_mapped
 
-# --- How stored pixels are meant to be seen: turned, mirrored, and wider or narrower than square.
+# --- Orientation and pixel aspect ratio
 
 MAX_PIXELS = 2**25
 """Most pixels of a video's frame. Ours: 8K (7680 x 4320) fits; a few bytes can declare a thousand
@@ -107,9 +107,7 @@ def check_size(*, width: int, height: int) -> None:
         )
 
 
-# --- Stored frames as red, green and blue: only where they are wanted, written to their place.
-# A crop is cut out of a frame before it is converted. Its pixels are those that the whole frame
-# would have there, to the last bit: some around it are converted with it, and thrown away.
+# --- Colour conversion
 
 EXACT = (
     Interpolation.BILINEAR
@@ -127,12 +125,12 @@ QUICK: dict[str, type[np.generic]] = {
     "yuvj420p": np.uint8,
     "yuv420p10le": np.uint16,
 }
-"""Formats of nearly all videos, and their kinds of numbers. Swscale makes planes of red, green and
-blue of them four times as fast as pixels of three bytes: it has vector instructions only for those.
-Both have the same values if the height is even; if it is odd, some differ by one."""
+"""The pixel formats of nearly all videos, with their dtypes. swscale converts them to planar RGB
+four times as fast as to packed RGB, since only that path is vectorised. Both give the same values
+if the height is even; if it is odd, some differ by one."""
 MARGIN = 8
-"""Pixels around a part that are converted with it. Ours: colours of 4:2:0 take two; but pictures of
-6 rows or columns come out otherwise (seen on swscale 9.5)."""
+"""The margin that is converted around a crop. Ours: 4:2:0 chroma needs two pixels, but pictures of
+6 rows or columns give other values (seen on swscale 9.5)."""
 SIZE_TOLERANCE = 0.25
 """Pixels by which a crop's side may differ from an even number, which 4:2:0 planes need. Ours: its
 edges then move by an eighth of a pixel at most."""
@@ -143,16 +141,19 @@ Region = tuple[slice, slice]
 
 @dataclass(frozen=True)
 class Shrunk:
-    """A part of a frame that is wanted smaller than it is."""
+    """A region of a frame, and the smaller size to which it may be scaled."""
 
     part: Region
-    """Between even edges."""
+    """Its edges are at even coordinates."""
     height: int
     width: int
 
 
 class Colours:
-    """Converts the frames of one video."""
+    """Converts regions of one video's frames to RGB.
+
+    A region is cut out with a margin first, so its pixels equal those of a whole converted frame.
+    """
 
     def __init__(self) -> None:
         self._reformatter = VideoReformatter()  # one for all frames: twice as fast
@@ -198,7 +199,7 @@ class Colours:
     def shrink(self, frame: Any, out: NDArray[np.uint8], part: Region) -> None:
         """Fill ``out`` (h, w, 3) with a part of a frame that :func:`shrinks`.
 
-        It gets smaller as it becomes red, green and blue: there is never a large picture of those.
+        It is scaled and converted in one pass, so no full-size RGB frame is made.
         """
         height, width = out.shape[:2]
         is_whole = part == (slice(0, frame.height), slice(0, frame.width))
@@ -236,7 +237,7 @@ def blank_like(frame: Any, *, height: int, width: int, spare: Any = None) -> Any
     """A smaller frame to write over, in the format of ``frame``; ``spare`` if that fits."""
     wanted = (height, width, frame.format.name)
     if spare is None or (spare.height, spare.width, spare.format.name) != wanted:
-        # Scaled, to be written over: PyAV lets nobody say where a new frame's colours lie.
+        # Made by scaling, because PyAV cannot set the chroma location of a new frame.
         spare = VideoReformatter().reformat(frame, width, height, threads=1)
     spare.colorspace, spare.color_range = frame.colorspace, frame.color_range
     return spare
@@ -261,15 +262,15 @@ def _widened(side: slice, size: int) -> slice:
 
 
 def plane_values(plane: Any, kind: type[np.generic]) -> NDArray[Any]:
-    """Numbers (H, W) of a plane, and behind each row what fills it up."""
+    """A plane as an array (H, W), including the padding at the end of each row."""
     return np.frombuffer(plane, kind).reshape(plane.height, -1)
 
 
-# --- Decoded frames of FFmpeg as pixels: red, green and blue, upright and square.
+# --- Whole frames and clips
 
 Looked = Callable[[int, int], Region | Shrunk]
-"""Which part of a frame is looked at, given its numbers of rows and columns; and how large, if it
-may come alone and smaller."""
+"""Given a frame's height and width, returns the region that the caller needs. A ``Shrunk`` allows
+the reader to return only that region, scaled down."""
 
 
 def everything(height: int, width: int) -> Region:
@@ -302,12 +303,12 @@ class Conversion:
         return upright(square(pixels, self._aspect), display_matrix(frame))
 
     def clip(self, frames: Sequence[Any], looked: Looked = everything) -> NDArray[np.uint8]:
-        """(T, H, W, 3) of the first frames of a video; outside what is looked at it is arbitrary.
+        """Convert frames to (T, H, W, 3). Pixels outside the region ``looked`` are undefined.
 
-        What may come smaller comes so, (T, h, w, 3), where the frames are stored as most are.
+        For a ``Shrunk`` and a common pixel format, the result is the scaled region (T, h, w, 3).
 
         Raises:
-            DisplayError: as for one.
+            DisplayError: if a frame cannot be shown as the file asks.
         """
         if not is_square(self._aspect) or any(map(display_matrix, frames)):
             return np.stack(list(map(self, frames)))
@@ -330,7 +331,7 @@ class Conversion:
 
 
 def tag_colours(stream: Any) -> None:
-    """Let a stream to be written say what swscale makes of RGB unless told otherwise.
+    """Tag an output stream with the colour space to which swscale converts RGB by default.
 
     That is BT.601 with black at 16. Players guess BT.709 of large videos that say nothing.
     """

@@ -18,8 +18,6 @@ from PIL import Image, ImageCms
 
 from pvvae.errors import quoted
 
-# --- Telling the user that pixels were adjusted for display.
-
 
 @cache
 def announce(adjustment: str, *, changed: bool = True) -> None:
@@ -29,11 +27,8 @@ def announce(adjustment: str, *, changed: bool = True) -> None:
         print(adjustment + since, file=sys.stderr)
 
 
-# --- Running one of FFmpeg's video filters on a few frames.
-
-
 def filtered(frames: Sequence[Any], name: str, options: str) -> Iterator[Any]:
-    """One output for each frame. Every call has its own graph, so no state carries over."""
+    """Run an FFmpeg filter on frames. Every call has its own graph, so no state carries over."""
     first = frames[0]
     graph = Graph()
     graph.threads = 1
@@ -47,9 +42,6 @@ def filtered(frames: Sequence[Any], name: str, options: str) -> Iterator[Any]:
         yield graph.pull()
 
 
-# --- Compositing transparent pixels on a white background.
-
-
 def on_white(rgb: NDArray[np.uint8], alpha: NDArray[np.uint8]) -> NDArray[np.uint8]:
     """Pixels (H, W, 3) with straight alpha (H, W), as they look on white."""
     if alpha.min() == 255:
@@ -59,10 +51,7 @@ def on_white(rgb: NDArray[np.uint8], alpha: NDArray[np.uint8]) -> NDArray[np.uin
     return (255 - (ink + 127) // 255).astype(np.uint8)
 
 
-# --- Tone mapping of HLG and PQ (ITU-R BT.2100) to 8-bit BT.709.
-# FFmpeg's tonemap filter compresses the highlights. It needs linear light, which is computed here:
-# PyAV's FFmpeg has no zscale, and swscale's own mapping takes seconds to set up for each video. The
-# curve is fixed, so a pixel does not depend on other frames or on where decoding began.
+# --- Tone mapping of HLG and PQ (ITU-R BT.2100) to 8-bit BT.709
 
 PQ, HLG = 16, 18
 """Transfer characteristics, as ITU-T H.273 numbers them."""
@@ -84,7 +73,13 @@ TO_BT709 = {
 
 
 def tone_mapped(signal: NDArray[np.uint16], *, transfer: int, primaries: int) -> NDArray[np.uint8]:
-    """SDR pixels (H, W, 3) of a full-range RGB signal. Unknown primaries count as BT.2020."""
+    """SDR pixels (H, W, 3) of a full-range RGB signal. Unknown primaries count as BT.2020.
+
+    FFmpeg's tonemap filter compresses the highlights. It needs linear light, which is computed
+    here: PyAV's FFmpeg has no zscale, and swscale's own mapping takes seconds to set up for each
+    video. The curve is fixed, so a pixel does not depend on other frames or on where decoding
+    began.
+    """
     announce("HDR video is tone-mapped to SDR")
     light = _linear_light(transfer)[signal]
     if transfer == HLG:
@@ -110,7 +105,7 @@ def _linear_light(transfer: int) -> NDArray[np.float32]:
     return light.astype(np.float32)
 
 
-# --- Deinterlacing with FFmpeg's yadif, one output frame for each stored frame.
+# --- Deinterlacing
 
 
 def with_neighbours(frames: Iterator[Any]) -> Iterator[tuple[Any, Any, Any]]:
@@ -138,7 +133,7 @@ def _layout(frame: Any) -> tuple[int, int, str]:
     return frame.height, frame.width, frame.format.name
 
 
-# --- Converting images with an ICC profile to sRGB, with LittleCMS.
+# --- ICC profiles
 
 MODES = {"RGB": "RGB", "GRAY": "L", "CMYK": "CMYK"}
 """Pillow's mode for each colour space of a profile."""

@@ -1,4 +1,4 @@
-"""Cropping and scaling uint8 frames, with a fixed crop or with one that pans and zooms."""
+"""Scaling and cropping uint8 frames, with a fixed or moving crop, and detecting scene cuts."""
 
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
@@ -16,7 +16,7 @@ from pvvae.data.video.conversion import Region, Shrunk
 from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 
-# --- Geometry and cuts of uint8 frames.
+# --- Scaling and scene cuts
 
 CropBox = tuple[float, float, float, float]
 """Left, top, right and bottom edge."""
@@ -75,7 +75,7 @@ def crop_resize(clip: Frames, *, box: CropBox, height: int, width: int) -> Frame
 def with_cuts(frames: Iterable[Frames]) -> Iterator[tuple[Frames, bool]]:
     """Each frame, and whether it begins a new shot; the first does not.
 
-    Frames come some places late, since a cut is told by the changes on both sides of it.
+    It reads a few frames ahead, since a cut is recognised by the changes on both sides of it.
     """
     waiting: deque[Frames] = deque()
     changes: deque[float | None] = deque([None] * _BEHIND, maxlen=_BEHIND + 1 + _AHEAD)
@@ -131,7 +131,7 @@ def _nearest(changes: Iterable[float | None]) -> list[float]:
     return found[:_NEIGHBOURS]
 
 
-# --- The part of a clip that is trained on or measured.
+# --- Fixed crops
 
 Resize = Literal["pillow", "swscale"]
 """What makes a clip smaller: Pillow, when it is RGB, or swscale, as it becomes RGB."""
@@ -141,7 +141,7 @@ REACH = 2
 
 @dataclass(frozen=True, kw_only=True)
 class Crop:
-    """A part of the shape height : width, at that size; the centre by default."""
+    """A crop with the aspect ratio height : width, scaled to that size; central by default."""
 
     height: int
     width: int
@@ -167,7 +167,7 @@ class Crop:
         """Write the part, mirrored or not, to ``out``.
 
         Raises:
-            ConfigError: as for a call.
+            ConfigError: if the frames are smaller than the result.
         """
         box = self.box(*clip.shape[1:3])
         for frame, target in zip(clip, out, strict=True):
@@ -181,7 +181,7 @@ class Crop:
         """Where the part is in frames of this size.
 
         Raises:
-            ConfigError: as for a call.
+            ConfigError: if the frames are smaller than the result.
         """
         height, width = self.height, self.width
         if rows < height or columns < width:
@@ -199,7 +199,7 @@ class Crop:
         """The pixels of such frames from which the part is computed.
 
         Raises:
-            ConfigError: as for a call.
+            ConfigError: as :meth:`box`.
         """
         left, top, right, bottom = self.box(rows, columns)
         reach = ceil(REACH * (right - left) / self.width) + 1
@@ -209,10 +209,10 @@ class Crop:
         )
 
     def shrunk(self, rows: int, columns: int) -> Region | Shrunk:
-        """The part at its size, to the nearest even edges; where that has it, as :meth:`looked`.
+        """The crop at even edges, for swscale to shrink; :meth:`looked` if it needs no scaling.
 
         Raises:
-            ConfigError: as for a call.
+            ConfigError: as :meth:`box`.
         """
         left, top, right, bottom = (2 * round(edge / 2) for edge in self.box(rows, columns))
         if bottom - top <= self.height or right - left <= self.width:
@@ -220,7 +220,7 @@ class Crop:
         return Shrunk((slice(top, bottom), slice(left, right)), self.height, self.width)
 
 
-# --- Synthetic camera motion: a crop that pans and zooms at a constant speed.
+# --- Synthetic camera motion: a pan and zoom at constant speed
 
 PAN, ZOOM = 0.02, 0.005
 """Standard deviations per frame, as shares of the room around the crop and of its side."""

@@ -1,4 +1,4 @@
-"""A video file opened and decoded by FFmpeg, which is told what it may open and asked what it saw.
+"""Opening and decoding videos with FFmpeg, restricted to known formats and checked for damage.
 
 Damage is refused where it can be seen: bytes missing at the end, packets or frames that do not
 come, packets and frames that FFmpeg marks as corrupt, checksums that do not hold (HEVC's, FFV1's).
@@ -21,10 +21,7 @@ from av.stream import Disposition
 from pvvae.data.video.conversion import MAX_PIXELS, DisplayError, check_size
 from pvvae.errors import ConfigError
 
-# --- How many bytes a container says it has: the one sign of truncation that needs no decoding.
-# A file cut between two packets decodes without complaint. MP4 boxes, RIFF (AVI) and Matroska state
-# their own length, so a cut shows; MPEG program and transport streams do not, and a clean cut
-# through one cannot be told from a shorter video.
+# --- Detecting truncated files
 
 _FIRST_BOXES = (b"ftyp", b"moov", b"mdat", b"wide", b"free", b"skip", b"pnot")
 """What MP4 begins with, and QuickTime files from before there was ftyp."""
@@ -50,7 +47,11 @@ def as_file(source: Path | str | bytes | BinaryIO) -> Iterator[BinaryIO]:
 
 
 def missing_bytes(source: Path | str | bytes | BinaryIO) -> int:
-    """Bytes that the container promises beyond the end of the file; 0 if none, or unknown."""
+    """Bytes that the container promises beyond the end of the file; 0 if none, or unknown.
+
+    A file that was cut between two packets decodes without an error. MP4, RIFF (AVI) and Matroska
+    state their length, so the cut shows. MPEG program and transport streams just look shorter.
+    """
     with as_file(source) as file:
         size = file.seek(0, io.SEEK_END)
         file.seek(0)
@@ -117,8 +118,7 @@ def _variable_length(data: bytes) -> tuple[int | None, int]:
     return (None if value == (1 << 7 * width) - 1 else value), width
 
 
-# --- A video file opened and decoded by FFmpeg, which is told what it may open and asked what it
-# saw.
+# --- Opening and decoding
 
 FORMATS = ("mov", "matroska", "avi", "mpeg", "mpegts", "mpegvideo", "asf", "flv", "ogg", "mxf")
 """FFmpeg's names of the containers that are opened, MP4 among "mov" and WebM among "matroska". A
@@ -156,7 +156,7 @@ def source_name(source: Path | str | bytes | BinaryIO, name: str | None) -> str:
 def opened(
     source: Path | str | bytes | BinaryIO, name: str | None, *, options: Mapping[str, str] = ANY
 ) -> Iterator[tuple[Any, Any]]:
-    """Container and video stream; whatever FFmpeg says on the way becomes one line.
+    """Yield the container and its video stream, and turn FFmpeg's errors into one line.
 
     Args:
         source: a path, the bytes of a file, or a file that is open.
@@ -209,7 +209,7 @@ def _container(source: Path | str | bytes | BinaryIO, more: Mapping[str, str] = 
 
 
 def _video_stream(container: Any) -> Any:
-    """The first stream of moving pictures; a cover is none."""
+    """The first video stream that is not cover art."""
     for stream in container.streams.video:
         if stream.disposition & Disposition.attached_pic:
             continue
@@ -241,7 +241,7 @@ class _Decoder:
             _set_up(self._context, errors=STRICT)
 
     def frames(self, packet: Any) -> list[Any]:
-        """What comes out when ``packet`` goes in."""
+        """Decode a packet, and return the frames that are ready."""
         is_first, self._begun = not self._begun, True
         try:
             return [*self._before_resize(packet), *self._context.decode(packet)]
@@ -281,7 +281,7 @@ def decoded(
 
     Args:
         container: as it was opened, nothing read of it yet.
-        stream: of it.
+        stream: its video stream.
         source: what it was opened from.
 
     Raises:

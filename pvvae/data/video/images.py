@@ -35,7 +35,7 @@ _BITS, _KIND, _REDUCED = 258, 254, 1
 """TIFF's tags BitsPerSample and NewSubfileType, and the latter's bit of a page that is another one
 made smaller (TIFF 6.0, section 8)."""
 _ANIMATED = ("PNG", "WEBP", "GIF", "AVIF")
-"""Formats whose further frames are moments. Those of a phone's JPEG (MPO) are other sizes."""
+"""Formats in which further frames are an animation. In a phone's JPEG (MPO) they are previews."""
 COMMON_IMAGE_SUFFIXES = frozenset((".jpg", ".jpeg", ".png", ".webp", ".bmp"))
 RARE_IMAGE_SUFFIXES = frozenset((".tif", ".tiff", ".gif", ".avif"))
 """Beside another file of the same sample, these are previews or depth maps."""
@@ -44,7 +44,7 @@ IMAGE_FORMATS = ("JPEG", "PNG", "WEBP", "BMP", "TIFF", "GIF", "AVIF")
 """Pillow's names of the formats that are opened, whatever a file is called: others run programs
 (EPS) or have not been looked after for long."""
 DAMAGES = (*MISTAKES, RuntimeError, struct.error)
-"""What Pillow raises beside its own errors: RuntimeError of AVIF, struct.error of what is cut."""
+"""Other errors that Pillow raises: RuntimeError for AVIF, and struct.error for truncated files."""
 MAX_IMAGE_PIXELS = 2**26
 """Ours: 67 million; cameras' 61 fit, and decoding takes below 1 GiB. Pillow refuses from 179."""
 

@@ -43,8 +43,8 @@ def nearest(times: NDArray[np.float64], moments: NDArray[np.float64]) -> NDArray
     """Number of the frame that is shown nearest to each moment, the earlier one of two.
 
     Args:
-        times: at which each frame is shown, increasing.
-        moments: in the same unit.
+        times: the frames' timestamps, in increasing order.
+        moments: the target times, in the same unit.
     """
     later = np.searchsorted(times, moments).clip(0, len(times) - 1)
     earlier = np.maximum(later - 1, 0)

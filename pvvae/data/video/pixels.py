@@ -19,7 +19,7 @@ def clip_digest(clip: Frames) -> str:
 
 
 def set_digest(clips: Iterable[str]) -> str:
-    """One for the digests of all clips, whatever their order."""
+    """One digest of all clips' digests, whatever their order."""
     return hashlib.sha256("".join(sorted(clips)).encode()).hexdigest()
 
 
@@ -66,8 +66,8 @@ def to_uint8(x: Tensor) -> NDArray[np.uint8]:
 def in_8_bits(x: Tensor) -> Tensor:
     """Pixels in [-1, 1] as a video holds them: to_pixels of to_uint8, without leaving the device.
 
-    What is measured of a reconstruction is measured of this, so that a clip in memory and the same
-    clip in a file have the same PSNR, SSIM and LPIPS. NaN stays NaN, for metrics to refuse.
+    Reconstructions are scored after this rounding, so that a clip in memory and the same clip in a
+    file have the same PSNR, SSIM and LPIPS. NaN stays NaN, for metrics to refuse.
     """
     levels = x.detach().float().add(1.0).mul(127.5).round().clamp(0, 255)
     return _scaled(levels)

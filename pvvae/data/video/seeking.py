@@ -65,7 +65,7 @@ def lists_frames(container: Any, stream: Any) -> bool:
 def near_frames(
     container: Any, stream: Any, wanted: Sequence[int], *, keep: Keep = whole_frame
 ) -> list[Any] | None:
-    """The frames of :func:`sought`, without reading more of a file that lists them than they need.
+    """Like :func:`sought`, but seeks by the MP4's frame index, and reads only what is needed.
 
     What is coded before a key frame is shown before it, so that its place in the list is its
     number, as long as nothing is hidden and no frame is coded after a key frame and shown before
@@ -106,9 +106,8 @@ def sought(
 ) -> list[Any] | None:
     """FFmpeg's frames of these numbers, the same as decoding from the beginning gives.
 
-    None where only that can tell which they are, or whether they are there: :func:`_shown` does not
-    know, there are fewer frames, one that is wanted does not come or is damaged, or frames come in
-    another order than their times say.
+    None if the caller must decode from the beginning instead: the timestamps are unusable
+    (:func:`_shown`), a wanted frame is missing or damaged, or frames come out of timestamp order.
     """
     packets = list(_packets(container, stream))
     shown = _shown(packets)
@@ -122,8 +121,7 @@ def frames_from(
 ) -> Iterator[Any] | None:
     """FFmpeg's frames from one number on, the same as decoding from the beginning gives.
 
-    None where only that can tell which they are, or where the key frame before them cannot be
-    reached.
+    None if the timestamps cannot identify them, or their key frame cannot be reached.
     """
     if not number:
         return decoded(container, stream, source)
@@ -175,7 +173,7 @@ def key_every(source: Path | str | bytes, *, name: str | None = None) -> int:
 
 
 def told_frames(container: Any, stream: Any) -> tuple[int, int] | None:
-    """Number of frames that decoding gives, and what :func:`key_every` does; none is decoded.
+    """The number of frames and the longest key frame interval, found without decoding.
 
     None where only decoding can tell: an MP4 that has no list of its frames, or was cut so that its
     first ones may not come, and other formats than MP4, Matroska and WebM.
@@ -286,8 +284,8 @@ def _decoded(packets: Sequence[Any], wanted: Sequence[int], keep: Keep) -> list[
 def _is_doubtful(context: Any, packets: Sequence[Any]) -> bool:
     """Whether frames may be shown in another order than their times say.
 
-    Some programs write when a frame is decoded where a file says when it is shown. Times then
-    increase in coded order, though the codec changes the order.
+    Some programs store decoding times as presentation times. These then increase in coded order,
+    although the codec reorders the frames.
     """
     return bool(context.has_b_frames) and all(
         now.pts < later.pts for now, later in pairwise(packets)

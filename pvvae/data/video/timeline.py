@@ -14,7 +14,7 @@ from pvvae.data.video.seeking import lists_frames, told_frames
 from pvvae.data.video.video import iterate_video
 from pvvae.errors import ConfigError
 
-# --- What a video's container says of its frames, where that is exactly what decoding would find.
+# --- Facts from the container
 
 AS_STORED = b"".join(
     number.to_bytes(4, "big") for number in (1 << 16, 0, 0, 0, 1 << 16, 0, 0, 0, 1 << 30)
@@ -24,7 +24,7 @@ AS_STORED = b"".join(
 
 @dataclass(frozen=True, kw_only=True)
 class Listing:
-    """Facts of a whole video."""
+    """A video's length and size from its container, exactly as decoding would find them."""
 
     frames: int
     fps: float
@@ -110,14 +110,14 @@ def _headers(file: BinaryIO, at: int, end: int) -> Iterator[bytes]:
         at += max(length, 8)
 
 
-# --- Presentation times and pixel aspect ratio of a video, to be kept in copies.
+# --- Timestamps and pixel aspect ratio
 
 USUAL_RATE = Fraction(25)  # ours: where a file names no rate, as raw streams do not
 
 
 @dataclass(frozen=True, kw_only=True)
 class Timeline:
-    """Times and shape of a video's frames, upright."""
+    """The timestamps and the upright pixel shape of a video, which a copy should keep."""
 
     frames: int
     rate: Fraction

@@ -199,8 +199,8 @@ def read_frames(
         source: the bytes of a file.
         wanted: the numbers.
         name: what to call ``source`` in errors.
-        looked: says which part will be looked at; the rest of the pixels may be anything. If it
-            is a ``PlanarCrop`` that can take all frames, the result is its ``out``.
+        looked: returns the region that the caller needs; other pixels are undefined. If it is a
+            ``PlanarCrop`` that can take all frames, the result is its ``out``.
 
     Raises:
         ConfigError: as :func:`read_video`.

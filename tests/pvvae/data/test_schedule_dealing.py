@@ -1,4 +1,4 @@
-"""Any number of sequence-parallel groups gets equally many batches, and the costliest are as small as can be."""
+"""All sequence-parallel groups get equally many batches, and the costliest is minimal."""
 
 import pytest
 
