@@ -28,7 +28,7 @@ MOST_NODES = 50_000
 the largest file that is shipped."""
 DEEPEST = 40
 """The most levels of nesting. Ours: six are used, and Python can recurse some hundred deep."""
-WHOLE = 2**63
+INT_LIMIT = 2**63
 """Integers must fit in 64 bits, as in every format in which they are later stored."""
 
 Events: Any = yaml.CSafeLoader if yaml.__with_libyaml__ else yaml.SafeLoader
@@ -102,7 +102,7 @@ def _construct_whole(loader: PlainLoader, node: Any) -> int | str:
         number: int = loader.construct_yaml_int(node)  # type: ignore[no-untyped-call]
     except (ValueError, IndexError):
         raise _fault(f"{shown(node.value)} is no number", node.start_mark) from None
-    if abs(number) >= WHOLE:
+    if abs(number) >= INT_LIMIT:
         raise _fault(f"{shown(node.value)} is beyond 64 bits", node.start_mark)
     return number
 
@@ -325,7 +325,7 @@ def _parsed(text: str) -> Any:
 
 
 def _whole(text: str) -> int:
-    if len(text) > len(str(-WHOLE)) or not -WHOLE <= int(text) < WHOLE:
+    if len(text) > len(str(-INT_LIMIT)) or not -INT_LIMIT <= int(text) < INT_LIMIT:
         raise ValueError(f"the number {shown(text)} is beyond 64 bits")
     return int(text)
 

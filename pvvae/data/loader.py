@@ -245,7 +245,7 @@ NOTHING = -1
 """The sample number that is noted when no sample is being read."""
 OWN = Patience(ended=1800.0)
 """The timeouts without workers. Ours: another process waits as long in a collective call."""
-LOOKS = 4
+CHECKS = 4
 """Checks within the time after which a sample is named. Ours: it is at most 5 seconds late."""
 
 
@@ -282,7 +282,7 @@ class OwnReads:
     def check(self) -> None:
         """Warn once about a slow sample, and exit if it exceeds the timeout.
 
-        To be called ``LOOKS`` times within the time after which a sample is named.
+        To be called ``CHECKS`` times within the time after which a sample is named.
         """
         now = self._now  # the thread that reads may go on meanwhile
         self._looks = self._looks + 1 if now is self._seen else 1
@@ -291,7 +291,7 @@ class OwnReads:
         seconds = self._clock() - since
         if sample == NOTHING or seconds < OWN.named:
             return
-        if self._looks * OWN.named / LOOKS >= self._ended:
+        if self._looks * OWN.named / CHECKS >= self._ended:
             say_here(
                 f"{self._name(sample)} could not be read in {seconds:.0f} seconds, so the run was "
                 "stopped; run the same command again to continue"
@@ -307,7 +307,7 @@ class OwnReads:
         end = threading.Event()
 
         def watch() -> None:
-            while not end.wait(OWN.named / LOOKS):
+            while not end.wait(OWN.named / CHECKS):
                 self.check()
 
         threading.Thread(target=watch, name="own reads", daemon=True).start()

@@ -25,10 +25,10 @@ from pvvae.errors import ConfigError
 
 # --- Permutations in constant memory
 
-ROUNDS = 6
+FEISTEL_ROUNDS = 6
 """Ours: four make a Feistel network a random permutation if its rounds are random functions (Luby
 and Rackoff, 1988); two more for rounds that are only good hashes."""
-FEW = 16
+SCALAR_LIMIT = 16
 """Up to this many numbers, plain Python is faster than numpy. Ours, measured."""
 _WORD = 2**64 - 1
 
@@ -49,21 +49,21 @@ def permuted(places: NDArray[np.int64], count: int, *, seed: int, epoch: int) ->
     """
     half = np.uint64(max((count - 1).bit_length() + 1, 2) // 2)
     mask = (np.uint64(1) << half) - np.uint64(1)
-    keys = [seeding.key(seed, "permutation", epoch, i) for i in range(ROUNDS)]
+    keys = [seeding.key(seed, "permutation", epoch, i) for i in range(FEISTEL_ROUNDS)]
     found = places.astype(np.uint64)
     outside = np.arange(len(found))
-    while len(outside) > FEW:
+    while len(outside) > SCALAR_LIMIT:
         left, right = found[outside] >> half, found[outside] & mask
         for key in keys:
             left, right = right, left ^ (hashed(right ^ np.uint64(key)) & mask)
         found[outside] = (left << half) | right
         outside = outside[found[outside] >= count]
     for i in outside.tolist():
-        found[i] = _sent_through(int(found[i]), count, half=int(half), keys=keys)
+        found[i] = _permute_one(int(found[i]), count, half=int(half), keys=keys)
     return found.astype(np.int64)
 
 
-def _sent_through(number: int, count: int, *, half: int, keys: list[int]) -> int:
+def _permute_one(number: int, count: int, *, half: int, keys: list[int]) -> int:
     """Apply the Feistel network to one number until the result is below ``count``."""
     mask = (1 << half) - 1
     while True:
@@ -91,7 +91,7 @@ class MicroBatchSize(NamedTuple):
     """Pixels of one clip, as an estimate of its cost."""
 
 
-class Hand(NamedTuple):
+class GroupBatch(NamedTuple):
     """Clips of one shape that a sequence-parallel group computes in one forward pass."""
 
     bucket: int
@@ -114,7 +114,7 @@ class Hand(NamedTuple):
 @lru_cache(maxsize=256)
 def deal(
     micro_batches: tuple[MicroBatchSize, ...], *, sp_groups: int, mixed: bool
-) -> tuple[Hand, ...]:
+) -> tuple[GroupBatch, ...]:
     """Assign a step's clips to n sequence-parallel groups: group i gets batches i, i + n, ...
 
     All groups get equally many batches, because under ZeRO every pass waits for all processes. If n
@@ -127,62 +127,61 @@ def deal(
         sp_groups: the number of groups, n. Without sequence parallelism, each is one process.
         mixed: whether a batch may have clips of several micro-batches.
     """
-    firsts = accumulate((micro_batch.clips for micro_batch in micro_batches[:-1]), initial=0)
+    firsts = accumulate((size.clips for size in micro_batches[:-1]), initial=0)
     whole = [
-        Hand(
-            micro_batch.bucket,
-            np.arange(first, first + micro_batch.clips),
-            first,
-            micro_batch.pixels,
-        )
-        for micro_batch, first in zip(micro_batches, firsts, strict=True)
+        GroupBatch(size.bucket, np.arange(first, first + size.clips), first, size.pixels)
+        for size, first in zip(micro_batches, firsts, strict=True)
     ]
     if sp_groups in (1, len(micro_batches)):
         return tuple(whole)
-    hands = whole if len(micro_batches) % sp_groups == 0 else _recut(whole, sp_groups, mixed=mixed)
+    batches = (
+        whole
+        if len(micro_batches) % sp_groups == 0
+        else _split_evenly(whole, sp_groups, mixed=mixed)
+    )
     # For equal totals of pixels, larger clips cost more, because attention spans more tokens.
-    hands.sort(key=lambda hand: (hand.cost, hand.pixels), reverse=True)
-    hands += [hands[-1]._replace(counted=False)] * (-len(hands) % sp_groups)
-    return _balanced(hands, sp_groups)
+    batches.sort(key=lambda batch: (batch.cost, batch.pixels), reverse=True)
+    batches += [batches[-1]._replace(counted=False)] * (-len(batches) % sp_groups)
+    return _balanced(batches, sp_groups)
 
 
-def _recut(whole: list[Hand], sp_groups: int, *, mixed: bool) -> list[Hand]:
+def _split_evenly(whole: list[GroupBatch], sp_groups: int, *, mixed: bool) -> list[GroupBatch]:
     """Split micro-batches into the next multiple of ``sp_groups``; ``mixed`` pools each bucket."""
-    piles: dict[int, list[Hand]] = {}
-    for number, hand in enumerate(whole):
-        piles.setdefault(hand.bucket if mixed else number, []).append(hand)
-    return _cut(list(piles.values()), -(-len(whole) // sp_groups) * sp_groups)
+    pools: dict[int, list[GroupBatch]] = {}
+    for number, batch in enumerate(whole):
+        pools.setdefault(batch.bucket if mixed else number, []).append(batch)
+    return _split_pools(list(pools.values()), -(-len(whole) // sp_groups) * sp_groups)
 
 
-def _cut(piles: list[list[Hand]], batches: int) -> list[Hand]:
-    """Split the pools into ``batches`` batches in all, or fewer if there are too few clips."""
-    clips = [np.concatenate([hand.places for hand in pile]) for pile in piles]
-    cuts = [len(pile) for pile in piles]
+def _split_pools(pools: list[list[GroupBatch]], count: int) -> list[GroupBatch]:
+    """Split the pools into ``count`` batches in all, or fewer if there are too few clips."""
+    clips = [np.concatenate([batch.places for batch in pool]) for pool in pools]
+    cuts = [len(pool) for pool in pools]
 
     def largest(i: int) -> int:
-        return -(-len(clips[i]) // cuts[i]) * piles[i][0].pixels
+        return -(-len(clips[i]) // cuts[i]) * pools[i][0].pixels
 
-    for _ in range(batches - sum(cuts)):
+    for _ in range(count - sum(cuts)):
         divisible = [i for i, places in enumerate(clips) if cuts[i] < len(places)]
         if divisible:
             cuts[max(divisible, key=largest)] += 1
     return [
-        pile[0]._replace(places=part, first=pile[0].first if len(pile) == 1 else int(part[0]))
-        for pile, places, parts in zip(piles, clips, cuts, strict=True)
+        pool[0]._replace(places=part, first=pool[0].first if len(pool) == 1 else int(part[0]))
+        for pool, places, parts in zip(pools, clips, cuts, strict=True)
         for part in np.array_split(places, parts)
     ]
 
 
-def _balanced(hands: list[Hand], sp_groups: int) -> tuple[Hand, ...]:
+def _balanced(batches: list[GroupBatch], sp_groups: int) -> tuple[GroupBatch, ...]:
     """Order batches, given by falling cost: each round's costliest goes to the idlest group."""
-    dealt: list[Hand] = []
+    assigned: list[GroupBatch] = []
     costs = [0] * sp_groups
-    for start in range(0, len(hands), sp_groups):
-        poorest_first = sorted(range(sp_groups), key=costs.__getitem__)
-        given = dict(zip(poorest_first, hands[start : start + sp_groups], strict=True))
-        dealt += [given[sp_size] for sp_size in range(sp_groups)]
-        costs = [cost + given[sp_size].cost for sp_size, cost in enumerate(costs)]
-    return tuple(dealt)
+    for start in range(0, len(batches), sp_groups):
+        idlest_first = sorted(range(sp_groups), key=costs.__getitem__)
+        given = dict(zip(idlest_first, batches[start : start + sp_groups], strict=True))
+        assigned += [given[group] for group in range(sp_groups)]
+        costs = [cost + given[group].cost for group, cost in enumerate(costs)]
+    return tuple(assigned)
 
 
 # --- The schedule
@@ -242,7 +241,7 @@ BucketPer = Literal["slot", "step"]
 
 @dataclass(frozen=True)
 class MicroBatchDraw:
-    """The bucket and positions of a micro-batch, or of a batch that was split from such."""
+    """The bucket and positions of a micro-batch, or of a part if the step had to be split."""
 
     bucket: Bucket
     positions: NDArray[np.int64]
@@ -290,12 +289,8 @@ class Schedule:
         """
         _check(buckets, num_samples=num_samples, image_ratio=image_ratio)
         self.buckets = tuple(buckets)
-        self.micro_batches, self.steps, self.num_samples, self.seed = (
-            micro_batches,
-            steps,
-            num_samples,
-            seed,
-        )
+        self.micro_batches, self.steps = micro_batches, steps
+        self.num_samples, self.seed = num_samples, seed
         self._mixed = mixed
         self._shapes = [MicroBatchSize(i, b.batch, b.pixels) for i, b in enumerate(self.buckets)]
         self._choices = self._choose(image_ratio)
@@ -323,25 +318,25 @@ class Schedule:
         """
         if not 0 <= step < self.steps:
             raise IndexError(f"{step} is not in {self.steps} steps")
-        hands = self._dealt(step, sp_groups)
-        if not 0 <= micro_batch < len(hands):
-            raise IndexError(f"{micro_batch} is not in {len(hands)} batches of a step")
-        hand = hands[micro_batch]
-        bucket = self.buckets[hand.bucket]
+        batches = self._batches_of(step, sp_groups)
+        if not 0 <= micro_batch < len(batches):
+            raise IndexError(f"{micro_batch} is not in {len(batches)} batches of a step")
+        batch = batches[micro_batch]
+        bucket = self.buckets[batch.bucket]
         begin = int(self._before[step]) + rollbacks * _FAR
         of_kind = int(self._before_kind[int(bucket.is_image)][step]) + rollbacks * _FAR
         return MicroBatchDraw(
-            bucket, begin + hand.places, begin + hand.first, begin, of_kind, hand.counted
+            bucket, begin + batch.places, begin + batch.first, begin, of_kind, batch.counted
         )
 
     def most_pixels(self, step: int, *, sp_groups: int) -> int:
         """The pixels that the busiest sequence-parallel group computes in ``step``."""
-        hands = self._dealt(step, sp_groups)
+        batches = self._batches_of(step, sp_groups)
         return max(
-            sum(hand.cost for hand in hands[sp_size::sp_groups]) for sp_size in range(sp_groups)
+            sum(batch.cost for batch in batches[group::sp_groups]) for group in range(sp_groups)
         )
 
-    def _dealt(self, step: int, sp_groups: int) -> tuple[Hand, ...]:
+    def _batches_of(self, step: int, sp_groups: int) -> tuple[GroupBatch, ...]:
         """The batches of all sequence-parallel groups."""
         micro_batches = tuple(self._shapes[i] for i in self._choices[step].tolist())
         return deal(micro_batches, sp_groups=sp_groups, mixed=self._mixed)
@@ -462,7 +457,7 @@ def _check(buckets: Sequence[Bucket], *, num_samples: int, image_ratio: float) -
 
 # --- Mixtures of data sets
 
-BLOCK = 1024
+MIX_BLOCK = 1024
 """Each block of this many positions gives every data set its share. Ours: exact to a thousandth."""
 
 
@@ -525,7 +520,7 @@ class Samples:
 class Mixture:
     """An endless sequence that mixes data sets by weight, and reshuffles each for every epoch.
 
-    Any position can be computed without those before it: each block of ``BLOCK`` positions has a
+    Any position can be computed without those before it: each block of ``MIX_BLOCK`` positions has a
     fixed number from each data set, in an order that the block's number seeds.
     """
 
@@ -536,13 +531,13 @@ class Mixture:
             ConfigError: for a folder that would never be drawn.
         """
         self._numbers, self._seed = tuple(numbers), seed
-        shares = BLOCK * np.array(weights) / sum(weights)
+        shares = MIX_BLOCK * np.array(weights) / sum(weights)
         counts = np.floor(shares).astype(np.int64)
-        missing = BLOCK - int(counts.sum())
+        missing = MIX_BLOCK - int(counts.sum())
         counts[np.argsort(counts - shares, kind="stable")[:missing]] += 1
         if not counts.all():
             raise ConfigError(
-                f"data.more: a weight is below 1/{BLOCK} of all weights, so its folder would never "
+                f"data.more: a weight is below 1/{MIX_BLOCK} of all weights, so its folder would never "
                 "be drawn; raise it or leave the folder out"
             )
         self._ends = np.cumsum(counts)
@@ -550,10 +545,10 @@ class Mixture:
     def sample_ids(self, places: NDArray[np.int64]) -> NDArray[np.int64]:
         """The samples at ``places`` of the sequence."""
         found = np.empty(len(places), np.int64)
-        blocks, within = np.divmod(places, BLOCK)
+        blocks, within = np.divmod(places, MIX_BLOCK)
         for block in np.unique(blocks).tolist():
             here = np.flatnonzero(blocks == block)
-            turns = permuted(within[here], BLOCK, seed=self._seed, epoch=block)
+            turns = permuted(within[here], MIX_BLOCK, seed=self._seed, epoch=block)
             folders = np.searchsorted(self._ends, turns, side="right")
             for folder in np.unique(folders).tolist():
                 mine = folders == folder

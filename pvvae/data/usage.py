@@ -15,7 +15,7 @@ from pvvae.run.progress import say
 
 # --- Epochs and distinct clips
 
-FILE = "data.json"
+DATA_FILE = "data.json"
 """In the run folder: the :func:`data_facts`. Only they tell many epochs over few clips from few
 epochs over many, since both draw the same number of samples."""
 PLANAR = "planar_crops"
@@ -26,10 +26,10 @@ def crops_planes(run: Path) -> bool:
     """Whether a run uses ``PlanarCrop``. Runs from before 0.7, and their branches, do not."""
     if not checkpoint_folders(run / "checkpoints"):
         return True
-    if not (run / FILE).exists() and is_run(run):  # a branch that has only just begun
+    if not (run / DATA_FILE).exists() and is_run(run):  # a branch that has only just begun
         run = Path(read_config(run).get("branch") or run)
     try:
-        return read_object(run / FILE).get(PLANAR) is True
+        return read_object(run / DATA_FILE).get(PLANAR) is True
     except ConfigError:
         return False
 
@@ -80,12 +80,12 @@ def record_data(
         facts["tokens"] = schedule.tokens_in(facts["steps"], tokens)
     if is_run(run) and "data" in read_config(run) and crops_planes(run):
         facts[PLANAR] = True
-    write_json(run / FILE, facts | known | formats.stamp())
+    write_json(run / DATA_FILE, facts | known | formats.stamp())
 
 
 # --- Idle processes
 
-LOOKED_AT = 100
+COMPARED_STEPS = 100
 """The number of steps over which loads are compared. Ours: some hundredths of a second."""
 ALIKE = 1.01
 """Loads within this factor count as equal. Ours: one hundredth is not worth a GPU."""
@@ -98,7 +98,7 @@ def enough_sp_groups(schedule: Schedule, sp_groups: int) -> int:
 
     The busiest group's pixels decide. If the saving is small, the result is ``sp_groups``.
     """
-    steps = range(min(schedule.steps, LOOKED_AT))
+    steps = range(min(schedule.steps, COMPARED_STEPS))
 
     def most(number: int) -> int:
         return sum(schedule.most_pixels(step, sp_groups=number) for step in steps)

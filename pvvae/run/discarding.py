@@ -122,7 +122,7 @@ def version_read_by(run: Path, stored: Mapping[str, Any], key: str) -> Path | No
 
 PARTS = "*/part_*.safetensors"
 """The files of a checkpoint that ``fragments.py`` writes."""
-KEPT = ("weight/", "average/", "untrained/", "__metadata__")
+KEPT_KEYS = ("weight/", "average/", "untrained/", "__metadata__")
 """The prefixes of the keys in such a file that do not belong to the optimizer."""
 
 
@@ -131,7 +131,9 @@ def optimizer_bytes(part: Path) -> int:
     with expected_form(part), part.open("rb") as file:
         length = min(int.from_bytes(file.read(8), "little"), part.stat().st_size)
         header = json.loads(file.read(length))
-        spans = [one["data_offsets"] for key, one in header.items() if not key.startswith(KEPT)]
+        spans = [
+            one["data_offsets"] for key, one in header.items() if not key.startswith(KEPT_KEYS)
+        ]
         return sum(end - start for start, end in spans)
 
 
@@ -155,7 +157,7 @@ def remove_optimizer(checkpoint: Path) -> None:
     for part in sorted(checkpoint.glob(PARTS)):
         with safe_open(part, framework="pt") as stored:
             keys, metadata = stored.keys(), stored.metadata()
-            tensors = {key: stored.get_tensor(key) for key in keys if key.startswith(KEPT)}
+            tensors = {key: stored.get_tensor(key) for key in keys if key.startswith(KEPT_KEYS)}
         # While a file is replaced, the manifest does not list it, so both versions are valid.
         files.pop(name := str(part.relative_to(checkpoint)), None)
         write_json(checkpoint / MANIFEST, manifest)

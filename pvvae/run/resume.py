@@ -39,17 +39,17 @@ class Request:
     """Paths of the keys that the user's own files and overrides set."""
 
 
-CURRENT: ContextVar[Request | None] = ContextVar("request", default=None)
+CURRENT_REQUEST: ContextVar[Request | None] = ContextVar("request", default=None)
 
 
 @contextmanager
 def recording(request: Request) -> Iterator[None]:
     """Store ``request`` in the provenance of a run that begins inside this block."""
-    token = CURRENT.set(request)
+    token = CURRENT_REQUEST.set(request)
     try:
         yield
     finally:
-        CURRENT.reset(token)
+        CURRENT_REQUEST.reset(token)
 
 
 def request_of(path: Path, sets: Mapping[str, Any]) -> Request:

@@ -55,7 +55,7 @@ from pvvae.run.interface import DECLARED
 from pvvae.run.processes import lock_folder, unlock_folder
 from pvvae.run.progress import say
 from pvvae.run.resume import (
-    CURRENT,
+    CURRENT_REQUEST,
     MIGRATED,
     changes,
     check_same_config,
@@ -335,7 +335,7 @@ class Run:
 def provenance() -> dict[str, Any]:
     """Where a run comes from: command, code, versions, machine."""
     packages = ("torch", "deepspeed", "numpy", "lpips", "webdataset")
-    request = CURRENT.get()
+    request = CURRENT_REQUEST.get()
     return {
         **formats.stamp(),
         **({"request": codec.encode(request)} if request else {}),

@@ -86,7 +86,7 @@ def _windows(run: Path, stage: str) -> str | None:
 
 # --- Frame rate
 
-FILE = "rate.json"
+RATE_FILE = "rate.json"
 """In a run of extract_latents: the frame rate of its clips, at which samples are played."""
 
 
@@ -104,12 +104,12 @@ def stored_rate(index: ShardIndex) -> float | None:
 def keep_rate(run: Path, index: ShardIndex) -> None:
     """Record the rate of the clips that a run of extract_latents has encoded."""
     if distributed.is_main():
-        write_json(run / FILE, {"fps": stored_rate(index)} | formats.stamp())
+        write_json(run / RATE_FILE, {"fps": stored_rate(index)} | formats.stamp())
 
 
 def rate_of_latents(run: Path) -> float | None:
     """What :func:`keep_rate` recorded; for earlier runs, the rate of their clips if these exist."""
-    path = run / FILE
+    path = run / RATE_FILE
     if path.is_file():
         with expected_form(path):
             fps = formats.check(read_object(path), path)["fps"]

@@ -63,7 +63,7 @@ def _mapped(path: Path) -> Frames:
 
 # --- Writing clips for viewing
 
-COLUMNS = 4
+SHEET_COLUMNS = 4
 """Clips in a row; ours."""
 CONTACT_SHEET = "contact_sheet.mp4"
 """File of the sheet beside the samples that it shows."""
@@ -71,7 +71,7 @@ CONTACT_SHEET = "contact_sheet.mp4"
 
 def contact_sheet(clips: list[Frames]) -> Frames:
     """Clips (T, H, W, C) of one shape side by side, four in a row."""
-    columns = min(COLUMNS, len(clips))
+    columns = min(SHEET_COLUMNS, len(clips))
     rows = [clips[i : i + columns] for i in range(0, len(clips), columns)]
     blank = np.zeros_like(clips[0])
     full = [row + [blank] * (columns - len(row)) for row in rows]

@@ -57,7 +57,7 @@ PQ, HLG = 16, 18
 """Transfer characteristics, as ITU-T H.273 numbers them."""
 WHITE_NITS, PEAK_NITS = 203.0, 1000.0
 """Reference white and the peak of the reference display (BT.2408)."""
-CURVE = f"tonemap=mobius:param=0.5:desat=0:peak={PEAK_NITS / WHITE_NITS}"
+TONE_CURVE = f"tonemap=mobius:param=0.5:desat=0:peak={PEAK_NITS / WHITE_NITS}"
 """Light up to half of reference white is unchanged."""
 DISPLAY_GAMMA = 2.4
 HLG_SYSTEM_GAMMA = 1.2
@@ -87,7 +87,7 @@ def tone_mapped(signal: NDArray[np.uint16], *, transfer: int, primaries: int) ->
         light *= luminance ** (HLG_SYSTEM_GAMMA - 1) * (PEAK_NITS / WHITE_NITS)
     rgb = cv2.transform(light, TO_BT709.get(primaries, TO_BT709[BT2020])).clip(min=0)
     frame = av.VideoFrame.from_ndarray(np.asarray(rgb, np.float32), format="gbrpf32le")
-    mapped = next(filtered([frame], "tonemap", CURVE)).to_ndarray().clip(0, 1)
+    mapped = next(filtered([frame], "tonemap", TONE_CURVE)).to_ndarray().clip(0, 1)
     return np.asarray(np.rint(255 * mapped ** (1 / DISPLAY_GAMMA)), np.uint8)
 
 
@@ -135,9 +135,9 @@ def _layout(frame: Any) -> tuple[int, int, str]:
 
 # --- ICC profiles
 
-MODES = {"RGB": "RGB", "GRAY": "L", "CMYK": "CMYK"}
+ICC_MODES = {"RGB": "RGB", "GRAY": "L", "CMYK": "CMYK"}
 """Pillow's mode for each colour space of a profile."""
-LEVELS = range(0, 256, 17)
+ICC_PROBE_LEVELS = range(0, 256, 17)
 """Levels of each channel at which a profile is compared with sRGB."""
 
 
@@ -161,7 +161,7 @@ def _to_srgb(data: bytes, own: str) -> ImageCms.ImageCmsTransform | None:
         profile = ImageCms.ImageCmsProfile(io.BytesIO(data))
         description = (profile.profile.profile_description or "").strip()
         name = f"the colour profile {quoted(description)}" if description else "a colour profile"
-        mode = MODES.get(profile.profile.xcolor_space.strip())
+        mode = ICC_MODES.get(profile.profile.xcolor_space.strip())
         if mode is None or mode not in (own, "RGB" if own == "L" else own):
             announce(f"{name} is for other channels, and ignored", changed=False)
             return None
@@ -179,7 +179,7 @@ def _to_srgb(data: bytes, own: str) -> ImageCms.ImageCmsTransform | None:
 
 def _changes_nothing(transform: ImageCms.ImageCmsTransform) -> bool:
     """Whether no colour moves by more than rounding."""
-    grid = np.array([list(product(LEVELS, repeat=3))], np.uint8)
+    grid = np.array([list(product(ICC_PROBE_LEVELS, repeat=3))], np.uint8)
     probe = Image.fromarray(grid).convert(transform.input_mode)
     moved = np.asarray(transform.apply(probe), np.int16) - np.asarray(probe.convert("RGB"))
     return bool(np.abs(moved).max() <= 1)

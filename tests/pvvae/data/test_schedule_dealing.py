@@ -2,7 +2,7 @@
 
 import pytest
 
-from pvvae.data.schedule import Hand, MicroBatchSize, deal
+from pvvae.data.schedule import GroupBatch, MicroBatchSize, deal
 
 LARGE, SMALL = (
     MicroBatchSize(bucket=0, clips=1, pixels=4),
@@ -14,12 +14,14 @@ BOTH = (LARGE, SMALL) * 8
 
 def costs(micro_batches: tuple[MicroBatchSize, ...], sp_groups: int) -> list[int]:
     """What each sequence-parallel group has to do."""
-    hands = deal(micro_batches, sp_groups=sp_groups, mixed=True)
-    return [sum(hand.cost for hand in hands[sp_size::sp_groups]) for sp_size in range(sp_groups)]
+    batches = deal(micro_batches, sp_groups=sp_groups, mixed=True)
+    return [
+        sum(batch.cost for batch in batches[sp_size::sp_groups]) for sp_size in range(sp_groups)
+    ]
 
 
-def sizes(hands: tuple[Hand, ...]) -> list[tuple[int, int]]:
-    return [(hand.bucket, len(hand.places)) for hand in hands]
+def sizes(batches: tuple[GroupBatch, ...]) -> list[tuple[int, int]]:
+    return [(batch.bucket, len(batch.places)) for batch in batches]
 
 
 @pytest.mark.parametrize("sp_groups", [1, 16])
@@ -31,8 +33,8 @@ def test_micro_batches_of_one_sp_group_or_of_an_sp_group_each_stay_as_they_are(
 
 @pytest.mark.parametrize("sp_groups", [1, 2, 4, 8])
 def test_micro_batches_of_one_shape_stay_in_their_order(sp_groups: int) -> None:
-    hands = deal((SMALL,) * 8, sp_groups=sp_groups, mixed=True)
-    assert [hand.first for hand in hands] == list(range(0, 32, 4))
+    batches = deal((SMALL,) * 8, sp_groups=sp_groups, mixed=True)
+    assert [batch.first for batch in batches] == list(range(0, 32, 4))
 
 
 @pytest.mark.parametrize("sp_groups", [2, 4, 8])
@@ -64,6 +66,6 @@ def test_more_sp_groups_are_never_slower(micro_batches: tuple[MicroBatchSize, ..
 
 
 def test_an_sp_group_without_a_clip_of_its_own_gets_a_copy_of_the_cheapest() -> None:
-    hands = deal(BOTH, sp_groups=64, mixed=True)
-    copies = tuple(hand for hand in hands if not hand.counted)
+    batches = deal(BOTH, sp_groups=64, mixed=True)
+    copies = tuple(batch for batch in batches if not batch.counted)
     assert sizes(copies) == [(1, 1)] * (64 - 8 - 32)
