@@ -1,4 +1,9 @@
-"""YAML files, changes to them, and the frozen dataclasses that they become."""
+"""This package turns YAML files and overrides into frozen dataclasses, and back.
+
+Begin at ``read_yaml`` and ``decode`` in ``codec.py``, which also finds the shipped configs.
+``overrides.py`` merges configs and applies ``key.path=value``. ``reading.py`` parses any YAML or
+JSON file within size limits. Each config class stands beside the code that it configures.
+"""
 
 from pvvae.config.codec import check_ranges, decode, differences, encode, load_plugins, read_yaml
 from pvvae.config.overrides import apply_overrides, apply_values, merge, read_overrides

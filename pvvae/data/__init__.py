@@ -1,0 +1,13 @@
+"""This package reads stored clips for training and evaluation.
+
+Begin at ``DataConfig`` and ``TrainingClips`` in ``clips.py``. ``schedule.py`` decides which samples
+and resolutions each step gets, mixes data sets, and divides a step among processes. ``loader.py``
+reads and augments the clips in worker processes, and ``mirroring.py`` says which must not be
+flipped. ``usage.py`` records epochs, and warns of idle processes.
+
+For evaluation, ``held_out.py`` gives deterministic clips, and ``read_ahead.py`` prefetches them.
+``validation_clips.py`` holds a run's validation set, and ``overlap.py`` warns if it was trained on.
+
+``shards`` has the storage format, ``video`` decodes and crops, ``latents`` stores encoded clips,
+and ``tables`` reads annotations. Videos are packed into shards by ``pvvae.workflows.prepare``.
+"""
