@@ -520,7 +520,7 @@ class Samples:
 class Mixture:
     """An endless sequence that mixes data sets by weight, and reshuffles each for every epoch.
 
-    Any position can be computed without those before it: each block of ``MIX_BLOCK`` positions has a
+    Any position is computed without those before it: each block of ``MIX_BLOCK`` positions has a
     fixed number from each data set, in an order that the block's number seeds.
     """
 
@@ -537,8 +537,8 @@ class Mixture:
         counts[np.argsort(counts - shares, kind="stable")[:missing]] += 1
         if not counts.all():
             raise ConfigError(
-                f"data.more: a weight is below 1/{MIX_BLOCK} of all weights, so its folder would never "
-                "be drawn; raise it or leave the folder out"
+                f"data.more: a weight is below 1/{MIX_BLOCK} of all weights, so its folder would "
+                "never be drawn; raise it or leave the folder out"
             )
         self._ends = np.cumsum(counts)
 
