@@ -1,4 +1,4 @@
-"""Discarding what a run stored: moving a replaced run aside and back, and removing optimizer states."""
+"""Moving a replaced run aside and back, and removing optimizer states from checkpoints."""
 
 import json
 import shutil
@@ -24,7 +24,7 @@ from pvvae.run.fingerprints import (
 from pvvae.run.processes import lock_folder
 from pvvae.run.resume import WEIGHTS_ONLY
 
-# --- Runs that ``--rerun`` has replaced: moving them aside and back, and finding their inputs.
+# --- Runs that ``--rerun`` has replaced
 
 RETRAINED = ".retrained"
 """Marks a run that ``--retrain`` has replaced, which the same settings must not bring back."""
@@ -118,11 +118,11 @@ def version_read_by(run: Path, stored: Mapping[str, Any], key: str) -> Path | No
     return next((one for one in (*versions, home) if fingerprint(str(one)) == then), None)
 
 
-# --- Removing the optimizer's state from a checkpoint, which keeps its weights and its fingerprint.
+# --- Optimizer states
 
 PARTS = "*/part_*.safetensors"
 """The files of a checkpoint that ``fragments.py`` writes."""
-KEPT = ("weight/", "average/", "untrained/", "__metadata__")
+KEPT_KEYS = ("weight/", "average/", "untrained/", "__metadata__")
 """The prefixes of the keys in such a file that do not belong to the optimizer."""
 
 
@@ -131,12 +131,16 @@ def optimizer_bytes(part: Path) -> int:
     with expected_form(part), part.open("rb") as file:
         length = min(int.from_bytes(file.read(8), "little"), part.stat().st_size)
         header = json.loads(file.read(length))
-        spans = [one["data_offsets"] for key, one in header.items() if not key.startswith(KEPT)]
+        spans = [
+            one["data_offsets"] for key, one in header.items() if not key.startswith(KEPT_KEYS)
+        ]
         return sum(end - start for start, end in spans)
 
 
 def remove_optimizer(checkpoint: Path) -> None:
-    """Rewrite a checkpoint's files one by one. Its weights can be read after a kill at any moment.
+    """Remove the optimizer's state from a checkpoint, which keeps its weights and fingerprint.
+
+    The files are rewritten one by one, so the weights can be read after a kill at any moment.
 
     Raises:
         ConfigError: if the checkpoint is damaged, or the disk refuses.
@@ -153,7 +157,7 @@ def remove_optimizer(checkpoint: Path) -> None:
     for part in sorted(checkpoint.glob(PARTS)):
         with safe_open(part, framework="pt") as stored:
             keys, metadata = stored.keys(), stored.metadata()
-            tensors = {key: stored.get_tensor(key) for key in keys if key.startswith(KEPT)}
+            tensors = {key: stored.get_tensor(key) for key in keys if key.startswith(KEPT_KEYS)}
         # While a file is replaced, the manifest does not list it, so both versions are valid.
         files.pop(name := str(part.relative_to(checkpoint)), None)
         write_json(checkpoint / MANIFEST, manifest)

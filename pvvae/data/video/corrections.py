@@ -18,8 +18,6 @@ from PIL import Image, ImageCms
 
 from pvvae.errors import quoted
 
-# --- Telling the user that pixels were adjusted for display.
-
 
 @cache
 def announce(adjustment: str, *, changed: bool = True) -> None:
@@ -29,11 +27,8 @@ def announce(adjustment: str, *, changed: bool = True) -> None:
         print(adjustment + since, file=sys.stderr)
 
 
-# --- Running one of FFmpeg's video filters on a few frames.
-
-
 def filtered(frames: Sequence[Any], name: str, options: str) -> Iterator[Any]:
-    """One output for each frame. Every call has its own graph, so no state carries over."""
+    """Run an FFmpeg filter on frames. Every call has its own graph, so no state carries over."""
     first = frames[0]
     graph = Graph()
     graph.threads = 1
@@ -47,9 +42,6 @@ def filtered(frames: Sequence[Any], name: str, options: str) -> Iterator[Any]:
         yield graph.pull()
 
 
-# --- Compositing transparent pixels on a white background.
-
-
 def on_white(rgb: NDArray[np.uint8], alpha: NDArray[np.uint8]) -> NDArray[np.uint8]:
     """Pixels (H, W, 3) with straight alpha (H, W), as they look on white."""
     if alpha.min() == 255:
@@ -59,16 +51,13 @@ def on_white(rgb: NDArray[np.uint8], alpha: NDArray[np.uint8]) -> NDArray[np.uin
     return (255 - (ink + 127) // 255).astype(np.uint8)
 
 
-# --- Tone mapping of HLG and PQ (ITU-R BT.2100) to 8-bit BT.709.
-# FFmpeg's tonemap filter compresses the highlights. It needs linear light, which is computed here:
-# PyAV's FFmpeg has no zscale, and swscale's own mapping takes seconds to set up for each video. The
-# curve is fixed, so a pixel does not depend on other frames or on where decoding began.
+# --- Tone mapping of HLG and PQ (ITU-R BT.2100) to 8-bit BT.709
 
 PQ, HLG = 16, 18
 """Transfer characteristics, as ITU-T H.273 numbers them."""
 WHITE_NITS, PEAK_NITS = 203.0, 1000.0
 """Reference white and the peak of the reference display (BT.2408)."""
-CURVE = f"tonemap=mobius:param=0.5:desat=0:peak={PEAK_NITS / WHITE_NITS}"
+TONE_CURVE = f"tonemap=mobius:param=0.5:desat=0:peak={PEAK_NITS / WHITE_NITS}"
 """Light up to half of reference white is unchanged."""
 DISPLAY_GAMMA = 2.4
 HLG_SYSTEM_GAMMA = 1.2
@@ -84,7 +73,13 @@ TO_BT709 = {
 
 
 def tone_mapped(signal: NDArray[np.uint16], *, transfer: int, primaries: int) -> NDArray[np.uint8]:
-    """SDR pixels (H, W, 3) of a full-range RGB signal. Unknown primaries count as BT.2020."""
+    """SDR pixels (H, W, 3) of a full-range RGB signal. Unknown primaries count as BT.2020.
+
+    FFmpeg's tonemap filter compresses the highlights. It needs linear light, which is computed
+    here: PyAV's FFmpeg has no zscale, and swscale's own mapping takes seconds to set up for each
+    video. The curve is fixed, so a pixel does not depend on other frames or on where decoding
+    began.
+    """
     announce("HDR video is tone-mapped to SDR")
     light = _linear_light(transfer)[signal]
     if transfer == HLG:
@@ -92,7 +87,7 @@ def tone_mapped(signal: NDArray[np.uint16], *, transfer: int, primaries: int) ->
         light *= luminance ** (HLG_SYSTEM_GAMMA - 1) * (PEAK_NITS / WHITE_NITS)
     rgb = cv2.transform(light, TO_BT709.get(primaries, TO_BT709[BT2020])).clip(min=0)
     frame = av.VideoFrame.from_ndarray(np.asarray(rgb, np.float32), format="gbrpf32le")
-    mapped = next(filtered([frame], "tonemap", CURVE)).to_ndarray().clip(0, 1)
+    mapped = next(filtered([frame], "tonemap", TONE_CURVE)).to_ndarray().clip(0, 1)
     return np.asarray(np.rint(255 * mapped ** (1 / DISPLAY_GAMMA)), np.uint8)
 
 
@@ -110,7 +105,7 @@ def _linear_light(transfer: int) -> NDArray[np.float32]:
     return light.astype(np.float32)
 
 
-# --- Deinterlacing with FFmpeg's yadif, one output frame for each stored frame.
+# --- Deinterlacing
 
 
 def with_neighbours(frames: Iterator[Any]) -> Iterator[tuple[Any, Any, Any]]:
@@ -138,11 +133,11 @@ def _layout(frame: Any) -> tuple[int, int, str]:
     return frame.height, frame.width, frame.format.name
 
 
-# --- Converting images with an ICC profile to sRGB, with LittleCMS.
+# --- ICC profiles
 
-MODES = {"RGB": "RGB", "GRAY": "L", "CMYK": "CMYK"}
+ICC_MODES = {"RGB": "RGB", "GRAY": "L", "CMYK": "CMYK"}
 """Pillow's mode for each colour space of a profile."""
-LEVELS = range(0, 256, 17)
+ICC_PROBE_LEVELS = range(0, 256, 17)
 """Levels of each channel at which a profile is compared with sRGB."""
 
 
@@ -166,7 +161,7 @@ def _to_srgb(data: bytes, own: str) -> ImageCms.ImageCmsTransform | None:
         profile = ImageCms.ImageCmsProfile(io.BytesIO(data))
         description = (profile.profile.profile_description or "").strip()
         name = f"the colour profile {quoted(description)}" if description else "a colour profile"
-        mode = MODES.get(profile.profile.xcolor_space.strip())
+        mode = ICC_MODES.get(profile.profile.xcolor_space.strip())
         if mode is None or mode not in (own, "RGB" if own == "L" else own):
             announce(f"{name} is for other channels, and ignored", changed=False)
             return None
@@ -184,7 +179,7 @@ def _to_srgb(data: bytes, own: str) -> ImageCms.ImageCmsTransform | None:
 
 def _changes_nothing(transform: ImageCms.ImageCmsTransform) -> bool:
     """Whether no colour moves by more than rounding."""
-    grid = np.array([list(product(LEVELS, repeat=3))], np.uint8)
+    grid = np.array([list(product(ICC_PROBE_LEVELS, repeat=3))], np.uint8)
     probe = Image.fromarray(grid).convert(transform.input_mode)
     moved = np.asarray(transform.apply(probe), np.int16) - np.asarray(probe.convert("RGB"))
     return bool(np.abs(moved).max() <= 1)
