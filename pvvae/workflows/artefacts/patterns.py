@@ -278,7 +278,7 @@ def _standard_error(deviations: Floats) -> float:
     return float(np.sqrt(np.square(regions).mean() / regions.size))
 
 
-# --- Patterns of single pixels whose sign changes across the frame, so that no period fits them.
+# --- Patchy patterns
 
 PATCH = 4
 """Side of the patches within which the sign is taken to be constant."""
@@ -294,7 +294,10 @@ SHAPES = {
 
 
 def patchy_pattern(residual: Residual) -> Finding | None:
-    """A checkerboard or stripes with a period of two pixels, in patches of either sign."""
+    """A checkerboard or stripes with a period of two pixels, in patches of either sign.
+
+    Their sign changes across the frame, so ``PatternSearch`` can fit no period to them.
+    """
     error = _power(residual.error)
     for (i, j), (kind, what) in SHAPES.items():
         neighbours = np.maximum(error[:, abs(i - 1), j], error[:, i, abs(j - 1)])

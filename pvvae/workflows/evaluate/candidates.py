@@ -29,9 +29,7 @@ from pvvae.run.progress import say
 from pvvae.workflows.prepare.clip_files import clip_length, find_clip_files, iterate_clip
 from pvvae.workflows.prepare.sources import Source
 
-# --- Lists of clips in files: CSV, JSON lines or plain paths, as data sets of video come with.
-# Paths are relative to the list's folder, or to ``UCF-101`` beside that. Labels are names or
-# numbers; without any, clips have none.
+# --- Lists of clips
 
 KINETICS = "youtube_id"
 """The column by which Kinetics' annotations (CVDF: ``label,youtube_id,time_start,time_end,split``)
@@ -42,6 +40,9 @@ UCF101 = "UCF-101"
 
 def read_clip_list(path: Path) -> list[Source]:
     """All clips of a list, sorted by name; whether their files are there shows when they are read.
+
+    Paths are relative to the list's folder, or to ``UCF-101`` beside that folder. Labels are
+    optional, and may be names or numbers.
 
     Understood are, in every form that ``pvvae.data.tables`` reads:
 
@@ -161,7 +162,7 @@ def _rows(path: Path) -> list[ListRow]:
     return found
 
 
-# --- Sources of evaluation clips: shards, a folder of clips, or a list of files.
+# --- Candidates
 
 Choose = Callable[[int], int]
 """Picks the first frame, given the number of frames that it can be."""

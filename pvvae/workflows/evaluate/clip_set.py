@@ -1,8 +1,11 @@
 """An evaluation's clip set: drawn by seed, checked beforehand, written down with checksums.
 
-The protocol of the field (WF-VAE, LeanVAE, Latte): one clip a video, the shorter side to R by
-Pillow's antialiased bicubic, centre crop; shards, already resized, are cropped, and made smaller
-where they are larger than asked for.
+It follows the usual protocol (WF-VAE, LeanVAE, Latte): one clip per video, resized on its shorter
+side by Pillow's antialiased bicubic filter, then centre-cropped. Clips from shards are resized
+already, so they are cropped, and scaled down only if they are larger than requested.
+
+An unusable clip is listed as skipped, and the next one drawn takes its place. Only decoding shows
+whether a clip is usable, so all clips are read once before the first is measured.
 """
 
 from collections.abc import Iterator
@@ -29,9 +32,7 @@ from pvvae.files import write_json
 from pvvae.run.progress import progress, say
 from pvvae.workflows.evaluate.candidates import Candidates, open_candidates
 
-# --- Looking at the clips of a draw: which can be used, and the pixels of each.
-# What cannot be used is left out and listed, and the next of the draw takes its place. That shows
-# only once all were decoded, so all clips are read once before the first is measured.
+# --- Drawing and checking clips
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -160,7 +161,7 @@ def read_drawn(candidates: Candidates, place: int, draw: ClipDraw) -> tuple[Fram
     return random_crop(clip, crop, camera_motion=draw.camera_motion, generator=generator), size
 
 
-# --- An evaluation's clip set: drawn by seed, checked beforehand, written down with checksums.
+# --- The clip set and its manifest
 
 FILE = "eval_manifest.json"
 CROP = "centre crop of shards"

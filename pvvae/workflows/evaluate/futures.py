@@ -1,4 +1,8 @@
-"""Predicting the end of a clip with a VAE, and scoring the prediction's pixels and motion."""
+"""Predicting the end of a clip with a VAE, and scoring the prediction's pixels and motion.
+
+Fading an object out already beats repeating the last frame, so a prediction's error is compared
+with that of a blurred frame. Blurring lowers the error, but does not explain any more motion.
+"""
 
 import math
 from collections.abc import Sequence
@@ -22,9 +26,7 @@ from pvvae.metrics.results import Value
 from pvvae.model import PredictiveVAE
 from pvvae.run.items import ItemRow
 
-# --- Prediction error on the moving pixels of real video, beside repeating and blurring a frame.
-# Fading an object out already beats repeating the last frame, so the blurred frame is the baseline
-# that a prediction has to beat.
+# --- Error on moving pixels
 
 HORIZON = 4
 """Frames after the last observed one that are scored."""
@@ -50,7 +52,7 @@ def moving_errors(prediction: Tensor, x: Tensor, *, observed: int) -> Tensor:
     return torch.tensor(errors, dtype=torch.float64)
 
 
-# --- Prediction error frame by frame, for moving and for still pixels.
+# --- Error frame by frame
 
 REPEATED, EXTRAPOLATED = "last frame repeated", "true velocities kept"
 """What a prediction is held against: nothing moves any more, or everything goes on as it did."""
@@ -158,7 +160,7 @@ def against(
     return value, jackknife_interval(value, ratio, pairs, seed=seed)
 
 
-# --- The motion that a VAE's own prediction explains. Blurring lowers its error, but not this.
+# --- Explained motion
 
 KEY = "predicted_flow_errors"
 

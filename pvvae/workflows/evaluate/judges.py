@@ -1,4 +1,7 @@
-"""Judges of samples beside I3D: distances on optical flow or a hub model's features, and steadiness."""
+"""Scores of samples in addition to FVD: other Fréchet distances, and steadiness and speed.
+
+A judge is a feature extractor for a Fréchet distance: optical flow, or a model from the hub.
+"""
 
 import re
 from collections.abc import Callable, Mapping, Sequence
@@ -26,7 +29,7 @@ from pvvae.metrics.motion import (
 from pvvae.metrics.results import Value
 from pvvae.vae.plugins import FrozenFeatures
 
-# --- Judges beside I3D: Fréchet distances on optical flow, and on the features of a hub model.
+# --- Fréchet distances
 
 MOTION = "motion"
 EVERY = 4
@@ -128,11 +131,7 @@ def _pooled(model: FrozenFeatures, device: torch.device, clip: Tensor) -> Tensor
     return tokens.mean((0, 1))[None].cpu()
 
 
-# --- Steadiness and speed: whether generated clips move, and keep their velocity.
-# With u and v the median optical flow early and late in a clip, steadiness is 2 Σ u·v / Σ (u·u +
-# v·v) over all clips. It is 1 at a constant velocity, and 0 if u and v are unrelated. Speed is the
-# mean length of v. Nearly frozen clips can be steady, so read the two together. A median sees only
-# what moves most of the picture, as a camera does.
+# --- Steadiness and speed
 
 STARTS, SPAN = (1, 10), 5
 """First frames of the two flows, counted from 0, and the frames that each spans."""
@@ -157,7 +156,13 @@ def velocities(clips: Tensor) -> Tensor:
 
 
 def steadiness_and_speed(found: Tensor, *, seed: int) -> dict[str, Value]:
-    """Both scores of :func:`velocities` (N, 2, 2), with intervals over clips."""
+    """Both scores of :func:`velocities` (N, 2, 2), with intervals over clips.
+
+    With u and v the median optical flow early and late in a clip, steadiness is
+    2 Σ u·v / Σ (u·u + v·v) over all clips. It is 1 at a constant velocity, and 0 if u and v are
+    unrelated. Speed is the mean length of v. Nearly frozen clips can be steady, so read the two
+    together. A median sees only what moves most of the picture, as a camera does.
+    """
     early, late = found.double().unbind(1)
     sums = [2 * (early * late).sum(1), (early.square() + late.square()).sum(1)]
     steadiness = pooled_ratio(torch.stack(sums, dim=1), seed=seed)

@@ -126,7 +126,7 @@ def copies_sentence(found: Sequence[Nearest], *, balls: bool = False) -> str:
     return f"{counted}. The others are new, or have not been learned yet."
 
 
-# --- The clips that a generator learned, and those that were held out from it.
+# --- Finding a generator's training clips
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -35,13 +35,11 @@ from pvvae.workflows.evaluate.futures import moving_errors, predicted_flow_error
 from pvvae.workflows.evaluate.judges import Judges
 from pvvae.workflows.evaluate.judges import distance as judged_distance
 
-# --- Blocking artefacts: how much larger pixel steps are at the borders of latent cells.
-
 
 def column_steps(x: Tensor, *, stride: int) -> Tensor:
     """(2,) mean absolute step between columns of ``x`` (..., W): at cell borders, and anywhere.
 
-    Their ratio is about 1 in real video. Both are 0 for a clip that is one cell wide.
+    Their ratio measures blocking, and is about 1 in real video. A clip one cell wide gives zeros.
     """
     if x.shape[-1] <= stride:
         return x.new_zeros(2)
@@ -49,15 +47,17 @@ def column_steps(x: Tensor, *, stride: int) -> Tensor:
     return torch.stack([steps[..., stride - 1 :: stride].mean(), steps.mean()])
 
 
-# --- tFVD (V-RAE, arXiv 2608.13556): FVD of clips decoded from interpolated latents.
-# Each inner latent frame is replaced by the mean of its two neighbours. Latents that move along
-# straight lines still decode to plausible video. It needs no denoiser.
+# --- tFVD: the FVD of clips decoded from interpolated latents
 
 PROTOCOL = "inner latent frames replaced by the mean of their neighbours; I3D sees their frames"
 
 
 def interpolated(backbone: Backbone, z: Tensor) -> Tensor:
-    """The frames (B, 3, T - 1 - stride, H, W) that the inner latents of ``z`` then decode to."""
+    """The inner frames (B, 3, T - 1 - stride, H, W) for tFVD (V-RAE, arXiv 2608.13556).
+
+    Each inner latent frame is replaced by the mean of its two neighbours. Latents that move along
+    straight lines still decode to plausible video. The score needs no denoiser.
+    """
     mixed = z.clone()
     mixed[:, :, 1:-1] = (z[:, :, :-2] + z[:, :, 2:]) / 2
     return inner_frames(backbone.decode(mixed), backbone)
@@ -76,7 +76,7 @@ def check_inner_frames(frames: int, backbone: Backbone) -> None:
         raise ConfigError(f"tfvd: needs clips of {least} frames, got {frames}; set frames={least}")
 
 
-# --- Scores of one reconstructed clip, and their summary over all clips.
+# --- Scores of one clip
 
 FRAMES = ("psnr", "ssim", "lpips")
 JUDGE = "alex"

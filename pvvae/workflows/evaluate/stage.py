@@ -1,4 +1,4 @@
-"""The shared base of evaluation stages: drawing clips, resuming, writing results."""
+"""What evaluation stages share: base configs, synthetic camera motion, and writing results."""
 
 import math
 from collections.abc import Mapping
@@ -27,7 +27,7 @@ from pvvae.run.run import Run, RunConfig
 from pvvae.workflows.evaluate.clip_set import FILE as MANIFEST
 from pvvae.workflows.evaluate.clip_set import EvaluationClips, evaluation_clips
 
-# --- Clips under a synthetic pan whose speed is stated in pixels, for evaluating continuations.
+# --- Synthetic camera motion
 
 SCALE = 0.75
 """Side of the crop, relative to the largest that fits; the rest is room to move."""
@@ -65,8 +65,6 @@ class PannedCrops(CroppedClips):
         write_between(clip, out, start=start, end=end, mirrored=False)
         return out
 
-
-# --- Base of the evaluations that can add camera motion to their held-out clips.
 
 ROOM = 1.1
 """How much larger than its crop a frame must be, in both directions, for the crop to pan and zoom.
@@ -165,7 +163,7 @@ class MovingCameraConfig(RunConfig):
         )
 
 
-# --- The shared base of evaluation stages: drawing clips, resuming, writing results.
+# --- Drawing clips and writing results
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -16,7 +16,7 @@ from pvvae.workflows.plan.stage import Stage, stage_of
 from pvvae.workflows.plan.states import FP32, Sizes, weight_bytes
 from pvvae.workflows.plan.training_configs import Training
 
-# --- What a step takes beside arithmetic: what GPUs send each other, and the update.
+# --- Communication and the weight update
 
 UPDATE = 56
 """Bytes that an update moves for each element of a process's shard. Ours: 28 for AdamW, and as many
@@ -83,7 +83,7 @@ def _elements(sizes: Sizes, zero: int, passes: int) -> tuple[int, int]:
     return passes * (trained + 2 * (sizes.total - sizes.small)), 0
 
 
-# --- FLOPs of a stage's steps, as its schedule of buckets draws them.
+# --- FLOPs of micro-batches and steps
 
 DRAWN_STEPS = 500
 """Steps of the real schedule that means are taken over. Ours: 8,000 micro-batches of 16, within 1%."""

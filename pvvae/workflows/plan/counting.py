@@ -19,8 +19,7 @@ from torch.utils.flop_counter import flop_registry
 from pvvae.workflows.plan.floors import Operator, fused_norms
 from pvvae.workflows.plan.storages import LiveStorages, SavedActivations
 
-# --- A network in the precision that the engine gives it, for code that runs without an engine.
-
+aten = torch.ops.aten
 Network = TypeVar("Network", bound=nn.Module)
 
 
@@ -35,14 +34,13 @@ def cast_parameters(network: Network, dtype: torch.dtype) -> Network:
     return network
 
 
-# --- Attention on the meta device with the memory use of a GPU kernel.
-# Given meta tensors, torch takes its textbook attention, which writes every logit. Training never
-# does: without a mask it takes flash attention, with one the memory-efficient kernel. Both save
-# queries, keys, values, the output and one number a row; torch knows their shapes and FLOPs.
-
-
 class FusedAttention(TorchFunctionMode):
-    """While active, attention of meta tensors goes to fused kernels; of others, as ever."""
+    """While active, attention on meta tensors uses fused kernels; other tensors are unaffected.
+
+    On meta tensors, torch would use its textbook attention, which stores every logit. Training uses
+    flash attention without a mask, and the memory-efficient kernel with one. Both save queries,
+    keys, values, the output and one number per row, and torch knows their shapes and FLOPs.
+    """
 
     def __torch_function__(
         self,
@@ -57,7 +55,6 @@ class FusedAttention(TorchFunctionMode):
 
 
 def _fused(q: Tensor, k: Tensor, v: Tensor, *, mask: Tensor | None) -> Tensor:
-    aten = torch.ops.aten
     out: Tensor
     if mask is None:
         out = aten._scaled_dot_product_flash_attention(q, k, v)[0]
@@ -67,11 +64,8 @@ def _fused(q: Tensor, k: Tensor, v: Tensor, *, mask: Tensor | None) -> Tensor:
     return out
 
 
-# --- Counts FLOPs and memory on the meta device, inferring each shape only once.
-# Torch infers the shapes of most elementwise operators in Python, in a millisecond each, and a plan
-# calls the same operators on the same shapes thousands of times.
+# --- Counting operators
 
-aten = torch.ops.aten
 WEIGHT_AT = {aten.convolution: 1, aten.convolution_backward: 2}
 """Which argument of a convolution is its kernel."""
 
@@ -80,7 +74,8 @@ class KnownShapes(LiveStorages):  # type: ignore[no-untyped-call]
     """While active, counts FLOPs and storages of what is computed on the meta device.
 
     An operator that returns new tensors, or fills one that it is given, is computed once for each
-    signature.
+    signature. This saves time: torch infers the shapes of most elementwise operators in Python, in
+    a millisecond each, and a plan repeats the same operators and shapes thousands of times.
     """
 
     _inferred: ClassVar[dict[Any, tuple[Any, Operator]]] = {}
@@ -226,7 +221,7 @@ def _made(description: Any) -> Any:
     return description[1]
 
 
-# --- Counting FLOPs and bytes of one batch on the meta device, phase by phase.
+# --- Counting a micro-batch, phase by phase
 
 Phases = Callable[[], Iterator[str]]
 """Does the work of one micro-batch, and names each phase after it is done."""

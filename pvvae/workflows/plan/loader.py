@@ -14,7 +14,7 @@ from pvvae.data.shards.tars import SEAL, SEAL_SIZE, Extent, read_extent
 from pvvae.data.video.conversion import is_even
 from pvvae.errors import ConfigError
 
-# --- How much decoding a job's CPUs can do, and how many it needs so that its GPUs do not wait.
+# --- The CPUs of a job
 
 SECOND_THREAD = 0.25
 """What a core's second hyperthread adds to its throughput. Ours, and not measured."""
@@ -51,7 +51,7 @@ def waiting_share(needed: float, available: float) -> float:
     return max(1.0 - available / needed, 0.0) if needed else 0.0
 
 
-# --- The time that a core takes to turn stored clips into a batch.
+# --- The time to load a clip
 
 PIXELS_A_SECOND = 40e6
 """Pixels that one core decodes, crops and hands over in a second. Measured by `pvvae bench data` on

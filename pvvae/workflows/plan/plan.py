@@ -1,4 +1,4 @@
-"""The plan of one stage on one kind of GPU."""
+"""The plan of one training stage on one kind of GPU: its time, memory and largest batches."""
 
 import dataclasses
 import functools
@@ -25,8 +25,6 @@ from pvvae.workflows.plan.floors import Limits
 from pvvae.workflows.plan.loader import Cpus
 from pvvae.workflows.plan.stage import Rehearsal, Stage
 from pvvae.workflows.plan.states import FP32, Sizes, States, states
-
-# --- The largest batch that fits in memory, from the bytes of a few.
 
 
 class BatchBytes:
@@ -78,9 +76,6 @@ class BatchBytes:
         if any((self._known[n] - self._known[near]) * run == rise * (n - near) for n in others):
             return self._known[near] + rise * (clips - near) // run
         return None
-
-
-# --- The plan of one stage on one kind of GPU.
 
 
 def checkpoint_bytes(stage: Stage) -> int:

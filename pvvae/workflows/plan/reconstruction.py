@@ -1,4 +1,8 @@
-"""Choosing the chunks, tiles and batches with which a reconstruction fits into memory."""
+"""Choosing the chunks, tiles and batches with which a reconstruction fits into memory.
+
+Memory is measured on one small tile and scaled by area. The real network runs, so this works for
+plugins and peers too, and on the device's own kernels.
+"""
 
 import math
 import weakref
@@ -20,8 +24,7 @@ from pvvae.autoencoder.tiling import Tiling, even_tiling, tile_count
 from pvvae.model import PredictiveVAE
 from pvvae.workflows.artefacts.watcher import LARGEST
 
-# --- The memory of a reconstruction, measured on one small tile and scaled by area.
-# The real network runs, so this works for plugins and peers too, and on the device's own kernels.
+# --- Measuring memory
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -111,7 +114,7 @@ def _dense(tree: Any) -> list[Tensor]:
     return [leaf for leaf in leaves if isinstance(leaf, Tensor) and leaf.layout == torch.strided]
 
 
-# --- Choosing the chunks, tiles and batches with which a reconstruction fits into memory.
+# --- Choosing the cuts
 
 MARGIN = 1.4
 """Memory per byte of tensors. Kernels' workspaces and the allocator's gaps are not tensors."""

@@ -21,7 +21,7 @@ from pvvae.workflows.prepare.headers import AT_ONCE, Header, SourcesFrom, header
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Check, Source
 
-# --- File locks between commands that prepare one folder at the same time.
+# --- File locks
 
 LOCK = ".preparing"
 """In the output folder while a command is at work there."""
@@ -93,7 +93,7 @@ def _is_at(file: IO[str], path: Path) -> bool:
         return False
 
 
-# --- Headers that several calls read together, maybe on machines of their own.
+# --- Shared headers
 
 
 def read_headers_of_all(

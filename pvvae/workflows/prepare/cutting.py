@@ -26,8 +26,6 @@ from pvvae.workflows.prepare.duplicates import Thumbnails, look, window_step
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Source, iterate_source
 
-# --- Re-encoding shots at a chosen size with short groups of pictures, for fast seeking.
-
 
 class ShotFile:
     """An H.264 file in memory that grows frame by frame; equal frames make equal bytes."""
@@ -37,7 +35,7 @@ class ShotFile:
 
         Args:
             fps: frames a second.
-            group: frames from one key frame to the next.
+            group: frames from one key frame to the next; short groups make seeking fast.
             quality: x264's CRF; smaller is better and larger.
             fast_decode: whether to do without arithmetic coding and the deblocking filter.
         """
@@ -79,7 +77,7 @@ class ShotFile:
         return self._file.getvalue()
 
 
-# --- Cutting one source into clips in a single pass, with its metadata.
+# --- Cutting a source
 
 
 def too_short(frames: int, needed: int) -> str:
@@ -258,7 +256,7 @@ class Cutting:
                 self.reasons.append(too_short(frames, needed) + part)
 
 
-# --- Storage formats of packed clips: arrays, the original file, or re-encoded video.
+# --- Storage formats
 
 LONGEST = 300
 """Frames of a video that is encoded anew. Ours: all of it is read to take a clip from it, and at

@@ -1,4 +1,14 @@
-"""Finding videos that are copies of one another, or that share a stretch of frames."""
+"""Finding videos that are copies of one another, or that share a stretch of frames.
+
+Shared stretches, mirrored or not, are found from windows of three thumbnails, a third of a second
+apart. Held-out videos have a window at every frame and at several speeds, so those of a training
+video meet them wherever an excerpt begins. Two windows match only if they change alike, which tells
+an excerpt from another take by a fixed camera.
+
+Copied, resized or re-encoded files are found by their looks. A frame's look is its difference hash
+(Krawetz, 2013): whether luminance rises from each of 9 x 8 fields to the next. The last of those 64
+bits is left out, so that a look can be stored as a signed integer in JSON.
+"""
 
 import base64
 from collections import Counter
@@ -12,11 +22,7 @@ from PIL import Image
 from pvvae.data.video.video import Frames
 from pvvae.workflows.prepare.records import Identity, SourceRecord
 
-# --- Videos that share a stretch of frames, also mirrored, found by how their thumbnails change.
-# A window is three thumbnails, a third of a second apart. Held-out videos have one at every frame
-# and at several speeds, so those of a training video meet them wherever an excerpt begins. Two
-# windows match only if they change alike, which tells an excerpt from another take by a fixed
-# camera.
+# --- Shared stretches of frames
 
 SIDE = 4
 """Rows and columns of a thumbnail."""
@@ -187,9 +193,7 @@ def _change(windows: Windows) -> NDArray[np.float32]:
     return change
 
 
-# --- Near-duplicates, found by perceptual hash: copied, resized or re-encoded files.
-# A frame's look is its difference hash (Krawetz, 2013): whether luminance rises from each of 9 x 8
-# fields to the next. Of those 64 bits the last is left out, so that a look is a number of any JSON.
+# --- Perceptual hashes
 
 FLAT = 8
 """Levels of luminance that a frame has to span to have a look. Ours: black frames are all alike."""

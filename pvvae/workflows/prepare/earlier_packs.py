@@ -1,4 +1,8 @@
-"""Matching what an earlier command packed into a folder with the sources as they are now."""
+"""Matching what an earlier command packed into a folder with the sources as they are now.
+
+The first release kept no ``sources.jsonl``, and listed, split and identified sources differently.
+Its rules are frozen here, so that the same command recognises its folder and keeps its split.
+"""
 
 import hashlib
 import json
@@ -27,7 +31,7 @@ from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Source
 from pvvae.workflows.prepare.splitting import Wish
 
-# --- What an earlier command packed into a folder, matched with the sources as they are now.
+# --- Sources that were added, changed or removed
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -139,9 +143,7 @@ def _divided(
     return ()
 
 
-# --- Repeating a pack command on a folder from the first release, which kept no ``sources.jsonl``.
-# That release listed, split and identified its sources differently. Its rules are frozen here, so
-# that the same command recognises its folder and no video changes sides.
+# --- Folders of the first release
 
 SURVEY = ".survey.jsonl"
 """Marks an interrupted pack. Its first line holds the settings."""

@@ -1,4 +1,4 @@
-"""Choosing and keeping a few short clips that move and are easy to learn, for the overfitting test."""
+"""Choosing and storing a few short, moving, easily learned clips for the overfitting test."""
 
 import math
 from collections.abc import Iterator, Sequence
@@ -25,7 +25,7 @@ from pvvae.workflows.prepare.headers import Header, read_headers
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Source, iterate_source, reason_of
 
-# --- The crop of a clip that the small networks of the overfitting test learn most easily.
+# --- The easiest crop of a clip
 
 LARGER = 2
 """A crop's sides over those that are trained on, so that packing resizes it as any other video."""
@@ -138,7 +138,7 @@ def _reduced(frames: Frames, factor: int) -> Frames:
     return np.stack([np.asarray(Image.fromarray(frame).reduce(factor)) for frame in frames])
 
 
-# --- A few short clips that move, are easy to learn and differ, for the overfitting test.
+# --- Searching the videos
 
 MOST_VIDEOS = 32
 MOST_CLIPS = 1024
@@ -244,14 +244,12 @@ def _clips(
             )
 
 
-# --- The source frames that stage pick_clips keeps, for the judge of the overfitting test.
-
 FRAMES = "clips/source.npy"
 
 
 @dataclass(frozen=True)
 class PickedClips:
-    """The clips that are memorised."""
+    """The clips to memorise, as stage pick_clips stores them for the overfitting test's verdict."""
 
     origins: dict[str, str]
     """By the name of its class, where each is from."""

@@ -1,4 +1,4 @@
-"""One packed folder: which sources are still to be read, and their tars put in place."""
+"""Packing one folder: planning the remaining work, moving tars in place, and writing the index."""
 
 import hashlib
 import json
@@ -52,14 +52,17 @@ from pvvae.workflows.prepare.settings import UNSTATED, PackSettings
 from pvvae.workflows.prepare.sources import Member, Source
 from pvvae.workflows.prepare.writing import AGAIN, UnitWork
 
-# --- Samples on their way to an index, kept in a file: memory does not grow with them.
+# --- Writing the index
 
 AT_ONCE = 1024
 """Samples that are in memory at a time. Ours: half a megabyte."""
 
 
 def store_rows(file: IO[bytes], samples: Iterable[Sample]) -> Mapping[str, Parts]:
-    """Write samples to an empty file, and give its columns, for as long as it is open."""
+    """Write samples to an empty file, so that memory does not grow with their number.
+
+    The returned columns can be read for as long as the file is open.
+    """
     rows = iter(samples)
     places: dict[str, list[int]] = {name: [] for name in (*KINDS, CAPTION)}
     some = list(islice(rows, AT_ONCE))
@@ -82,9 +85,6 @@ class _StoredColumn:
         for begin in self.begins:
             self.file.seek(begin)
             yield np.load(self.file, allow_pickle=True)  # captions; the file is this process's own
-
-
-# --- Building the index of a packed folder from the records of its sources.
 
 
 def fingerprint(sources: Mapping[Identity, Source], copies: Mapping[Identity, str]) -> str:
@@ -169,7 +169,7 @@ def _samples(
         )
 
 
-# --- One packed folder: which sources are still to be read, and their tars put in place.
+# --- Packing a folder
 
 UNFINISHED = ".unfinished"
 """In a folder until all of its tars are in place: those that are not, and their records."""

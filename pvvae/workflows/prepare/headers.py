@@ -26,7 +26,7 @@ from pvvae.workflows.prepare.cutting import too_short
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Check, Source, reason_of
 
-# --- Exact duplicates, found by a digest of the content, whatever the file is called.
+# --- Content keys and exact duplicates
 
 
 def content_key(source: Source) -> str:
@@ -78,7 +78,7 @@ def _files(source: Source) -> Iterable[Path]:
     return frames_in_folder(source.path) if source.is_folder else [source.path]
 
 
-# --- Quick facts about each source without decoding it: content key and length.
+# --- Reading headers
 
 SourcesFrom = tuple[int, Sequence[Source]]
 """Some sources, and the place of the first among all."""

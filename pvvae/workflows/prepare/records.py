@@ -51,7 +51,7 @@ class SourceRecord:
     cuts: tuple[int, ...] = ()
     """First frames of new shots, if they were looked for."""
     looks: tuple[int, ...] = ()
-    """How three of its frames look (``alike.py``)."""
+    """Perceptual hashes of up to three of its frames (``duplicates.py``)."""
     extension: str = ""
     stored: tuple[int, int] = (0, 0)
     """Rows and columns of its clips."""
@@ -66,7 +66,7 @@ class SourceRecord:
     """As the tars have it; the index has the one that the source has now."""
     thumbnails: str = ""
     thumbnail_every: int = 0
-    """Thumbnails of every so many frames (``excerpts.py``)."""
+    """Thumbnails of every so many frames (``duplicates.py``)."""
 
     @property
     def identity(self) -> Identity:

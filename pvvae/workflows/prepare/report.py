@@ -15,8 +15,6 @@ from pvvae.workflows.prepare.records import Identity, SourceRecord, read_units
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Source
 
-# --- Which sources a pack's limits on size and length cost, and which limits would take them.
-
 GROUP = 4
 """Frames that a latent stands for in time: clips that can be trained on have 1 + a multiple."""
 
@@ -84,8 +82,6 @@ def fewer_frames(shots: Sequence[tuple[int, float]], settings: PackSettings) -> 
     usable = [frames - (frames - 1) % GROUP for frames in kept if frames > GROUP]
     return f"--frames {min(usable)} takes {len(usable)} of them" if usable else ""
 
-
-# --- The printed summary of a packed folder: clips, rejects and their reasons.
 
 SHOWN = 20
 """Lines of a kind that are printed. Ours: a screen; all rejects are in the folder."""

@@ -16,12 +16,10 @@ from pvvae.workflows.prepare.pack import pack
 from pvvae.workflows.prepare.report import PackReport
 from pvvae.workflows.prepare.sources import Source
 
-# --- Data files inside installed Python packages: found by name, verified by checksum.
-
 
 @dataclass(frozen=True, kw_only=True)
 class PackagedFile:
-    """One file of one package."""
+    """A data file inside an installed Python package, found by name and verified by checksum."""
 
     name: str
     package: str
@@ -58,9 +56,6 @@ class PackagedFile:
                 f"{path}: not the file of {self.package} {self.version}; run `{self.pip}`"
             )
         return path
-
-
-# --- Real video that installed packages happen to ship: data for a first run without a download.
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -1,4 +1,4 @@
-"""Sources to pack: videos, parts of videos, and images."""
+"""The sources to pack (videos, parts of videos, and images), and finding them in a folder."""
 
 import os
 import re
@@ -28,7 +28,7 @@ from pvvae.data.video.video import VIDEO_SUFFIXES, Frames, iterate_wanted
 from pvvae.errors import ConfigError
 from pvvae.run.progress import tracked
 
-# --- Walking a folder: the files to pack, and a count of those that are skipped.
+# --- Walking a folder
 
 HIDDEN, CLOSED, BROKEN = "hidden", "folders that cannot be read", "broken links"
 LINKED = "links that loop or repeat a folder"
@@ -143,7 +143,7 @@ def told(passed_over: Counter[str]) -> str:
     return f"passed over {total}: " + ", ".join(f"{count} {kind}" for kind, count in kinds)
 
 
-# --- Sources to pack: videos, parts of videos, and images.
+# --- Sources
 
 Only = Literal["videos", "images"]
 KINDS: dict[Only, frozenset[str]] = {"videos": VIDEO_SUFFIXES | {NPY}, "images": IMAGE_SUFFIXES}

@@ -1,4 +1,8 @@
-"""The split into training and held-out videos, and the search for copies across it."""
+"""The split into training and held-out videos, and the search for copies across it.
+
+The split is by whole video. A copy (resized, re-encoded, mirrored or trimmed) is recognised only
+after decoding, when its clips are in the tars already, so the training index leaves them out.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
@@ -13,7 +17,7 @@ from pvvae.workflows.prepare.headers import Header, same_content
 from pvvae.workflows.prepare.records import Identity, SourceRecord
 from pvvae.workflows.prepare.sources import FoundSources, Source
 
-# --- The split into training and held-out data, by whole video.
+# --- Choosing the split
 
 USUAL = 0.1
 """Part that is held out if nothing else is said. Ours: enough of a small set to measure on."""
@@ -294,9 +298,7 @@ def _mixture(sources: Sequence[Source], headers: Mapping[str, Header]) -> str:
     )
 
 
-# --- Copies of held-out videos among those to train on: resized, encoded anew, mirrored or trimmed.
-# How a video looks is known once it was decoded. Its clips then lie in the tars of one side, so it
-# is the index of training that leaves them out.
+# --- Copies of held-out videos
 
 MOST_COPIES = 0.5
 """Part of the videos to train on that may be copies. Ours: where more of them look like held-out

@@ -1,4 +1,4 @@
-"""Units of packing: some sources read once, their clips written into tars of the unit's own."""
+"""Packing units: groups of sources that one process reads once and writes into their own tars."""
 
 import hashlib
 import json
@@ -26,7 +26,7 @@ from pvvae.workflows.prepare.records import ClipPlace, SourceRecord, Unit, read_
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Member, Source, reason_of
 
-# --- Writing tar shards sample by sample, with rollback of a source found to be damaged.
+# --- Writing tars
 
 AT_ONCE = 2**18
 """Bytes that are read, hashed and written before the next. Ours: they stay in a core's cache, which
@@ -108,7 +108,7 @@ class ShardWriter:
         return Mark(self._tars, self._samples, offset, self._digest.copy())
 
     def back_to(self, mark: Mark) -> None:
-        """Forget all samples since ``mark``."""
+        """Discard all samples since ``mark``, as when their source turns out to be damaged."""
         if self._file is not None:
             self._file.close()
         for number in range(mark.tars, self._tars):
@@ -181,7 +181,7 @@ def _unreadable(path: Path, error: OSError) -> ConfigError:
     return ConfigError(f"{path}: cannot be read: {error.strerror or error}")
 
 
-# --- Units of packing: some sources read once, their clips written into tars of the unit's own.
+# --- Packing units
 
 AGAIN = "again-"
 """How the files of a unit begin that replaces one whose tars were lost."""

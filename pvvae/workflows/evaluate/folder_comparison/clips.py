@@ -1,4 +1,7 @@
-"""The two sets of clips: finding and pairing them, and measuring each clip or pair."""
+"""Finding, pairing and measuring the clips of two folders, and formatting the results as a table.
+
+All clips are checked first, so that a mistake shows within minutes, not after an hour of I3D.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -41,8 +44,7 @@ from pvvae.workflows.prepare.clip_files import (
 )
 from pvvae.workflows.prepare.sources import Source
 
-# --- The two sets of clips: found, sampled, paired by name, and checked beforehand.
-# A mistake is found here, within seconds or minutes, not after an hour of I3D.
+# --- Finding and pairing clips
 
 ClipPair = tuple[Source | None, Source | None]
 """A clip of A and one of B that are measured in one go; None where only one side is."""
@@ -217,7 +219,7 @@ def _in_words(shape: Shape) -> str:
     return f"{frames} frames of {width} x {height} pixels"
 
 
-# --- Measurements of one clip, or of one pair of clips.
+# --- Measuring clips
 
 REAL, GENERATED = "real", "generated"
 """A and B, in rows and in results."""
@@ -318,6 +320,9 @@ class ClipMeasurer:
         if self.question.asks("lpips"):
             row["lpips"] = self.perceptual(recon, x)
         return row
+
+
+# --- The printed table
 
 
 def table(results: Results) -> str:

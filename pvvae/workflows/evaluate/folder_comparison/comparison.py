@@ -1,4 +1,4 @@
-"""Comparing two folders of clips from beginning to end; resumable."""
+"""Running or resuming a comparison of two folders of clips, and computing its final scores."""
 
 import json
 import time
@@ -45,7 +45,7 @@ from pvvae.workflows.evaluate.folder_comparison.clips import (
 from pvvae.workflows.evaluate.folder_comparison.settings import OF_FRAMES, OF_SETS, Question
 from pvvae.workflows.prepare.sources import Source
 
-# --- Summary of each folder's clips: how many, their size, and anything unusual.
+# --- The summary of each folder
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -106,7 +106,7 @@ def _reading(letter: str, clips: ClipSet, side: str, rows: Sequence[ItemRow]) ->
     )
 
 
-# --- Final scores of two folders from the measurements of their clips.
+# --- Final scores
 
 LOSSY = "B is not lossless, and its codec counts as error (x264 at crf 18: FVD 14)"
 """The FVD of 64 real clips of 17 frames from themselves behind x264; ours."""
@@ -266,7 +266,7 @@ def _with_notes(value: Value, notes: Sequence[str]) -> Value:
     return replace(value, note="; ".join([*([value.note] if value.note else []), *notes]) or None)
 
 
-# --- Comparing two folders of clips from beginning to end; resumable.
+# --- Running and resuming
 
 
 def measure_sets(question: Question, *, device: str, out: Path | None = None) -> Results:

@@ -39,8 +39,6 @@ from pvvae.workflows.evaluate.overfit.verdict import (
 )
 from pvvae.workflows.prepare.easy_clips import PickedClips
 
-# --- Asks the VAE of an overfitting test for its memorised clips, given only their first frames.
-
 OBSERVED_GROUPS = 2
 """The first frame and one more group, which is the least that shows motion."""
 ROUNDING = 1
@@ -95,8 +93,6 @@ class PredictionTask:
         noise = self.vae.draw_pad(x, seed=0, clips=range(len(x)))
         return to_uint8(self.vae(x, dropped, pad_noise=noise)[0])
 
-
-# --- Follows the memorised clips through a finished pipeline, from its shards to its export.
 
 Clips = list[tuple[str, Frames]]
 SAME_SAMPLES = 1.0

@@ -1,13 +1,16 @@
-"""Interleaved rounds of a measurement, their spread, and the machine's load during them."""
+"""Interleaved rounds of a measurement, their spread, and the machine's load during them.
 
+Interleaving lets the machine's noise affect every candidate alike. A speed means little without the
+spread and the load: the same network has run fifty times slower on a busy machine.
+"""
+
+import math
 import os
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
-
-# --- What the load of a machine makes of the times that were taken on it.
 
 TOLERANCE = 0.5
 """Cores more than there are that may be wanted. Ours: system services take a tenth or two."""
@@ -27,10 +30,6 @@ def in_words(times: Mapping[str, Any]) -> str:
     busy = f"others {times['others_cores']:.1f} of {times['cores']:.0f} cores"
     return f"{busy}: too busy to compare" if is_crowded(times) else busy
 
-
-# --- The machine's load during a measurement, and the spread of its rounds.
-# A speed without these two is worth little: on a machine that is busy with other programs, the same
-# network has measured fifty times slower than on an idle one.
 
 STAT = Path("/proc/stat")
 IDLE = (3, 4)
@@ -63,7 +62,7 @@ class Load:
         import torch  # a report reads these facts, and needs none
 
         others = busy_cores(self._began, moment())
-        if not np.isfinite(others):
+        if not math.isfinite(others):
             return {}
         threads = 1 if torch.cuda.is_available() else torch.get_num_threads()
         cores = os.cpu_count() or 1
@@ -111,8 +110,6 @@ def spread(name: str, seconds: Sequence[float], *, each: float = 1.0) -> dict[st
         low, high = low / each, high / each
     return {f"{name}_low": low, f"{name}_high": high}
 
-
-# --- Interleaved benchmark rounds, so that the machine's noise affects every candidate alike.
 
 Sample = TypeVar("Sample")
 

@@ -170,7 +170,7 @@ def now() -> float:
     return time.perf_counter()
 
 
-# --- The protocol of a speed measurement, printed beside every table of speeds.
+# --- The protocol that is printed beside every table of speeds
 
 SPEED_INPUTS = {"vae": UNRECORDED, "vae.weights": UNRECORDED}
 """Speed depends on the network, but not on its weights."""

@@ -1,4 +1,7 @@
-"""Captions in files of their own, beside the videos or in a separate folder."""
+"""Captions in files of their own, beside the videos or in a separate folder.
+
+A caption is in ``NAME.txt`` or under a key of ``NAME.json``; Cosmos has ``metas/NAME.txt``.
+"""
 
 import re
 from collections import Counter, defaultdict
@@ -24,7 +27,7 @@ from pvvae.workflows.prepare.layouts.file_lookup import stem_of
 from pvvae.workflows.prepare.layouts.table_search import prepare_command
 from pvvae.workflows.prepare.sources import Fault, FoundSources, Source
 
-# --- Captions in a file of their own beside a video: ``NAME.txt``, or a key in ``NAME.json``.
+# --- Captions beside a video
 
 SUFFIXES = (*CAPTION_SUFFIXES, "json")
 NUMBERS = re.compile(r"[-+.\de]+(?:[\s,]+[-+.\de]+){3,}")
@@ -109,7 +112,7 @@ def _read_captions(path: Path) -> tuple[tuple[str, ...], str]:
     return (caption,) if caption else (), doubt
 
 
-# --- Caption files in a folder of their own, such as Cosmos' ``metas/NAME.txt``.
+# --- Folders of captions
 
 USUAL = re.compile(r"meta|caption|prompt|text|txt|json|description|instruction", re.IGNORECASE)
 """In the names of such folders; others may hold subtitles or labels."""

@@ -1,4 +1,7 @@
-"""What the names of folders and files say: splits, common recordings, UCF101 and numbered frames."""
+"""Inferring splits, source videos and frame sequences from the names of folders and files.
+
+Knowing the video that clips were cut from keeps them all on one side of the split.
+"""
 
 import re
 from collections import defaultdict
@@ -16,7 +19,7 @@ from pvvae.errors import ConfigError
 from pvvae.run.progress import tracked
 from pvvae.workflows.prepare.sources import Fault, FoundSources, Source, walk
 
-# --- UCF101: class folders, clips cut from common recordings, and lists of three splits.
+# --- UCF101
 
 CLIP = re.compile(r"(v_\w+_g\d\d)_c\d\d")
 """A clip's name: its class, its recording (a "group"), its number in there."""
@@ -58,7 +61,7 @@ def clips_in(path: Path, sources: Sequence[Source], *, folder: Path) -> frozense
     return found
 
 
-# --- Finding the video that a clip was cut from, so that its clips stay on one side of the split.
+# --- The video that a clip was cut from
 
 CLIP_NAMES = (
     re.compile(r"([\w-]{11})_\d{6}_\d{6}"),  # Kinetics: ID, start, end
@@ -113,11 +116,8 @@ def _from_name(source: Source) -> str | None:
     return recording(path) or next((match[1] for match in matches if match), None)
 
 
-# --- Folders named train and val (or test) as the data set's own split.
-
-
 def split_folder(names: Iterable[str]) -> PurePath | None:
-    """The folder in which folders of both sides lie; None if there is none.
+    """The folder that has both ``train`` and ``val`` (or ``test``) in it; None if there is none.
 
     A class called "train" beside one called "bus" is a class.
 
@@ -133,7 +133,7 @@ def split_folder(names: Iterable[str]) -> PurePath | None:
     return min(both, key=lambda folder: (len(folder.parts), folder), default=None)
 
 
-# --- Noticing folders of images that look like the frames of videos.
+# --- Numbered frames
 
 FEWEST = 5
 """Images in a sequence: the shortest clip that is not an image."""

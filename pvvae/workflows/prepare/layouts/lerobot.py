@@ -24,7 +24,7 @@ from pvvae.errors import ConfigError, quoted
 from pvvae.run.progress import tracked
 from pvvae.workflows.prepare.sources import FoundSources, Source
 
-# --- Checking LeRobot's times of episodes against the video files that they point into.
+# --- Checking the episodes' times against their files
 
 SLACK = 1.5
 """Frames by which times may miss, since they are stored as float32."""
@@ -89,7 +89,7 @@ def _episode_times(episode: Source) -> tuple[float, float]:
     return episode.seconds[0], episode.seconds[1]
 
 
-# --- LeRobot data sets, versions 2 and 3: one source for each episode and camera.
+# --- Reading the metadata
 
 INFO = "meta/info.json"
 AGAIN = "download the folder meta again"
@@ -274,11 +274,11 @@ def _rows(info: Info) -> Iterator[Row]:
 
 def _video(info: Info, row: Row, camera: str) -> Path:
     number = _whole(row, "episode_index")
-    slots = {"episode_index": number, "episode_chunk": number // info.chunks_size}
+    fields = {"episode_index": number, "episode_chunk": number // info.chunks_size}
     if info.version == 3:
-        slots |= {n: _whole(row, f"videos/{camera}/{n}") for n in ("chunk_index", "file_index")}
+        fields |= {n: _whole(row, f"videos/{camera}/{n}") for n in ("chunk_index", "file_index")}
     try:
-        path = _absolute(info.root / info.video_path.format(video_key=camera, **slots))
+        path = _absolute(info.root / info.video_path.format(video_key=camera, **fields))
     except (LookupError, ValueError, TypeError, AttributeError):
         path = None
     if path is None or not path.is_relative_to(info.root):

@@ -24,8 +24,6 @@ from pvvae.run.progress import tracked
 from pvvae.workflows.prepare.layouts.file_lookup import AmbiguousNameError, FileLookup
 from pvvae.workflows.prepare.sources import TABLE_SUFFIXES, Fault, FoundSources, Source
 
-# --- Reading CSV, JSON lines, parquet and plain lists of paths as rows.
-
 SourceRow = Mapping[str, Any]
 TABLES = TABLE_SUFFIXES
 """What names of tables end in."""
@@ -39,8 +37,6 @@ def read_rows(path: Path) -> Iterator[SourceRow]:
     """
     return (row.cells for row in TableReader(path))
 
-
-# --- Tables of files with optional start and end times: Kinetics, WebVid, OpenVid, Panda-70M.
 
 WEBVID = {"videoid", "name"}
 """Columns of WebVid, where the name is the caption."""

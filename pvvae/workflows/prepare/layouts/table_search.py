@@ -30,10 +30,7 @@ from pvvae.workflows.prepare.layouts.table import (
 )
 from pvvae.workflows.prepare.sources import Fault, FoundSources, Source
 
-# --- Deciding whether a file that gave no table holds annotations, or just lies among the videos.
-# A damaged file holds annotations if its name says so, or if its text names both videos and a
-# column of classes, captions or splits. A well-formed file of an unknown form holds annotations
-# only if its name says so and its text names videos, because lists of classes have such names too.
+# --- Telling annotations from other files
 
 HEAD_BYTES, DAMAGED_BYTES = 2**16, 2**22
 """How much is searched for the names of videos, in any file and in a damaged one."""
@@ -125,6 +122,10 @@ class VideoNames:
     ) -> bool:
         """Whether the file that raised ``error`` holds annotations of the videos.
 
+        A damaged file does if its name says so, or if its text names both videos and a column of
+        classes, captions or splits. A well-formed file of an unknown form does only if its name
+        says so and its text names videos, because lists of classes have such names too.
+
         Args:
             path: the file.
             error: why it gave no table.
@@ -167,7 +168,7 @@ def _head(path: Path, size: int) -> str | None:
     return None
 
 
-# --- Finding the tables that describe a folder's videos, wherever in the folder they lie.
+# --- Searching for tables
 
 LARGEST_JSON = 2**28
 """Bytes of a ``.json`` that is still looked into; it must be read whole."""
