@@ -24,12 +24,12 @@ PROBES, CORNER, COURSE = f"{KEY}_probes", f"{KEY}_corner", f"{KEY}_course"
 SHARE = 0.25
 """Least share of the clips that must have a finding for it to be a finding of the set."""
 POOLED, POOLED_SIDE, LEAST_POOLED = 64, 64, 4
-"""Most clips that are also searched together, the side of their corners, and fewest such clips."""
+"""Limits of the search in the mean of clips: most clips, side of the corner crop, fewest clips."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Artefacts:
-    """What a set of clips, or one video, shows."""
+    """The artefact metrics and findings of a set of clips, or of one video."""
 
     metrics: dict[str, Value]
     facts: dict[str, Any]
@@ -109,8 +109,8 @@ def summarise_clips(
         clips: the results of each clip.
         probes: the results of special inputs, such as still scenes.
         pooled: findings in the mean of the clips.
-        seed: of the intervals.
-        names: of the clips; by default they are numbered.
+        seed: seed of the confidence intervals.
+        names: the clips' names; by default they are numbered.
     """
     found, rare = _shared(clips, "clips")
     where = f"in the mean of {min(len(clips), POOLED)} clips"

@@ -30,7 +30,7 @@ COLUMNS = 10
 
 @dataclass(frozen=True)
 class Course:
-    """Some numbers for each frame of a clip."""
+    """A clip's time series: the mean colour, error, detail and motion of each frame."""
 
     table: Floats
     """(T, COLUMNS)."""
@@ -87,7 +87,7 @@ def temporal_artefacts(
     """The artefacts that show in a clip's course over time.
 
     Args:
-        course: of the clip.
+        course: the clip's statistics, frame by frame.
         group: frames of a group after the first frame.
         unexplained: (N, 1) mean square of the error that blur does not explain, for the first N
             frames.

@@ -19,7 +19,7 @@ from pvvae.workflows.artefacts.temporal import COLUMNS, Course, temporal_artefac
 CELL = 16
 """Pixels of a latent cell if the VAE is unknown: the paper's stride (section 3.1)."""
 KEPT = ((128 * 128, 16), (512 * 512, 8))
-"""Frames that are searched for spatial artefacts, by the most pixels of a frame; else 4."""
+"""Pairs of (most pixels in a frame, frames kept for the spatial search). Larger frames get 4."""
 PATCH, PATCH_FRAMES = 32, 49
 """Up to nine patches of this side, of this many first frames, show flicker beneath blur."""
 LARGEST = 2**21

@@ -39,12 +39,12 @@ UCF101 = "UCF-101"
 
 
 def read_clip_list(path: Path) -> list[Source]:
-    """All clips of a list, sorted by name; whether their files are there shows when they are read.
+    """All clips of a list, sorted by name. A missing file is noticed only when it is read.
 
     Paths are relative to the list's folder, or to ``UCF-101`` beside that folder. Labels are
     optional, and may be names or numbers.
 
-    Understood are, in every form that ``pvvae.data.tables`` reads:
+    These formats are accepted, in every variant that ``pvvae.data.tables`` reads:
 
     - ``.csv`` with a header that has ``path`` and may have ``label``; without one these are the
       columns, or ``path number`` with a blank between, as in SlowFast's lists;
@@ -54,12 +54,12 @@ def read_clip_list(path: Path) -> list[Source]:
     - any other text: a path a line, and perhaps a number behind it (UCF101's lists).
 
     Raises:
-        ConfigError: naming the line, if it cannot be understood; if there is none, or one twice.
+        ConfigError: if a line is malformed, the list is empty, or a clip is listed twice.
     """
     if not path.is_file():
         raise ConfigError(f"{path}: no such list of clips, and no such folder")
     sources: dict[str, Source] = {}
-    with expected_form(path, OSError):  # of names that no file system takes, too
+    with expected_form(path, OSError):  # also for names that the file system rejects
         rows = _rows(path)
         files = _kinetics_files(path, rows) if rows and KINETICS in rows[0] else {}
         for source in (_source(path, row, files) for row in rows):
@@ -78,7 +78,7 @@ ListRow = Mapping[str, str | None]
 
 
 def _source(listing: Path, row: ListRow, files: Mapping[str, Path]) -> Source:
-    """A row as a clip; Kinetics' is among ``files``, if it is there."""
+    """The clip of a row. A clip of Kinetics is looked up in ``files``."""
     label = row.get("label") or None
     if KINETICS not in row:
         name = str(row["path"])
@@ -94,7 +94,7 @@ def _source(listing: Path, row: ListRow, files: Mapping[str, Path]) -> Source:
             f"{listing}: {row[KINETICS]} has no time_start and time_end in whole seconds"
         ) from None
     clip = f"{row[KINETICS]}_{begin:06d}_{end:06d}"
-    name = f"{clip}.mp4"  # the same in every copy, whose clips are drawn by it
+    name = f"{clip}.mp4"  # the draw hashes this name, so it is the same in every copy
     path = files.get(clip) or files.get(str(row[KINETICS])) or listing.parent / name
     return Source(path=path, name=name, label=label)
 
@@ -133,7 +133,7 @@ def _is_one_of(sides: set[bool | None], folder: str) -> bool:
 
 
 def _letters(name: str) -> str:
-    """A class as all copies of Kinetics write it: without what may not be in folders' names."""
+    """A class name without case and punctuation, in which copies of Kinetics differ."""
     return re.sub(r"[\W_]", "", name).lower()
 
 
@@ -165,7 +165,7 @@ def _rows(path: Path) -> list[ListRow]:
 # --- Candidates
 
 Choose = Callable[[int], int]
-"""Picks the first frame, given the number of frames that it can be."""
+"""Picks a clip's first frame, given the number of possible starts."""
 
 
 class Candidates(ABC):
@@ -174,7 +174,7 @@ class Candidates(ABC):
     ids: Sequence[str]
     """Unique names that do not depend on where the data lie."""
     sources: Sequence[str]
-    """The video that each is of, or cut from."""
+    """The source video of each clip."""
     classes: Sequence[str]
     """Names of the labels; empty if the clips have none."""
     labels: Sequence[int]
@@ -197,8 +197,8 @@ class Candidates(ABC):
         others where they were.
 
         Args:
-            seed: of the hash.
-            anywhere: whether a video begins with any of its clips; else with its first.
+            seed: seed of the hash.
+            anywhere: whether a video's clips are drawn in random order, not from its first on.
         """
         order = sorted(range(len(self)), key=lambda i: seeding.key(seed, "evaluation", self.ids[i]))
         if not anywhere:
@@ -347,7 +347,7 @@ class WindowClips(Candidates):
 
 
 def open_candidates(where: Path | str) -> Candidates:
-    """What ``where`` holds; at an address, shards.
+    """Open shards, a folder of clips or a list of clips. A remote address must hold shards.
 
     Raises:
         ConfigError: if nothing there can be understood as clips.

@@ -45,12 +45,12 @@ class ClipDraw:
     height: int
     width: int
     num: int | None
-    """None is all, in their order."""
+    """Number of clips; None takes all, in their order."""
     seed: int
     frame_stride: int
     random_start: bool
-    """Any clip of a video, from a place of its own, by seed and id; otherwise the first clip, from
-    its first frame."""
+    """Whether a video's clip and its first frame are chosen at random, by seed and id. Otherwise
+    the first clip is read from its first frame."""
     fps: float | None = None
     """Frames a second, in place of the stride."""
     windows: Windows = "first"
@@ -74,7 +74,7 @@ class Chosen:
 def survey(
     candidates: Candidates, draw: ClipDraw, *, workers: int
 ) -> tuple[tuple[Chosen, ...], tuple[Reject, ...]]:
-    """The first ``num`` of the draw that can be used, and those before them that cannot.
+    """The first ``num`` usable clips of the draw, and those that were skipped on the way.
 
     A collective call: every clip is looked at by one process, or by one of its ``workers``.
 
@@ -108,7 +108,7 @@ def survey(
 
 
 def _in_turn(mine: list[Any], total: int) -> list[Any]:
-    """What every process found of ``total`` things, dealt out one by one, in their order."""
+    """Gather ``total`` results that the processes computed round-robin, in their order."""
     parts: Any = distributed.gather_objects(mine)
     return [parts[n % len(parts)][n // len(parts)] for n in range(total)]
 
@@ -116,7 +116,7 @@ def _in_turn(mine: list[Any], total: int) -> list[Any]:
 def _look(
     candidates: Candidates, places: list[int], draw: ClipDraw, *, workers: int
 ) -> Iterator[Chosen | Reject]:
-    """What is found at each place, in turn."""
+    """Read each candidate in ``places``, and yield its checksum or why it is unusable."""
 
     def look(place: int, _: int) -> Chosen:
         clip, size = read_drawn(candidates, place, draw)
@@ -222,7 +222,7 @@ class EvaluationClips(FixedClips):
         return self._candidates.sources[place], label
 
     def protocol(self) -> dict[str, Any]:
-        """What a result depends on."""
+        """The settings and the checksum of the clips, for the protocol in results.json."""
         return {
             "num": len(self),
             "seed": self.draw.seed,
@@ -253,7 +253,7 @@ class EvaluationClips(FixedClips):
         return [clip for clip, (rows, columns) in pairs if rows < height or columns < width]
 
     def plain(self) -> dict[str, Any]:
-        """This clip as an entry of eval_manifest.json."""
+        """The clip set as the contents of eval_manifest.json."""
         return {
             "draw": asdict(self.draw),
             "num_used": len(self),
@@ -292,7 +292,7 @@ def evaluation_clips(
         frame_stride: keep every n-th frame of a video.
         random_start: see :class:`ClipDraw`; reconstruction is measured on first frames.
         candidates: what ``where`` holds, if that is known.
-        workers: processes that read clips here, for each that calls; with 0 that one does.
+        workers: number of reader processes for each rank; with 0 the rank reads by itself.
         fps: frames a second, in place of the stride.
         windows: whether stored videos give all their clips if there are fewer than ``num``.
         camera_motion: see :class:`ClipDraw`.
@@ -343,7 +343,7 @@ def write_manifest(path: Path, clips: EvaluationClips) -> None:
 def _read_manifest(
     path: Path, draw: ClipDraw
 ) -> tuple[ClipDraw, tuple[Chosen, ...], tuple[Reject, ...]] | None:
-    """What an earlier start, here or elsewhere, wrote of this draw; None if there is no file.
+    """The draw, clips and rejects of an existing manifest; None if there is no file.
 
     Where the clips lay then does not matter: their checksums say whether they are the same.
 
@@ -377,7 +377,7 @@ def _check_there(candidates: Candidates, chosen: tuple[Chosen, ...], path: Path)
 
 
 def _tell(clips: EvaluationClips) -> None:
-    """Say what is not as it was asked for."""
+    """Report skipped clips, and whether there are fewer clips than requested."""
     where, num = clips.draw.where, clips.draw.num
     if clips.skipped:
         first = clips.skipped[0]

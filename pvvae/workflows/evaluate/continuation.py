@@ -36,7 +36,7 @@ PREFIXES = {
     "frozen": "frozen_",
     "decoded_frozen": "decoded_frozen_",
 }
-"""What is judged, and how the names of its metrics begin."""
+"""The kinds of clip that are scored, each with the prefix of its metrics."""
 JUDGED = ("generated", "frozen")
 """The kinds that the further judges see too."""
 SHARED = ("real", "frozen")

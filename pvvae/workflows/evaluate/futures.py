@@ -55,7 +55,7 @@ def moving_errors(prediction: Tensor, x: Tensor, *, observed: int) -> Tensor:
 # --- Error frame by frame
 
 REPEATED, EXTRAPOLATED = "last frame repeated", "true velocities kept"
-"""What a prediction is held against: nothing moves any more, or everything goes on as it did."""
+"""Names of the baselines for a prediction: all motion stops, or all motion continues."""
 
 
 def check_observed(vae: PredictiveVAE, *, frames: int, observed: int) -> None:
@@ -70,7 +70,7 @@ def check_observed(vae: PredictiveVAE, *, frames: int, observed: int) -> None:
 
 
 def predicted(vae: PredictiveVAE, clip: Frames, *, observed: int, seed: int = 0) -> Frames:
-    """What a VAE makes of a clip (T, H, W, 3) of which it is shown ``observed`` frames."""
+    """A VAE's prediction of a clip (T, H, W, 3) from its first ``observed`` frames."""
     groups, seen = valid_length(vae, len(clip), "clip"), valid_length(vae, observed, "observed")
     if seen > groups:
         raise ConfigError(f"observed: the clip has only {len(clip)} frames, got {observed}")
@@ -90,7 +90,7 @@ class Horizon:
     errors: Tensor
     """(N, frames) of each clip and withheld frame, NaN where a frame has no such pixels."""
     share: Tensor
-    """(N, frames) part of a frame's pixels that is meant."""
+    """(N, frames) share of each frame's pixels that is scored."""
 
     @property
     def by_frame(self) -> list[float]:
@@ -101,7 +101,7 @@ class Horizon:
 
     @property
     def sums(self) -> NDArray[np.float64]:
-        """(N, 2) error summed over withheld frames, and how many pixels of a frame these were."""
+        """(N, 2) error weighted by ``share``, and ``share``, summed over the withheld frames."""
         errors, share = torch.nan_to_num(self.errors), self.share
         return torch.stack([(errors * share).sum(dim=1), share.sum(dim=1)], dim=1).numpy()
 
@@ -131,8 +131,8 @@ def errors_of(
 
     Args:
         clip: (T, H, W, 3).
-        made: what was predicted, likewise.
-        marked: (T, H, W) pixels that are meant; None is all.
+        made: the prediction, of the same shape.
+        marked: (T, H, W) mask of the pixels to score; None scores all.
         observed: frames that were shown.
     """
     if marked is None:

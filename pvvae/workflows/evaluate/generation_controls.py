@@ -1,4 +1,4 @@
-"""What a run of stage generate would have made with its denoiser at step 0, or a perfect one."""
+"""Baselines for generated samples: those of the untrained denoiser, and VAE reconstructions."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -79,7 +79,7 @@ class Controls:
 
     @torch.inference_mode()
     def untrained(self, index: int, sample: Tensor) -> Tensor:
-        """From the noise of the sample of this number, and from its first frames if given any."""
+        """The untrained denoiser's sample, from the noise and given frames of sample ``index``."""
         generation, block = self._generation, range(index, index + 1)
         if not self._known:
             return torch.from_numpy(to_uint8(generation.begin(block, done=lambda _: None)()))

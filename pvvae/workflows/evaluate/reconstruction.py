@@ -80,9 +80,9 @@ def check_inner_frames(frames: int, backbone: Backbone) -> None:
 
 FRAMES = ("psnr", "ssim", "lpips")
 JUDGE = "alex"
-"""LPIPS looks through AlexNet, as video autoencoders report it."""
+"""The network of LPIPS: AlexNet, as in published results of video autoencoders."""
 PREDICTION, FEATURES, ERROR = "prediction_", "features_of_", "error_of_"
-"""How the measurements of a clip are called: see :meth:`Examiner.examine`."""
+"""Prefixes of the keys in a clip's row: see :meth:`Examiner.examine`."""
 INNER, INTERPOLATED = f"{FEATURES}inner_frames", f"{FEATURES}interpolated"
 """The two sides of tFVD."""
 UNTRAINED, PCA = "untrained", "pca"
@@ -90,7 +90,7 @@ UNTRAINED, PCA = "untrained", "pca"
 
 
 class Examiner:
-    """A VAE, what predicts, and the networks that judge both."""
+    """Reconstructs and predicts one clip at a time with a VAE, and scores the results."""
 
     def __init__(
         self,
@@ -108,17 +108,17 @@ class Examiner:
         fvd_side: int = SIDE,
         plugins: PluginScorer | None = None,
     ) -> None:
-        """Load what judges.
+        """Set up the networks of the metrics.
 
         Args:
-            vae: what rebuilds.
-            predictor: what predicts withheld frames; None predicts nothing.
-            device: of all networks.
+            vae: the VAE that reconstructs the clips.
+            predictor: the VAE that predicts withheld frames; None skips prediction.
+            device: the device of all networks.
             fvd_frames: see :class:`FVD`.
-            seed: of a Gaussian pad's noise.
+            seed: seed of a Gaussian pad's noise.
             real_features: folder of :class:`KnownFeatures`, for the originals.
             baseline: the PCA of the same latent shape, to be scored beside ``vae``.
-            judges: further ones, for original and reconstruction.
+            judges: additional feature extractors, for the original and the reconstruction.
             tfvd: whether to decode interpolated latents too.
             controls: VAEs under the names UNTRAINED and PCA, to be given all scores of ``vae``.
             fvd_side: pixels a side at which I3D sees frames.
@@ -140,9 +140,9 @@ class Examiner:
 
     @torch.inference_mode()
     def examine(self, x: Tensor, *, number: int, latent: bool) -> tuple[ItemRow, dict[str, Tensor]]:
-        """Row and pictures of one clip (1, C, T, H, W) in [-1, 1].
+        """The measurements of one clip (1, C, T, H, W) in [-1, 1], and the videos made from it.
 
-        ``number`` is the clip's among those drawn. All measurements are of pictures in 8 bits.
+        ``number`` is the clip's index in the draw. Videos are rounded to 8 bits before scoring.
 
         In the row: ``psnr ssim lpips`` (1, T) of each frame; ``features_of_…`` (1, 400) of I3D, for
         the original and the reconstruction; ``latent``, the posterior mean (1, c, t, h, w), if it
@@ -239,7 +239,7 @@ def _bytes(x: Tensor) -> Tensor:
 
 @dataclass(frozen=True, kw_only=True)
 class Summary:
-    """What all clips say."""
+    """The metrics over all clips, with their protocol and further facts for reports."""
 
     metrics: dict[str, Value]
     protocol: dict[str, Any]
@@ -258,11 +258,11 @@ def summarise(
     """Metrics with intervals over clips, their protocol, and what else a report shows.
 
     Args:
-        rows: of :meth:`Examiner.examine`, in the order of the clips.
-        frames: of a clip.
+        rows: the results of :meth:`Examiner.examine`, in clip order.
+        frames: number of frames in a clip.
         group: frames of a group, the stride in time.
         fvd_frames: see :class:`FVD`.
-        seed: of the intervals and the noise floor.
+        seed: seed of the confidence intervals and the noise floor.
         fvd_side: as it was for the :class:`Examiner`.
     """
     metrics: dict[str, Value] = {}
@@ -375,7 +375,7 @@ def _predicted(rows: Sequence[ItemRow], name: str) -> PerFrame:
 
 
 def _measured(values: Iterable[Tensor]) -> PerFrame:
-    """Values (1, T) of each clip, all frames alike."""
+    """Collect the values (1, T) of each clip, with all frames counted as observed."""
     measure = PerFrame(_known)
     for value in values:
         measure.add(value)
@@ -387,7 +387,7 @@ def _known(recon: Tensor, x: Tensor) -> Tensor:
 
 
 def _flicker(curve: Curve) -> dict[str, Any]:
-    """What seams between groups do to a curve."""
+    """The statistics of a curve that show flicker between groups."""
     return {key: value for key, value in curve.plain().items() if key != "frames"}
 
 

@@ -45,7 +45,7 @@ class PannedCrops(CroppedClips):
             clips: the source.
             speed: largest horizontal speed, in pixels of the result per frame. Speeds are uniform,
                 and lowered where the crop would leave the frame.
-            seed: of all draws.
+            seed: seed of the velocities and the first frames.
         """
         super().__init__(clips)
         self._speed, self._seed = speed, seed
@@ -225,7 +225,7 @@ class DrawingConfig(FrameSize, RunConfig):
 
 @dataclass(frozen=True, kw_only=True)
 class EvaluationConfig(DrawingConfig):
-    """Base of the evaluations' configs: I3D sees the drawn clips too."""
+    """Base of the configs of evaluations that compute FVD on the drawn clips."""
 
     real_features: str | None = None
     """Folder in which I3D's features of the drawn clips are kept, for all runs that share it; null
@@ -255,7 +255,7 @@ class EvaluationConfig(DrawingConfig):
         """Refuse clips that are too short for I3D, before any is read.
 
         Raises:
-            ConfigError: that begins with ``where``.
+            ConfigError: if they are; its message begins with ``where``.
         """
         rule = FRAMES[self.fvd_frames]
         if frames < (least := rule or MIN_FRAMES):
@@ -275,10 +275,10 @@ def finish_with_results(
 
     Args:
         record: the run.
-        results: what was found.
-        kind: of the line.
-        done: what was worked through, for finished.json.
-        beside: what the line has beside the values of all metrics.
+        results: the evaluation's results.
+        kind: the value of ``kind`` in the line.
+        done: counts of the processed items, for finished.json.
+        beside: further entries of the line, in addition to the metrics.
 
     Raises:
         ConfigError: if the disk is full or refuses.

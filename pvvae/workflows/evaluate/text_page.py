@@ -23,7 +23,7 @@ WORDS = SENTENCE.split()
 LETTER = 1 / 20
 """Ours: height of a letter over that of the frame, 13 pixels of 256: newsprint on a screen."""
 MARGIN = 0.04
-"""Ours: of the frame's width, left and right."""
+"""Ours: the left and the right margin, as a share of the frame's width."""
 
 
 def text_page(number: int, *, frames: int, height: int, width: int) -> Frames:

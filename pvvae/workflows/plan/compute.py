@@ -33,7 +33,7 @@ class Sent:
     """New weights, once the optimizer has made them."""
 
     def seconds(self, rate: float, *, backward: float) -> float:
-        """Time that a step is longer, with ``backward`` seconds in which sending is hidden."""
+        """Seconds that sending adds to a step, if it may overlap with ``backward`` seconds."""
         return max(self.backward / rate - backward, 0.0) + self.after / rate
 
 
@@ -41,9 +41,9 @@ def sent_bytes(stage: Stage, *, zero: int, processes: int) -> Sent:
     """What ZeRO sends (ZeRO paper, section 7), under our settings of DeepSpeed 0.19.8.
 
     Args:
-        stage: whose networks are trained.
+        stage: the training stage.
         zero: stage of ZeRO of the first network, in place of the config's.
-        processes: that share them.
+        processes: total number of processes.
     """
     sp_groups = processes // stage.sp_size
     passes = turns(stage.micro_batches, sp_groups)
@@ -86,13 +86,13 @@ def _elements(sizes: Sizes, zero: int, passes: int) -> tuple[int, int]:
 # --- FLOPs of micro-batches and steps
 
 DRAWN_STEPS = 500
-"""Steps of the real schedule that means are taken over. Ours: 8,000 micro-batches of 16, within 1%."""
+"""Scheduled steps to average over. Ours: at 16 micro-batches each, the mean is within 1%."""
 Phased = dict[str, Counter[Operator]]
 
 
 @dataclass(frozen=True)
 class MicroBatchFlops:
-    """One micro-batch with the GAN on; where a sequence-parallel group shares it, one process's part.
+    """FLOPs of one micro-batch with the GAN on, for one process of a sequence-parallel group.
 
     The floors of a micro-batch have the same form, in seconds.
     """
@@ -121,7 +121,7 @@ class StepFlops:
     pixels: float
     """Pixels of all clips; cells of latents where those are read."""
     loading: float = 0.0
-    """Seconds of one core that read all clips."""
+    """Seconds that one core needs to load all clips."""
     kernel_floor: float = 0.0
     """Seconds that the slowest GPU's kernels take at least, for their bytes or their FLOPs."""
     launch_floor: float = 0.0
@@ -133,7 +133,7 @@ class StepFlops:
 
 
 def micro_batch_flops(stage: Stage, bucket: Bucket) -> MicroBatchFlops:
-    """Measured on every number of dropped groups."""
+    """The FLOPs of a bucket's micro-batch, counted for every number of dropped groups."""
     return _summed(stage, bucket, _rehearsed(stage, bucket), flops_in)
 
 
@@ -212,13 +212,13 @@ def step_flops(
     processes: int,
     floors: Sequence[Sequence[MicroBatchFlops]] | None = None,
 ) -> StepFlops:
-    """Means over the steps of :func:`schedule_of`; ``floors`` has both of each bucket."""
+    """Means over the scheduled steps; ``floors`` has each bucket's kernel and launch floors."""
     schedule = schedule_of(stage)
     part = stage.gan_steps / stage.steps
     sp_groups = processes // stage.sp_size
     batches = turns(stage.micro_batches, sp_groups) * sp_groups
     work, pixels, loading, kernels, launches = np.zeros((5, schedule.steps, batches))
-    # A look at all batches before the first backward pass.
+    # The adaptive GAN weight needs a forward pass over all batches before the first backward pass.
     twice = stage.adaptive and batches > sp_groups
 
     def whole(of: MicroBatchFlops, k: int) -> float:

@@ -40,7 +40,7 @@ NO_WORK = ("run", "init", "tracking", "seed", "tuning")
 
 @dataclass(frozen=True, kw_only=True)
 class Cost:
-    """What a job takes; None is not known."""
+    """The memory, time and disk space that a job needs; None means unknown."""
 
     zero_stage: int | None = None
     memory: int | None = None
@@ -75,8 +75,8 @@ def training_cost(
     """The cost of a whole training stage, as ``pvvae plan`` finds it.
 
     Args:
-        config: of the stage.
-        machines: that run it.
+        config: the stage's config.
+        machines: the hardware to plan for.
         freeze_encoder: whether a VAE's decoder is trained alone.
         timed: false leaves out the hours, which take longest to count, and mean nothing on a CPU.
         with_memory: false leaves out the memory, which takes almost as long to count.

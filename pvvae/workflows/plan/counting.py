@@ -82,7 +82,7 @@ class KnownShapes(LiveStorages):  # type: ignore[no-untyped-call]
     """What operators return, and their work."""
 
     def __init__(self, parameters: Iterable[Tensor] = ()) -> None:
-        """``parameters`` lived before, and do not count."""
+        """``parameters`` exist already, and are not counted."""
         super().__init__(parameters)
         self.flops = 0
         """Two for a multiplication and addition, by the formulas of torch's own counter."""
@@ -191,7 +191,7 @@ def _nothing(*args: Any, **kwargs: Any) -> int:
 
 
 def _signature(func: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-    """What decides the shapes of a result; None if a tensor among the arguments has numbers."""
+    """The cache key of a call; None if one of its tensors is not on the meta device."""
     try:
         return func, _described(args), _described(tuple(kwargs.items()))
     except _HasNumbersError:
@@ -234,7 +234,7 @@ class MemoryPlan:
     saved: int
     """Bytes of activations, when the forward pass of the trained network ends."""
     peak: int
-    """Most bytes of all tensors alive at once, saved or passing, at any moment of the micro-batch."""
+    """Peak bytes of all live tensors, saved or temporary, during the micro-batch."""
     flops: int
     """Operations of all phases together."""
 
@@ -259,7 +259,7 @@ def operators_of(phases: Phases) -> dict[str, Counter[Operator]]:
 
 
 def memory_of(phases: Phases, networks: list[nn.Module]) -> MemoryPlan:
-    """Bytes of a micro-batch; gradients of weights are let go as they come, being the engine's."""
+    """The memory of a micro-batch, without weight gradients, which count as engine state."""
     tensors = [t for network in networks for t in (*network.parameters(), *network.buffers())]
     saved = SavedActivations(tensors)
     trained = [t for t in tensors if t.requires_grad]

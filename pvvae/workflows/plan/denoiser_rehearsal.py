@@ -37,7 +37,7 @@ class DenoiserRehearsal:
     config: DenoiserTrainingConfig
     denoiser: Network
     encoder: Backbone | None = None
-    """Frozen, where clips are encoded on the way and it is known."""
+    """The frozen VAE, if clips are encoded during training and the VAE is known."""
 
     @classmethod
     def of(
@@ -64,7 +64,7 @@ class DenoiserRehearsal:
 
     @property
     def networks(self) -> list[nn.Module]:
-        """All whose parameters are no activations."""
+        """All networks, so that their parameters are not counted as activations."""
         return [self.denoiser, *self.frozen]
 
     def drops(self, bucket: Bucket) -> range:

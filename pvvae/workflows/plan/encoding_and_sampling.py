@@ -62,7 +62,7 @@ class ItemPlan:
 
     @property
     def seconds(self) -> dict[str, float]:
-        """Time of one GPU for one item, by what it goes to."""
+        """Seconds of one GPU for one item, broken down by activity."""
         device = self.machines.device
         rates = {
             "bf16": device.bf16_flops,
@@ -157,7 +157,7 @@ def data(plan: ItemPlan) -> dict[str, Any]:
 
 
 def _seconds(plan: ItemPlan) -> str:
-    """What the time of an item goes to, and most of it."""
+    """The table of an item's time by activity, and a line that names the bottleneck."""
     parts, whole = plan.seconds, sum(plan.seconds.values())
     rows = [[name, f"{part:,.3g}", f"{part / whole:.0%}"] for name, part in parts.items()]
     most = max(parts, key=lambda name: parts[name])
@@ -165,7 +165,7 @@ def _seconds(plan: ItemPlan) -> str:
 
 
 def text(plan: ItemPlan, *, title: str) -> str:
-    """The whole page."""
+    """The plan as ``pvvae plan`` prints it."""
     machines, count = plan.machines, plan.count or 1000
     where = f"{machines.nodes} x {machines.gpus} {machines.device.name}"
     known = "" if plan.count else ", as their number is not known yet"

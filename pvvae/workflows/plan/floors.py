@@ -1,4 +1,4 @@
-"""Lower bounds on a micro-batch's time that FLOPs do not show: bytes moved, and operators launched."""
+"""Lower bounds on a micro-batch's time from memory traffic and kernel launches."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -39,7 +39,7 @@ class Operator(NamedTuple):
     is_half: bool
     """Whether it computes in 16 bits; products in fp32 run in TF32, at half the rate."""
     channels: int = 0
-    """Of a convolution, the fewer of those that it reads and writes; 0 for other operators."""
+    """The smaller of a convolution's input and output channels; 0 for other operators."""
 
 
 class Limits(NamedTuple):

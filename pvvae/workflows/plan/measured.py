@@ -45,7 +45,7 @@ class Row:
     sets: dict[str, Any]
     """What it changes in the config."""
     seconds: float | None = None
-    """Of a step; None if it was dropped or not tried."""
+    """Seconds per step; None if these options were rejected or not tried."""
     waited: float = 0.0
     peak: int = 0
     verdict: str
@@ -62,7 +62,7 @@ class Measurement:
     on_gpu: bool
     nodes: int
     processes: int
-    """On each node."""
+    """Number of processes on each node."""
     options: dict[str, Any]
     """The values that the config had."""
     rows: tuple[Row, ...]
@@ -75,7 +75,7 @@ class Measurement:
         return dict(codec.encode(self)) | formats.stamp()
 
     def seconds(self, config: Training) -> float | None:
-        """Of a step with a config's options, or with the best if it is tuned; None if not tried."""
+        """Seconds per step with a config's options, or the best if tuned; None if not tried."""
         wanted = options_of(config)
         if config.tuning is not None:
             wanted |= {k: v for k, v in self.best.items() if k not in config.tuning.keep}
@@ -134,7 +134,7 @@ def remember(found: Measurement) -> None:
 def measurements(
     config: Training, grid: tuple[int, int, int] | None = None
 ) -> Iterator[Measurement]:
-    """Those of this config's work, the newest first."""
+    """The cached measurements that apply to this config, the newest first."""
     paths = (default_cache() / "measured" / work_of(config, grid)).glob("*.json")
     for path in sorted(paths, key=lambda path: -path.stat().st_mtime):
         with suppress(ConfigError):  # damaged, or of another version
@@ -152,9 +152,9 @@ def measured_step(
     """Seconds of a trial's step, if they were measured with these options on such machines.
 
     Args:
-        config: of the stage.
-        processes: on all nodes together.
-        device: None is CPUs.
+        config: the stage's config.
+        processes: total number of processes on all nodes.
+        device: the kind of GPU; None for CPUs.
         is_known: false if the kind of GPU is only assumed; any that was measured is then taken.
         grid: as in ``stage_of``.
     """
@@ -179,7 +179,7 @@ def read_measurement(path: Path) -> Measurement:
 
 
 def in_a_name(device: str) -> str:
-    """A device's name for that of a file."""
+    """A device's name in a form that suits a file name."""
     return re.sub(r"\W+", "_", device.lower()).strip("_")
 
 

@@ -20,7 +20,7 @@ from pvvae.workflows.plan.counting import FusedAttention
 
 @dataclass
 class BucketShare:
-    """What one half spends at one resolution."""
+    """The parameters and FLOPs of the encoder or the decoder at one resolution."""
 
     parameters: int = 0
     flops: int = 0
@@ -57,7 +57,7 @@ class _Walk:
             self.settle()
 
     def enter(self, module: nn.Module, inputs: Any) -> None:
-        """What came before a convolution is not its own."""
+        """Before a convolution, assign the FLOPs so far to the previous resolution."""
         if isinstance(module, nn.Conv2d | nn.Conv3d):
             self.settle()
 
@@ -69,7 +69,7 @@ def by_resolution(
 
     Args:
         build: the network; it is made without memory.
-        shape: of the clips (B, 3, T, H, W).
+        shape: the clips' shape (B, 3, T, H, W).
     """
     with torch.device("meta"):
         model, x = build().eval(), torch.empty(shape)

@@ -28,12 +28,11 @@ from pvvae.workflows.plan.states import FP32, Sizes, States, states
 
 
 class BatchBytes:
-    """Most bytes that a micro-batch holds at once, by its number of clips, measured for as few as will do.
+    """A micro-batch's peak memory by its number of clips, from as few measurements as possible.
 
-    At each moment of a micro-batch its bytes are a straight line over the clips, so the most of them is a
-    curve that only bends upwards. It lies on or above every line through two neighbours, and three
-    points on one line have nothing but that line between them. One clip alone may need less, being
-    spared copies.
+    At any moment, memory is linear in the number of clips, so the peak is convex. It therefore lies
+    on or above the line through any two neighbouring points, and is linear between three collinear
+    points. A single clip may need less, since it avoids some copies.
     """
 
     def __init__(self, measure: Callable[[int], int]) -> None:
@@ -53,7 +52,7 @@ class BatchBytes:
 
         Args:
             room: bytes.
-            near: clips to begin at, from 2 on.
+            near: the batch size at which the search starts; at least 2.
         """
         clips = near
         while True:
@@ -103,7 +102,7 @@ losses and a discriminator take their part."""
 
 @dataclass(frozen=True, kw_only=True)
 class Machines:
-    """What the stage shall run on."""
+    """The hardware that a stage is planned for."""
 
     nodes: int
     gpus: int
@@ -169,7 +168,7 @@ class Plan:
     steps: int
     micro_batches: int
     sp_size: int
-    """Processes that share each micro-batch: FLOPs and memory of a bucket are those of one of them."""
+    """Processes that share each micro-batch. A bucket's FLOPs and memory are per process."""
     zero_stage: int
     """ZeRO stage of the config."""
     level: Recomputed
@@ -183,15 +182,15 @@ class Plan:
     buckets: tuple[BucketPlan, ...]
     step: StepFlops
     enough: int
-    """The fewest GPUs with which a step takes as long; all, if hardly fewer."""
+    """The fewest GPUs with which a step is as fast; all of them, if that would save hardly any."""
     checkpoint_bytes: int
     checkpoints: int
     checkpoint_every: int
-    """Steps."""
+    """Steps between checkpoints."""
     checkpoint_minutes: float | None
-    """Minutes after which there is one too."""
+    """Minutes after which a checkpoint is due, whatever the step."""
     least_minutes: float
-    """Between two checkpoints that are due by steps."""
+    """Least minutes between two checkpoints that are due by steps."""
     sent: Sent
     updated: int
     """Bytes that each process moves to reduce gradients and update weights."""
@@ -211,7 +210,7 @@ class Plan:
 
     @property
     def parts(self) -> dict[str, float]:
-        """Seconds of a step, by what they go to; clips count with what nothing else hides."""
+        """Seconds of a step by activity. Loading counts only where other work does not hide it."""
         device, encoded = self.machines.device, self.encoded
         slower = encoded * device.bf16_flops / device.fp32_flops
         speed = device.bf16_flops * self.machines.fraction
@@ -248,7 +247,7 @@ class Plan:
 
     @property
     def reading(self) -> float:
-        """Seconds in which the processes that decode have the clips of a step."""
+        """Seconds that the loader's workers need to decode the clips of a step."""
         if not self.readers:
             return 0.0
         cores = self.machines.cpus.decoding(self.readers)
@@ -273,7 +272,7 @@ class Plan:
 
     @property
     def seconds_per_step(self) -> float:
-        """Until the last process is done."""
+        """The time of a step on the slowest process: measured if known, otherwise estimated."""
         return self.measured or sum(self.parts.values())
 
     @property

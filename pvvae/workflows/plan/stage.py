@@ -32,7 +32,7 @@ class Rehearsal(Protocol):
 
     @property
     def networks(self) -> list[nn.Module]:
-        """All whose parameters are no activations."""
+        """All networks, so that their parameters are not counted as activations."""
 
     def drops(self, bucket: Bucket) -> Sequence[int]:
         """Numbers of dropped groups, all equally likely."""
@@ -48,7 +48,7 @@ class Stage:
     rehearsal: Rehearsal
     """The work of a micro-batch, as the stage is configured."""
     rehearsals: dict[Recomputed, Callable[[], Rehearsal]]
-    """The work of a micro-batch at every level of activation checkpointing that the main network has."""
+    """Builds the rehearsal for each level of activation checkpointing of the main network."""
     buckets: tuple[Bucket, ...]
     image_ratio: float
     micro_batches: int
@@ -63,13 +63,13 @@ class Stage:
     gan_steps: int
     """Steps with the discriminator."""
     adaptive: bool
-    """Whether the GAN's weight comes from gradients of the whole step: a process with several micro-batches
-    then passes through the VAE twice."""
+    """Whether the GAN's weight comes from gradients of the whole step. A process with several
+    micro-batches then passes through the VAE twice."""
     loop: LoopConfig
     skipped: Callable[[MicroBatchDraw], int] | None = None
     """Groups that the encoder skips in a batch; latents drop none."""
     bucket_per: BucketPer = "slot"
-    """Whether micro-batches or steps draw a bucket, as in ``DataConfig``; latents have one shape."""
+    """Whether each micro-batch or each step draws a bucket; latents have only one bucket."""
     mixed: bool = True
     """Whether clips of several micro-batches may share a batch: see ``Schedule``."""
     readers: int = 0
@@ -79,7 +79,7 @@ class Stage:
     text_bytes: int = 0
     """Weights of a frozen text encoder, in bf16."""
     clip_pixels: int | None = None
-    """Pixels of a clip, where buckets have the shapes of latents made of clips on the way."""
+    """Pixels of a clip that is encoded during a denoiser's training, whose bucket is of latents."""
     clip_seconds: Mapping[Bucket, float] = dataclasses.field(default_factory=dict)
     """Seconds of a core for one clip of a bucket, where they follow from the stored clips."""
     optimizers: Mapping[str, tuple[OptimizerConfig, nn.Module]] = dataclasses.field(
@@ -100,9 +100,9 @@ def stage_of(
     """The stage of a config.
 
     Args:
-        config: of the stage.
+        config: the stage's config.
         freeze_encoder: whether a VAE's decoder is trained alone.
-        processes: that share the work.
+        processes: total number of processes.
         encoder: the VAE's network on the meta device, for a denoiser that has clips encoded on the
             way; without it that work counts nothing.
         grid: (t, h, w) of a denoiser's latents, where they are yet to be made; None is the paper's.
@@ -128,7 +128,7 @@ def stage_of(
 def usual_machines(config: object) -> tuple[int, int]:
     """Nodes, and GPUs of each, for a plan where neither was chosen.
 
-    The paper's 16 GPUs as 2 x 8, or as many of one node as can share the config's micro-batches evenly.
+    These are the paper's 2 x 8, or the most GPUs of one node that share the micro-batches evenly.
     """
     if is_training(config):
         sp_size = config.sequence_parallel
@@ -140,7 +140,7 @@ def usual_machines(config: object) -> tuple[int, int]:
 
 
 def check_shares(config: object, processes: int) -> None:
-    """Refuse more processes than a step of a stage that trains has clips for.
+    """Refuse more processes than a training step has clips for.
 
     Raises:
         ConfigError: naming the key.

@@ -56,7 +56,7 @@ class States:
     """Its states and temporary tensors, and the fp32 weights wherever those are kept apart."""
     average: int
     host: int
-    """Not of the GPU but of the CPU, where the optimizer's share is with ``offload``."""
+    """Bytes in CPU memory, where ``offload`` keeps the optimizer's share."""
     buckets: int
     """Where gradients wait to be reduced; under ZeRO 3 also the weights gathered for use."""
 
@@ -69,10 +69,10 @@ def states(sizes: Sizes, config: EngineConfig, *, stage: int, processes: int) ->
     """What the engine of a network holds towards the end of the backward pass.
 
     Args:
-        sizes: of the network.
-        config: precision, bucket and average.
-        stage: of ZeRO, in place of the config's.
-        processes: that share it.
+        sizes: the network's parameter counts.
+        config: the engine's precision, bucket size and weight averaging.
+        stage: the ZeRO stage, which overrides the config's.
+        processes: number of processes over which states are sharded.
     """
     width = weight_bytes(config)
     trained = sizes.trainable

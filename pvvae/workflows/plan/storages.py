@@ -13,7 +13,7 @@ from torch.utils._pytree import tree_leaves
 
 
 class _Known:
-    """Storages that have been seen, each as long as it lives: its key may then be another's."""
+    """The storages seen so far. A freed one is forgotten, since its key may be reused."""
 
     def __init__(self, tensors: Iterable[Tensor]) -> None:
         self._keys: set[int] = set()
@@ -53,7 +53,7 @@ class LiveStorages(TorchDispatchMode):  # type: ignore[no-untyped-call]
     """While active, follows every storage that an operator makes, from birth to death."""
 
     def __init__(self, parameters: Iterable[Tensor] = ()) -> None:
-        """``parameters`` lived before, and do not count."""
+        """``parameters`` exist already, and are not counted."""
         super().__init__()  # type: ignore[no-untyped-call]
         self._known = _Known(parameters)
         self.now = 0

@@ -50,11 +50,11 @@ What this rests on
             Without data, stored clips are 16:9 and fill the largest bucket.
             Each is decoded from the key frame before its start.
   CPUs      {cpus} (--cpus), {threads} (--hyperthreads).
-  Disk      {keep} kept checkpoints, the best, and the one being written; shards of all GPUs."""
+  Disk      {keep} kept checkpoints, the best, and the one being written; shards of all GPUs."""  # noqa: E501
 
 
 def text(plan: Plan, *, title: str, own_fraction: bool) -> str:
-    """The whole page."""
+    """The plan as ``pvvae plan`` prints it."""
     parts = [_head(plan, title), _networks(plan), _flops(plan), _lasting(plan)]
     parts += [
         _memory(plan),
@@ -258,7 +258,7 @@ def _gib(size: int) -> str:
 
 
 def columns(heads: Sequence[str], rows: Sequence[Sequence[str]], *, least: int = 9) -> str:
-    """First column to the left, the others to the right and at ``least`` so wide."""
+    """A text table. Columns after the first are right-aligned, and at least ``least`` wide."""
     lines = [heads, *rows]
     widths = [max(len(line[i]) for line in lines) for i in range(len(heads))]
     first, *others = widths
@@ -279,7 +279,7 @@ KINDS = {
 
 
 def dry_run_text(found: DryRun, *, title: str, processes: int) -> str:
-    """The whole page."""
+    """The result of a dry run as ``pvvae dry-run`` prints it."""
     taken = "no step" if found.skipped else "first steps"
     head = f"{title}: process 0 of {processes}, {taken} taken"
     parts = [head, _elements(found), _steps(found)]

@@ -61,7 +61,7 @@ class VAERehearsal:
 
     @property
     def networks(self) -> list[nn.Module]:
-        """All whose parameters are no activations."""
+        """All networks, so that their parameters are not counted as activations."""
         found = [self.vae, self.discriminator, self.perceptual]
         return [network for network in found if network is not None]
 
@@ -74,7 +74,7 @@ class VAERehearsal:
         return skipped_in(self.config, draw, self._grid(draw.bucket))
 
     def phases(self, bucket: Bucket, *, dropped: int = 0, gan: bool = True) -> Iterator[str]:
-        """Work of one micro-batch: forward, losses, backward; with ``gan`` that of the discriminator."""
+        """Run one micro-batch: forward, losses, backward, and with ``gan`` the discriminator."""
         try:
             yield from self._phases(bucket, dropped, self.discriminator if gan else None)
         except ConfigError:

@@ -111,10 +111,10 @@ def read_headers_of_all(
     first, then what no other has read by then, and waits for none: the others may not have begun.
 
     Args:
-        sources: the same for all calls.
-        settings: of their clips.
-        processes: that read, beside this one; 0 reads here.
-        check: how files are known to be whole.
+        sources: all sources, which must be the same in every call.
+        settings: the settings of the pack.
+        processes: number of worker processes; 0 reads in this process.
+        check: whether videos will be decoded, or their containers trusted.
         out: the folder to be packed; what was read lies beside it until :func:`forget_headers`.
         part: (k, n) of the k-th of n calls, counted from 1.
     """
@@ -179,7 +179,7 @@ def _plain(header: Header) -> dict[str, Any]:
 
 
 def _header(source: Source, plain: dict[str, Any]) -> Header:
-    """What :func:`_plain` was made of."""
+    """The inverse of :func:`_plain`."""
     (start, stop), listing = plain.pop("part"), plain.pop("listing")
     whole = listing and Listing(**listing)
     source = replace(source, start=start, stop=stop, seconds=None, listing=whole)

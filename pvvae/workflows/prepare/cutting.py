@@ -71,7 +71,7 @@ class ShotFile:
         self.frames += 1
 
     def close(self) -> bytes:
-        """End the file; all of it."""
+        """Finish the file and return its bytes."""
         self._container.mux(self._stream.encode(None))
         self._container.close()
         return self._file.getvalue()
@@ -81,15 +81,15 @@ class ShotFile:
 
 
 def too_short(frames: int, needed: int) -> str:
-    """Why frames in a row give no clip: there are too few."""
+    """The message for a shot that has too few frames for a clip."""
     return f"has {frames} of the {needed} frames that a clip needs"
 
 
 class Cutting:
     """The clips of one source, found and made while it is decoded once, at constant memory.
 
-    Its facts are whole once :meth:`clips` or :meth:`shots` has ended. A source that is damaged
-    shows it by then, after clips that its caller has to forget.
+    Its attributes are complete once :meth:`clips` or :meth:`shots` has ended. A damaged source may
+    raise after it has yielded clips, which the caller must then discard.
     """
 
     def __init__(
@@ -194,7 +194,7 @@ class Cutting:
         return long[: self.settings.max_clips_per_video]
 
     def _believe(self, listing: Listing) -> None:
-        """Take the facts that decoding would find."""
+        """Take the size and length from the container, instead of decoding the video."""
         stop = listing.frames if self.source.stop is None else self.source.stop
         frames = min(stop, listing.frames) - self.source.start
         if frames > 0:
@@ -279,7 +279,7 @@ def stored(cutting: Cutting, *, again: bool = False) -> Iterator[Stored]:
     """All samples of a source, in the order of its frames.
 
     Args:
-        cutting: of the source.
+        cutting: the source, with the settings that cut it into clips.
         again: whether its file was stored already, whole, for another part of it.
 
     Raises:

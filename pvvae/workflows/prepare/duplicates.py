@@ -35,7 +35,7 @@ RESIDUAL = 0.5
 CLEAR, ENOUGH = 0.3, 3
 """Fewer than ``ENOUGH`` windows only prove a copy if one of them is within this smaller share."""
 SPEEDS = (1.0, 0.8, 1.2)
-"""At which excerpts are looked for; they cover playing 24, 25 and 30 frames a second as another."""
+"""Playback speeds at which excerpts are sought. They cover changes among 24, 25 and 30 fps."""
 MANY = 2000
 """Held-out videos beyond which only the first speed is tried. Ours: each costs as much again."""
 NOISE = 1.0
@@ -55,7 +55,7 @@ class Overlap(NamedTuple):
 
     held_out: Identity
     share: float
-    """Of the moving windows of the shorter of the two."""
+    """The share of the shorter video's moving windows that match."""
     is_clear: bool
     """Whether the match is too good to be chance."""
 
@@ -201,7 +201,7 @@ NEAR_BITS = 6
 """Bits that looks of one frame may differ in, on average. Ours: encoding three sample videos with
 120 rows at CRF 35 changes 2 of them, 6 at most; frames of different videos differ in 22 or more."""
 BANDS = 4
-"""Parts of a look that candidates are found by: alike are those with an equal one."""
+"""Number of parts of a look. Only looks that agree in a whole part are compared."""
 COMPARED = 16
 """Sources of one look whose motion is compared. Ours: a fixed camera may have thousands."""
 
@@ -234,7 +234,7 @@ def ends_and_middle(looks: Sequence[int]) -> Looks:
 
 
 class KnownLooks:
-    """Sources that are found by how they look; those of flat frames alone never are."""
+    """An index of sources by their looks. A source with only flat frames never matches."""
 
     def __init__(self) -> None:
         """None is known yet."""

@@ -91,7 +91,7 @@ def fingerprint(sources: Mapping[Identity, Source], copies: Mapping[Identity, st
     """A digest of what sources hold, what they are called, their labels, and their copies.
 
     Args:
-        sources: all of a folder.
+        sources: all sources of a folder.
         copies: the held-out source that some of them look like, by name.
     """
     digest = hashlib.sha256()
@@ -111,8 +111,8 @@ def write_index(
     """Write ``index.json``, of those sources alone that are still wanted.
 
     Args:
-        folder: with tars and records.
-        sources: wanted ones.
+        folder: the folder that holds the tars and records.
+        sources: the sources to include.
         classes: names of the labels.
         settings: what clips were made with.
     """
@@ -172,11 +172,11 @@ def _samples(
 # --- Packing a folder
 
 UNFINISHED = ".unfinished"
-"""In a folder until all of its tars are in place: those that are not, and their records."""
+"""The subfolder that holds new tars and their records until the pack is complete."""
 SETTINGS = "settings.json"
-"""In there: what the pack was begun with."""
+"""The file in ``UNFINISHED`` with the settings that the pack was started with."""
 LAST = "last"
-"""In there: a folder that only one of several calls can make."""
+"""The folder in ``UNFINISHED`` that a call creates to claim the finishing of the pack."""
 ANOTHER = "choose another folder or delete this one"
 
 
@@ -188,7 +188,7 @@ class _Finished(NamedTuple):
 
 
 class FolderPacker:
-    """The packing of one folder, begun or gone on with.
+    """Starts or resumes the packing of one folder.
 
     What it holds is known by content: sources that were read are not read again, whatever their
     files are called by now, and new ones get tars of their own. A unit that has lost a tar is
@@ -208,9 +208,9 @@ class FolderPacker:
 
         Args:
             out: the folder.
-            sources: all that it shall hold.
-            headers: one for each.
-            settings: of all clips.
+            sources: all sources that it should hold.
+            headers: the header of each source.
+            settings: the settings of the pack.
             is_same_set: whether the folder is known to be of this data set, even if it holds none
                 of ``sources``.
 
@@ -293,7 +293,7 @@ class FolderPacker:
         return True
 
     def leave_out(self, copies: dict[Identity, str]) -> None:
-        """Have no clip of some sources in the index.
+        """Exclude the clips of some sources from the index.
 
         Args:
             copies: the held-out source that each of them looks like.
@@ -494,7 +494,7 @@ class FolderPacker:
         ]
 
     def _by_file(self, identities: Iterable[Identity]) -> list[Identity]:
-        """Parts of one file behind each other, in the order of its frames, where its first was."""
+        """Reorder sources so that the parts of each file are adjacent, and in frame order."""
         places: dict[tuple[Path, Member | None], list[Identity]] = {}
         for identity in identities:
             places.setdefault(self.sources[identity].whole, []).append(identity)
@@ -513,7 +513,7 @@ class FolderPacker:
         ]
 
     def _shared_out(self, identities: Sequence[Identity]) -> Iterator[tuple[list[Identity], int]]:
-        """Neighbours of about one tar together, and how many clips each tar takes."""
+        """Group neighbouring sources into units of about one tar, each with its clips per tar."""
         sizes = self._sizes(identities)
         total = sum(sizes)
         fewest = max(self.settings.shards - sum(map(len, self._names)), 1)

@@ -30,7 +30,7 @@ from pvvae.workflows.prepare.sources import Check, Source, reason_of
 
 
 def content_key(source: Source) -> str:
-    """Equal for equal content; by little of it, so that terabytes need not be read.
+    """A digest of a small part of the content, so that terabytes need not be read.
 
     A source that cannot be read has its name for content.
     """
@@ -45,11 +45,11 @@ def content_key(source: Source) -> str:
 
 
 def same_content(sources: Sequence[Source], keys: dict[str, str]) -> list[tuple[str, ...]]:
-    """Names of sources that are equal to the last byte, together, in the order of ``sources``.
+    """Groups of the names of byte-identical sources, in the order of ``sources``.
 
     Args:
-        sources: to compare.
-        keys: of each, by name.
+        sources: the sources to compare.
+        keys: the content key of each source, by name.
     """
     found: dict[str, list[str]] = {}
     counts: dict[str, int] = {}
@@ -83,11 +83,11 @@ def _files(source: Source) -> Iterable[Path]:
 SourcesFrom = tuple[int, Sequence[Source]]
 """Some sources, and the place of the first among all."""
 AT_ONCE = 64
-"""Sources that a process looks at before it answers. Ours: some tenths of a second."""
+"""Sources in one job of a worker process. Ours: they take some tenths of a second."""
 
 DIGITS = 16
-"""Length of a key. Ours: of 64 bits, so that two of ten million sources have one by chance once in
-370,000 data sets; and those that have are told apart by a number."""
+"""Hex digits of a content key. Ours: with 64 bits, one in 370,000 data sets of ten million sources
+has a collision, and colliding sources are told apart by a number."""
 
 BEYOND = 1.0
 """Seconds by which a part must reach beyond its file for the file to be that part, cut out before.
@@ -110,7 +110,7 @@ class Header:
     frames: int
     """A guess at its length."""
     reason: str = ""
-    """Why it is certain to give none."""
+    """Why it cannot give any clip; empty if it may."""
     size: tuple[int, int] = (0, 0)
     """Rows and columns of a video's frames or an image, as stored."""
     fps: float = 0.0
@@ -138,7 +138,7 @@ def read_headers(
 
 
 def header_jobs(sources: Sequence[Source]) -> list[SourcesFrom]:
-    """All sources, as many together as a process looks at before it answers."""
+    """Divide the sources into jobs for the worker processes."""
     return [(start, sources[start : start + AT_ONCE]) for start in range(0, len(sources), AT_ONCE)]
 
 
@@ -179,7 +179,7 @@ def _header(source: Source, settings: PackSettings, check: Check) -> Header:
 
 
 def _in_frames(source: Source, seconds: tuple[float, float | None], known: "_Length") -> Source:
-    """A part of a video that was said in seconds; all of a file that was cut to it before."""
+    """Convert a part's seconds to frames. A file that is already trimmed to it is used whole."""
     if not source.is_video_file:
         raise ConfigError(
             "has no frame rate, so times do not apply; give start_frame and end_frame"

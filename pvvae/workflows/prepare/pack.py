@@ -38,7 +38,7 @@ BELIEVED = (
     "videos were not decoded: damaged ones may be among them, clips may lie across cuts, and those "
     "that look the same are not found"
 )
-"""What those are told who have headers believed."""
+"""The note that is printed after packing with ``--check headers``."""
 PART_DONE = (
     "this part is done, others are not yet; the last one puts all in place, and so does the same "
     "command without a part"
@@ -102,7 +102,7 @@ def pack(
             annotation files in a folder are always left out with a note if they are damaged.
         check: "headers" believes what containers say and decodes only videos whose container does
             not say enough; files are then stored as they are.
-        processes: that read sources, beside this one; 0 reads them here.
+        processes: number of worker processes; 0 reads the sources in this process.
         part: (k, n) for the k-th of n calls, counted from 1, that share the work, maybe on machines
             of their own; whichever ends last puts all in place. How the work is divided follows
             from the headers of all sources, which they read together.

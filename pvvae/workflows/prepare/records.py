@@ -122,7 +122,7 @@ class Unit:
 
 
 def plain_key(content: str) -> str:
-    """The key of a content, whichever of several sources with it is meant."""
+    """A content key without the ``#N`` that distinguishes sources with equal content."""
     return content.partition("#")[0]
 
 

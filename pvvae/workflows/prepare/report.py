@@ -21,7 +21,7 @@ GROUP = 4
 
 @dataclass(frozen=True)
 class Losses:
-    """What limits did to the sources of a folder."""
+    """The sources of a folder that were too small or too short, or were enlarged."""
 
     total: int
     small: tuple[int, ...]
@@ -72,11 +72,11 @@ class Losses:
 
 
 def fewer_frames(shots: Sequence[tuple[int, float]], settings: PackSettings) -> str:
-    """The length of clips that shots would give which are too short now; empty if there is none.
+    """Advice on a smaller ``--frames`` that would accept these shots; empty if there is none.
 
     Args:
-        shots: frames, and frames a second, of each.
-        settings: those that they are too short for.
+        shots: the length and the frame rate of each shot.
+        settings: the settings for which they are too short.
     """
     kept = [math.ceil(n / (settings.stride * settings.thinning(fps))) for n, fps in shots]
     usable = [frames - (frames - 1) % GROUP for frames in kept if frames > GROUP]
@@ -104,7 +104,7 @@ class FolderReport:
     already_done: bool
     """Whether nothing was left to do."""
     advice: tuple[str, ...] = ()
-    """Limits that cost sources, and which would not have."""
+    """Lines on the limits that rejected sources, with values that would accept them."""
     enlarged: str = ""
     """How many sources were smaller than their clips, in words; empty for none."""
     num_classes: int = 0

@@ -51,9 +51,9 @@ class Tree:
     paths: tuple[Path, ...]
     """Files, and links to files that may be gone: reading those is to show it."""
     passed_over: Counter[str]
-    """What is not among them, by kind."""
+    """Counts of the skipped files, by kind."""
     tables: tuple[Path, ...] = ()
-    """Those of them that may be tables, which a file that is named after another is not."""
+    """Skipped files that may be tables. Sidecar files, named after one of ``paths``, are not."""
     unread: tuple[Path, ...] = ()
     """Those that seem to be annotations, in a format that is not read."""
 
@@ -135,7 +135,7 @@ def _passed_over(path: Path, suffixes: frozenset[str]) -> str | None:
 
 
 def told(passed_over: Counter[str]) -> str:
-    """In words: how many files, and of which kinds; empty for none."""
+    """A line that counts the skipped files by kind; empty if there are none."""
     if not passed_over:
         return ""
     kinds = sorted(passed_over.items(), key=lambda item: (-item[1], item[0]))
@@ -147,13 +147,13 @@ def told(passed_over: Counter[str]) -> str:
 
 Only = Literal["videos", "images"]
 KINDS: dict[Only, frozenset[str]] = {"videos": VIDEO_SUFFIXES | {NPY}, "images": IMAGE_SUFFIXES}
-"""What each of the two may be called."""
+"""The file suffixes of videos and of images."""
 Check = Literal["frames", "headers"]
 """How a video is known to be whole: all of it is decoded, or its container is believed."""
 LOOSE = "clips have no classes: "
-"""How the note begins that some files lie in no class's folder."""
+"""The start of the note about files that are in no class folder."""
 FEW = 6
-"""Annotation files of other formats that are named; more of them are one for each video."""
+"""Most annotation files of other formats to report. More are taken to be one for each video."""
 
 
 class Member(NamedTuple):
@@ -286,7 +286,7 @@ class FoundSources:
     caption_files: Mapping[Path, Sequence[Path]] = field(default_factory=dict)
     """Files in other folders that may hold a video's caption."""
     faults: tuple[Fault, ...] = ()
-    """The notes tell of them too."""
+    """Annotation files that could not be used. The notes mention them too."""
     other_formats: tuple[Path, ...] = ()
     """Files that seem to be annotations, in a format that is not read."""
 
@@ -321,7 +321,7 @@ def find_sources(
     there are no classes.
 
     Args:
-        folder: to look in.
+        folder: the folder to search.
         frame_folders: every folder with images in it is one video.
         only: one of two kinds; the other is passed over.
 
@@ -415,7 +415,7 @@ def reason_of(error: ConfigError | OSError, source: Source) -> str:
 def iterate_source(source: Source, wanted: Callable[[], bool]) -> Iterator[Frames | None]:
     """Frames (H, W, 3); None for one of a video that is not wanted when its turn comes.
 
-    Such a frame is decoded alone, which costs half of making a picture of it too.
+    An unwanted frame is decoded but not converted to RGB, which halves its cost.
 
     Raises:
         ConfigError: as the reader of its kind.

@@ -27,12 +27,12 @@ MOST_HELD_OUT = 1000
 ALONE = "one video alone: its end is held out, which is much like the rest"
 ONE_EPISODE = "there is only one episode, so none is held out"
 ONE_CLIP = "one clip alone: none is held out"
-"""What those are told who have a single video."""
+"""Notes for a data set that has a single video."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Wish:
-    """What a user says of the two sides."""
+    """The user's choice of what is held out."""
 
     names: Sequence[str] = ()
     """Names, or patterns such as ``*_g0[1-5]_*``, of what is held out."""
@@ -43,7 +43,7 @@ class Wish:
 
 @dataclass(frozen=True, kw_only=True)
 class Sides:
-    """All sources on two sides."""
+    """The sources, split into training and held-out ones."""
 
     train: list[Source]
     held_out: list[Source]
@@ -69,7 +69,7 @@ def choose_sides(
 
     Args:
         found: the sources.
-        headers: of each, by name.
+        headers: the header of each source, by name.
         wish: what is held out.
         min_side: smaller sources give no clips, and do not count for the fraction.
         full_side: if two videos are so large, one is held out; smaller ones do not fill a clip.
@@ -276,7 +276,7 @@ def _by_parts(
 
 
 def _labelled(train: list[Source], notes: list[str]) -> list[Source]:
-    """Sources that all have classes, or else none."""
+    """The sources unchanged if all have a class, and otherwise with all classes removed."""
     if all(source.label is None for source in train):
         return train
     bare = sum(source.label is None and source.path.exists() for source in train)
@@ -349,8 +349,8 @@ def leave_out_copies(train: FolderPacker, held_out: FolderPacker, *, is_given: b
     that they hold; until then it stays as it is.
 
     Args:
-        train: read to its end.
-        held_out: read to its end.
+        train: the training folder, with all its sources read.
+        held_out: the held-out folder, likewise.
         is_given: whether the data set itself says what is trained on, which is not changed.
 
     Returns:

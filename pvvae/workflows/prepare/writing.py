@@ -57,8 +57,7 @@ class Mark(NamedTuple):
 class ShardWriter:
     """The tars ``NAME-000.tar``, ``NAME-001.tar``, ... of one unit, each of ``most`` samples.
 
-    None has been promised to anyone before :meth:`close`; those of a process that was killed are
-    written over.
+    No tar is final before :meth:`close`, so those of a killed process are overwritten.
     """
 
     def __init__(self, folder: Path, name: str, *, most: int, hashed: bool = True) -> None:
@@ -184,12 +183,12 @@ def _unreadable(path: Path, error: OSError) -> ConfigError:
 # --- Packing units
 
 AGAIN = "again-"
-"""How the files of a unit begin that replaces one whose tars were lost."""
+"""Prefix of the files of a unit that is written again because its tars were lost."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class UnitWork:
-    """What one process does at a time, and a kill costs."""
+    """One unit to pack: a worker's job, and the most that is lost if the worker is killed."""
 
     folder: Path
     """Where tars and records are kept until the whole pack is done."""
@@ -288,7 +287,7 @@ def do_all(
 
     Args:
         works: the units.
-        processes: beside this one; 0 does all here.
+        processes: number of worker processes; 0 writes all units in this process.
         total: sources of these units, and of those that are done.
         on_progress: called with the number of sources that were read, and of all.
 

@@ -54,11 +54,11 @@ Shape = tuple[int, int, int]
 
 @dataclass(frozen=True, kw_only=True)
 class ClipSet:
-    """One side."""
+    """The clips of one of the two folders."""
 
     folder: Path
     kind: str
-    """What its clips are, as messages say it."""
+    """The format of its clips, such as "videos", for messages."""
     clips: dict[str, Source]
     """By name without suffix, sorted."""
     lossless: bool
@@ -88,7 +88,7 @@ class ClipSets:
 
 
 def open_sets(question: Question) -> ClipSets:
-    """Both folders, as far as they are asked for.
+    """List, sample and check the clips of both folders.
 
     Raises:
         ConfigError: for a folder, name, clip or number of clips that cannot be measured.
@@ -156,7 +156,7 @@ def _drawn(side: ClipSet, question: Question) -> ClipSet:
 
 
 def _check_shapes(question: Question, real: ClipSet, generated: ClipSet) -> Shape | None:
-    """The shape of all clips, if it is one; looks at every clip."""
+    """Check every clip, and return their common shape, or None if their shapes differ."""
     sides = (real, generated) if question.needs_real else (generated,)
     shapes: dict[Path, Shape] = {}
     clips = [clip for side in sides for clip in side.clips.values()]
@@ -180,7 +180,7 @@ def _check_shapes(question: Question, real: ClipSet, generated: ClipSet) -> Shap
 
 
 def _look(clip: Source, question: Question) -> Shape:
-    """Shape of a clip, of which one frame is read, and no more than that unless it must be."""
+    """The shape of a clip, from its first frame and, where possible, its header."""
     first = read_clip_file(clip, frames=1, size=question.size)
     wanted = question.wanted
     if wanted is None:
@@ -194,7 +194,7 @@ def _look(clip: Source, question: Question) -> Shape:
 def _check_video_shapes(
     question: Question, clips: Sequence[Source], shapes: dict[Path, Shape]
 ) -> None:
-    """What networks of videos see has to be alike, and long enough."""
+    """Refuse clips that differ in shape, or are too short for I3D or C3D."""
     for clip in clips:
         _same(clips[0], clip, shapes, "FVD, KVD and IS")
     frames, (name, least) = shapes[clips[0].path][0], ("I3D", MIN_FRAMES)
@@ -225,11 +225,11 @@ REAL, GENERATED = "real", "generated"
 """A and B, in rows and in results."""
 C3D_LOGITS = "c3d"
 FEATURES, DIGEST, CONSTANT = "features_", "digest_", "constant_"
-"""How the measurements of a side are called: see :meth:`ClipMeasurer.row`."""
+"""Prefixes of the keys in a row: see :meth:`ClipMeasurer.row`."""
 
 
 def videos_of(question: Question, *, device: str = "cpu") -> FVD:
-    """FVD with the rule for frames that the question has."""
+    """An FVD with the comparison's I3D weights and choice of frames."""
     rule = FIRST16 if question.frames == FIRST16 else "all"
     return FVD(file=question.i3d, device=device, frames=rule)
 
@@ -271,7 +271,7 @@ class ClipMeasurer:
 
     @torch.inference_mode()
     def row(self, real: Source | None, generated: Source | None) -> ItemRow:
-        """Measurements of what is given.
+        """Measure one clip, or a pair of clips.
 
         For each side S: ``digest_S`` (32,) uint8 of its pixels; ``constant_S`` (), whether all
         pixels are equal; ``features_S`` (1, 400) of I3D, if sets are compared; ``features_c3d``

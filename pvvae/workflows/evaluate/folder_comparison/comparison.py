@@ -50,7 +50,7 @@ from pvvae.workflows.prepare.sources import Source
 
 @dataclass(frozen=True, kw_only=True)
 class FolderReading:
-    """One side, as it was measured."""
+    """A summary of the clips that were read from one folder."""
 
     folder: str
     kind: str
@@ -61,11 +61,11 @@ class FolderReading:
     constant: int
     """Clips whose pixels are all equal."""
     letter: str
-    """What the command calls the side."""
+    """The folder's name in the command's output: A or B."""
 
     @property
     def note(self) -> str | None:
-        """What has to be read beside every value."""
+        """A warning for every score, if some clips are of a single colour."""
         if not self.constant:
             return None
         return f"{self.constant} of {self.num} clips of {self.letter} are of one colour"
@@ -83,7 +83,7 @@ class FolderReading:
 def readings(
     question: Question, sets: ClipSets, rows: Sequence[ItemRow]
 ) -> dict[str, FolderReading]:
-    """Each side that was read; IS alone does without A."""
+    """The summary of each folder that was read. The Inception Score alone does not read A."""
     sides = {REAL: ("A", sets.real), GENERATED: ("B", sets.generated)}
     return {
         side: _reading(letter, clips, side, rows)
@@ -109,13 +109,13 @@ def _reading(letter: str, clips: ClipSet, side: str, rows: Sequence[ItemRow]) ->
 # --- Final scores
 
 LOSSY = "B is not lossless, and its codec counts as error (x264 at crf 18: FVD 14)"
-"""The FVD of 64 real clips of 17 frames from themselves behind x264; ours."""
+"""We measured that FVD between 64 real clips of 17 frames and their copies encoded with x264."""
 PAIRS = "if B's clips are reconstructions, as names shared with A suggest, KVD is far too low"
 
 
 @dataclass(kw_only=True)
 class Conclusion:
-    """Parts of the answer, as they come."""
+    """The parts of the results, which each group of metrics adds to."""
 
     metrics: dict[str, Value] = field(default_factory=dict)
     protocol: dict[str, Any] = field(default_factory=dict)
@@ -126,11 +126,11 @@ class Conclusion:
 def conclude(
     question: Question, sets: ClipSets, rows: Sequence[ItemRow], *, seconds: float
 ) -> Results:
-    """All values over all clips, however often the work was cut.
+    """The final scores over all clips. Interrupting and resuming does not change them.
 
     Args:
-        rows: of :class:`Measure`, in the order of ``sets.tasks``.
-        seconds: that the work took, since it was last begun.
+        rows: the results of :meth:`ClipMeasurer.row`, in the order of ``sets.tasks``.
+        seconds: the time since the comparison was started or last resumed.
 
     Raises:
         ConfigError: if a distance is not defined on these clips.
@@ -247,9 +247,9 @@ def _size(sets: ClipSets) -> str:
 
 
 def _clips(question: Question, sides: Mapping[str, FolderReading]) -> dict[str, Any]:
-    """How clips were read, and which they were of A; those of B are what was measured.
+    """The protocol of the clips: how they were read, and the checksum of the reference set A.
 
-    Not ``--num``, ``--seed`` and ``--frames``: what they chose is in the checksum.
+    ``--num``, ``--seed`` and ``--frames`` are left out, since the checksum covers their effect.
     """
     clips: dict[str, Any] = {
         "resize": "none" if question.size is None else RESIZE,
@@ -270,10 +270,10 @@ def _with_notes(value: Value, notes: Sequence[str]) -> Value:
 
 
 def measure_sets(question: Question, *, device: str, out: Path | None = None) -> Results:
-    """Answer a question; with ``out`` that is written there.
+    """Compare the two folders, and write the results to ``out`` if it is given.
 
-    What is measured of each clip is kept in ``OUT.measured`` until then, and used by a later start
-    for which it is the same: the same files, measured in the same way.
+    Until then, each clip's measurements are kept in ``OUT.measured``. A later call reuses them if
+    the files and the settings are unchanged.
 
     Raises:
         ConfigError: if something cannot be measured, or a file cannot be written.

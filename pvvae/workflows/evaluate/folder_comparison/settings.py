@@ -7,7 +7,7 @@ from arch.ranges import Count, Length, Seed
 from pvvae.errors import ConfigError
 
 OF_FRAMES = ("psnr", "ssim", "lpips")
-"""Between each frame of a clip and that of its partner."""
+"""Metrics that compare a pair of clips frame by frame."""
 
 
 OF_PAIRS = ("rfvd", *OF_FRAMES, "artefacts")
@@ -15,7 +15,7 @@ OF_PAIRS = ("rfvd", *OF_FRAMES, "artefacts")
 
 
 OF_SETS = ("fvd", "kvd", "rfvd")
-"""Distances between sets: of clips that are all of one shape."""
+"""Distances between sets of clips, which must all have the same shape."""
 
 
 METRICS = ("fvd", "kvd", "is", *OF_PAIRS)

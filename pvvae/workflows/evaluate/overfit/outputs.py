@@ -143,7 +143,7 @@ class Chain:
         return [stored, images, predictor, self._predictions(), vae, latents, *drawn, export]
 
     def controls(self) -> list[Output]:
-        """What has learned nothing, for comparison."""
+        """Untrained baselines: the mean frame, and the VAE and the denoiser at step 0."""
         means = self.picked.frames.mean(axis=1, keepdims=True).round().astype(np.uint8)
         frozen = self._named(np.broadcast_to(means, self.picked.frames.shape))
         return [

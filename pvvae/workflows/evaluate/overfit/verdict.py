@@ -48,7 +48,7 @@ class Output:
     what: str
     picked: PickedClips
     clips: Sequence[tuple[str, Frames]] = ()
-    """Each (T, H, W, 3), after the class that it should show."""
+    """Pairs of a class name and the clip (T, H, W, 3) that should show that class."""
     needed: Recall = NEEDED
     fault: str = ""
     """What is wrong, whatever the scores are."""
@@ -56,7 +56,7 @@ class Output:
     before: "Output | None" = None
     """The output that it builds on; None if it starts from the source frames."""
     tolerance: float = PASSING_ON
-    """The loss against ``before`` from which on it is blamed."""
+    """How far its scores may fall below those of ``before`` without blame."""
     observed: int | None = None
     """For predictions, the number of first frames that were given. These are not scored."""
     untested: str = ""
@@ -64,12 +64,12 @@ class Output:
 
     @property
     def name(self) -> str:
-        """Its stage, unless it is the predictions, which share theirs with reconstructions."""
+        """The stage's name, or "prediction", since that stage also has reconstructions."""
         return self.stage if self.observed is None else "prediction"
 
     @cached_property
     def scores(self) -> list[Recall]:
-        """Of each clip, against the same frames of its source."""
+        """The scores of each clip against the same frames of its source."""
         return [
             recall(clip[self.observed :], self._source(name, clip)) for name, clip in self.clips
         ]
@@ -137,7 +137,7 @@ def rounded_down(score: float) -> str:
 
 
 def first_loss(outputs: Sequence[Output]) -> Output | None:
-    """The first stage that clearly lost the clips. A VAE's may leave them for the next to learn."""
+    """The first stage that clearly lost the clips, unless later VAE training made up for it."""
     for number, output in enumerate(outputs):
         is_made_up_for = any(later.trains_vae and not later.is_lost for later in outputs[number:])
         if output.fault or (output.is_lost and not (output.trains_vae and is_made_up_for)):

@@ -32,11 +32,11 @@ class PeakMemory:
         self._live = None if device.type == "cuda" else LiveStorages([])
 
     def counted(self) -> AbstractContextManager[Any]:
-        """What is made inside is held until it is let go."""
+        """A context whose new tensors count towards the memory until they are freed."""
         return self._live or nullcontext()
 
     def peak(self, work: Callable[[], object]) -> int:
-        """Bytes at the fullest moment of ``work``, what was held before included."""
+        """Peak bytes during ``work``, including the tensors that were held before."""
         if self._live is None:
             torch.cuda.reset_peak_memory_stats()
             work()
@@ -53,7 +53,7 @@ NextLatents = Callable[[], Posterior]
 
 
 class LatteSteps:
-    """One engine and the draws of a step; the caller gives the latents."""
+    """Training steps of a denoiser, on latents that the caller supplies."""
 
     def __init__(
         self,
@@ -67,9 +67,9 @@ class LatteSteps:
 
         Args:
             denoiser: its channels are replaced by those of the latents.
-            like: latents of a batch, by which all are normalised.
+            like: an example batch of latents, whose statistics normalise all batches.
             engine: precision, averaged weights.
-            optimizer: of the denoiser.
+            optimizer: the denoiser's optimizer.
         """
         device = like.mean.device
         channels = like.mean.shape[1]
@@ -123,7 +123,7 @@ def encoded(backbone: Backbone, x: Tensor) -> NextLatents:
 def noise_like_latents(
     backbone: Backbone, shape: tuple[int, ...], *, device: torch.device, dtype: torch.dtype
 ) -> Posterior:
-    """Moments of noise, as large as those of clips (B, 3, T, H, W).
+    """A random posterior with the latent shape of clips (B, 3, T, H, W).
 
     Raises:
         ValueError: for clips that the backbone does not take.

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 TOLERANCE = 0.5
-"""Cores more than there are that may be wanted. Ours: system services take a tenth or two."""
+"""Cores by which demand may exceed the machine's. Ours: system services take a tenth or two."""
 
 
 def is_crowded(times: Mapping[str, Any]) -> bool:
@@ -35,7 +35,7 @@ STAT = Path("/proc/stat")
 IDLE = (3, 4)
 """Places of idle and iowait among the times of a processor (proc(5))."""
 GUEST = 8
-"""From this place on times are counted among the others already (proc(5))."""
+"""Index of the first guest time, which the earlier fields include already (proc(5))."""
 SPREAD = (5.0, 95.0)
 """Percentiles: nine rounds of ten lie between. Ours: one slow round is no spread."""
 
@@ -94,12 +94,12 @@ def busy_cores(began: Moment, ended: Moment) -> float:
 
 
 def spread(name: str, seconds: Sequence[float], *, each: float = 1.0) -> dict[str, float]:
-    """Between what nine rounds of ten lie, as ``name_low`` and ``name_high``.
+    """The 5th and 95th percentile of the rounds, as ``name_low`` and ``name_high``.
 
     Args:
-        name: of a time, or of a speed, which ends in ``speed``.
-        seconds: of every round.
-        each: how many of what is named are done in a round.
+        name: the name of a time, or of a speed if it ends in ``speed`` or ``speed_cached``.
+        seconds: the duration of each round.
+        each: number of items that one round processes.
     """
     import numpy as np  # the command line imports this module, and must start quickly
 

@@ -32,7 +32,7 @@ SecondsOfModels = dict[str, dict[str, list[float]]]
 
 @dataclass(frozen=True, kw_only=True)
 class Rounds:
-    """How often everything is done."""
+    """The numbers of warm-up rounds and of timed rounds."""
 
     warmup: int
     timed: int
@@ -46,7 +46,7 @@ def time_in_turn(
     Args:
         models: on the device of ``x``, in its dtype.
         x: clips (B, 3, T, H, W).
-        rounds: how many, those before the first that counts included.
+        rounds: the numbers of warm-up rounds and of timed rounds.
         train: whether to time a forward and backward pass of the squared error too.
     """
 
@@ -164,7 +164,7 @@ def kernel_rates(
 
 
 def now() -> float:
-    """Seconds, once the device has done what it was told."""
+    """The clock in seconds, after the device has finished its queued work."""
     if distributed.device().type == "cuda":
         torch.cuda.synchronize()
     return time.perf_counter()
@@ -178,7 +178,7 @@ SPEED_INPUTS = {"vae": UNRECORDED, "vae.weights": UNRECORDED}
 
 @dataclass(frozen=True, kw_only=True)
 class SpeedConfig(ClipShape, RunConfig):
-    """One network on one batch in one process; weights are fresh, since speed does not know them.
+    """One network on one batch in one process, with fresh weights, which do not affect speed.
 
     The defaults are section 4.1's: clips of 17 x 256 x 256, a batch of 4, 100 rounds after 50.
     """
@@ -206,7 +206,7 @@ class SpeedConfig(ClipShape, RunConfig):
 
     @property
     def turns(self) -> Rounds:
-        """How often everything is done."""
+        """The numbers of warm-up rounds and of timed rounds."""
         return Rounds(warmup=self.warmup, timed=self.rounds)
 
     @property
@@ -237,7 +237,7 @@ class SpeedConfig(ClipShape, RunConfig):
         Args:
             speed: name of the metric.
             latent: the latents, as ``Backbone.latent_config`` has it.
-            parameters: number of each network's, by the name that it has among the metrics.
+            parameters: each network's parameter count, by the name of its metric.
             times: speed, memory (bytes) and the machine's load.
         """
         return Results(

@@ -40,10 +40,10 @@ class StepShare:
     pixels: int
     """Pixels of all clips; for a denoiser, latent cells."""
     micro_batches_here: int
-    """Micro-batches of this process, or of the sequence-parallel group that it shares clips with; batches, where micro-batches cannot
-    be shared evenly."""
+    """Micro-batches of this process, or of its sequence-parallel group. If they cannot be shared
+    evenly, this counts the batches into which their clips are regrouped."""
     clips_here: int
-    """Clips of this process, or of its sequence-parallel group."""
+    """Clips of this process, or of its group."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -59,13 +59,13 @@ class DryRun:
 
 
 def dry_run(config: object, stage: Stage, *, freeze_encoder: bool, folder: Path) -> DryRun:
-    """Build the engines of ``config`` and take its first steps, in a group that is pretended.
+    """Build the engines of ``config`` and take its first steps, in a simulated process group.
 
     Args:
-        config: of a stage that trains.
+        config: a training stage's config.
         stage: the same, as a plan sees it.
         freeze_encoder: whether the stage trains the decoder alone.
-        folder: for made-up data and the run.
+        folder: where the synthetic data and the run are written.
 
     Raises:
         ConfigError: for anything that a real run would refuse, or too little memory.

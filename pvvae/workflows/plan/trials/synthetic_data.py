@@ -58,13 +58,13 @@ def on_made_up_data(
 
 
 def made_up_clips(folder: Path, buckets: Sequence[Bucket], *, stride: int, processes: int) -> Path:
-    """Shards of still clips, long and large enough for every bucket; one a process, as it must be.
+    """Write one shard for each process, of still clips long and large enough for every bucket.
 
     Args:
-        folder: to write into.
-        buckets: whose shapes the clips must hold.
+        folder: the output folder.
+        buckets: the shapes that the clips must cover.
         stride: frames between two that a bucket takes.
-        processes: that share the shards.
+        processes: number of processes, each of which needs a shard.
 
     Returns:
         The folder of shards.
@@ -89,7 +89,7 @@ def made_up_latents(folder: Path, grid: Sequence[int], *, channels: int, classes
     """A finished folder of latents (c, t, h, w), two of each class.
 
     Args:
-        folder: to write into.
+        folder: the output folder.
         grid: t, h and w.
         channels: c.
         classes: number of class labels, 0 for none.

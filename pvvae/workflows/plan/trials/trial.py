@@ -32,10 +32,10 @@ WARMUP = range(2, 121)
 TIMED = range(5, 201)
 """Limits of the number of timed steps."""
 NOISE = 0.02
-"""Deviation of what replaces weights of 0, behind which no gradient would be seen."""
+"""Standard deviation of the noise that replaces zero weights, which would block gradients."""
 TIMES = 4.0
-"""How often the error of rounding another way to compute may have. Ours: another order of sums
-changes an error by a part of it; a wrong mask or order of axes makes it tens of times as large."""
+"""The allowed error, as a multiple of the rounding error. Ours: another order of summation changes
+the error by a fraction, and a wrong mask or order of axes makes it tens of times as large."""
 LEAST = 1e-3
 """Relative error that always passes. Ours: in fp32, one unit that crosses a kink can cause it."""
 
@@ -45,7 +45,7 @@ Numbers = dict[str, list[float]]
 
 @dataclass(frozen=True, kw_only=True)
 class Trial:
-    """What the processes found."""
+    """The time, memory, losses and gradients of one trial, over all processes."""
 
     seconds: float
     """Mean time of a step."""
@@ -101,9 +101,9 @@ def take_trial(
     Args:
         config: from :func:`for_trials`.
         freeze_encoder: whether a VAE's decoder is trained alone.
-        seconds: that the timed steps of a first trial should take.
-        steps: to time, as in the first trial. None makes this the first, which measures rounding.
-        before_step: is called before each.
+        seconds: the target duration of the first trial's timed steps.
+        steps: number of steps to time. None marks the first trial, which also measures rounding.
+        before_step: called before each step.
 
     Raises:
         FloatingPointError: if a step's numbers are not finite.

@@ -25,7 +25,7 @@ from pvvae.workflows.prepare.layouts.folder_names import (
 )
 from pvvae.workflows.prepare.layouts.lerobot import lerobot_roots, with_episodes
 from pvvae.workflows.prepare.layouts.metadata import with_tables
-from pvvae.workflows.prepare.layouts.table import TABLES, read_rows, table_sources
+from pvvae.workflows.prepare.layouts.table import read_rows, table_sources
 from pvvae.workflows.prepare.layouts.table_search import (
     HEAD_ROWS,
     check_has_content,
@@ -35,6 +35,7 @@ from pvvae.workflows.prepare.layouts.table_search import (
 from pvvae.workflows.prepare.layouts.tar_files import tar_sources
 from pvvae.workflows.prepare.sources import (
     KINDS,
+    TABLE_SUFFIXES,
     Fault,
     FoundSources,
     Only,
@@ -86,11 +87,11 @@ def find_any(
     if place.is_file():
         if place.suffix.lower() in KINDS["videos"]:
             found = FoundSources((Source(path=place, name=printable(place.name)),))
-        elif place.suffix.lower() in TABLES:
+        elif place.suffix.lower() in TABLE_SUFFIXES:
             found = table_sources(place, files=files, chosen=columns)
             found = _warned(found, place.parent, _other_split(place, files, columns or {}))
         else:
-            known = " ".join(sorted(TABLES))
+            known = " ".join(sorted(TABLE_SUFFIXES))
             raise ConfigError(f"{place}: name a folder, a video, or a table: {known}")
         return with_caption_files(with_recordings(found))
     tars = (
@@ -154,7 +155,7 @@ def _split_above(place: Path, found: FoundSources) -> Iterator[str]:
     """A line if a table beside the folder holds out videos that would be trained on."""
     above = Path(os.path.normpath(place / ".."))
     for path in () if found.held_out else sorted(above.glob("[!.]*.*")):
-        if path.suffix.lower() in TABLES and side_in(path.stem) and path.is_file():
+        if path.suffix.lower() in TABLE_SUFFIXES and side_in(path.stem) and path.is_file():
             listed = set(map(stem_of, islice(first_cells(path), HEAD_ROWS)))
             if any(stem_of(source.name) in listed for source in found.sources):
                 command = prepare_command(above, None, {})

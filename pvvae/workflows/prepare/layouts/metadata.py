@@ -37,9 +37,9 @@ def with_tables(
     """The sources of a folder, with what its tables say.
 
     Args:
-        found: in the folder.
+        found: the sources and tables that were found in the folder.
         place: the folder.
-        chosen: names of columns that are not found by themselves.
+        chosen: the columns that the user has named, by role.
         split: which of several numbered splits is used; the first by default.
         files: the folder of the videos, if ``place`` has only the tables.
     """
@@ -164,9 +164,8 @@ def _with_classes(
             )
     if not labels:
         return found
-    classes = set(
-        labels.values()
-    )  # a file that no table lists keeps its folder's only if it is one
+    classes = set(labels.values())
+    # A file that no table lists keeps its folder's label only if that is one of these classes.
     sources = (
         replace(s, label=labels.get(s.name, s.label if s.label in classes else None))
         for s in found.sources

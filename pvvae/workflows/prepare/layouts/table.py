@@ -25,8 +25,6 @@ from pvvae.workflows.prepare.layouts.file_lookup import AmbiguousNameError, File
 from pvvae.workflows.prepare.sources import TABLE_SUFFIXES, Fault, FoundSources, Source
 
 SourceRow = Mapping[str, Any]
-TABLES = TABLE_SUFFIXES
-"""What names of tables end in."""
 
 
 def read_rows(path: Path) -> Iterator[SourceRow]:
@@ -76,8 +74,8 @@ def choose_columns(path: Path, names: Sequence[str], chosen: Mapping[str, str]) 
     """The columns of a table by their names.
 
     Args:
-        path: of the table.
-        names: of all its columns.
+        path: the table's file.
+        names: the names of all its columns.
         chosen: what the user says, by field of :class:`Columns`.
 
     Raises:
@@ -133,9 +131,9 @@ def table_sources(
     """All clips that a table lists, in its order.
 
     Args:
-        path: of the table.
+        path: the table's file.
         files: folder that its files lie in, at any depth; the table's own by default.
-        chosen: names of columns that are not found by themselves.
+        chosen: the columns that the user has named, by field of :class:`Columns`.
         lookup: in place of ``files``, where several tables list the files of one folder.
         held: whether rows that name no split are held out.
 

@@ -119,7 +119,7 @@ def test_with_one_bucket_a_step_no_process_waits_for_costlier_clips() -> None:
 
 @pytest.mark.parametrize(("processes", "ratio"), [(4, 1.03), (8, 1.05), (16, 1.12)])
 def test_how_long_processes_wait_for_one_with_larger_clips(processes: int, ratio: float) -> None:
-    """Where each has one micro-batch, the most work is that of one clip, and no dealing has less."""
+    """With one micro-batch each, the most work is that of one clip, however clips are assigned."""
     buckets = config_of("vit/predictive.yaml").data.buckets
     made = bare(buckets, micro_batches=16)
     step = step_flops(made, [costing(4.0), costing(5.0)], processes=processes)
