@@ -282,7 +282,7 @@ def _standard_error(deviations: Floats) -> float:
 
 PATCH = 4
 """Side of the patches within which the sign is taken to be constant."""
-LEAST_RATIO = 5.0
+LEAST_PATCHY_RATIO = 5.0
 """Least ratio of the pattern's power to that of the next finest patterns."""
 WALSH = np.array([[1, 1, 1, 1], [1, 1, -1, -1], [1, -1, -1, 1], [1, -1, 1, -1]], np.float32) / PATCH
 """Square waves in the order of their frequency."""
@@ -305,7 +305,7 @@ def patchy_pattern(residual: Residual) -> Finding | None:
         channel = int(excess.argmax())
         if (
             excess.sum() < LEAST_LEVELS**2
-            or error[channel, i, j] < LEAST_RATIO * neighbours[channel]
+            or error[channel, i, j] < LEAST_PATCHY_RATIO * neighbours[channel]
         ):
             continue
         source, recon = (

@@ -30,7 +30,7 @@ from pvvae.run.items import ItemRow
 
 HORIZON = 4
 """Frames after the last observed one that are scored."""
-THRESHOLD = 0.05
+MOTION_THRESHOLD = 0.05
 """A pixel moves if it differs from the last observed frame by more: mean over RGB in [0, 1]."""
 BLURS = (0.5, 1.0, 1.5, 2.0, 2.5, 3.0, 4.0, 6.0, 8.0, 12.0, 16.0)
 """Standard deviations of the Gaussian blurs, in pixels."""
@@ -46,7 +46,7 @@ def moving_errors(prediction: Tensor, x: Tensor, *, observed: int) -> Tensor:
     made, real = (clip[0].permute(1, 2, 3, 0).cpu().numpy() for clip in (prediction, x))
     future = slice(observed, observed + HORIZON)
     last = np.ascontiguousarray(real[observed - 1])
-    moving = np.abs(real[future] - last).mean(-1) > THRESHOLD
+    moving = np.abs(real[future] - last).mean(-1) > MOTION_THRESHOLD
     guesses = [made[future], last, *(cv2.GaussianBlur(last, (0, 0), sigma) for sigma in BLURS)]
     errors = [np.square((guess - real[future])[moving]).sum(dtype=np.float64) for guess in guesses]
     return torch.tensor(errors, dtype=torch.float64)
@@ -162,7 +162,7 @@ def against(
 
 # --- Explained motion
 
-KEY = "predicted_flow_errors"
+FLOW_ERRORS_KEY = "predicted_flow_errors"
 
 
 def predicted_flow_errors(
@@ -171,7 +171,7 @@ def predicted_flow_errors(
     """The measurement of clips (B, 3, T, H, W); empty if too few frames follow the ``seen``."""
     futures = (torch.from_numpy(to_uint8(clip[:, :, seen:])) for clip in (predicted, x))
     errors = future_flow_errors(*futures)
-    return {} if errors is None else {prefix + KEY: errors}
+    return {} if errors is None else {prefix + FLOW_ERRORS_KEY: errors}
 
 
 def predicted_motion(rows: Sequence[ItemRow], *, seed: int, prefix: str = "") -> dict[str, Value]:
@@ -179,9 +179,11 @@ def predicted_motion(rows: Sequence[ItemRow], *, seed: int, prefix: str = "") ->
 
     ``prefix`` names a control, which gets no warning.
     """
-    if not all(prefix + KEY in row for row in rows):
+    if not all(prefix + FLOW_ERRORS_KEY in row for row in rows):
         return {}
-    found = motion_explained(torch.cat([row[prefix + KEY].cpu() for row in rows]), seed=seed)
+    found = motion_explained(
+        torch.cat([row[prefix + FLOW_ERRORS_KEY].cpu() for row in rows]), seed=seed
+    )
     if "position_error" in rows[0]:
         found = replace(found, note="optical flow misses the motion of balls: see position_error")
     elif not prefix and found.value is not None and found.value < LEAST_MOTION:

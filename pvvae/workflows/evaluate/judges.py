@@ -32,7 +32,7 @@ from pvvae.vae.plugins import FrozenFeatures
 # --- Fréchet distances
 
 MOTION = "motion"
-EVERY = 4
+FRAME_STRIDE = 4
 """An image model sees every fourth frame."""
 
 
@@ -115,7 +115,7 @@ def _open(name: str, device: torch.device) -> Judge:
         return Judge(motion_features, FEATURES_PROTOCOL)
     with said_of("judges"):
         model = FrozenFeatures(name, video=True)
-    seen = "all frames" if model.tubelet else f"every {EVERY}th frame"
+    seen = "all frames" if model.tubelet else f"every {FRAME_STRIDE}th frame"
     protocol = f"{name}: mean patch token of {seen}, bilinear to {model.side}x{model.side}"
     return Judge(partial(_pooled, model, device), protocol)
 
@@ -127,7 +127,7 @@ def _pooled(model: FrozenFeatures, device: torch.device, clip: Tensor) -> Tensor
     if model.tubelet:
         tokens = model.clip_tokens(frames, cells)
     else:
-        tokens = model.patches(frames[::EVERY], cells, cells)
+        tokens = model.patches(frames[::FRAME_STRIDE], cells, cells)
     return tokens.mean((0, 1))[None].cpu()
 
 

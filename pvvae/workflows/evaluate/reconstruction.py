@@ -49,7 +49,9 @@ def column_steps(x: Tensor, *, stride: int) -> Tensor:
 
 # --- tFVD: the FVD of clips decoded from interpolated latents
 
-PROTOCOL = "inner latent frames replaced by the mean of their neighbours; I3D sees their frames"
+TFVD_PROTOCOL = (
+    "inner latent frames replaced by the mean of their neighbours; I3D sees their frames"
+)
 
 
 def interpolated(backbone: Backbone, z: Tensor) -> Tensor:
@@ -308,7 +310,7 @@ def summarise(
     if INNER in rows[0]:
         sides = (torch.cat([row[key] for row in rows]) for key in (INNER, INTERPOLATED))
         metrics["tfvd"] = judged_distance(*sides, paired=True, seed=seed)
-        protocol["tfvd"] = PROTOCOL
+        protocol["tfvd"] = TFVD_PROTOCOL
     if "prediction" in facts:
         protocol["prediction"] = PREDICTION_PROTOCOL
     if POSITION in rows[0]:

@@ -29,9 +29,9 @@ from pvvae.workflows.evaluate.clip_set import EvaluationClips, evaluation_clips
 
 # --- Synthetic camera motion
 
-SCALE = 0.75
+PAN_SCALE = 0.75
 """Side of the crop, relative to the largest that fits; the rest is room to move."""
-VERTICAL = 0.75
+PAN_VERTICAL = 0.75
 """Largest vertical speed, relative to the horizontal one."""
 
 
@@ -54,9 +54,9 @@ class PannedCrops(CroppedClips):
         """The pixels (T, H, W, 3) of clip ``i``."""
         frames, height, width, _ = self.shape
         generator = seeding.numpy_generator(self._seed, "pan", i)
-        velocity = self._speed * generator.uniform(-1, 1, 2) * (1, VERTICAL)
+        velocity = self._speed * generator.uniform(-1, 1, 2) * (1, PAN_VERTICAL)
         clip = self.uncropped(i, lambda starts: int(generator.integers(starts)))
-        centre = Crop(height=height, width=width, scale=SCALE, where=self.sample(i).key)
+        centre = Crop(height=height, width=width, scale=PAN_SCALE, where=self.sample(i).key)
         left, top, right, _ = centre.box(*clip.shape[1:3])
         travel = velocity * (frames - 1) * (right - left) / width  # in pixels of the source
         x, y = (travel / (2 * np.maximum((left, top), 1e-6))).clip(-1, 1) / 2

@@ -18,7 +18,7 @@ from pvvae.workflows.plan.training_configs import Training
 
 # --- Communication and the weight update
 
-UPDATE = 56
+UPDATE_BYTES = 56
 """Bytes that an update moves for each element of a process's shard. Ours: 28 for AdamW, and as many
 to widen, measure and clip the gradient and to narrow the new weight."""
 
@@ -65,7 +65,7 @@ def updated_bytes(stage: Stage, *, processes: int) -> int:
     passes, moved = turns(stage.micro_batches, processes // stage.sp_size), 0
     for sizes, config in stage.engines.values():
         shard = sizes.trainable // (processes if config.zero_stage else 1)
-        moved += shard * (UPDATE + (0 if config.ema_decay is None else 3 * FP32))
+        moved += shard * (UPDATE_BYTES + (0 if config.ema_decay is None else 3 * FP32))
         if config.zero_stage:  # every gradient is copied into a bucket, and divided there
             moved += passes * sizes.trainable * 4 * weight_bytes(config)
     return moved

@@ -19,7 +19,7 @@ from pvvae.workflows.plan.counting import FusedAttention
 
 
 @dataclass
-class BucketShare:
+class ResolutionShare:
     """The parameters and FLOPs of the encoder or the decoder at one resolution."""
 
     parameters: int = 0
@@ -35,7 +35,7 @@ class _Walk:
     height: int
     """Height of the clip in pixels."""
     counter: FlopCounterMode
-    shares: dict[int, BucketShare] = field(default_factory=lambda: defaultdict(BucketShare))
+    shares: dict[int, ResolutionShare] = field(default_factory=lambda: defaultdict(ResolutionShare))
     counted: int = 0
     seen: set[int] = field(default_factory=set)
 
@@ -64,7 +64,7 @@ class _Walk:
 
 def by_resolution(
     build: Callable[[], Backbone], shape: tuple[int, int, int, int, int]
-) -> dict[str, dict[int, BucketShare]]:
+) -> dict[str, dict[int, ResolutionShare]]:
     """Shares of "encoder" and "decoder" by pixels between two positions (1 is full size).
 
     Args:
@@ -83,7 +83,7 @@ def by_resolution(
 
 def _walked(
     model: Backbone, work: Callable[[], object], *, height: int, spacing: int
-) -> dict[int, BucketShare]:
+) -> dict[int, ResolutionShare]:
     if not any(isinstance(module, nn.Conv2d | nn.Conv3d) for module in model.modules()):
         spacing = model.stride.space
     counter = FlopCounterMode(display=False)

@@ -29,7 +29,7 @@ from pvvae.workflows.prepare.records import SourceRecord, plain_key, read_units
 from pvvae.workflows.prepare.report import FolderReport
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Source
-from pvvae.workflows.prepare.splitting import Wish
+from pvvae.workflows.prepare.splitting import SplitRequest
 
 # --- Sources that were added, changed or removed
 
@@ -156,7 +156,7 @@ def original_sides(
     source: Path | str | Sequence[Source],
     out: Path,
     settings: PackSettings,
-    wish: Wish,
+    wish: SplitRequest,
     *,
     frame_folders: bool,
 ) -> dict[Path, list[Source]]:
@@ -244,7 +244,7 @@ def _listed(folder: Path, frame_folders: bool) -> list[Source]:
     ]
 
 
-def _held_out(names: Sequence[str], wish: Wish) -> set[str]:
+def _held_out(names: Sequence[str], wish: SplitRequest) -> set[str]:
     held = {name for name in names if any(name == p or fnmatch(name, p) for p in wish.names)}
     if wish.fraction:
         ranked = sorted(names, key=lambda name: hashlib.sha256(name.encode()).digest())

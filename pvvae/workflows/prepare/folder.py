@@ -54,7 +54,7 @@ from pvvae.workflows.prepare.writing import AGAIN, UnitWork
 
 # --- Writing the index
 
-AT_ONCE = 1024
+ROWS_IN_MEMORY = 1024
 """Samples that are in memory at a time. Ours: half a megabyte."""
 
 
@@ -65,12 +65,12 @@ def store_rows(file: IO[bytes], samples: Iterable[Sample]) -> Mapping[str, Parts
     """
     rows = iter(samples)
     places: dict[str, list[int]] = {name: [] for name in (*KINDS, CAPTION)}
-    some = list(islice(rows, AT_ONCE))
+    some = list(islice(rows, ROWS_IN_MEMORY))
     while some or not places["key"]:  # a column without a row has a part too
         for name, column in columns_of(some).items():
             places[name].append(file.tell())
             np.save(file, column)
-        some = list(islice(rows, AT_ONCE))
+        some = list(islice(rows, ROWS_IN_MEMORY))
     return {name: _StoredColumn(file, begins) for name, begins in places.items()}
 
 

@@ -23,7 +23,7 @@ from pvvae.workflows.prepare.layouts.find import find_any
 from pvvae.workflows.prepare.records import SourceRecord, read_units
 from pvvae.workflows.prepare.report import (
     FolderReport,
-    Losses,
+    LimitEffects,
     PackReport,
     fewer_frames,
     folder_report,
@@ -31,7 +31,7 @@ from pvvae.workflows.prepare.report import (
 )
 from pvvae.workflows.prepare.settings import PackSettings, Store
 from pvvae.workflows.prepare.sources import Check, FoundSources, Only, Source
-from pvvae.workflows.prepare.splitting import Sides, Wish, choose_sides, leave_out_copies
+from pvvae.workflows.prepare.splitting import Sides, SplitRequest, choose_sides, leave_out_copies
 from pvvae.workflows.prepare.writing import UnitWork, do_all
 
 BELIEVED = (
@@ -138,7 +138,7 @@ def pack(
     if check == "headers" and (settings.store != "file" or settings.drop_cuts):
         asked = "--drop-cuts" if settings.store == "file" else f"--store {settings.store}"
         raise ConfigError(f"--check headers: only with --store file; {asked} decodes every video")
-    wish = Wish(names=held_out, fraction=held_out_fraction)
+    wish = SplitRequest(names=held_out, fraction=held_out_fraction)
     begun = earlier_packs.original_sides(source, out, settings, wish, frame_folders=frame_folders)
     if begun:
         with folder_lock(out):
@@ -209,7 +209,7 @@ def _planned(
     found: FoundSources,
     headers: Mapping[str, Header],
     out: Path,
-    wish: Wish,
+    wish: SplitRequest,
     settings: PackSettings,
 ) -> tuple[Sides, list[FolderPacker]]:
     """The split, and what is left to do on each side, by what ``out`` holds now."""
@@ -346,7 +346,7 @@ def _check_clips(packers: Sequence[FolderPacker]) -> None:
     for packer in packers:
         reason = packer.first_reason()
         if reason is not None:
-            losses = Losses.of(packer.records(), packer.settings)
+            losses = LimitEffects.of(packer.records(), packer.settings)
             advice = "; ".join(losses.advice(packer.settings))
             for one in reversed(packers):  # their common folder goes with the first
                 if one is packer or one.first_reason() is not None:

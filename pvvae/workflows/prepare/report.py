@@ -20,7 +20,7 @@ GROUP = 4
 
 
 @dataclass(frozen=True)
-class Losses:
+class LimitEffects:
     """The sources of a folder that were too small or too short, or were enlarged."""
 
     total: int
@@ -32,7 +32,7 @@ class Losses:
     """Shorter side of each source that is smaller than its clips."""
 
     @classmethod
-    def of(cls, records: Iterable[SourceRecord], settings: PackSettings) -> "Losses":
+    def of(cls, records: Iterable[SourceRecord], settings: PackSettings) -> "LimitEffects":
         """Look through records once."""
         total, small, shots, enlarged = 0, [], [], []
         for record in records:
@@ -234,7 +234,7 @@ def folder_report(
                         flaws.append((source.name, record.flaws))
                 yield record
 
-    losses = Losses.of(records(), settings)
+    losses = LimitEffects.of(records(), settings)
     return FolderReport(
         folder=folder,
         num_sources=sum(map(bool, clips)),

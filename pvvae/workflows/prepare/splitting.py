@@ -31,7 +31,7 @@ ONE_CLIP = "one clip alone: none is held out"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Wish:
+class SplitRequest:
     """The user's choice of what is held out."""
 
     names: Sequence[str] = ()
@@ -55,7 +55,7 @@ class Sides:
 def choose_sides(
     found: FoundSources,
     headers: Mapping[str, Header],
-    wish: Wish,
+    wish: SplitRequest,
     *,
     min_side: int = 0,
     full_side: int = 0,

@@ -28,12 +28,12 @@ from pvvae.workflows.prepare.sources import Member, Source, reason_of
 
 # --- Writing tars
 
-AT_ONCE = 2**18
+BUFFER_BYTES = 2**18
 """Bytes that are read, hashed and written before the next. Ours: they stay in a core's cache, which
 makes half the work of a whole file in memory."""
 MODE, OWNER = 0o444, "bigdata"
 """What WebDataset's own writer gives members: equal clips make equal bytes."""
-LARGEST = 8**11
+MAX_MEMBER_BYTES = 8**11
 """Bytes of a member at which ustar's eleven octal digits end: 8 GiB."""
 
 
@@ -68,7 +68,7 @@ class ShardWriter:
         self._shards: list[Shard] = []  # those that are full
         self._file: IO[bytes] | None = None
         self._digest = hashlib.sha256()
-        self._buffer = memoryview(bytearray(AT_ONCE))
+        self._buffer = memoryview(bytearray(BUFFER_BYTES))
 
     def add(self, key: str, members: Mapping[str, bytes | Path]) -> tuple[int, dict[str, Written]]:
         """Write one sample, of contents or of files to be copied.
@@ -87,7 +87,7 @@ class ShardWriter:
             content = members[extension]
             info = tarfile.TarInfo(f"{key}.{extension}")
             info.size, info.mode, info.uname, info.gname = _size(content), MODE, OWNER, OWNER
-            if info.size >= LARGEST:
+            if info.size >= MAX_MEMBER_BYTES:
                 raise ConfigError(f"{content!s}: 8 GiB or more, too large for a file in a tar")
             self._write(info.tobuf(tarfile.USTAR_FORMAT, "utf-8", "surrogateescape"))
             begin, digest = self._file.tell(), hashlib.sha256()
@@ -148,7 +148,7 @@ class ShardWriter:
         """Contents, a part at a time, each valid until the next."""
         if isinstance(content, bytes):
             whole = memoryview(content)
-            yield from (whole[at : at + AT_ONCE] for at in range(0, len(whole), AT_ONCE))
+            yield from (whole[at : at + BUFFER_BYTES] for at in range(0, len(whole), BUFFER_BYTES))
             return
         try:
             with content.open("rb", buffering=0) as file:

@@ -114,7 +114,9 @@ def _read_captions(path: Path) -> tuple[tuple[str, ...], str]:
 
 # --- Folders of captions
 
-USUAL = re.compile(r"meta|caption|prompt|text|txt|json|description|instruction", re.IGNORECASE)
+CAPTION_FOLDER = re.compile(
+    r"meta|caption|prompt|text|txt|json|description|instruction", re.IGNORECASE
+)
 """In the names of such folders; others may hold subtitles or labels."""
 
 Key = tuple[tuple[str, ...], tuple[str, ...], str]
@@ -129,7 +131,7 @@ def with_caption_folders(
     own: dict[str, list[Path]] = defaultdict(list)
     notes = []
     for folder, by_video in _folders(found, place).items():
-        if folder == wanted or (wanted is None and USUAL.search(folder)):
+        if folder == wanted or (wanted is None and CAPTION_FOLDER.search(folder)):
             for name, paths in by_video.items():
                 own[name] += paths
         elif wanted is None and read_captions(first := min(by_video.values())[0])[0]:

@@ -21,15 +21,15 @@ from pvvae.workflows.prepare.sources import Fault, FoundSources, Source, walk
 
 # --- UCF101
 
-CLIP = re.compile(r"(v_\w+_g\d\d)_c\d\d")
+UCF101_CLIP = re.compile(r"(v_\w+_g\d\d)_c\d\d")
 """A clip's name: its class, its recording (a "group"), its number in there."""
-SPLIT = 1
+UCF101_SPLIT = 1
 """The split that is used unless another is asked for. Ours: most results are of the first."""
 
 
 def recording(path: Path) -> str | None:
     """The recording that a clip was cut from; None for files of other names."""
-    match = CLIP.fullmatch(path.stem)
+    match = UCF101_CLIP.fullmatch(path.stem)
     return match[1] if match else None
 
 
@@ -44,10 +44,10 @@ def split_list(folder: Path, *, split: int | None) -> Path | None:
     }
     if split is None and not lists:
         return None
-    path = lists.get(split or SPLIT)
+    path = lists.get(split or UCF101_SPLIT)
     if path is None:
         there = f"there are {sorted(lists)}" if lists else "there are none"
-        raise ConfigError(f"{folder}: no list of split {split or SPLIT} in it; {there}")
+        raise ConfigError(f"{folder}: no list of split {split or UCF101_SPLIT} in it; {there}")
     return path
 
 
@@ -135,7 +135,7 @@ def split_folder(names: Iterable[str]) -> PurePath | None:
 
 # --- Numbered frames
 
-FEWEST = 5
+FEWEST_FRAMES = 5
 """Images in a sequence: the shortest clip that is not an image."""
 REGULAR = 0.8
 """Share of the steps from one number to the next that must be near the usual step. Ours: counters
@@ -162,7 +162,7 @@ def frame_folder_note(images: Iterable[str]) -> str:
 
 
 def _is_regular(numbers: Sequence[float]) -> bool:
-    if len(numbers) < FEWEST:
+    if len(numbers) < FEWEST_FRAMES:
         return False
     steps = [later - now for now, later in pairwise(sorted(numbers))]
     usual = median(steps)

@@ -22,7 +22,7 @@ from pvvae.data.tables.text import (
 from pvvae.errors import ConfigError
 from pvvae.run.progress import tracked
 from pvvae.workflows.prepare.layouts.file_lookup import AmbiguousNameError, FileLookup
-from pvvae.workflows.prepare.sources import TABLE_SUFFIXES, Fault, FoundSources, Source
+from pvvae.workflows.prepare.sources import Fault, FoundSources, Source
 
 SourceRow = Mapping[str, Any]
 

@@ -7,7 +7,7 @@ import pytest
 
 from pvvae.data.shards import samples as samples_module
 from pvvae.data.shards.samples import Contents, Sample, Shard, columns_of, save_contents
-from pvvae.workflows.prepare.folder import AT_ONCE, store_rows
+from pvvae.workflows.prepare.folder import ROWS_IN_MEMORY, store_rows
 
 
 def sample(number: int) -> Sample:
@@ -21,16 +21,16 @@ def sample(number: int) -> Sample:
         label=-1,
         source=f"vidéo {number}.mp4",
         start=17 * number,
-        frames=17 * (number > AT_ONCE),
+        frames=17 * (number > ROWS_IN_MEMORY),
         height=256,
         width=340,
         fps=30000 / 1001,
-        digest="ab" * (number > AT_ONCE),
+        digest="ab" * (number > ROWS_IN_MEMORY),
     )
 
 
 @pytest.mark.parametrize("most_inline", [0, 2**16])
-@pytest.mark.parametrize("number", [0, 1, 2 * AT_ONCE + 1])
+@pytest.mark.parametrize("number", [0, 1, 2 * ROWS_IN_MEMORY + 1])
 def test_rows_from_a_file_make_the_index_of_rows_in_memory(
     number: int, most_inline: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
