@@ -278,11 +278,11 @@ def _standard_error(deviations: Floats) -> float:
     return float(np.sqrt(np.square(regions).mean() / regions.size))
 
 
-# --- Patterns of single pixels whose sign changes across the frame, so that no period fits them.
+# --- Patchy patterns
 
 PATCH = 4
 """Side of the patches within which the sign is taken to be constant."""
-LEAST_RATIO = 5.0
+LEAST_PATCHY_RATIO = 5.0
 """Least ratio of the pattern's power to that of the next finest patterns."""
 WALSH = np.array([[1, 1, 1, 1], [1, 1, -1, -1], [1, -1, -1, 1], [1, -1, 1, -1]], np.float32) / PATCH
 """Square waves in the order of their frequency."""
@@ -294,7 +294,10 @@ SHAPES = {
 
 
 def patchy_pattern(residual: Residual) -> Finding | None:
-    """A checkerboard or stripes with a period of two pixels, in patches of either sign."""
+    """A checkerboard or stripes with a period of two pixels, in patches of either sign.
+
+    Their sign changes across the frame, so ``PatternSearch`` can fit no period to them.
+    """
     error = _power(residual.error)
     for (i, j), (kind, what) in SHAPES.items():
         neighbours = np.maximum(error[:, abs(i - 1), j], error[:, i, abs(j - 1)])
@@ -302,7 +305,7 @@ def patchy_pattern(residual: Residual) -> Finding | None:
         channel = int(excess.argmax())
         if (
             excess.sum() < LEAST_LEVELS**2
-            or error[channel, i, j] < LEAST_RATIO * neighbours[channel]
+            or error[channel, i, j] < LEAST_PATCHY_RATIO * neighbours[channel]
         ):
             continue
         source, recon = (

@@ -1,4 +1,8 @@
-"""Predicting the end of a clip with a VAE, and scoring the prediction's pixels and motion."""
+"""Predicting the end of a clip with a VAE, and scoring the prediction's pixels and motion.
+
+Fading an object out already beats repeating the last frame, so a prediction's error is compared
+with that of a blurred frame. Blurring lowers the error, but does not explain any more motion.
+"""
 
 import math
 from collections.abc import Sequence
@@ -22,13 +26,11 @@ from pvvae.metrics.results import Value
 from pvvae.model import PredictiveVAE
 from pvvae.run.items import ItemRow
 
-# --- Prediction error on the moving pixels of real video, beside repeating and blurring a frame.
-# Fading an object out already beats repeating the last frame, so the blurred frame is the baseline
-# that a prediction has to beat.
+# --- Error on moving pixels
 
 HORIZON = 4
 """Frames after the last observed one that are scored."""
-THRESHOLD = 0.05
+MOTION_THRESHOLD = 0.05
 """A pixel moves if it differs from the last observed frame by more: mean over RGB in [0, 1]."""
 BLURS = (0.5, 1.0, 1.5, 2.0, 2.5, 3.0, 4.0, 6.0, 8.0, 12.0, 16.0)
 """Standard deviations of the Gaussian blurs, in pixels."""
@@ -44,16 +46,16 @@ def moving_errors(prediction: Tensor, x: Tensor, *, observed: int) -> Tensor:
     made, real = (clip[0].permute(1, 2, 3, 0).cpu().numpy() for clip in (prediction, x))
     future = slice(observed, observed + HORIZON)
     last = np.ascontiguousarray(real[observed - 1])
-    moving = np.abs(real[future] - last).mean(-1) > THRESHOLD
+    moving = np.abs(real[future] - last).mean(-1) > MOTION_THRESHOLD
     guesses = [made[future], last, *(cv2.GaussianBlur(last, (0, 0), sigma) for sigma in BLURS)]
     errors = [np.square((guess - real[future])[moving]).sum(dtype=np.float64) for guess in guesses]
     return torch.tensor(errors, dtype=torch.float64)
 
 
-# --- Prediction error frame by frame, for moving and for still pixels.
+# --- Error frame by frame
 
 REPEATED, EXTRAPOLATED = "last frame repeated", "true velocities kept"
-"""What a prediction is held against: nothing moves any more, or everything goes on as it did."""
+"""Names of the baselines for a prediction: all motion stops, or all motion continues."""
 
 
 def check_observed(vae: PredictiveVAE, *, frames: int, observed: int) -> None:
@@ -68,7 +70,7 @@ def check_observed(vae: PredictiveVAE, *, frames: int, observed: int) -> None:
 
 
 def predicted(vae: PredictiveVAE, clip: Frames, *, observed: int, seed: int = 0) -> Frames:
-    """What a VAE makes of a clip (T, H, W, 3) of which it is shown ``observed`` frames."""
+    """A VAE's prediction of a clip (T, H, W, 3) from its first ``observed`` frames."""
     groups, seen = valid_length(vae, len(clip), "clip"), valid_length(vae, observed, "observed")
     if seen > groups:
         raise ConfigError(f"observed: the clip has only {len(clip)} frames, got {observed}")
@@ -88,7 +90,7 @@ class Horizon:
     errors: Tensor
     """(N, frames) of each clip and withheld frame, NaN where a frame has no such pixels."""
     share: Tensor
-    """(N, frames) part of a frame's pixels that is meant."""
+    """(N, frames) share of each frame's pixels that is scored."""
 
     @property
     def by_frame(self) -> list[float]:
@@ -99,7 +101,7 @@ class Horizon:
 
     @property
     def sums(self) -> NDArray[np.float64]:
-        """(N, 2) error summed over withheld frames, and how many pixels of a frame these were."""
+        """(N, 2) error weighted by ``share``, and ``share``, summed over the withheld frames."""
         errors, share = torch.nan_to_num(self.errors), self.share
         return torch.stack([(errors * share).sum(dim=1), share.sum(dim=1)], dim=1).numpy()
 
@@ -129,8 +131,8 @@ def errors_of(
 
     Args:
         clip: (T, H, W, 3).
-        made: what was predicted, likewise.
-        marked: (T, H, W) pixels that are meant; None is all.
+        made: the prediction, of the same shape.
+        marked: (T, H, W) mask of the pixels to score; None scores all.
         observed: frames that were shown.
     """
     if marked is None:
@@ -158,9 +160,9 @@ def against(
     return value, jackknife_interval(value, ratio, pairs, seed=seed)
 
 
-# --- The motion that a VAE's own prediction explains. Blurring lowers its error, but not this.
+# --- Explained motion
 
-KEY = "predicted_flow_errors"
+FLOW_ERRORS_KEY = "predicted_flow_errors"
 
 
 def predicted_flow_errors(
@@ -169,7 +171,7 @@ def predicted_flow_errors(
     """The measurement of clips (B, 3, T, H, W); empty if too few frames follow the ``seen``."""
     futures = (torch.from_numpy(to_uint8(clip[:, :, seen:])) for clip in (predicted, x))
     errors = future_flow_errors(*futures)
-    return {} if errors is None else {prefix + KEY: errors}
+    return {} if errors is None else {prefix + FLOW_ERRORS_KEY: errors}
 
 
 def predicted_motion(rows: Sequence[ItemRow], *, seed: int, prefix: str = "") -> dict[str, Value]:
@@ -177,9 +179,11 @@ def predicted_motion(rows: Sequence[ItemRow], *, seed: int, prefix: str = "") ->
 
     ``prefix`` names a control, which gets no warning.
     """
-    if not all(prefix + KEY in row for row in rows):
+    if not all(prefix + FLOW_ERRORS_KEY in row for row in rows):
         return {}
-    found = motion_explained(torch.cat([row[prefix + KEY].cpu() for row in rows]), seed=seed)
+    found = motion_explained(
+        torch.cat([row[prefix + FLOW_ERRORS_KEY].cpu() for row in rows]), seed=seed
+    )
     if "position_error" in rows[0]:
         found = replace(found, note="optical flow misses the motion of balls: see position_error")
     elif not prefix and found.value is not None and found.value < LEAST_MOTION:

@@ -1,4 +1,4 @@
-"""The shared base of evaluation stages: drawing clips, resuming, writing results."""
+"""What evaluation stages share: base configs, synthetic camera motion, and writing results."""
 
 import math
 from collections.abc import Mapping
@@ -27,11 +27,11 @@ from pvvae.run.run import Run, RunConfig
 from pvvae.workflows.evaluate.clip_set import FILE as MANIFEST
 from pvvae.workflows.evaluate.clip_set import EvaluationClips, evaluation_clips
 
-# --- Clips under a synthetic pan whose speed is stated in pixels, for evaluating continuations.
+# --- Synthetic camera motion
 
-SCALE = 0.75
+PAN_SCALE = 0.75
 """Side of the crop, relative to the largest that fits; the rest is room to move."""
-VERTICAL = 0.75
+PAN_VERTICAL = 0.75
 """Largest vertical speed, relative to the horizontal one."""
 
 
@@ -45,7 +45,7 @@ class PannedCrops(CroppedClips):
             clips: the source.
             speed: largest horizontal speed, in pixels of the result per frame. Speeds are uniform,
                 and lowered where the crop would leave the frame.
-            seed: of all draws.
+            seed: seed of the velocities and the first frames.
         """
         super().__init__(clips)
         self._speed, self._seed = speed, seed
@@ -54,9 +54,9 @@ class PannedCrops(CroppedClips):
         """The pixels (T, H, W, 3) of clip ``i``."""
         frames, height, width, _ = self.shape
         generator = seeding.numpy_generator(self._seed, "pan", i)
-        velocity = self._speed * generator.uniform(-1, 1, 2) * (1, VERTICAL)
+        velocity = self._speed * generator.uniform(-1, 1, 2) * (1, PAN_VERTICAL)
         clip = self.uncropped(i, lambda starts: int(generator.integers(starts)))
-        centre = Crop(height=height, width=width, scale=SCALE, where=self.sample(i).key)
+        centre = Crop(height=height, width=width, scale=PAN_SCALE, where=self.sample(i).key)
         left, top, right, _ = centre.box(*clip.shape[1:3])
         travel = velocity * (frames - 1) * (right - left) / width  # in pixels of the source
         x, y = (travel / (2 * np.maximum((left, top), 1e-6))).clip(-1, 1) / 2
@@ -65,8 +65,6 @@ class PannedCrops(CroppedClips):
         write_between(clip, out, start=start, end=end, mirrored=False)
         return out
 
-
-# --- Base of the evaluations that can add camera motion to their held-out clips.
 
 ROOM = 1.1
 """How much larger than its crop a frame must be, in both directions, for the crop to pan and zoom.
@@ -165,7 +163,7 @@ class MovingCameraConfig(RunConfig):
         )
 
 
-# --- The shared base of evaluation stages: drawing clips, resuming, writing results.
+# --- Drawing clips and writing results
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -227,7 +225,7 @@ class DrawingConfig(FrameSize, RunConfig):
 
 @dataclass(frozen=True, kw_only=True)
 class EvaluationConfig(DrawingConfig):
-    """Base of the evaluations' configs: I3D sees the drawn clips too."""
+    """Base of the configs of evaluations that compute FVD on the drawn clips."""
 
     real_features: str | None = None
     """Folder in which I3D's features of the drawn clips are kept, for all runs that share it; null
@@ -257,7 +255,7 @@ class EvaluationConfig(DrawingConfig):
         """Refuse clips that are too short for I3D, before any is read.
 
         Raises:
-            ConfigError: that begins with ``where``.
+            ConfigError: if they are; its message begins with ``where``.
         """
         rule = FRAMES[self.fvd_frames]
         if frames < (least := rule or MIN_FRAMES):
@@ -277,10 +275,10 @@ def finish_with_results(
 
     Args:
         record: the run.
-        results: what was found.
-        kind: of the line.
-        done: what was worked through, for finished.json.
-        beside: what the line has beside the values of all metrics.
+        results: the evaluation's results.
+        kind: the value of ``kind`` in the line.
+        done: counts of the processed items, for finished.json.
+        beside: further entries of the line, in addition to the metrics.
 
     Raises:
         ConfigError: if the disk is full or refuses.

@@ -19,8 +19,7 @@ from torch.utils.flop_counter import flop_registry
 from pvvae.workflows.plan.floors import Operator, fused_norms
 from pvvae.workflows.plan.storages import LiveStorages, SavedActivations
 
-# --- A network in the precision that the engine gives it, for code that runs without an engine.
-
+aten = torch.ops.aten
 Network = TypeVar("Network", bound=nn.Module)
 
 
@@ -35,14 +34,13 @@ def cast_parameters(network: Network, dtype: torch.dtype) -> Network:
     return network
 
 
-# --- Attention on the meta device with the memory use of a GPU kernel.
-# Given meta tensors, torch takes its textbook attention, which writes every logit. Training never
-# does: without a mask it takes flash attention, with one the memory-efficient kernel. Both save
-# queries, keys, values, the output and one number a row; torch knows their shapes and FLOPs.
-
-
 class FusedAttention(TorchFunctionMode):
-    """While active, attention of meta tensors goes to fused kernels; of others, as ever."""
+    """While active, attention on meta tensors uses fused kernels; other tensors are unaffected.
+
+    On meta tensors, torch would use its textbook attention, which stores every logit. Training uses
+    flash attention without a mask, and the memory-efficient kernel with one. Both save queries,
+    keys, values, the output and one number per row, and torch knows their shapes and FLOPs.
+    """
 
     def __torch_function__(
         self,
@@ -57,7 +55,6 @@ class FusedAttention(TorchFunctionMode):
 
 
 def _fused(q: Tensor, k: Tensor, v: Tensor, *, mask: Tensor | None) -> Tensor:
-    aten = torch.ops.aten
     out: Tensor
     if mask is None:
         out = aten._scaled_dot_product_flash_attention(q, k, v)[0]
@@ -67,11 +64,8 @@ def _fused(q: Tensor, k: Tensor, v: Tensor, *, mask: Tensor | None) -> Tensor:
     return out
 
 
-# --- Counts FLOPs and memory on the meta device, inferring each shape only once.
-# Torch infers the shapes of most elementwise operators in Python, in a millisecond each, and a plan
-# calls the same operators on the same shapes thousands of times.
+# --- Counting operators
 
-aten = torch.ops.aten
 WEIGHT_AT = {aten.convolution: 1, aten.convolution_backward: 2}
 """Which argument of a convolution is its kernel."""
 
@@ -80,14 +74,15 @@ class KnownShapes(LiveStorages):  # type: ignore[no-untyped-call]
     """While active, counts FLOPs and storages of what is computed on the meta device.
 
     An operator that returns new tensors, or fills one that it is given, is computed once for each
-    signature.
+    signature. This saves time: torch infers the shapes of most elementwise operators in Python, in
+    a millisecond each, and a plan repeats the same operators and shapes thousands of times.
     """
 
     _inferred: ClassVar[dict[Any, tuple[Any, Operator]]] = {}
     """What operators return, and their work."""
 
     def __init__(self, parameters: Iterable[Tensor] = ()) -> None:
-        """``parameters`` lived before, and do not count."""
+        """``parameters`` exist already, and are not counted."""
         super().__init__(parameters)
         self.flops = 0
         """Two for a multiplication and addition, by the formulas of torch's own counter."""
@@ -196,7 +191,7 @@ def _nothing(*args: Any, **kwargs: Any) -> int:
 
 
 def _signature(func: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-    """What decides the shapes of a result; None if a tensor among the arguments has numbers."""
+    """The cache key of a call; None if one of its tensors is not on the meta device."""
     try:
         return func, _described(args), _described(tuple(kwargs.items()))
     except _HasNumbersError:
@@ -226,7 +221,7 @@ def _made(description: Any) -> Any:
     return description[1]
 
 
-# --- Counting FLOPs and bytes of one batch on the meta device, phase by phase.
+# --- Counting a micro-batch, phase by phase
 
 Phases = Callable[[], Iterator[str]]
 """Does the work of one micro-batch, and names each phase after it is done."""
@@ -239,7 +234,7 @@ class MemoryPlan:
     saved: int
     """Bytes of activations, when the forward pass of the trained network ends."""
     peak: int
-    """Most bytes of all tensors alive at once, saved or passing, at any moment of the micro-batch."""
+    """Peak bytes of all live tensors, saved or temporary, during the micro-batch."""
     flops: int
     """Operations of all phases together."""
 
@@ -264,7 +259,7 @@ def operators_of(phases: Phases) -> dict[str, Counter[Operator]]:
 
 
 def memory_of(phases: Phases, networks: list[nn.Module]) -> MemoryPlan:
-    """Bytes of a micro-batch; gradients of weights are let go as they come, being the engine's."""
+    """The memory of a micro-batch, without weight gradients, which count as engine state."""
     tensors = [t for network in networks for t in (*network.parameters(), *network.buffers())]
     saved = SavedActivations(tensors)
     trained = [t for t in tensors if t.requires_grad]

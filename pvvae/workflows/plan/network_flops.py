@@ -19,8 +19,8 @@ from pvvae.workflows.plan.counting import FusedAttention
 
 
 @dataclass
-class BucketShare:
-    """What one half spends at one resolution."""
+class ResolutionShare:
+    """The parameters and FLOPs of the encoder or the decoder at one resolution."""
 
     parameters: int = 0
     flops: int = 0
@@ -35,7 +35,7 @@ class _Walk:
     height: int
     """Height of the clip in pixels."""
     counter: FlopCounterMode
-    shares: dict[int, BucketShare] = field(default_factory=lambda: defaultdict(BucketShare))
+    shares: dict[int, ResolutionShare] = field(default_factory=lambda: defaultdict(ResolutionShare))
     counted: int = 0
     seen: set[int] = field(default_factory=set)
 
@@ -57,19 +57,19 @@ class _Walk:
             self.settle()
 
     def enter(self, module: nn.Module, inputs: Any) -> None:
-        """What came before a convolution is not its own."""
+        """Before a convolution, assign the FLOPs so far to the previous resolution."""
         if isinstance(module, nn.Conv2d | nn.Conv3d):
             self.settle()
 
 
 def by_resolution(
     build: Callable[[], Backbone], shape: tuple[int, int, int, int, int]
-) -> dict[str, dict[int, BucketShare]]:
+) -> dict[str, dict[int, ResolutionShare]]:
     """Shares of "encoder" and "decoder" by pixels between two positions (1 is full size).
 
     Args:
         build: the network; it is made without memory.
-        shape: of the clips (B, 3, T, H, W).
+        shape: the clips' shape (B, 3, T, H, W).
     """
     with torch.device("meta"):
         model, x = build().eval(), torch.empty(shape)
@@ -83,7 +83,7 @@ def by_resolution(
 
 def _walked(
     model: Backbone, work: Callable[[], object], *, height: int, spacing: int
-) -> dict[int, BucketShare]:
+) -> dict[int, ResolutionShare]:
     if not any(isinstance(module, nn.Conv2d | nn.Conv3d) for module in model.modules()):
         spacing = model.stride.space
     counter = FlopCounterMode(display=False)

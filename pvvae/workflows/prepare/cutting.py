@@ -26,8 +26,6 @@ from pvvae.workflows.prepare.duplicates import Thumbnails, look, window_step
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Source, iterate_source
 
-# --- Re-encoding shots at a chosen size with short groups of pictures, for fast seeking.
-
 
 class ShotFile:
     """An H.264 file in memory that grows frame by frame; equal frames make equal bytes."""
@@ -37,7 +35,7 @@ class ShotFile:
 
         Args:
             fps: frames a second.
-            group: frames from one key frame to the next.
+            group: frames from one key frame to the next; short groups make seeking fast.
             quality: x264's CRF; smaller is better and larger.
             fast_decode: whether to do without arithmetic coding and the deblocking filter.
         """
@@ -73,25 +71,25 @@ class ShotFile:
         self.frames += 1
 
     def close(self) -> bytes:
-        """End the file; all of it."""
+        """Finish the file and return its bytes."""
         self._container.mux(self._stream.encode(None))
         self._container.close()
         return self._file.getvalue()
 
 
-# --- Cutting one source into clips in a single pass, with its metadata.
+# --- Cutting a source
 
 
 def too_short(frames: int, needed: int) -> str:
-    """Why frames in a row give no clip: there are too few."""
+    """The message for a shot that has too few frames for a clip."""
     return f"has {frames} of the {needed} frames that a clip needs"
 
 
 class Cutting:
     """The clips of one source, found and made while it is decoded once, at constant memory.
 
-    Its facts are whole once :meth:`clips` or :meth:`shots` has ended. A source that is damaged
-    shows it by then, after clips that its caller has to forget.
+    Its attributes are complete once :meth:`clips` or :meth:`shots` has ended. A damaged source may
+    raise after it has yielded clips, which the caller must then discard.
     """
 
     def __init__(
@@ -196,7 +194,7 @@ class Cutting:
         return long[: self.settings.max_clips_per_video]
 
     def _believe(self, listing: Listing) -> None:
-        """Take the facts that decoding would find."""
+        """Take the size and length from the container, instead of decoding the video."""
         stop = listing.frames if self.source.stop is None else self.source.stop
         frames = min(stop, listing.frames) - self.source.start
         if frames > 0:
@@ -258,7 +256,7 @@ class Cutting:
                 self.reasons.append(too_short(frames, needed) + part)
 
 
-# --- Storage formats of packed clips: arrays, the original file, or re-encoded video.
+# --- Storage formats
 
 LONGEST = 300
 """Frames of a video that is encoded anew. Ours: all of it is read to take a clip from it, and at
@@ -281,7 +279,7 @@ def stored(cutting: Cutting, *, again: bool = False) -> Iterator[Stored]:
     """All samples of a source, in the order of its frames.
 
     Args:
-        cutting: of the source.
+        cutting: the source, with the settings that cut it into clips.
         again: whether its file was stored already, whole, for another part of it.
 
     Raises:

@@ -1,4 +1,14 @@
-"""Finding videos that are copies of one another, or that share a stretch of frames."""
+"""Finding videos that are copies of one another, or that share a stretch of frames.
+
+Shared stretches, mirrored or not, are found from windows of three thumbnails, a third of a second
+apart. Held-out videos have a window at every frame and at several speeds, so those of a training
+video meet them wherever an excerpt begins. Two windows match only if they change alike, which tells
+an excerpt from another take by a fixed camera.
+
+Copied, resized or re-encoded files are found by their looks. A frame's look is its difference hash
+(Krawetz, 2013): whether luminance rises from each of 9 x 8 fields to the next. The last of those 64
+bits is left out, so that a look can be stored as a signed integer in JSON.
+"""
 
 import base64
 from collections import Counter
@@ -12,11 +22,7 @@ from PIL import Image
 from pvvae.data.video.video import Frames
 from pvvae.workflows.prepare.records import Identity, SourceRecord
 
-# --- Videos that share a stretch of frames, also mirrored, found by how their thumbnails change.
-# A window is three thumbnails, a third of a second apart. Held-out videos have one at every frame
-# and at several speeds, so those of a training video meet them wherever an excerpt begins. Two
-# windows match only if they change alike, which tells an excerpt from another take by a fixed
-# camera.
+# --- Shared stretches of frames
 
 SIDE = 4
 """Rows and columns of a thumbnail."""
@@ -29,7 +35,7 @@ RESIDUAL = 0.5
 CLEAR, ENOUGH = 0.3, 3
 """Fewer than ``ENOUGH`` windows only prove a copy if one of them is within this smaller share."""
 SPEEDS = (1.0, 0.8, 1.2)
-"""At which excerpts are looked for; they cover playing 24, 25 and 30 frames a second as another."""
+"""Playback speeds at which excerpts are sought. They cover changes among 24, 25 and 30 fps."""
 MANY = 2000
 """Held-out videos beyond which only the first speed is tried. Ours: each costs as much again."""
 NOISE = 1.0
@@ -49,7 +55,7 @@ class Overlap(NamedTuple):
 
     held_out: Identity
     share: float
-    """Of the moving windows of the shorter of the two."""
+    """The share of the shorter video's moving windows that match."""
     is_clear: bool
     """Whether the match is too good to be chance."""
 
@@ -187,9 +193,7 @@ def _change(windows: Windows) -> NDArray[np.float32]:
     return change
 
 
-# --- Near-duplicates, found by perceptual hash: copied, resized or re-encoded files.
-# A frame's look is its difference hash (Krawetz, 2013): whether luminance rises from each of 9 x 8
-# fields to the next. Of those 64 bits the last is left out, so that a look is a number of any JSON.
+# --- Perceptual hashes
 
 FLAT = 8
 """Levels of luminance that a frame has to span to have a look. Ours: black frames are all alike."""
@@ -197,7 +201,7 @@ NEAR_BITS = 6
 """Bits that looks of one frame may differ in, on average. Ours: encoding three sample videos with
 120 rows at CRF 35 changes 2 of them, 6 at most; frames of different videos differ in 22 or more."""
 BANDS = 4
-"""Parts of a look that candidates are found by: alike are those with an equal one."""
+"""Number of parts of a look. Only looks that agree in a whole part are compared."""
 COMPARED = 16
 """Sources of one look whose motion is compared. Ours: a fixed camera may have thousands."""
 
@@ -230,7 +234,7 @@ def ends_and_middle(looks: Sequence[int]) -> Looks:
 
 
 class KnownLooks:
-    """Sources that are found by how they look; those of flat frames alone never are."""
+    """An index of sources by their looks. A source with only flat frames never matches."""
 
     def __init__(self) -> None:
         """None is known yet."""

@@ -1,4 +1,8 @@
-"""Matching what an earlier command packed into a folder with the sources as they are now."""
+"""Matching what an earlier command packed into a folder with the sources as they are now.
+
+The first release kept no ``sources.jsonl``, and listed, split and identified sources differently.
+Its rules are frozen here, so that the same command recognises its folder and keeps its split.
+"""
 
 import hashlib
 import json
@@ -25,9 +29,9 @@ from pvvae.workflows.prepare.records import SourceRecord, plain_key, read_units
 from pvvae.workflows.prepare.report import FolderReport
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Source
-from pvvae.workflows.prepare.splitting import Wish
+from pvvae.workflows.prepare.splitting import SplitRequest
 
-# --- What an earlier command packed into a folder, matched with the sources as they are now.
+# --- Sources that were added, changed or removed
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -139,9 +143,7 @@ def _divided(
     return ()
 
 
-# --- Repeating a pack command on a folder from the first release, which kept no ``sources.jsonl``.
-# That release listed, split and identified its sources differently. Its rules are frozen here, so
-# that the same command recognises its folder and no video changes sides.
+# --- Folders of the first release
 
 SURVEY = ".survey.jsonl"
 """Marks an interrupted pack. Its first line holds the settings."""
@@ -154,7 +156,7 @@ def original_sides(
     source: Path | str | Sequence[Source],
     out: Path,
     settings: PackSettings,
-    wish: Wish,
+    wish: SplitRequest,
     *,
     frame_folders: bool,
 ) -> dict[Path, list[Source]]:
@@ -242,7 +244,7 @@ def _listed(folder: Path, frame_folders: bool) -> list[Source]:
     ]
 
 
-def _held_out(names: Sequence[str], wish: Wish) -> set[str]:
+def _held_out(names: Sequence[str], wish: SplitRequest) -> set[str]:
     held = {name for name in names if any(name == p or fnmatch(name, p) for p in wish.names)}
     if wish.fraction:
         ranked = sorted(names, key=lambda name: hashlib.sha256(name.encode()).digest())

@@ -15,15 +15,13 @@ from pvvae.workflows.prepare.records import Identity, SourceRecord, read_units
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Source
 
-# --- Which sources a pack's limits on size and length cost, and which limits would take them.
-
 GROUP = 4
 """Frames that a latent stands for in time: clips that can be trained on have 1 + a multiple."""
 
 
 @dataclass(frozen=True)
-class Losses:
-    """What limits did to the sources of a folder."""
+class LimitEffects:
+    """The sources of a folder that were too small or too short, or were enlarged."""
 
     total: int
     small: tuple[int, ...]
@@ -34,7 +32,7 @@ class Losses:
     """Shorter side of each source that is smaller than its clips."""
 
     @classmethod
-    def of(cls, records: Iterable[SourceRecord], settings: PackSettings) -> "Losses":
+    def of(cls, records: Iterable[SourceRecord], settings: PackSettings) -> "LimitEffects":
         """Look through records once."""
         total, small, shots, enlarged = 0, [], [], []
         for record in records:
@@ -74,18 +72,16 @@ class Losses:
 
 
 def fewer_frames(shots: Sequence[tuple[int, float]], settings: PackSettings) -> str:
-    """The length of clips that shots would give which are too short now; empty if there is none.
+    """Advice on a smaller ``--frames`` that would accept these shots; empty if there is none.
 
     Args:
-        shots: frames, and frames a second, of each.
-        settings: those that they are too short for.
+        shots: the length and the frame rate of each shot.
+        settings: the settings for which they are too short.
     """
     kept = [math.ceil(n / (settings.stride * settings.thinning(fps))) for n, fps in shots]
     usable = [frames - (frames - 1) % GROUP for frames in kept if frames > GROUP]
     return f"--frames {min(usable)} takes {len(usable)} of them" if usable else ""
 
-
-# --- The printed summary of a packed folder: clips, rejects and their reasons.
 
 SHOWN = 20
 """Lines of a kind that are printed. Ours: a screen; all rejects are in the folder."""
@@ -108,7 +104,7 @@ class FolderReport:
     already_done: bool
     """Whether nothing was left to do."""
     advice: tuple[str, ...] = ()
-    """Limits that cost sources, and which would not have."""
+    """Lines on the limits that rejected sources, with values that would accept them."""
     enlarged: str = ""
     """How many sources were smaller than their clips, in words; empty for none."""
     num_classes: int = 0
@@ -238,7 +234,7 @@ def folder_report(
                         flaws.append((source.name, record.flaws))
                 yield record
 
-    losses = Losses.of(records(), settings)
+    losses = LimitEffects.of(records(), settings)
     return FolderReport(
         folder=folder,
         num_sources=sum(map(bool, clips)),

@@ -1,4 +1,8 @@
-"""The split into training and held-out videos, and the search for copies across it."""
+"""The split into training and held-out videos, and the search for copies across it.
+
+The split is by whole video. A copy (resized, re-encoded, mirrored or trimmed) is recognised only
+after decoding, when its clips are in the tars already, so the training index leaves them out.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
@@ -13,7 +17,7 @@ from pvvae.workflows.prepare.headers import Header, same_content
 from pvvae.workflows.prepare.records import Identity, SourceRecord
 from pvvae.workflows.prepare.sources import FoundSources, Source
 
-# --- The split into training and held-out data, by whole video.
+# --- Choosing the split
 
 USUAL = 0.1
 """Part that is held out if nothing else is said. Ours: enough of a small set to measure on."""
@@ -23,12 +27,12 @@ MOST_HELD_OUT = 1000
 ALONE = "one video alone: its end is held out, which is much like the rest"
 ONE_EPISODE = "there is only one episode, so none is held out"
 ONE_CLIP = "one clip alone: none is held out"
-"""What those are told who have a single video."""
+"""Notes for a data set that has a single video."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class Wish:
-    """What a user says of the two sides."""
+class SplitRequest:
+    """The user's choice of what is held out."""
 
     names: Sequence[str] = ()
     """Names, or patterns such as ``*_g0[1-5]_*``, of what is held out."""
@@ -39,7 +43,7 @@ class Wish:
 
 @dataclass(frozen=True, kw_only=True)
 class Sides:
-    """All sources on two sides."""
+    """The sources, split into training and held-out ones."""
 
     train: list[Source]
     held_out: list[Source]
@@ -51,7 +55,7 @@ class Sides:
 def choose_sides(
     found: FoundSources,
     headers: Mapping[str, Header],
-    wish: Wish,
+    wish: SplitRequest,
     *,
     min_side: int = 0,
     full_side: int = 0,
@@ -65,7 +69,7 @@ def choose_sides(
 
     Args:
         found: the sources.
-        headers: of each, by name.
+        headers: the header of each source, by name.
         wish: what is held out.
         min_side: smaller sources give no clips, and do not count for the fraction.
         full_side: if two videos are so large, one is held out; smaller ones do not fill a clip.
@@ -272,7 +276,7 @@ def _by_parts(
 
 
 def _labelled(train: list[Source], notes: list[str]) -> list[Source]:
-    """Sources that all have classes, or else none."""
+    """The sources unchanged if all have a class, and otherwise with all classes removed."""
     if all(source.label is None for source in train):
         return train
     bare = sum(source.label is None and source.path.exists() for source in train)
@@ -294,9 +298,7 @@ def _mixture(sources: Sequence[Source], headers: Mapping[str, Header]) -> str:
     )
 
 
-# --- Copies of held-out videos among those to train on: resized, encoded anew, mirrored or trimmed.
-# How a video looks is known once it was decoded. Its clips then lie in the tars of one side, so it
-# is the index of training that leaves them out.
+# --- Copies of held-out videos
 
 MOST_COPIES = 0.5
 """Part of the videos to train on that may be copies. Ours: where more of them look like held-out
@@ -347,8 +349,8 @@ def leave_out_copies(train: FolderPacker, held_out: FolderPacker, *, is_given: b
     that they hold; until then it stays as it is.
 
     Args:
-        train: read to its end.
-        held_out: read to its end.
+        train: the training folder, with all its sources read.
+        held_out: the held-out folder, likewise.
         is_given: whether the data set itself says what is trained on, which is not changed.
 
     Returns:

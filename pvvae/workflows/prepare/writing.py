@@ -1,4 +1,4 @@
-"""Units of packing: some sources read once, their clips written into tars of the unit's own."""
+"""Packing units: groups of sources that one process reads once and writes into their own tars."""
 
 import hashlib
 import json
@@ -26,14 +26,14 @@ from pvvae.workflows.prepare.records import ClipPlace, SourceRecord, Unit, read_
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Member, Source, reason_of
 
-# --- Writing tar shards sample by sample, with rollback of a source found to be damaged.
+# --- Writing tars
 
-AT_ONCE = 2**18
+BUFFER_BYTES = 2**18
 """Bytes that are read, hashed and written before the next. Ours: they stay in a core's cache, which
 makes half the work of a whole file in memory."""
 MODE, OWNER = 0o444, "bigdata"
 """What WebDataset's own writer gives members: equal clips make equal bytes."""
-LARGEST = 8**11
+MAX_MEMBER_BYTES = 8**11
 """Bytes of a member at which ustar's eleven octal digits end: 8 GiB."""
 
 
@@ -57,8 +57,7 @@ class Mark(NamedTuple):
 class ShardWriter:
     """The tars ``NAME-000.tar``, ``NAME-001.tar``, ... of one unit, each of ``most`` samples.
 
-    None has been promised to anyone before :meth:`close`; those of a process that was killed are
-    written over.
+    No tar is final before :meth:`close`, so those of a killed process are overwritten.
     """
 
     def __init__(self, folder: Path, name: str, *, most: int, hashed: bool = True) -> None:
@@ -69,7 +68,7 @@ class ShardWriter:
         self._shards: list[Shard] = []  # those that are full
         self._file: IO[bytes] | None = None
         self._digest = hashlib.sha256()
-        self._buffer = memoryview(bytearray(AT_ONCE))
+        self._buffer = memoryview(bytearray(BUFFER_BYTES))
 
     def add(self, key: str, members: Mapping[str, bytes | Path]) -> tuple[int, dict[str, Written]]:
         """Write one sample, of contents or of files to be copied.
@@ -88,7 +87,7 @@ class ShardWriter:
             content = members[extension]
             info = tarfile.TarInfo(f"{key}.{extension}")
             info.size, info.mode, info.uname, info.gname = _size(content), MODE, OWNER, OWNER
-            if info.size >= LARGEST:
+            if info.size >= MAX_MEMBER_BYTES:
                 raise ConfigError(f"{content!s}: 8 GiB or more, too large for a file in a tar")
             self._write(info.tobuf(tarfile.USTAR_FORMAT, "utf-8", "surrogateescape"))
             begin, digest = self._file.tell(), hashlib.sha256()
@@ -108,7 +107,7 @@ class ShardWriter:
         return Mark(self._tars, self._samples, offset, self._digest.copy())
 
     def back_to(self, mark: Mark) -> None:
-        """Forget all samples since ``mark``."""
+        """Discard all samples since ``mark``, as when their source turns out to be damaged."""
         if self._file is not None:
             self._file.close()
         for number in range(mark.tars, self._tars):
@@ -149,7 +148,7 @@ class ShardWriter:
         """Contents, a part at a time, each valid until the next."""
         if isinstance(content, bytes):
             whole = memoryview(content)
-            yield from (whole[at : at + AT_ONCE] for at in range(0, len(whole), AT_ONCE))
+            yield from (whole[at : at + BUFFER_BYTES] for at in range(0, len(whole), BUFFER_BYTES))
             return
         try:
             with content.open("rb", buffering=0) as file:
@@ -181,15 +180,15 @@ def _unreadable(path: Path, error: OSError) -> ConfigError:
     return ConfigError(f"{path}: cannot be read: {error.strerror or error}")
 
 
-# --- Units of packing: some sources read once, their clips written into tars of the unit's own.
+# --- Packing units
 
 AGAIN = "again-"
-"""How the files of a unit begin that replaces one whose tars were lost."""
+"""Prefix of the files of a unit that is written again because its tars were lost."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class UnitWork:
-    """What one process does at a time, and a kill costs."""
+    """One unit to pack: a worker's job, and the most that is lost if the worker is killed."""
 
     folder: Path
     """Where tars and records are kept until the whole pack is done."""
@@ -288,7 +287,7 @@ def do_all(
 
     Args:
         works: the units.
-        processes: beside this one; 0 does all here.
+        processes: number of worker processes; 0 writes all units in this process.
         total: sources of these units, and of those that are done.
         on_progress: called with the number of sources that were read, and of all.
 

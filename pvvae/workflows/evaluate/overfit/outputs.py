@@ -39,8 +39,6 @@ from pvvae.workflows.evaluate.overfit.verdict import (
 )
 from pvvae.workflows.prepare.easy_clips import PickedClips
 
-# --- Asks the VAE of an overfitting test for its memorised clips, given only their first frames.
-
 OBSERVED_GROUPS = 2
 """The first frame and one more group, which is the least that shows motion."""
 ROUNDING = 1
@@ -96,8 +94,6 @@ class PredictionTask:
         return to_uint8(self.vae(x, dropped, pad_noise=noise)[0])
 
 
-# --- Follows the memorised clips through a finished pipeline, from its shards to its export.
-
 Clips = list[tuple[str, Frames]]
 SAME_SAMPLES = 1.0
 """Mean difference in levels up to which two samples count as equal. Ours: rounding stays below."""
@@ -147,7 +143,7 @@ class Chain:
         return [stored, images, predictor, self._predictions(), vae, latents, *drawn, export]
 
     def controls(self) -> list[Output]:
-        """What has learned nothing, for comparison."""
+        """Untrained baselines: the mean frame, and the VAE and the denoiser at step 0."""
         means = self.picked.frames.mean(axis=1, keepdims=True).round().astype(np.uint8)
         frozen = self._named(np.broadcast_to(means, self.picked.frames.shape))
         return [

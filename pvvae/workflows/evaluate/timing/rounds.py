@@ -1,4 +1,8 @@
-"""Interleaved rounds of a measurement, their spread, and the machine's load during them."""
+"""Interleaved rounds of a measurement, their spread, and the machine's load during them.
+
+Interleaving lets the machine's noise affect every candidate alike. A speed means little without the
+spread and the load: the same network has run fifty times slower on a busy machine.
+"""
 
 import math
 import os
@@ -8,10 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
-# --- What the load of a machine makes of the times that were taken on it.
-
 TOLERANCE = 0.5
-"""Cores more than there are that may be wanted. Ours: system services take a tenth or two."""
+"""Cores by which demand may exceed the machine's. Ours: system services take a tenth or two."""
 
 
 def is_crowded(times: Mapping[str, Any]) -> bool:
@@ -29,15 +31,11 @@ def in_words(times: Mapping[str, Any]) -> str:
     return f"{busy}: too busy to compare" if is_crowded(times) else busy
 
 
-# --- The machine's load during a measurement, and the spread of its rounds.
-# A speed without these two is worth little: on a machine that is busy with other programs, the same
-# network has measured fifty times slower than on an idle one.
-
 STAT = Path("/proc/stat")
 IDLE = (3, 4)
 """Places of idle and iowait among the times of a processor (proc(5))."""
 GUEST = 8
-"""From this place on times are counted among the others already (proc(5))."""
+"""Index of the first guest time, which the earlier fields include already (proc(5))."""
 SPREAD = (5.0, 95.0)
 """Percentiles: nine rounds of ten lie between. Ours: one slow round is no spread."""
 
@@ -96,12 +94,12 @@ def busy_cores(began: Moment, ended: Moment) -> float:
 
 
 def spread(name: str, seconds: Sequence[float], *, each: float = 1.0) -> dict[str, float]:
-    """Between what nine rounds of ten lie, as ``name_low`` and ``name_high``.
+    """The 5th and 95th percentile of the rounds, as ``name_low`` and ``name_high``.
 
     Args:
-        name: of a time, or of a speed, which ends in ``speed``.
-        seconds: of every round.
-        each: how many of what is named are done in a round.
+        name: the name of a time, or of a speed if it ends in ``speed`` or ``speed_cached``.
+        seconds: the duration of each round.
+        each: number of items that one round processes.
     """
     import numpy as np  # the command line imports this module, and must start quickly
 
@@ -112,8 +110,6 @@ def spread(name: str, seconds: Sequence[float], *, each: float = 1.0) -> dict[st
         low, high = low / each, high / each
     return {f"{name}_low": low, f"{name}_high": high}
 
-
-# --- Interleaved benchmark rounds, so that the machine's noise affects every candidate alike.
 
 Sample = TypeVar("Sample")
 

@@ -1,4 +1,7 @@
-"""What the names of folders and files say: splits, common recordings, UCF101 and numbered frames."""
+"""Inferring splits, source videos and frame sequences from the names of folders and files.
+
+Knowing the video that clips were cut from keeps them all on one side of the split.
+"""
 
 import re
 from collections import defaultdict
@@ -16,17 +19,17 @@ from pvvae.errors import ConfigError
 from pvvae.run.progress import tracked
 from pvvae.workflows.prepare.sources import Fault, FoundSources, Source, walk
 
-# --- UCF101: class folders, clips cut from common recordings, and lists of three splits.
+# --- UCF101
 
-CLIP = re.compile(r"(v_\w+_g\d\d)_c\d\d")
+UCF101_CLIP = re.compile(r"(v_\w+_g\d\d)_c\d\d")
 """A clip's name: its class, its recording (a "group"), its number in there."""
-SPLIT = 1
+UCF101_SPLIT = 1
 """The split that is used unless another is asked for. Ours: most results are of the first."""
 
 
 def recording(path: Path) -> str | None:
     """The recording that a clip was cut from; None for files of other names."""
-    match = CLIP.fullmatch(path.stem)
+    match = UCF101_CLIP.fullmatch(path.stem)
     return match[1] if match else None
 
 
@@ -41,10 +44,10 @@ def split_list(folder: Path, *, split: int | None) -> Path | None:
     }
     if split is None and not lists:
         return None
-    path = lists.get(split or SPLIT)
+    path = lists.get(split or UCF101_SPLIT)
     if path is None:
         there = f"there are {sorted(lists)}" if lists else "there are none"
-        raise ConfigError(f"{folder}: no list of split {split or SPLIT} in it; {there}")
+        raise ConfigError(f"{folder}: no list of split {split or UCF101_SPLIT} in it; {there}")
     return path
 
 
@@ -58,7 +61,7 @@ def clips_in(path: Path, sources: Sequence[Source], *, folder: Path) -> frozense
     return found
 
 
-# --- Finding the video that a clip was cut from, so that its clips stay on one side of the split.
+# --- The video that a clip was cut from
 
 CLIP_NAMES = (
     re.compile(r"([\w-]{11})_\d{6}_\d{6}"),  # Kinetics: ID, start, end
@@ -113,11 +116,8 @@ def _from_name(source: Source) -> str | None:
     return recording(path) or next((match[1] for match in matches if match), None)
 
 
-# --- Folders named train and val (or test) as the data set's own split.
-
-
 def split_folder(names: Iterable[str]) -> PurePath | None:
-    """The folder in which folders of both sides lie; None if there is none.
+    """The folder that has both ``train`` and ``val`` (or ``test``) in it; None if there is none.
 
     A class called "train" beside one called "bus" is a class.
 
@@ -133,9 +133,9 @@ def split_folder(names: Iterable[str]) -> PurePath | None:
     return min(both, key=lambda folder: (len(folder.parts), folder), default=None)
 
 
-# --- Noticing folders of images that look like the frames of videos.
+# --- Numbered frames
 
-FEWEST = 5
+FEWEST_FRAMES = 5
 """Images in a sequence: the shortest clip that is not an image."""
 REGULAR = 0.8
 """Share of the steps from one number to the next that must be near the usual step. Ours: counters
@@ -162,7 +162,7 @@ def frame_folder_note(images: Iterable[str]) -> str:
 
 
 def _is_regular(numbers: Sequence[float]) -> bool:
-    if len(numbers) < FEWEST:
+    if len(numbers) < FEWEST_FRAMES:
         return False
     steps = [later - now for now, later in pairwise(sorted(numbers))]
     usual = median(steps)
