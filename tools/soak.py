@@ -2,13 +2,13 @@
 
     python -m tools.soak [FOLDER] [--kills 50] [--seed 0]
 
-A short run with GAN, averages, two micro-batches a process, mixed resolutions and a checkpoint every other
-step is trained once undisturbed, by two processes. Then the same command is killed with SIGKILL,
-all of its processes or one of the two that train, while it starts, trains or writes a checkpoint,
-and given again; when it has finished another begins, until there were enough kills. After every
-start the step it goes on from must be the newest complete checkpoint's; every finished run must
-equal the undisturbed one: weights, every process's part of the checkpoint, lines of metrics.jsonl
-without their times. May be stopped, and goes on by the same command; its notes are in
+A short run with GAN, averages, two micro-batches a process, mixed resolutions and a checkpoint
+every other step is trained once undisturbed, by two processes. Then the same command is killed with
+SIGKILL, all of its processes or one of the two that train, while it starts, trains or writes a
+checkpoint, and given again; when it has finished another begins, until there were enough kills.
+After every start the step it goes on from must be the newest complete checkpoint's; every finished
+run must equal the undisturbed one: weights, every process's part of the checkpoint, lines of
+metrics.jsonl without their times. May be stopped, and goes on by the same command; its notes are in
 FOLDER/kills.jsonl. Exits with status 1 at the first thing that is not as it must be.
 """
 
