@@ -20,10 +20,10 @@ if TYPE_CHECKING:
 
 
 def add_clips(parser: "Parser", *, out: str, num: int = 1000, shown: bool = True) -> None:
-    """Declare whose latents are looked at, on which clips, and where the answer goes.
+    """Declare the options that choose the VAEs, the clips and the output folder.
 
     Args:
-        parser: of the command.
+        parser: the command's parser.
         out: default folder.
         num: default number of clips.
         shown: whether there is a page of clips and their flow.
@@ -104,13 +104,13 @@ def add_clips(parser: "Parser", *, out: str, num: int = 1000, shown: bool = True
 
 
 def claim_pages(arguments: argparse.Namespace, what: str, names: Sequence[str]) -> None:
-    """Take the folder that the answer goes to.
+    """Claim the output folder for this command.
 
     Args:
         arguments: with ``out``, ``runs``, ``clips`` and ``overwrite``; gets ``named``, all runs
             as one would type them.
         what: the command, without ``pvvae``.
-        names: of what it writes.
+        names: the files and folders that the command writes.
 
     Raises:
         ConfigError: if something else is there.
@@ -124,10 +124,10 @@ def claim_pages(arguments: argparse.Namespace, what: str, names: Sequence[str]) 
 
 
 def clips_of(arguments: argparse.Namespace, *, part: "Split | None" = None) -> "AnalysedClips":
-    """The clips that are asked for.
+    """The clips that the command line selects.
 
     Args:
-        arguments: of the command.
+        arguments: the parsed command line.
         part: which of Sintel's scenes; None is all.
 
     Raises:
@@ -160,10 +160,10 @@ def clips_of(arguments: argparse.Namespace, *, part: "Split | None" = None) -> "
 
 
 def vaes_of(arguments: argparse.Namespace) -> dict[str, "str | PeerConfig"]:
-    """What :func:`sources_of` gives, once it is known that every VAE takes the clips.
+    """The result of :func:`sources_of`, after checking that each VAE accepts the clips' shape.
 
-    A run's config says so before clips are drawn and another VAE has worked for hours; a peer says
-    it when it is opened.
+    Runs are checked from their configs, before clips are drawn and another VAE has worked for
+    hours. A peer is checked when it is opened.
 
     Raises:
         ConfigError: naming the first that does not, or as :func:`sources_of`.
@@ -180,7 +180,7 @@ def vaes_of(arguments: argparse.Namespace) -> dict[str, "str | PeerConfig"]:
 
 
 def sources_of(runs: Sequence[Path]) -> dict[str, "str | PeerConfig"]:
-    """By the label that a page gives it, what each RUN is.
+    """The run folder or peer config of each RUN argument, by its label on the page.
 
     Raises:
         ConfigError: if one is named twice, or a YAML has no ``vae:``.
@@ -206,7 +206,7 @@ def sources_of(runs: Sequence[Path]) -> dict[str, "str | PeerConfig"]:
 
 
 def labels_of(runs: Sequence[Path]) -> list[str]:
-    """The last parts of each path, as few as tell them apart.
+    """Label each path with its shortest unique suffix.
 
     Raises:
         ConfigError: if one is named twice.

@@ -1,4 +1,4 @@
-"""Time and memory of FVD beyond I3D's forward passes."""
+"""The cost of metrics: FVD beyond I3D's forward passes, and the artefact measures."""
 
 import argparse
 import resource
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from pvvae.metrics.fvd import FVD
 
-# --- The time that the artefact measures add to an evaluation: ``pvvae bench metrics --artefacts``.
+# --- The time that artefact measures add to an evaluation
 
 ARMS = {"with": [], "without": ["artefact_clips=0"]}
 
@@ -81,7 +81,7 @@ def artefacts_table(result: Mapping[str, Any]) -> str:
     )
 
 
-# --- Time and memory of FVD beyond I3D's forward passes.
+# --- The command, and the cost of FVD
 
 HELP = "FVD beside bare passes through I3D, and its memory; the cost of artefact measures"
 EXAMPLE = """\
@@ -252,7 +252,7 @@ def _noise(shape: tuple[int, ...], *, seed: int) -> "Tensor":
 
 
 def _clip_bytes(videos: "FVD", clip: "Tensor") -> int:
-    """Most bytes of tensors alive while one clip passes."""
+    """The peak bytes of live tensors while one clip passes through I3D."""
     from pvvae.workflows.plan.storages import LiveStorages
 
     with LiveStorages([*videos.network.buffers(), clip]) as live:
@@ -261,7 +261,7 @@ def _clip_bytes(videos: "FVD", clip: "Tensor") -> int:
 
 
 def _statistics_bytes(num: int) -> int:
-    """Most bytes of tensors alive from the first of ``num`` clips of each kind to their distances.
+    """The peak bytes of live tensors in the FVD of ``num`` real and ``num`` generated clips.
 
     Features are noise, added one by one.
     """
@@ -281,5 +281,5 @@ def _statistics_bytes(num: int) -> int:
 
 
 def _resident() -> int:
-    """Most bytes that this process has had in memory; Linux counts in KiB."""
+    """This process's peak resident memory in bytes; Linux counts it in KiB."""
     return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024

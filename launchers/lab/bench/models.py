@@ -33,11 +33,11 @@ def declare_models(parser: argparse.ArgumentParser) -> None:
 
 
 def builder(name: str, shape: tuple[int, ...]) -> "Callable[[], Backbone]":
-    """Builds a model by name, ours from its config, others from the peers.
+    """A function that builds the named backbone with fresh weights.
 
     Args:
         name: a folder of configs with a backbone.yaml, one of our VAEs, or a peer.
-        shape: of the clips (B, 3, T, H, W) that it shall take.
+        shape: the shape (B, 3, T, H, W) of the clips that it must accept.
 
     Raises:
         ConfigError: listing the known names, or the sizes near ``shape`` that the model takes.
@@ -74,7 +74,7 @@ def _named(name: str) -> "Callable[[], Backbone]":
 
 
 def _peer(peer: "PeerConfig") -> "Callable[[], Backbone]":
-    """Builds a peer with fresh weights, as all are here; its mistakes are the user's."""
+    """A function that builds a peer with fresh weights, and blames errors on ``--models``."""
 
     def build() -> "Backbone":
         with said_of("--models"):

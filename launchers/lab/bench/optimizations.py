@@ -102,7 +102,7 @@ def table(result: Mapping[str, Any]) -> str:
 
 
 def levers(clip: tuple[int, int, int]) -> "dict[str, Callable[[], Lever]]":
-    """By name, each built when its turn comes; the clip is (T, H, W)."""
+    """A function that builds each lever, by name, for clips of shape (T, H, W)."""
     return {
         "folded/upsampled": lambda: _folded(clip),
         "2D/3D convolution of an image": lambda: _image(clip),
@@ -115,7 +115,7 @@ def levers(clip: tuple[int, int, int]) -> "dict[str, Callable[[], Lever]]":
 
 
 def _folded(clip: tuple[int, int, int]) -> Lever:
-    """Into full resolution, the widths of the paper's size."""
+    """The last upsampling convolution, at the channel widths of the paper's CNN."""
     import torch
     from torch.nn import functional as F
 

@@ -23,7 +23,7 @@ class Ratio:
 
     @classmethod
     def of(cls, first: Sequence[float], second: Sequence[float], *, block: int) -> "Ratio":
-        """Compare two columns of steps taken in turn.
+        """Compare two series of step times that were measured in alternation.
 
         Args:
             first, second: seconds of each step, equally many.
@@ -51,7 +51,7 @@ class Ratio:
 def in_turn(
     ways: Mapping[str, Callable[[], tuple[float, float]]], blocks: int
 ) -> dict[str, list[tuple[float, float]]]:
-    """Seconds by the clock and on cores of each way, in turn; the first of each is no sample."""
+    """Wall-clock and CPU seconds of each way, measured in alternation after a warm-up round."""
     return interleaved(ways, warmup=1, rounds=blocks)
 
 

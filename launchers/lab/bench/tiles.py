@@ -30,16 +30,16 @@ if TYPE_CHECKING:
     from pvvae.model import PredictiveVAE
 
 
-# --- The peak memory of ``pvvae reconstruct`` on full HD video, with a budget and without one.
+# --- Peak memory of ``pvvae reconstruct`` on full HD video
 
 GIB = 2**30
 HEIGHT, WIDTH = 1080, 1920
-LOOP = 25
+LOOPED_FRAMES = 25
 """Frames of the given video that are scaled and repeated."""
 
 
 def measure_memory(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Run the command in a process of its own for each length."""
+    """Run ``pvvae reconstruct`` for each length with a memory budget, and optionally without."""
     runs = {}
     with TemporaryDirectory() as folder:
         video, out = Path(folder, "in.mp4"), Path(folder, "out.mp4")
@@ -76,7 +76,7 @@ def _write_looped(source: Path, path: Path, frames: int) -> None:
 
     pictures = [
         av.VideoFrame.from_ndarray(frame, format="rgb24").reformat(WIDTH, HEIGHT, "yuv420p")
-        for frame in islice(iterate_video(source), LOOP)
+        for frame in islice(iterate_video(source), LOOPED_FRAMES)
     ]
     with av.open(str(path), "w") as container:
         stream = container.add_stream("libx264", rate=25, options={"preset": "ultrafast"})
@@ -109,9 +109,9 @@ def _measured(words: list[str]) -> dict[str, Any]:
     }
 
 
-# --- The PSNR of a VAE with its default tiles, beside other sizes and overlaps.
+# --- PSNR by tile size and overlap
 
-BATCH = 8
+TILE_BATCH = 8
 
 
 def measure_sizes(arguments: argparse.Namespace) -> dict[str, Any]:
@@ -137,7 +137,7 @@ def measure_sizes(arguments: argparse.Namespace) -> dict[str, Any]:
         for clip, chosen in zip(clips, defaults, strict=True):
             tiles = chosen if default else tiling
             network = network.to(distributed.device()).eval()
-            rebuilder = Rebuilder(network, frames=arguments.frames, tiling=tiles, batch=BATCH)
+            rebuilder = Rebuilder(network, frames=arguments.frames, tiling=tiles, batch=TILE_BATCH)
             found.append(statistics.mean(psnr for _, psnr in rebuilder.scored(clip)))
         return found
 
@@ -188,7 +188,7 @@ def sizes_table(result: Mapping[str, Any]) -> list[str]:
     return [*lines, f"the default is {result['default_below_best']:.2f} dB below the best"]
 
 
-# --- The speed of tiled decoding, beside the tiled decoding of a VAE of diffusers.
+# --- Speed of tiled decoding
 
 
 def measure_speed(arguments: argparse.Namespace) -> dict[str, Any]:
@@ -281,7 +281,7 @@ def _memory(model: "Backbone", decode: "Callable[[], Tensor]", z: "Tensor") -> d
     return {"weight_bytes": weights, "peak_bytes": weights + live.peak}
 
 
-# --- The cost of tiles: the options of all its measurements, and PSNR at the seams.
+# --- The command, and PSNR at the seams
 
 HELP = "what cutting pictures into tiles costs, in dB, memory and time"
 EXAMPLE = """\
@@ -314,7 +314,7 @@ TABLES = {
     "memory": memory_table,
     "speed": speed_table,
 }
-NEAR = 16
+SEAM_PIXELS = 16
 """Pixels to both sides of an edge. Ours: a latent cell, which is all of an overlap of 32."""
 
 
@@ -417,7 +417,7 @@ def _measure_seams(arguments: argparse.Namespace) -> dict[str, Any]:
         ``ratios``: ``overlap N/whole``, above 1 where tiles are faster; ``overlaps``: decibels.
 
     Raises:
-        ConfigError: for a video or a run that is none, or tiles that do not fit together.
+        ConfigError: for an invalid video or run, or tiles that do not fit together.
     """
     import numpy as np
 
@@ -489,14 +489,14 @@ def _seams(vae: "PredictiveVAE", clip: "Frames", tiling: tuple[int, int]) -> "Te
     stride = vae.backbone.stride.space
     height, width = (-(-size // stride) * stride for size in clip.shape[1:3])
     try:
-        near = Tiles(height, width, _tiling(tiling), stride=stride).near_edges(NEAR)
+        near = Tiles(height, width, _tiling(tiling), stride=stride).near_edges(SEAM_PIXELS)
     except ValueError as error:
         raise ConfigError(f"--tile, --overlaps: {error}") from None
     return near[: clip.shape[1], : clip.shape[2]]
 
 
 def _psnr(one: "Frames", two: "Frames", where: "Tensor") -> float:
-    """In dB over the pixels ``where`` of all frames; 100 at most, as everywhere."""
+    """PSNR in dB over the pixels ``where`` of all frames, capped at 100 as elsewhere."""
     import numpy as np
 
     chosen = where.numpy()

@@ -11,7 +11,7 @@ from launchers.lab.gpu_checks.process_group import join_group, told_by_group
 from launchers.lab.gpu_checks.results import Figure
 
 SIZES = {"cpu": (2**16, 2**20, 2**24), "cuda": (2**20, 2**25, 2**30)}
-"""Bytes. Ours: from what is all latency to more than a bucket of ZeRO's."""
+"""Message sizes in bytes. Ours: from latency-bound to larger than a ZeRO bucket."""
 ROUNDS = 5
 
 

@@ -1,4 +1,4 @@
-"""A bench of ``pvvae bench`` whose last line has its ratios: ``python -m ... NAME OPTION...``."""
+"""Runs ``pvvae bench NAME OPTION...``, and prints its ratios as the last line for the runner."""
 
 import json
 import sys
@@ -21,7 +21,7 @@ def main(words: Sequence[str]) -> int:
 
 
 def summary(ratios: Mapping[str, float]) -> str:
-    """All of them in one line."""
+    """All ratios in one line."""
     return "; ".join(f"{name}: {value:.3f}" for name, value in ratios.items())
 
 

@@ -2,7 +2,7 @@
 
 from launchers.lab.gpu_checks.results import GpuCheck, Words
 
-# --- Commands and bounds that several checks share.
+# --- Shared commands and bounds
 
 EQUAL = "every test passes"
 TESTED = "tolerances stand in the tests"
@@ -11,9 +11,9 @@ BENCHED = "it ends; its figures are to be read"
 
 
 def tests(*paths: str) -> Words:
-    """The project's own tests in these files, or ``file::test`` for one of them.
+    """The pytest command for files under ``tests/``, or for single tests as ``file::test``.
 
-    How long they may take is the doctor's to say: a busy machine is no failure.
+    pytest's timeout is off: the doctor sets the time limit, and a busy machine is not a failure.
     """
     named = (f"tests/{path}" for path in paths)
     return ("pytest", "-x", "--timeout", "0", "-m", "matrix or not matrix", *named)
@@ -39,7 +39,7 @@ TINY_SPEEDS: Words = (
 TINY_SPEEDS += ("--batch", "1", "--warmup", "0", "--rounds", "1", "--bf16", "--train")
 
 
-# --- Checks of a device's kernels, precision and speed.
+# --- Kernels, precision and speed
 
 COMPUTING: tuple[GpuCheck, ...] = (
     GpuCheck(
@@ -62,7 +62,8 @@ COMPUTING: tuple[GpuCheck, ...] = (
         name="channels_last",
         asks="the convolutional backbone with channels last in memory, and in plain order",
         bound="on a GPU, as fast at least; error at most 4 times as large",
-        source="ours: else arch/cnn.py should not ask for it; launchers/lab/gpu_checks/comparing.py",
+        source="ours: else arch/cnn.py should not ask for it; "
+        "launchers/lab/gpu_checks/comparing.py",
         on_gpu=(("measure", "channels_last", "kernels"),),
         on_cpu=(("measure", "channels_last", "kernels"),),
     ),
@@ -135,11 +136,10 @@ COMPUTING: tuple[GpuCheck, ...] = (
 )
 
 
-# --- Checks of training on a GPU.
+# --- Training
 
 ENGINE = "pvvae/engine/test_engine.py"
 AND = "with_accumulation_clipping_and_average"
-CHECKPOINTS = "pvvae/run/test_checkpoints.py"
 COMPILE = "pvvae/engine/test_segments.py::"
 COMPILE += "test_compiled_segments_train_as_plain_ones_under_the_same_names"
 TRAINING: tuple[GpuCheck, ...] = (
@@ -286,7 +286,7 @@ TRAINING: tuple[GpuCheck, ...] = (
 )
 
 
-# --- Checks of sampling, export, pipelines and metrics.
+# --- Sampling, export, pipelines and metrics
 
 GENERATE = "stages/test_generate.py"
 USING: tuple[GpuCheck, ...] = (

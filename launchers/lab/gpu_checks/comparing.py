@@ -16,25 +16,25 @@ from pvvae.workflows.evaluate.timing.rounds import interleaved, timed
 from pvvae.workflows.evaluate.timing.speed import now
 from pvvae.workflows.plan.trials.trial import TIMES
 
-# --- Whether two ways to compute the same differ by no more than rounding.
-# Both are held against double precision. The error of the usual way is the measure: it knows the
-# precision, the depth of the network and the device.
-
 DTYPES = {"cuda": torch.bfloat16, "cpu": torch.float32}
-"""What networks are trained in, by device."""
+"""The training precision on each type of device."""
 
 
 def within_rounding(
     name: str, found: Iterable[Tensor], *, usual: Iterable[Tensor], exact: Iterable[Tensor]
 ) -> Figure:
-    """The error of ``found``, with that of ``usual`` as its bound; all are the same tensors."""
+    """The error of ``found``, bounded by a multiple of the error of the ``usual`` computation.
+
+    Both are measured against ``exact``, in double precision. The usual error sets the bound because
+    it reflects the precision, the network's depth and the device.
+    """
     right = list(exact)
     most = TIMES * error(usual, right)
     return Figure(name=f"{name}, error:", value=error(found, right), most=most)
 
 
 def error(found: Iterable[Tensor], exact: Iterable[Tensor]) -> float:
-    """Root mean square of the difference over that of ``exact``, the worst of all tensors."""
+    """The largest relative root-mean-square error among the tensors."""
     errors = [
         (one.to(other) - other).norm() / other.norm()
         for one, other in zip(found, exact, strict=True)
@@ -42,19 +42,15 @@ def error(found: Iterable[Tensor], exact: Iterable[Tensor]) -> float:
     return float(torch.stack(errors).max())  # NaN if any is
 
 
-# --- Seconds of several pieces of work, done in turn, so that the machine's noise affects all.
-
 ROUNDS = 5
 
 
 def median_seconds(works: Mapping[str, Callable[[], object]]) -> dict[str, float]:
-    """The median time of each, after a round that is not counted."""
+    """The median time of each after a warm-up. They alternate, so machine noise affects all."""
     timers = {name: timed(work, clock=now) for name, work in works.items()}
     spent = interleaved(timers, warmup=1, rounds=ROUNDS)
     return {name: statistics.median(seconds) for name, seconds in spent.items()}
 
-
-# --- Networks of the shipped configs, with fresh weights of which none is silent.
 
 NOISE = 0.02
 """Standard deviation of what is added to weights: that of a fresh linear layer."""

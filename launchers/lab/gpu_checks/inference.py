@@ -38,7 +38,7 @@ from pvvae.pretrained.vae_folder import describe
 from pvvae.run.items import BackgroundWorker
 from pvvae.workflows.evaluate.timing.speed import now
 
-# --- How much of the time for decoding samples overlaps with denoising.
+# --- Decoding overlapped with denoising
 
 DECODING_SIZES = {"cuda": ("cnn", "latte", 16, 16, 100), "cpu": ("tiny/cnn", "tiny/latte", 2, 4, 2)}
 """Backbone, denoiser, samples at once, latent cells of an edge, steps: the paper's, or tiny."""
@@ -48,7 +48,7 @@ BLOCKS = 3
 
 
 def hidden_decoding() -> Iterator[Figure]:
-    """Denoising and decoding by themselves, then as the stage ``generate`` does both."""
+    """Time denoising and decoding separately, then overlapped as in the stage ``generate``."""
     generation, batch = _generation()
     blocks = [range(i * batch, (i + 1) * batch) for i in range(BLOCKS)]
     _write(generation.begin(blocks[0], done=_ignore))  # the first one loads libraries
@@ -72,7 +72,7 @@ def hidden_decoding() -> Iterator[Figure]:
 
 
 def hidden(denoising: float, decoding: float, both: float) -> float:
-    """Share of decoding that took no time of its own; the last block's has nothing to hide behind.
+    """The share of decoding time that overlaps with denoising; the last block's never does.
 
     Below 0 where each slows the other down, as on a CPU that one of them fills.
     """
@@ -102,7 +102,7 @@ def _generation() -> tuple[Generation, int]:
 
 
 def _write(decode: Callable[[], Tensor]) -> None:
-    """To the bytes that are written."""
+    """Decode samples to uint8, as is done before they are saved."""
     with torch.inference_mode():
         to_uint8(decode())
 
@@ -111,10 +111,10 @@ def _ignore(share: float) -> None:
     """Take no note of the progress."""
 
 
-# --- A denoiser's passes as one CUDA graph, against the same network as it is.
+# --- A denoiser as one CUDA graph
 
 BATCHES = (1, 16)
-"""Ours: where starting kernels is most of the time, and where it is none."""
+"""Ours: a batch size at which kernel launches dominate, and one at which they are negligible."""
 LATENTS = (5, 16, 16)
 """Groups, rows and columns of 17 x 256 x 256 pixels."""
 ROUNDS = 10
@@ -155,20 +155,20 @@ def _pass(network: Denoiser, batch: int, channels: int) -> tuple[torch.Tensor, f
     return velocity, min(spent)
 
 
-# --- Long and large clips through the paper's VAE: in chunks, in tiles, and exported.
+# --- Large clips: in chunks, in tiles, and exported
 
 LARGE_CLIP_SIZES = {"cuda": ("cnn", 33, 17, 512, 256, 64), "cpu": ("tiny/cnn", 9, 5, 64, 32, 16)}
 """Backbone, frames in all and of a chunk, edge of the picture and of a tile, overlap."""
-LEVEL = 1.0
+MOST_STREAM_ERROR = 1.0
 """Levels, of 255: another order of sums may round a value to its neighbour."""
-PROGRAM = 1e-5
+MOST_EXPORT_ERROR = 1e-5
 """Relative error of an exported program in fp32. Ours: the same kernels, in another order."""
 
 
 def large_clips() -> Iterator[Figure]:
-    """A stream gives what the whole clip gives, and a program what the network does.
+    """Check streaming against whole clips, and an exported program against its network.
 
-    What tiles cost in seams wants trained weights: `pvvae bench tiles`.
+    Tiles are only timed. Judging their seams needs trained weights: see ``pvvae bench tiles``.
     """
     device = distributed.device()
     name, frames, chunk, edge, tile, overlap = LARGE_CLIP_SIZES[device.type]
@@ -179,18 +179,22 @@ def large_clips() -> Iterator[Figure]:
     whole, alone = rebuilt(frames, None)
     streamed, _ = rebuilt(chunk, None)
     yield Figure(
-        name=f"{chunk} of {frames} frames at a time:", value=_away(streamed, whole), most=LEVEL
+        name=f"{chunk} of {frames} frames at a time:",
+        value=_away(streamed, whole),
+        most=MOST_STREAM_ERROR,
     )
     _, cut = rebuilt(frames, Tiling(size=tile, overlap=overlap))
     yield Figure(name="whole pictures:", value=alone, unit="s")
     yield Figure(name=f"tiles of {tile}:", value=cut, unit="s")
-    yield Figure(name="exported decoder:", value=_exported(vae, chunk, tile), most=PROGRAM)
+    yield Figure(
+        name="exported decoder:", value=_exported(vae, chunk, tile), most=MOST_EXPORT_ERROR
+    )
 
 
 def _rebuilt(
     vae: PredictiveVAE, clip: Frames, frames: int, tiling: Tiling | None
 ) -> tuple[NDArray[np.int64], float]:
-    """What becomes of a clip, ``frames`` at a time, and the seconds."""
+    """The clip reconstructed ``frames`` at a time, and the seconds that this took."""
     began = now()
     chunks = [found for _, found in Rebuilder(vae, frames=frames, tiling=tiling).rebuild(clip)]
     return np.concatenate(chunks).astype(np.int64), now() - began
@@ -213,10 +217,10 @@ def _exported(vae: PredictiveVAE, frames: int, edge: int) -> float:
     return float((program(z) - right).abs().max() / right.abs().max())
 
 
-# --- Encoders and decoders as ONNX files, run by onnxruntime on this machine's device.
+# --- Encoders and decoders in onnxruntime
 
 PAPER, SMALL = Size(frames=17, height=256, width=256), Size(frames=9, height=16, width=32)
-CASES: dict[str, tuple[tuple[str, Size, int | None], ...]] = {
+ONNX_CASES: dict[str, tuple[tuple[str, Size, int | None], ...]] = {
     "cuda": (("vit", PAPER, None), ("cnn", PAPER, 16)),
     "cpu": (("tiny/vit", SMALL, None),),
 }
@@ -236,7 +240,7 @@ MOST_ONNX_ERROR = 1e-4
 def onnx() -> Iterator[Figure]:
     """Each graph's results beside torch's, on the same device."""
     provider = _provider()
-    for name, size, later in CASES[distributed.device().type]:
+    for name, size, later in ONNX_CASES[distributed.device().type]:
         config = shipped_backbone(name)
         backbone = fresh(config).eval().to("cpu")  # where it is exported
         if later is None:
@@ -252,7 +256,7 @@ def onnx() -> Iterator[Figure]:
 
 
 def _provider() -> Any:
-    """What onnxruntime shall compute with.
+    """The execution provider of onnxruntime for this device.
 
     Raises:
         NotPossibleError: without a package, or with an onnxruntime that cannot use the GPU.
@@ -271,7 +275,7 @@ def _provider() -> Any:
 
 
 def _results(graphs: Sequence[Graph], run: RunGraph) -> dict[str, list[Tensor]]:
-    """What each graph makes of noise and of what the one before it remembers."""
+    """Each graph's outputs, given noise and the streaming state of the graph before it."""
     results, kept = {}, list[Tensor]()
     for graph in graphs:
         first, *past = graph.inputs.values()
@@ -300,18 +304,18 @@ def _by_onnx(provider: Any, graph: Graph, inputs: Sequence[Tensor]) -> list[Tens
     return [torch.from_numpy(x) for x in session.run(None, given)]
 
 
-# --- ``WanPipeline`` of diffusers with our VAE inside, against a decoder called by hand on the CPU.
+# --- Our VAE in diffusers' ``WanPipeline``
 
 BACKBONES = ("tiny/cnn", "tiny/vit")
 MEAN, STD = 0.25, 2.0
 """Statistics of the latents: other than 0 and 1, so that it shows if they are left out."""
-TEXT = 16
+PROMPT_WIDTH = 16
 """Width of the prompt's embedding."""
 
 
 @torch.no_grad()
 def wan_pipeline() -> Iterator[Figure]:
-    """Frames in bf16 on this machine's device, and with weights that wait on the CPU.
+    """The error of the pipeline's frames in bf16 on this device, and with CPU offloading.
 
     The usual error is that of a decoder called by hand in bf16 on the CPU.
     """
@@ -331,7 +335,7 @@ def wan_pipeline() -> Iterator[Figure]:
 
 
 def _pipeline(name: str) -> Any:
-    """On the CPU, with a small random Transformer and without an encoder of text.
+    """A ``WanPipeline`` on the CPU, with a small random Transformer and no text encoder.
 
     Raises:
         NotPossibleError: without diffusers.
@@ -352,7 +356,7 @@ def _pipeline(name: str) -> Any:
         attention_head_dim=12,
         in_channels=channels,
         out_channels=channels,
-        text_dim=TEXT,
+        text_dim=PROMPT_WIDTH,
         freq_dim=16,
         ffn_dim=32,
         num_layers=1,
@@ -371,7 +375,7 @@ def _pipeline(name: str) -> Any:
 
 def _run(pipeline: Any, *, output_type: str) -> Tensor:
     """Frames (1, T, 3, H, W) in [0, 1] for "pt", latents (1, c, t, h, w) for "latent"."""
-    prompt = torch.ones(1, 4, TEXT, device=pipeline._execution_device)
+    prompt = torch.ones(1, 4, PROMPT_WIDTH, device=pipeline._execution_device)
     made: Tensor = pipeline(
         prompt_embeds=prompt,
         negative_prompt_embeds=-prompt,

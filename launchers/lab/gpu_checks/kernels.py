@@ -36,7 +36,7 @@ from pvvae.vae.losses import kl_divergence, squared_error, temporal_difference
 from pvvae.workflows.evaluate.timing.speed import kernel_rates
 from pvvae.workflows.plan.counting import cast_parameters
 
-# --- Correctness and speed of attention kernels at the networks' head sizes and masks.
+# --- Attention kernels
 
 GROUP = TOKENS // 3
 """Tokens of one of a clip's three groups."""
@@ -48,12 +48,12 @@ ROUNDS = 5
 LOW_KEYS, LOW_LOGIT = 576, -100.0
 """A frame of 384 x 384 pixels, with logits at which cuDNN's gradients have been NaN."""
 CHUNK = "chunk of a stream"
-"""The mask of which queries are fewer than keys."""
+"""The name of the mask that has fewer queries than keys."""
 
 
 def kernels() -> Iterator[Figure]:
-    """Each kernel that can take a call, for every head and mask, values and gradients."""
-    device, dtype = _here()
+    """Check each usable kernel's values and gradients, for every head size and mask."""
+    device, dtype = _device_and_dtype()
     for name, kernel in usable_kernels(device):
         for width in HEADS:
             inputs = _inputs(2, 2, TOKENS, width, device=device, dtype=dtype)
@@ -83,7 +83,7 @@ def _low_logits(width: int, device: str, dtype: torch.dtype) -> tuple[Tensor, Te
 
 def many_sequences() -> Iterator[Figure]:
     """Latte's attention in time: a sequence for each place, a token for each group."""
-    device, dtype = _here()
+    device, dtype = _device_and_dtype()
     inputs = _inputs(MANY, 1, 5, 8 if device == "cpu" else 72, device=device, dtype=dtype)
     ways: dict[str, Attend] = {"plain products": lambda q, k, v, _: short_attention(q, k, v)}
     for backend, kernel in usable_kernels(device):
@@ -97,7 +97,7 @@ def many_sequences() -> Iterator[Figure]:
 
 def block_causal() -> Iterator[Figure]:
     """Milliseconds of a forward pass, by kernel and number of groups; tiny without a GPU."""
-    device, dtype = _here()
+    device, dtype = _device_and_dtype()
     size = 16 if device == "cpu" else 256
     for groups in GROUPS:
         causal = IntervalMask.block_causal(groups, size=size, window=None)
@@ -117,12 +117,12 @@ def usable_kernels(device: str) -> Iterator[tuple[Backend, Kernel]]:
             yield name, kernel
 
 
-def _here() -> tuple[str, torch.dtype]:
-    return ("cuda", torch.bfloat16) if torch.cuda.is_available() else ("cpu", torch.float32)
+def _device_and_dtype() -> tuple[str, torch.dtype]:
+    return _device(), DTYPES[_device()]
 
 
 def masks(device: str) -> dict[str, Mask]:
-    """What queries may see, in the ways that networks ask for, for 2 clips of ``TOKENS`` tokens."""
+    """Every kind of attention mask that the networks use, for 2 clips of ``TOKENS`` tokens."""
     short, long = 5 * TOKENS // 12, 7 * TOKENS // 12
     clips = [
         IntervalMask((Interval(short, 0, short),), short),
@@ -170,9 +170,7 @@ def _milliseconds(kernel: Attend, inputs: tuple[Tensor, Tensor, Tensor], mask: M
     return 1000.0 * min(spent[1:])
 
 
-# --- Compiled networks with each attention kernel: one graph each, and the same numbers.
-# A kernel that is no operator of torch cuts a graph in two. What most often does so too is state,
-# hence the chunk of a stream.
+# --- Compiled networks
 
 COMPILERS = {"cuda": "inductor", "cpu": "eager"}
 """On a CPU inductor compiles C++ for minutes; where a graph breaks is found without it."""
@@ -183,8 +181,12 @@ Case = tuple[ViTConfig | LatteConfig, Callable[[Any, torch.dtype], Pass]]
 
 
 def compiled_kernels() -> Iterator[Figure]:
-    """Each network with each kernel that can take it, forward and backward."""
-    from torch._dynamo.utils import counters  # seconds, which every measurement would take
+    """Check that each network compiles to one graph with each kernel, and keeps its numbers.
+
+    A kernel that is not a torch operator breaks the graph. State is the other common cause, so one
+    case is a chunk of a stream.
+    """
+    from torch._dynamo.utils import counters  # takes seconds, so it is not at the top
 
     device = distributed.device()
     dtype, compiler = DTYPES[device.type], COMPILERS[device.type]
@@ -221,7 +223,7 @@ def _encoder(network: ViT, dtype: torch.dtype) -> Pass:
 
 
 def _chunk(network: ViT, dtype: torch.dtype) -> Pass:
-    """The second of a stream; streams are of networks that have learned."""
+    """The second chunk of a stream, without gradients, since only inference streams."""
     clip = _noise(1, 3, 9, 128, 128).to(dtype)
     network.requires_grad_(False)
     _, past = network.encoder.stream(clip[:, :, :5])
@@ -240,7 +242,7 @@ def _noise(*shape: int) -> Tensor:
 
 
 def _values(run: Callable[..., Any], inputs: tuple[Any, ...]) -> list[Tensor]:
-    """All results; and, if it learns, the gradients of all weights as one tensor."""
+    """All outputs and, if they require gradients, those of all weights as one tensor."""
     results = [leaf for leaf in tree_leaves(run(*inputs)) if isinstance(leaf, Tensor)]
     if not results[0].requires_grad:
         return results
@@ -250,22 +252,22 @@ def _values(run: Callable[..., Any], inputs: tuple[Any, ...]) -> list[Tensor]:
     return [*(r.detach() for r in results), torch.cat([g.flatten() for g in gradients])]
 
 
-# --- Clips of several lengths and resolutions in one row of tokens, with each attention kernel.
+# --- Clips packed into one sequence
 
-SIZES = {
+PACKED_SIZES = {
     "cuda": ("vit", ((17, 256, 256), (17, 384, 384), (1, 512, 512))),
     "cpu": ("tiny/vit", ((9, 64, 64), (9, 96, 96), (1, 128, 128))),
 }
 """Backbone, and frames, height and width of each clip."""
 MOST_PACKED_TIME = 1.0
-"""Times the seconds of the other way. Ours: packing is there to be faster."""
+"""The largest allowed ratio of packed to unpacked time. Ours: packing exists to be faster."""
 
 
 @torch.inference_mode()
 def packed() -> Iterator[Figure]:
-    """Latents as of each clip by itself, and the time beside that and beside padding."""
+    """Check that packed clips keep their latents, and time them beside single and padded clips."""
     device = distributed.device()
-    name, sizes = SIZES[device.type]
+    name, sizes = PACKED_SIZES[device.type]
     config, dtype = shipped_backbone(name), DTYPES[device.type]
     assert isinstance(config, ViTConfig)
     config = replace(config, decoder_blocks=1)  # the encoder is what is asked about
@@ -314,11 +316,11 @@ def _packed(network: ViT, clips: Sequence[Tensor]) -> list[Tensor]:
     return [posterior.mean for posterior in network.encode_packed(clips)]
 
 
-# --- Precision of networks against float64, and the peak speed of products and convolutions.
+# --- Precision and peak speed
 
-LOGITS = 1e-4
-"""Share of the largest logit. Ours: FVD is given to a thousandth."""
-LOSSES = {torch.float32: 1e-4, torch.bfloat16: 3e-2}
+MOST_LOGIT_ERROR = 1e-4
+"""The allowed error, relative to the largest logit. Ours: FVD is given to a thousandth."""
+MOST_LOSS_ERROR = {torch.float32: 1e-4, torch.bfloat16: 3e-2}
 """Relative error of a loss. Ours: 2**-24 and 2**-9 times the depth of the tiny networks."""
 BACKBONES = ("tiny/cnn", "tiny/vit", "tiny/lapped_cnn", "tiny/lapped_vit")
 
@@ -331,7 +333,7 @@ def i3d() -> Iterator[Figure]:
     with torch.no_grad():
         exact = copy.deepcopy(network).double().logits(clip.double())
         found = network.to(_device()).logits(clip.to(_device()))
-    yield Figure(name="I3D's logits:", value=_distance(found, exact), most=LOGITS)
+    yield Figure(name="I3D's logits:", value=_distance(found, exact), most=MOST_LOGIT_ERROR)
 
 
 def precision() -> Iterator[Figure]:
@@ -342,7 +344,7 @@ def precision() -> Iterator[Figure]:
         clip = torch.rand(2, 3, 9, 32, 32, generator=torch.Generator().manual_seed(0)) * 2.0 - 1.0
         with torch.no_grad():
             exact = _losses(copy.deepcopy(vae).double(), clip.double())
-            for dtype, most in LOSSES.items():
+            for dtype, most in MOST_LOSS_ERROR.items():
                 network = cast_parameters(copy.deepcopy(vae).to(_device()), dtype)
                 what = str(dtype).removeprefix("torch.")
                 for loss, found in _losses(network, clip.to(_device(), dtype)).items():
@@ -352,8 +354,7 @@ def precision() -> Iterator[Figure]:
 
 def matrix_product() -> Iterator[Figure]:
     """The speed of large products and convolutions in the precision of training."""
-    device = _device()
-    dtype = torch.bfloat16 if device == "cuda" else torch.float32
+    device, dtype = _device_and_dtype()
     for name, rate in kernel_rates(torch.device(device), dtype).items():
         yield Figure(name=f"{name}:", value=rate / 1e12, unit="TFLOP/s")
 
@@ -377,10 +378,7 @@ def _device() -> str:
     return "cuda" if torch.cuda.is_available() else "cpu"
 
 
-# --- The convolutional backbone with channels last in memory, and in plain order.
-# ``arch/cnn.py`` asks for ``channels_last_3d``, and its norms, which are over channels, give it
-# too. For plain order each convolution's input is copied where it is not so already. These copies
-# are in the time: a network of such norms that kept plain order would make them as well.
+# --- Memory formats
 
 TINY = ("tiny/cnn", (1, 3, 5, 32, 32))
 """Backbone and clip whose numbers are compared."""
@@ -392,7 +390,12 @@ CPU's convolutions give plain order whatever they get (torch 2.13), and are as f
 
 
 def channels_last() -> Iterator[Figure]:
-    """Forward and backward pass of encoder and decoder: the same numbers, and which is faster."""
+    """Compare the CNN's numbers and speed with channels last and with channels first.
+
+    ``arch/cnn.py`` asks for ``channels_last_3d``, and its norms over channels produce it too. For
+    channels first ("plain order"), each convolution's input is copied where necessary. The copies
+    are timed, since any channels-first network with such norms would make them.
+    """
     kind = distributed.device().type
     network, clip = _made(*TINY)
     exact = _learn(copy.deepcopy(network).double(), clip.double())

@@ -16,7 +16,7 @@ MODULES = {
 }
 """Where each measurement is. Only its module is imported: some take seconds."""
 FEW = 9
-"""Figures that stand in one line. Ours: what a reader takes in."""
+"""The most figures that a summary lists. Ours: as many as one can read in a line."""
 
 
 def measurement_named(name: str) -> Callable[[], Iterator[Figure]]:
@@ -27,7 +27,7 @@ def measurement_named(name: str) -> Callable[[], Iterator[Figure]]:
 
 
 def main(name: str) -> int:
-    """Print each figure, then what there is to say of all; 0 if all are right, else 1.
+    """Print each figure and a summary; return 0 if all are within their bounds, else 1.
 
     Where this machine lacks something, say what, and return ``NOT_POSSIBLE``.
     """
@@ -44,7 +44,7 @@ def main(name: str) -> int:
 
 
 def summary(figures: Sequence[Figure]) -> str:
-    """What is wrong; if nothing is, all figures or the one that is nearest to its bound."""
+    """The figures beyond their bounds; if none is, all figures or the one nearest to its bound."""
     wrong = [figure for figure in figures if not figure.right]
     if wrong or len(figures) <= FEW:
         return "; ".join(figure.line for figure in (wrong or figures)[:FEW])

@@ -12,14 +12,14 @@ from pvvae.errors import ConfigError
 from pvvae.run.processes import follow_lifeline
 
 PATIENCE = 120.0
-"""Seconds. Ours: a cold start of torch, and as much again."""
+"""The timeout in seconds. Ours: twice a cold start of torch."""
 
 
 def told_by_group(module: str) -> list[str]:
     """The lines that rank 0 of a group prints, each process of which is ``python -m MODULE``.
 
     Raises:
-        ConfigError: if the processes do not come to their end.
+        ConfigError: if the processes fail or time out.
     """
     processes = max(2, torch.cuda.device_count())
     with socket.socket() as probe:
@@ -48,7 +48,7 @@ def told_by_group(module: str) -> list[str]:
 
 
 def join_group(backend: str) -> torch.device:
-    """Join as one of these processes; the device that is this one's."""
+    """Join the process group, and return this process's device."""
     follow_lifeline()
     torch.set_num_threads(1)
     device = torch.device("cpu")

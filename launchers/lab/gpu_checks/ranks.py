@@ -12,7 +12,7 @@ from launchers.lab.gpu_checks.process_group import join_group, told_by_group
 from launchers.lab.gpu_checks.results import Figure
 
 MOST = 2.0
-"""Times the median. Ours: clocks and neighbours make tens of percent, a fault makes multiples."""
+"""The allowed multiple of the median time. Ours: noise adds tens of percent, a fault far more."""
 ROUNDS = 3
 SIDE = 512
 """Rows of the matrices that are multiplied. Ours: some hundredths of a second of a core."""
@@ -25,7 +25,7 @@ def ranks() -> Iterator[Figure]:
 
 
 def judge(seconds: Sequence[float]) -> Iterator[Figure]:
-    """A figure for each rank: how often the median its time is."""
+    """Each rank's time as a multiple of the median."""
     usual = median(sorted(seconds)[: len(seconds) - 1])  # the slowest says nothing of what is usual
     for rank, spent in enumerate(seconds):
         yield Figure(name=f"rank {rank}: times the others' median", value=spent / usual, most=MOST)
@@ -44,7 +44,7 @@ def timed_together(work: Callable[[], object]) -> list[float]:
 
 
 def product(device: torch.device) -> None:
-    """One matrix product, to its end."""
+    """Compute one matrix product, and wait for the device."""
     a = torch.ones(SIDE, SIDE, device=device)
     (a @ a).sum().item()
 

@@ -1,4 +1,7 @@
-"""The declaration of a check, its measured figures, and the files and pages that keep them."""
+"""The declaration of a check, its measured figures, and the files and pages that keep them.
+
+Results are stored by kind of machine after each check, so that the command can be resumed.
+"""
 
 import dataclasses
 import platform
@@ -12,8 +15,6 @@ from pvvae.config.reading import read_json
 from pvvae.errors import ConfigError
 from pvvae.files import write_json
 
-# --- A measured number and the bound that it must keep; or why there can be none.
-
 NOT_POSSIBLE = 4
 """Exit status of a measurement that this machine cannot make."""
 
@@ -24,7 +25,7 @@ class NotPossibleError(Exception):
 
 @dataclass(frozen=True, kw_only=True)
 class Figure:
-    """A value of a check."""
+    """A measured number, and the bound that it must keep."""
 
     name: str
     value: float
@@ -34,7 +35,7 @@ class Figure:
 
     @property
     def right(self) -> bool:
-        """Whether the bound is kept; NaN keeps none."""
+        """Whether the value is within its bound; NaN is within none."""
         return self.most is None or self.value <= self.most
 
     @property
@@ -45,8 +46,6 @@ class Figure:
             bound = f" ({'within' if self.right else 'beyond'} {self.most:.4g})"
         return f"{self.name} {self.value:.4g}{self.unit and ' ' + self.unit}{bound}"
 
-
-# --- The declaration of one check of docs/gpus.md, and its result.
 
 Words = tuple[str, ...]
 """A program and its words: ``bench ...``, ``pytest ...`` or ``measure FUNCTION MODULE``."""
@@ -64,11 +63,11 @@ class GpuCheck:
     source: str
     """Where the bound is from."""
     on_gpu: tuple[Words, ...] = ()
-    """Programs on a GPU; none where ``wants`` says what a GPU alone is not enough for."""
+    """The programs to run on a GPU; empty if the check needs more, which ``wants`` then names."""
     on_cpu: tuple[Words, ...] = ()
     """The programs at tiny sizes, without a GPU; none where that would say nothing."""
     gpus: int = 1
-    """GPUs that ``on_gpu`` wants."""
+    """The number of GPUs that ``on_gpu`` needs."""
     wants: str = "a GPU"
     """What is missing where there is no program."""
 
@@ -85,10 +84,8 @@ class CheckResult:
     seconds: float
     machine: str
     cpu_seconds: float = 0.0
-    """Time of all cores: the cost where others use the machine too. 0 in results of before."""
+    """CPU time, which is comparable on a shared machine. It is 0 in older results."""
 
-
-# --- Results of checks by kind of machine, saved after each so that the command can be resumed.
 
 CPUS = Path("/proc/cpuinfo")
 
@@ -110,10 +107,10 @@ def _processor() -> str:
 
 
 def read_results(path: Path) -> dict[str, dict[str, CheckResult]]:
-    """What has been found, by machine and check; nothing if there is no file.
+    """The stored results by machine and check; empty if there is no file.
 
     Raises:
-        ConfigError: for a file that is none of these.
+        ConfigError: if the file holds something else.
     """
     if not path.is_file():
         return {}
@@ -130,7 +127,7 @@ def read_results(path: Path) -> dict[str, dict[str, CheckResult]]:
 
 
 def keep_result(path: Path, kind: str, name: str, result: CheckResult) -> None:
-    """Add one result to the file, which is whole at any moment."""
+    """Add one result to the file, atomically."""
     found = read_results(path)
     found.setdefault(kind, {})[name] = result
     _write(path, found)
@@ -151,14 +148,12 @@ def _write(path: Path, found: Mapping[str, Mapping[str, CheckResult]]) -> None:
     write_json(path, plain)
 
 
-# --- Pages of results: one for each kind of machine, with the checks that never ran there.
-
-HEAD = """\
+PAGE_HEAD = """\
 # Checks on {kind}
 
 Made by `pvvae doctor --accelerator --pages FOLDER`. {ran} of {all} checks have run here.
 """
-TINY = """\
+CPU_CAVEAT = """\
 Networks are tiny on a CPU: a pass says that the program works, and nothing of a GPU.
 """
 
@@ -177,13 +172,13 @@ def _page(checks: Sequence[GpuCheck], kind: str, found: Mapping[str, CheckResult
     ran = sum(
         check.name in found and found[check.name].state in ("pass", "fail") for check in checks
     )
-    head = HEAD.format(kind=kind, ran=ran, all=len(checks))
+    head = PAGE_HEAD.format(kind=kind, ran=ran, all=len(checks))
     rows = [
         "| check | came out | figure | must hold | bound from | s | s of cores |",
         "|---|---|---|---|---|--:|--:|",
         *(_row(check, found.get(check.name)) for check in checks),
     ]
-    return head + (TINY if kind.startswith("CPU") else "") + "\n" + "\n".join(rows) + "\n"
+    return head + (CPU_CAVEAT if kind.startswith("CPU") else "") + "\n" + "\n".join(rows) + "\n"
 
 
 def _row(check: GpuCheck, found: CheckResult | None) -> str:

@@ -35,17 +35,17 @@ LEAST = 5.0
 LONGEST = 600
 """Characters of a figure that are kept. Ours: nine measurements."""
 SKIPPED = re.compile(r"^(?!.*\bpassed\b).*\b\d+ skipped\b")
-"""pytest's last line where no test could be made."""
+"""Matches pytest's last line if every test was skipped."""
 PROGRAMS = {
     "bench": (sys.executable, "-m", "pvvae.launch", "launchers.lab.gpu_checks.bench_ratios"),
     "pytest": (sys.executable, "-m", "pytest"),
     "measure": (sys.executable, "-m", "pvvae.launch", "launchers.lab.gpu_checks.measurements"),
 }
-"""By the first word of a check's program."""
+"""The command for each first word of a check's program."""
 
 
 def named(names: list[str]) -> tuple[GpuCheck, ...]:
-    """The checks of these names in their order, all for none.
+    """The checks with these names, in the order of ``CHECKS``; all if no name is given.
 
     Raises:
         ConfigError: for a name that no check has.
@@ -61,15 +61,15 @@ def named(names: list[str]) -> tuple[GpuCheck, ...]:
 def give(
     checks: Sequence[GpuCheck], results: Path, *, minutes: float, again: bool = False
 ) -> Iterator[tuple[GpuCheck, CheckResult | None]]:
-    """Each check with its result, known or new; None where the minutes are over.
+    """Yield each check with its stored or new result, or with None once time has run out.
 
-    What has ended comes first, and last what an earlier call had no time to end: a check that is
-    too long for its minutes does not keep others waiting.
+    Stored results come first. Checks that ran out of time in an earlier call come last, so that one
+    long check does not block the others.
 
     Args:
-        checks: in their order.
+        checks: the checks, in the order in which to run them.
         results: the file that is read, and written after each check.
-        minutes: for all that is new.
+        minutes: the time limit for all checks together.
         again: whether these checks are made anew if all of them have ended.
     """
     kind, deadline = machine(), time.monotonic() + 60.0 * minutes
@@ -92,7 +92,7 @@ def give(
 
 
 def one(check: GpuCheck, kind: str, *, seconds: float) -> CheckResult:
-    """Make one check now."""
+    """Run one check, for at most ``seconds``."""
     programs, why = programs_here(check)
     began, used = time.monotonic(), _used()
     state: State = "pass" if programs else "not possible here"
@@ -114,7 +114,7 @@ def one(check: GpuCheck, kind: str, *, seconds: float) -> CheckResult:
 
 
 def _used() -> float:
-    """Seconds of cores that ended programs have taken, those that they started included."""
+    """CPU seconds of all finished child processes and their descendants."""
     times = os.times()
     return times.children_user + times.children_system
 

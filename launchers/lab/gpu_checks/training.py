@@ -40,21 +40,21 @@ from pvvae.workflows.plan.trials.trial import TIMED, on_whole_clips
 from pvvae.workflows.plan.vae_rehearsal import dtype_of
 from stages import program
 
-# --- Time, FLOP/s and memory of a stage's training steps: one trial beside the plan.
+# --- One trial beside the plan
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class StageSteps:
-    """What one process found in steps of one shape of batch, nothing dropped and the GAN on."""
+    """Measurements of one process's steps at one batch shape, with the GAN and without drops."""
 
     batch: int
     """Clips of a step."""
     seconds: float
-    """Of a step, without waiting for data."""
+    """Seconds per step, excluding the wait for data."""
     share: float
     """FLOP/s of a step over those of a large matrix product here."""
     peak: int
-    """Bytes that tensors had at once; 0 on a CPU, whose allocator does not count."""
+    """Peak bytes of tensors; 0 on a CPU, whose allocator does not count."""
     planned: int
     """Bytes by ``pvvae plan``."""
 
@@ -95,7 +95,7 @@ def stage_steps(path: Path, overrides: Sequence[str], divisor: int) -> StageStep
 
 
 def smaller(config: object, divisor: int) -> VAETrainingConfig | DenoiserTrainingConfig | None:
-    """A config of one shape of batch, of a part of its clips; None where that is less than one."""
+    """The config with only its first batch shape, divided by ``divisor``; None below one clip."""
     if isinstance(config, VAETrainingConfig):
         first = config.data.buckets[0]
         if first.batch < divisor:
@@ -107,13 +107,13 @@ def smaller(config: object, divisor: int) -> VAETrainingConfig | DenoiserTrainin
 
 
 def _alone(path: Path) -> tuple[str, ...]:
-    """Changes with which one process does what it does among those of the paper."""
+    """Overrides that give a single process the work of one of the paper's processes."""
     if path.stem == "latte":
         return ("slots=1", "batch=4")  # 64 latents in 16 micro-batches (configs/shared/latte.yaml)
     return ("data.slots=1",)
 
 
-# --- Training steps of the paper's networks: largest batch, step time, FLOP/s and memory.
+# --- Steps of the paper's networks
 
 STAGES = {
     "cuda": ("cnn/predictive", "vit/predictive", "cnn/latte"),
@@ -121,14 +121,14 @@ STAGES = {
 }
 MOST_MEMORY_ERROR = 0.10
 """Share of the plan by which memory may differ. Ours: less than what fragments take."""
-LATTE = 0.45
+LEAST_LATTE_SHARE = 0.45
 """Share of a matrix product that Latte must reach on a GPU. Ours: what its FLOPs' kinds allow."""
 TrySize = Callable[[int], StageSteps | None]
 """Steps with a batch divided by a number; None where it does not fit."""
 
 
 def paper_steps() -> Iterator[Figure]:
-    """Each network as it is configured."""
+    """Measure steps of each network with its shipped config."""
     for name in _stages():
         yield from steps_of(name)
 
@@ -155,14 +155,16 @@ def steps_of(name: str, *overrides: str) -> Iterator[Figure]:
 
 
 def figures(name: str, divisor: int, found: StageSteps) -> Iterator[Figure]:
-    """What is to be known of a network's steps."""
+    """The step time, utilisation and memory of a network, with their bounds."""
     whose = "the config's" if divisor == 1 else f"the largest that fits, of {found.batch * divisor}"
     what = f"{name}, batch {found.batch} ({whose}):"
     yield Figure(name=what, value=found.seconds, unit="s a step")
     yield Figure(name=f"{name}, of a matrix product's FLOP/s:", value=found.share)
     if found.peak and name.endswith("latte"):
         yield Figure(
-            name=f"{name}, {LATTE:.0%} over that share:", value=LATTE / found.share, most=1.0
+            name=f"{name}, {LEAST_LATTE_SHARE:.0%} over that share:",
+            value=LEAST_LATTE_SHARE / found.share,
+            most=1.0,
         )
     if found.peak:
         yield Figure(name=f"{name}, peak:", value=found.peak / 2**30, unit="GiB")
@@ -171,7 +173,7 @@ def figures(name: str, divisor: int, found: StageSteps) -> Iterator[Figure]:
 
 
 def largest(attempt: TrySize) -> tuple[int, StageSteps]:
-    """The smallest divisor of a batch, by halves, with which it fits.
+    """The smallest power of two by which the batch must be divided to fit, and its steps.
 
     Raises:
         ConfigError: if not even one clip does.
@@ -182,19 +184,19 @@ def largest(attempt: TrySize) -> tuple[int, StageSteps]:
     return divisor, found
 
 
-# --- Training steps with options that change what a step does: whether they work, and their cost.
+# --- Steps with other options
 
 OPTION_STAGES = {"cuda": "vit/predictive", "cpu": "tiny/vit/predictive"}
 
 
 def masks_drop() -> Iterator[Figure]:
-    """Each clip drops a number of groups of its own; gradients are summed up meanwhile."""
+    """Steps in which each clip drops its own number of groups, with overlapped communication."""
     drop = ("objective.drop=sample", "objective.max_drop_ratio=1")
     yield from _with_options(*drop, "engine.overlap=true")
 
 
 def offload() -> Iterator[Figure]:
-    """The optimizer's state and its step are the CPU's."""
+    """Steps with the optimizer's state and update offloaded to the CPU."""
     yield from _with_options("engine.offload=optimizer")
 
 
@@ -205,7 +207,7 @@ def _with_options(*overrides: str) -> Iterator[Figure]:
     yield from found
 
 
-# --- How long training stands still at a checkpoint, which is written while it goes on.
+# --- Checkpoints in the background
 
 CHECKPOINT_SIZES = {"cuda": ("cnn", (1, 3, 17, 128, 128)), "cpu": ("tiny/vit", (1, 3, 5, 64, 64))}
 """Backbone and clip of a step."""
@@ -229,7 +231,7 @@ def background_checkpoints() -> Iterator[Figure]:
 
 
 def pause(engine: Engine, step: Callable[[], None], folder: Path) -> Iterator[Figure]:
-    """One checkpoint by itself, then one with a step beside it, which must not be in it."""
+    """Time a checkpoint, then check that a step taken during another does not alter it."""
     yield Figure(name="a step:", value=median_seconds({"step": step})["step"], unit="s")
     with checkpoints.Writer(folder, keep_last=1) as writer:
         began = now()
@@ -257,18 +259,18 @@ def _state(engine: Engine) -> checkpoints.Write:
 
 
 def _step(engine: Engine, clip: Tensor) -> None:
-    """One with a group withheld, so that every parameter learns."""
+    """Take a step with one group dropped, so that every parameter gets a gradient."""
     recon, mean, logvar = engine(clip.to(engine.dtype), 1)
     engine.backward(F.mse_loss(recon.float(), clip) + mean.float().square().mean() + logvar.mean())
     engine.step(lr=1e-5)
 
 
-# --- How long a step waits for its clips, which come to the GPU while the step before computes.
+# --- Copying clips to the GPU ahead of their step
 
 COPY_SIZES = {"cuda": ((8, 17, 256, 256, 3), 8192), "cpu": ((1, 5, 32, 32, 3), 64)}
 """A batch, and the edge of the matrices that stand for a step. Ours: on a GPU these take some
 milliseconds, and the copy half of one."""
-STEPS = 8
+COPY_STEPS = 8
 MOST_COPY_WAIT = {"cuda": 0.5, "cpu": None}
 """Share of a copy's time that a step may wait. Ours: nearly all of it should be hidden. On a CPU
 nothing is copied meanwhile."""
@@ -292,7 +294,7 @@ def waits(order: Callable[[Iterable[SentClips]], Iterator[SentClips]]) -> tuple[
     """
     device = distributed.device()
     shape, edge = COPY_SIZES[device.type]
-    batches = np.random.default_rng(0).integers(0, 256, (STEPS, *shape), np.uint8)
+    batches = np.random.default_rng(0).integers(0, 256, (COPY_STEPS, *shape), np.uint8)
     matrix = torch.ones(edge, edge, device=device)
     clock, waited, wrong = ForwardTime(), [], 0
     sent = order(SentClips(clips, device) for clips in batches)

@@ -24,9 +24,9 @@ many processes; by the clock, and by seconds of all their processes on a core. T
 alone, with one clip of a hundred broken, and out of the cache of an address, beside itself without.
 """
 BLOCKS = 4
-"""Times that each reads. Ours: enough for quartiles, in some minutes."""
+"""Timed rounds of each reader. Ours: enough for quartiles, within minutes."""
 CLIPS = 72
-"""Clips at a time. Ours: the start of processes is below a tenth of it."""
+"""Clips per round. Ours: starting the processes then takes under a tenth of the time."""
 LENGTHS = (34, 300)
 """Frames of the stored videos: two of the paper's clips, and ten seconds."""
 SAMPLES = 10**7
@@ -70,7 +70,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     """Measure.
 
     Returns:
-        ``ratios`` of the loader to each rival, by the clock and by the cores, and of draws from
+        ``ratios`` of the loader to each baseline, in wall-clock and CPU time, and of draws from
         many samples to those from few; above 1 the first is faster. ``figures``: milliseconds of
         the training process for a batch, and what large indexes cost. ``clips``: the rows of
         ``clip_costs``.

@@ -40,13 +40,13 @@ from pvvae.data.shards.tars import write_tar
 from pvvae.data.video.conversion import EXACT
 from pvvae.workflows.prepare.pack import pack
 
-# --- Three ways to decode the same clips from shards, with equally many processes.
+# --- Decoding the same clips in three ways
 
 VIDEOS, SIDE, GROUP, FRAMES = 8, 256, 30, 17
 """Ours: enough files to differ, the paper's side, a key frame each second, the paper's clip."""
 
 LapTimes = tuple[float, float]
-"""Seconds by the clock, and of this process and its children on cores."""
+"""Wall-clock seconds, and CPU seconds of this process and its children."""
 
 
 def make_videos(folder: Path, *, frames: int, videos: int = VIDEOS) -> Path:
@@ -74,7 +74,7 @@ def encode_videos(folder: Path, *, frames: int, videos: int, side: int = SIDE) -
 
 
 def loader(shards: Path | str, clips: int, workers: int) -> LapTimes:
-    """Ours: batches of bytes in this process."""
+    """Time our loader, up to batches of uint8 in this process."""
     index = ShardIndex.open(shards)
     return timed(lambda: read_clips(index, clips, workers))
 
@@ -96,7 +96,7 @@ def read_clips(index: ShardIndex, clips: int, workers: int) -> None:
 
 
 def bare(shards: Path, clips: int, workers: int) -> LapTimes:
-    """PyAV from the key frame before each clip, to arrays that stay there; colours as ours."""
+    """Time bare PyAV from each clip's key frame, with our colours; arrays stay in the workers."""
     starts = np.random.default_rng(0).random(clips).tolist()
     tasks = [(shards, i, start) for i, start in enumerate(starts)]
 
@@ -160,34 +160,35 @@ def _first(sample: dict[str, bytes]) -> np.ndarray:
 
 
 def timed(work: Callable[[], object]) -> LapTimes:
-    """What some work takes."""
-    began, worked = time.perf_counter(), _cores()
+    """The wall-clock and CPU seconds that ``work`` takes."""
+    began, worked = time.perf_counter(), _cpu_seconds()
     work()
-    return time.perf_counter() - began, _cores() - worked
+    return time.perf_counter() - began, _cpu_seconds() - worked
 
 
-def _cores() -> float:
-    """Seconds of this process, and of its children that have ended."""
+def _cpu_seconds() -> float:
+    """CPU seconds of this process, and of its children that have ended."""
     used = [resource.getrusage(who) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN)]
     return sum(of.ru_utime + of.ru_stime for of in used)
 
 
-# --- The CPU time of a training clip, beside that of release 0.6.0 (commit 73809de2).
-# That release's encoding and reading are still in the product, for the data and runs that it began.
+# --- The CPU time of a training clip
 
 SIZES = {"base": (128, 256), "full": (256, 512)}
 """The sides of each size's video buckets. A pipeline stores its videos at the larger one."""
-CLIP_FRAMES = 17
 CLIPS_PER_SAMPLE = 4
 """Clips whose mean time is one sample. Ours: they start at different distances from a key frame."""
 
 
 def clip_costs(video: Path, folder: Path, *, blocks: int) -> list[dict[str, Any]]:
-    """A row for each bucket, and for each way to store ``video``; shards are made in ``folder``.
+    """The CPU time of reading a clip, now and as release 0.6.0 (commit 73809de2) did it.
 
     ``ratio`` is ``now_ms / before_ms``. ``levels`` is the mean absolute difference, of 255, between
     both ways of reading the same shards. Where the shards differ too, ``levels_of_encodings`` is
     that between the clips that were timed, which includes the noise of two compressions.
+
+    There is a row for each bucket and each way to store ``video``; shards are made in ``folder``.
+    That release's encoding and reading are still supported, for the data and runs that it began.
     """
     rows = []
     for size, sides in SIZES.items():
@@ -225,8 +226,8 @@ class _TimedReader:
             resize="pillow",
             planar=planar,
         )
-        self._bucket = Bucket(frames=CLIP_FRAMES, height=side, width=side, batch=1)
-        self._out = np.empty((CLIP_FRAMES, side, side, 3), np.uint8)
+        self._bucket = Bucket(frames=FRAMES, height=side, width=side, batch=1)
+        self._out = np.empty((FRAMES, side, side, 3), np.uint8)
         self.seconds: list[float] = []
 
     def read(self, position: int) -> None:
@@ -265,18 +266,18 @@ def _compared(
     return rows
 
 
-# --- What a batch costs the training process, and what indexes of large sets cost to open.
+# --- Batches and large indexes
 
 LINKS = 30_000
-"""Names of one file. Ours: ext4 allows 65,000."""
+"""Hard links to one file. Ours: ext4 allows 65,000."""
 FEWER = 10**5
-"""Samples of a set that is beside a large one; its order is sorted once and kept."""
+"""Samples in the small set that a large one is compared with; its order is cached."""
 LATE = 10**6
-"""Steps that a long run has taken when it goes on."""
+"""The step at which a long run is resumed."""
 MICRO_BATCHES, WARM, DRAWS = 16, 8, 408
-"""Micro-batches of a step, the paper's; steps that do not count, and all. Ours: a tenth of a second."""
+"""The paper's micro-batches per step; warm-up steps; all steps (ours: a tenth of a second)."""
 STEPS_PER_SAMPLE = 8
-"""Steps whose mean is a sample. Ours: some draws compute what those after them find."""
+"""Steps whose mean time is one sample. Ours: some draws fill a cache for later ones."""
 
 
 def batch_costs() -> dict[str, float]:
@@ -290,11 +291,11 @@ def batch_costs() -> dict[str, float]:
         SentClips(clips, device).pixels()
         return 1000 * (time.process_time() - began)
 
-    return {f"batch to floats on {device.type}, cpu ms": _middle(on_device)}
+    return {f"batch to floats on {device.type}, cpu ms": _median_of(on_device)}
 
 
 def index_costs(folder: Path, samples: int) -> dict[str, float]:
-    """Opening an index of made-up samples of one tar, its first draw, and what it holds."""
+    """Time and memory to open an index of made-up samples, and to draw from it once."""
     folder.mkdir()
     write_tar(folder / "0.tar", [("0", {"npy": b"0"})])
     numbers = np.arange(samples)
@@ -312,7 +313,7 @@ def index_costs(folder: Path, samples: int) -> dict[str, float]:
     contents = Contents(shards=(shard,), classes=(), columns=columns)
     save_contents(folder / "index.json", contents, settings={})
     del columns, contents, numbers
-    before, began, worked = _private(), time.perf_counter(), time.process_time()
+    before, began, worked = _private_bytes(), time.perf_counter(), time.process_time()
     index = ShardIndex.open(folder)
     opened, used = time.perf_counter() - began, time.process_time() - worked
     bucket = Bucket(frames=17, height=256, width=256, batch=4)
@@ -327,12 +328,12 @@ def index_costs(folder: Path, samples: int) -> dict[str, float]:
         f"open {samples:,} samples, cpu s": used,
         "first draw, ms": 1000 * drawn,
         "first draw, cpu ms": 1000 * drew,
-        "private memory, MB": (_private() - before) / 1e6,
+        "private memory, MB": (_private_bytes() - before) / 1e6,
     }
 
 
 def late_costs(shards: Path, *, workers: int) -> dict[str, float]:
-    """Until a run that goes on after LATE steps has its first batch, read by ``workers``."""
+    """The time to the first batch of a run that resumes at step ``LATE``."""
     bucket = Bucket(frames=17, height=256, width=256, batch=4)
     config = DataConfig(train=str(shards), slots=MICRO_BATCHES, buckets=(bucket,), workers=workers)
     began, worked = time.perf_counter(), time.process_time()
@@ -346,9 +347,9 @@ def late_costs(shards: Path, *, workers: int) -> dict[str, float]:
 
 
 def draw_costs(samples: int) -> Ratio:
-    """Draws from ``samples`` beside those from FEWER, in turn, when both have drawn before.
+    """Compare the time of draws from ``samples`` samples and from ``FEWER``, after a warm-up.
 
-    Their seconds on a core: what else runs makes single draws of microseconds worthless.
+    It uses CPU time, since other programs would swamp draws that take microseconds.
     """
     bucket = Bucket(frames=17, height=256, width=256, batch=4)
     plans = [
@@ -367,11 +368,11 @@ def draw_costs(samples: int) -> Ratio:
 
 
 def latent_costs(folder: Path, shards: int) -> dict[str, float]:
-    """Opening a folder of latents of many files, most of them names of others."""
+    """The time to open a folder of many latent shards, most of which are hard links."""
     folder.mkdir()
     mean, label = torch.zeros(1, 4, 1, 2, 2), torch.tensor([0])
     write_shard(shard_path(folder, 0), mean=mean, logvar=mean, labels=label)
-    # What is known of one is known of all: to look at each would take minutes.
+    # All shards are equal, so the first one's statistics serve. Reading each would take minutes.
     write_statistics(folder, replace(channel_statistics(folder), clips=shards), classes=["a"])
     write_index(folder, [label] * shards, shape=mean.shape[1:])
     for number in range(1, shards):
@@ -390,27 +391,27 @@ def latent_costs(folder: Path, shards: int) -> dict[str, float]:
     }
 
 
-def _private() -> int:
+def _private_bytes() -> int:
     """Bytes that this process shares with no other and no file."""
     lines = Path("/proc/self/smaps_rollup").read_text().splitlines()
     sizes = dict(line.split(":", 1) for line in lines[1:])
     return sum(int(sizes[name].split()[0]) for name in ("Private_Dirty",)) * 1024
 
 
-def _middle(measure: Callable[[], float], *, times: int = 7) -> float:
+def _median_of(measure: Callable[[], float], *, times: int = 7) -> float:
     """The median of some measurements, after one that does not count."""
     measure()
     return median(measure() for _ in range(times))
 
 
-# --- What trouble costs the data loader: broken clips, a stalled disk, shards that are elsewhere.
+# --- Broken clips, remote shards and stalled disks
 
-CLIPS = 100
-"""Clips of the set of which one is broken: each is read once a lap."""
+TROUBLE_CLIPS = 100
+"""Clips in the set that has one broken clip; each is read once per round."""
 
 
 class _NamedError(Exception):
-    """The clip that is waited for was named."""
+    """The loader has reported which clip it is waiting for."""
 
 
 class _Terminal(io.StringIO):
@@ -423,14 +424,14 @@ class _Terminal(io.StringIO):
 
 
 def trouble_costs(folder: Path, *, workers: int, blocks: int) -> dict[str, Ratio]:
-    """The loader with one clip of a hundred broken, and through a warm cache, to it without.
+    """The loader's relative speed with 1% of broken clips, and through a warm cache.
 
     Args:
-        folder: for the data; made.
+        folder: where the test data is created.
         workers: processes that read.
-        blocks: laps of each.
+        blocks: timed rounds of each case.
     """
-    whole = make_videos(folder / "whole", frames=34, videos=CLIPS)
+    whole = make_videos(folder / "whole", frames=34, videos=TROUBLE_CLIPS)
     broken = folder / "broken"
     shutil.copytree(whole, broken)
     index = ShardIndex.open(broken)
@@ -442,9 +443,9 @@ def trouble_costs(folder: Path, *, workers: int, blocks: int) -> dict[str, Ratio
     os.environ["PVVAE_CACHE"] = str(folder / "cache")
     try:
         ways: dict[str, Callable[[], LapTimes]] = {
-            "whole": lambda: loader(whole, CLIPS, workers),
-            "1% broken": lambda: loader(broken, CLIPS, workers),
-            "warm cache": lambda: loader(f"file://{whole.resolve()}", CLIPS, workers),
+            "whole": lambda: loader(whole, TROUBLE_CLIPS, workers),
+            "1% broken": lambda: loader(broken, TROUBLE_CLIPS, workers),
+            "warm cache": lambda: loader(f"file://{whole.resolve()}", TROUBLE_CLIPS, workers),
         }
         laps = in_turn(ways, blocks)
     finally:
@@ -467,7 +468,7 @@ def seconds_to_name_a_stall(folder: Path) -> float:
     index = ShardIndex.open(shards)
     for shard in index.shards:
         (shards / shard.name).unlink()
-        os.mkfifo(shards / shard.name)  # who opens it waits for a writer
+        os.mkfifo(shards / shard.name)  # opening it blocks until there is a writer
     began = time.perf_counter()
     try:
         with redirect_stderr(_Terminal()):

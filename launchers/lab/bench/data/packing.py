@@ -1,4 +1,4 @@
-"""Packing videos: what a second process brings, copying beside bare writing, memory a clip."""
+"""Packing videos: the gain from a second process, the cost of copying, and memory per clip."""
 
 import argparse
 import resource
@@ -24,15 +24,15 @@ that it would take with a core for each process, whatever else the machine does.
 packing 50,000 clips beside 5,000, a clip.
 """
 BLOCKS = 4
-"""Times that each packs. Ours: enough for quartiles, in some minutes."""
+"""Timed rounds of each way to pack. Ours: enough for quartiles, within minutes."""
 VIDEOS, FRAMES = 48, 100
 """Ours: a second of work for two processes, and six clips a video."""
 SIZE = 8_000_000
 """Bytes of a video that is copied. Ours: four seconds of a phone's."""
 MANY, FEW = 50_000, 5_000
-"""Clips whose memory is compared; the first is the issue of a data set, the second of a test."""
+"""Numbers of clips whose peak memory is compared: a data set's size, and a test's."""
 LENGTH, SIDE = 500, 16
-"""Frames of the videos that are cut in clips of one, and their side. Ours: decoded in no time."""
+"""Frames and side of the videos that are cut into one-frame clips. Ours: quick to decode."""
 
 
 def declare(parser: argparse.ArgumentParser) -> None:
@@ -120,7 +120,7 @@ def _timed(out: Path, work: Callable[[], object], *, processes: int) -> tuple[fl
 
 
 def _peak(folder: Path, clips: int) -> int:
-    """KiB that a process of its own takes at most, to pack as many clips of one frame."""
+    """The peak memory, in KiB, of a fresh process that packs ``clips`` one-frame clips."""
     with get_context("spawn").Pool(1) as pool:
         return pool.apply(_pack_small, (folder, clips // LENGTH))
 

@@ -1,4 +1,10 @@
-"""Training steps without the training loop, and their timing in turn with steps inside it."""
+"""Training steps without the training loop, timed in alternation with the loop's own.
+
+A bare step loads clips, draws drops and noise, computes every loss of Eq. 1 and the adaptive
+weight, and takes DeepSpeed's step. It omits the checks for finite values, the ordering of
+gradients, averages, norms, latent statistics, logging and timers. Alternating exposes both kinds of
+step to the same machine noise.
+"""
 
 import time
 from dataclasses import dataclass
@@ -21,17 +27,12 @@ from pvvae.vae.objective import Objective, reconstruct
 from pvvae.vae.regularized import regularized
 from pvvae.vae.trainer import VAETrainer
 
-# --- Training steps without the training loop: data, forward, backward and DeepSpeed's step.
-# What belongs to a step is in them: clips from the same loader, drops and noise, every loss of Eq.
-# 1, the adaptive weight. What watches over it is not: whether numbers are finite on all processes,
-# the order of gradients, averages, norms, latents, means, the log, the clock.
-
 
 class Bare(Protocol):
     """Steps of the networks that a trainer trains, on the same clips with the same draws."""
 
     def step(self, step: int) -> Tensor:
-        """The next step, from 0; a loss (), to compare with the trainer's."""
+        """Take a step, counted from 0, and return a scalar loss to compare with the trainer's."""
 
 
 class BareVAE:
@@ -55,7 +56,7 @@ class BareVAE:
         )
 
     def step(self, step: int) -> Tensor:
-        """Both networks; the mean squared error ()."""
+        """Update the VAE and the discriminator, and return the mean squared error."""
         (batch,) = next(self._batches)
         micro_batch = reconstruct(
             self._generator, self._draw(batch), self._weights, dtype=batch.x.dtype
@@ -90,14 +91,11 @@ class BareDenoiser:
         )
 
     def step(self, step: int) -> Tensor:
-        """One network; the flow loss ()."""
+        """Update the denoiser, and return the flow loss."""
         loss = denoising_loss(self._engine, self._noised(next(self._batches)), self._weights)
         self._engine.backward(loss)
         self._engine.step()
         return loss.detach()
-
-
-# --- Timing two implementations in alternation, so that the machine's noise affects both.
 
 
 @dataclass(frozen=True)
@@ -105,20 +103,19 @@ class Lap:
     """A moment, or the time between two."""
 
     seconds: float
-    """Time by the clock on the wall."""
+    """Wall-clock seconds."""
     cpu: float
-    """Seconds of this process's threads on a core: what other programs take is not in it, nor is
-    waiting."""
+    """CPU seconds of this process's threads, which exclude waiting and other programs."""
 
     def __sub__(self, earlier: "Lap") -> "Lap":
         return Lap(self.seconds - earlier.seconds, self.cpu - earlier.cpu)
 
 
 class Alternating:
-    """A trainer for ``run_loop`` that lets a bare step go before each of its own.
+    """A trainer for ``run_loop`` that takes a bare step before each real one.
 
-    From the end of a bare step to the call for the next one is what the loop makes of one step,
-    whatever it does besides it. Both clocks start and stop when all processes are there.
+    The time between two bare steps is one step of the loop, with all its overhead. The clocks are
+    read after a barrier across all processes.
     """
 
     def __init__(self, trainer: Trainer, bare: Bare, *, loss: str) -> None:
@@ -129,7 +126,7 @@ class Alternating:
         self.laps: dict[str, list[Lap]] = {"bare": [], "loop": []}
         """Time of each step; the loop's last step has none."""
         self.first: dict[str, Tensor] = {}
-        """Losses () of the first step, this process's part, by who took it."""
+        """This process's share of the first step's loss, under ``bare`` and ``loop``."""
         self._began: Lap | None = None
 
     def start(self, step: int, *, rollbacks: int) -> None:

@@ -25,7 +25,7 @@ GROUPS = 5
 CHANNELS = {16: 64, 8: 16}
 """Latent channels by spatial stride: PV-VAE's t4s16c64, and t4s8c16 of Table 1's peers."""
 RATE = 1e-4
-"""Section 4.1; what it is changes no time."""
+"""The learning rate of section 4.1; it does not affect the timing."""
 
 
 @dataclass(frozen=True)
@@ -113,7 +113,7 @@ def step_seconds(subject: Denoising) -> float:
 
 
 def step_bytes(subject: Denoising) -> int:
-    """Most bytes of tensors alive at once in a step: weights, moments and gradients included."""
+    """The peak bytes of live tensors in a step, including weights, moments and gradients."""
     state = [
         s for of in subject.optimizer.state.values() for s in of.values() if torch.is_tensor(s)
     ]
@@ -175,7 +175,7 @@ def _row_by_row(
 
 
 def _step(subject: Denoising) -> None:
-    """On fresh draws, as in training."""
+    """Take one optimizer step with fresh noise and times, as in training."""
     x = subject.x
     noise, time = torch.randn_like(x), torch.rand(len(x), device=x.device)
     loss = denoising_loss(lambda x_t, t, _: subject.forward(x_t, t), Noised(x, noise, time))

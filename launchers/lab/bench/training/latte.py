@@ -1,4 +1,4 @@
-"""Latte's training step: on latents of two compressions, and beside other people's block."""
+"""Latte's training step on latents of two compression rates, and beside other implementations."""
 
 import argparse
 import statistics
@@ -108,7 +108,7 @@ def declare(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> dict[str, Any]:
-    """Measure, with fresh weights.
+    """Measure, with fresh weights: speed does not depend on them.
 
     Returns:
         ``ratios``: of the step, ``t4s16/t4s8``, ``ours/diffusers`` and ``ours/literal``, and of
@@ -181,9 +181,7 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
 
 
 def ratios(models: Mapping[str, Mapping[str, Any]]) -> dict[str, float]:
-    """Ratios of median seconds, above 1 where the first is faster, and of memory, below 1 where it
-    needs less.
-    """
+    """Ratios of speed (above 1 if the first is faster) and memory (below 1 if it needs less)."""
     found = {}
     for one, two, name in (
         ("t4s16", "t4s8", "t4s16/t4s8"),
@@ -233,7 +231,7 @@ def _whole(models: Mapping[str, Mapping[str, Any]]) -> dict[str, float]:
 
 
 def _builder(model: str, clip: tuple[int, ...], latents: str) -> "Callable[[], Backbone]":
-    """Builds a model, by name, that makes such latents of clips (B, 3, T, H, W).
+    """A builder for the named VAE, after checking that it has the strides of ``latents``.
 
     Raises:
         ConfigError: for one that is not known, or of another stride.
@@ -253,8 +251,7 @@ def _builder(model: str, clip: tuple[int, ...], latents: str) -> "Callable[[], B
 def _encoding(
     backbone: "Backbone", clip: tuple[int, ...], *, dtype: "torch.dtype", rounds: int
 ) -> float:
-    """Median seconds of clips (B, 3, T, H, W) through an encoder with fresh weights, which do not
-    matter for speed, after one round."""
+    """Median seconds to encode clips (B, 3, T, H, W), after one warm-up round."""
     import torch
 
     from pvvae import distributed

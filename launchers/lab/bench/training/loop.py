@@ -37,12 +37,11 @@ def run(arguments: argparse.Namespace) -> dict[str, Any]:
     """Measure in two processes of its own, one network after the other.
 
     Returns:
-        ``ratios``: ``loop/bare`` of each network by the clock and by the cores, and the least of
-        the clock's as ``loop/bare``; ``networks``: what they are made of.
+        ``ratios``: ``loop/bare`` of each network in wall-clock and CPU time, and the lowest
+        wall-clock ratio as ``loop/bare``; ``networks``: the timings behind them.
 
     Raises:
-        ConfigError: if a network's processes ended badly; they have said
-            why.
+        ConfigError: if a network's processes failed; they have printed the reason.
     """
     from launchers.jobs.local import module_command, run_command
     from launchers.lab.bench.training.toy_data import make_latents, make_shards

@@ -1,7 +1,7 @@
 """Times a network's steps inside the training loop and without it.
 
-``pvvae bench loop`` starts ``python -m launchers.lab.bench.training.loop_steps NETWORK FOLDER BLOCKS`` in
-two processes, which write FOLDER/NETWORK.json.
+``pvvae bench loop`` runs this module in two processes, with the arguments NETWORK FOLDER BLOCKS.
+The result is written to FOLDER/NETWORK.json.
 """
 
 import argparse
@@ -24,7 +24,7 @@ CLIPS = "data.buckets=[{frames: 17, height: 64, width: 64, batch: 2}]"
 
 
 def main() -> None:
-    """Measure one network as the words of the command line say."""
+    """Measure the network that the command line names."""
     parser = argparse.ArgumentParser(prog="loop_steps", description=__doc__)
     parser.add_argument("network")
     parser.add_argument("folder", type=Path)

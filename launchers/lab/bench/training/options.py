@@ -27,7 +27,7 @@ and overlap, and they take turns. So the network must fit into memory 21 times.
 """
 KEYS = ("engine.activation_checkpointing", "engine.zero_stage", "engine.overlap")
 STEPS = 2
-"""In a block; every block has the same."""
+"""Steps in a block; every block repeats the same steps."""
 
 
 def declare(parser: argparse.ArgumentParser) -> None:
@@ -121,7 +121,7 @@ def _name(sets: Mapping[str, Any]) -> str:
 
 
 def _take_turns(path: Path) -> None:
-    """As one process of the group."""
+    """Time all combinations in alternation; every process of the group runs this."""
     from launchers.tuning.worker import config_of, set_up
 
     set_up()

@@ -28,9 +28,9 @@ CLIP = {"frames": 17, "height": 64, "width": 64, "batch": 1}
 NARROW = 24
 """Channels of the convolution that shows what narrow ones lose."""
 GRID = (5, 8, 8)
-"""Of Latte's latents."""
+"""The shape (t, h, w) of Latte's latents."""
 ELEMENTS = {"cpu": 2**22, "cuda": 2**27}
-"""Of each of the three tensors that measure the memory's rate: more than caches hold."""
+"""Elements in each of the three tensors that measure memory bandwidth: more than caches hold."""
 
 
 def declare(parser: argparse.ArgumentParser) -> None:

@@ -20,10 +20,7 @@ LATENTS = 256
 
 
 def make_shards(folder: Path, *, size: int = SIZE, frames: int = FRAMES) -> Path:
-    """Smooth noise that slides, packed as a user packs videos; the folder of shards.
-
-    Once made, they stay.
-    """
+    """Pack videos of sliding noise, reusing any that exist, and return the folder of shards."""
     for number in range(VIDEOS):
         path = folder / "videos" / f"{number}.mp4"
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -46,7 +43,7 @@ def make_latents(folder: Path, *, shape: tuple[int, int, int, int], classes: int
 
 
 def _sliding(seed: int, size: int, frames: int) -> NDArray[np.uint8]:
-    """(T, H, W, 3)."""
+    """Frames (T, H, W, 3) of coarse noise that moves one pixel to the right in each."""
     coarse = np.random.default_rng(seed).integers(0, 255, (8, 8, 3))
     picture = np.kron(coarse, np.ones((-(-size // 8), -(-size // 8), 1)))[:size, :size]
     return np.stack([np.roll(picture, i, axis=1) for i in range(2 * frames)]).astype(np.uint8)

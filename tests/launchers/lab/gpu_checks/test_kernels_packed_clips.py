@@ -10,7 +10,7 @@ from launchers.lab.gpu_checks import kernels
 @pytest.fixture(autouse=True)
 def small(monkeypatch: pytest.MonkeyPatch) -> None:
     sizes = ((5, 32, 32), (1, 48, 32))
-    monkeypatch.setitem(kernels.SIZES, "cpu", ("tiny/vit", sizes))
+    monkeypatch.setitem(kernels.PACKED_SIZES, "cpu", ("tiny/vit", sizes))
 
 
 def test_they_encode_as_one_by_one_and_are_timed_beside_two_ways() -> None:
