@@ -24,7 +24,7 @@ from pvvae.workflows.lab.scenes.shards import SceneShards, scene_shards
 
 @dataclass(frozen=True, kw_only=True)
 class ClipQuestion:
-    """Which clips are looked at."""
+    """The selection of clips for an analysis, and the source of their flow."""
 
     where: Path
     """A folder of shards, of videos or of frames, a list of them, a folder of Sintel, or the file
@@ -36,7 +36,7 @@ class ClipQuestion:
     seed: int
     """Seed of the draw."""
     flow: FlowKind | None = None
-    """None is the truth where it is known, and an estimate elsewhere."""
+    """The source of flow; None takes the ground truth if it is known, and DIS otherwise."""
     raft: Path | None = None
     """torchvision's weights for ``flow="raft"``; None are those in the cache."""
     pictures: Path | None = None
@@ -49,10 +49,10 @@ class AnalysedClips:
     """Clips 0 .. N - 1, read when they are asked for."""
 
     def __init__(self, question: ClipQuestion, *, notes: Path | None = None) -> None:
-        """Draw them.
+        """Draw the clips, and choose the source of their flow.
 
         Args:
-            question: which.
+            question: which clips to draw.
             notes: folder in which the draw is written down, so that a later start need not read all
                 clips to find them again.
 
@@ -110,26 +110,26 @@ class AnalysedClips:
         return len(self.drawn)
 
     def frames(self, i: int) -> Frames:
-        """(T, H, W, 3)."""
+        """The frames (T, H, W, 3) of clip ``i``."""
         return self.drawn.frames(i)
 
     def label(self, i: int) -> int | None:
-        """Number of its class; None where the clips have none."""
+        """The class index of clip ``i``; None if the clips have no classes."""
         return self.drawn.origin(i)[1]
 
     def title(self, i: int) -> str:
-        """What a page calls it."""
+        """The caption of clip ``i``: its class, or else its id."""
         label = self.label(i)
         return self.drawn.chosen[i].id if label is None else self.drawn.classes[label]
 
     def scene(self, i: int) -> Scene | None:
-        """The scene that it is of, drawn anew; None where no truth is known, or none is asked."""
+        """The synthetic scene of clip ``i``; None for other clips, or if flow is estimated."""
         if not isinstance(self._known, SceneShards):
             return None
         return self._known.scene(self.drawn.origin(i)[0], frames=self.question.frames)
 
     def flow(self, i: int, frames: Frames) -> Flow:
-        """(T - 1, H, W, 2) of clip ``i``, whose frames these are."""
+        """The optical flow (T - 1, H, W, 2) of clip ``i``, given its frames."""
         if isinstance(self._known, SintelClips):
             q, clip = self.question, self.drawn.chosen[i].id
             return self._known.flow(clip, height=q.height, width=q.width)
@@ -143,13 +143,13 @@ class AnalysedClips:
 
     @property
     def points_are_known(self) -> bool:
-        """Whether it is known where points go."""
+        """Whether the clips have ground-truth point tracks."""
         return self._points is not None or isinstance(self._known, SceneShards)
 
     def tracks(self, i: int) -> tuple[NDArray[np.float64], NDArray[np.bool_]] | None:
-        """(N, T, 2) where points truly are and (N, T) whether they are seen; None if unknown.
+        """TAP-Vid's tracks (N, T, 2) and their visibility (N, T); None for other clips.
 
-        Those of scenes are drawn: :func:`pvvae.workflows.lab.scenes.truth_of`.
+        Tracks of scenes come from :func:`pvvae.workflows.lab.scenes.truth_of`.
         """
         if self._points is None:
             return None
@@ -159,17 +159,17 @@ class AnalysedClips:
         """What a result depends on."""
         q = self.question
         of_sintel = isinstance(self._known, SintelClips)
-        flow = data_sets.ABOUT if of_sintel else TRUTH if self._known else self._estimated_by
+        flow = data_sets.SINTEL_FLOW if of_sintel else TRUTH if self._known else self._estimated_by
         size = f"{q.frames}x{q.height}x{q.width}"
         clips = self.drawn.protocol()
         if self._points is not None:
-            clips["resize"] = data_sets.RESIZED
+            clips["resize"] = data_sets.TAP_VID_RESIZE
         return {"clips": clips, "size": size, "flow": flow}
 
 
 def _annotated(q: ClipQuestion) -> SintelClips | TapVidClips | None:
     """Clips of Sintel or of TAP-Vid; None for any others."""
-    if q.where.suffix == data_sets.SUFFIX:
+    if q.where.suffix == data_sets.TAP_VID_SUFFIX:
         return TapVidClips(q.where, height=q.height, width=q.width)
     folder = sintel_folder(q.where)
     return None if folder is None else SintelClips(folder, frames=q.frames, part=q.part)

@@ -1,4 +1,13 @@
-"""Data sets with true motion: MPI-Sintel's optical flow, and TAP-Vid's point tracks."""
+"""Data sets with true motion: MPI-Sintel's optical flow, and TAP-Vid's point tracks.
+
+Sintel (Butler et al. 2012) has frames such as ``clean/SCENE/frame_0001.png`` in its folder
+``training``, and the same under ``final``. ``flow/SCENE/frame_0001.flo`` is the flow from that
+frame to the next.
+
+TAP-Vid-DAVIS (arXiv 2211.03726) is ``tapvid_davis.pkl``, a dictionary of thirty videos by name.
+Each has ``video`` uint8 (T, H, W, 3), ``points`` (N, T, 2) with x and y as fractions of width and
+height, and ``occluded`` bool (N, T).
+"""
 
 from collections.abc import Iterator, Mapping
 from itertools import islice
@@ -20,23 +29,20 @@ from pvvae.workflows.lab.flow import read_flo
 from pvvae.workflows.prepare.clip_files import iterate_clip
 from pvvae.workflows.prepare.sources import Source
 
-# --- MPI-Sintel's training sequences with their true optical flow (Butler et al. 2012).
-# In its folder ``training`` lie ``clean/SCENE/frame_0001.png`` and on, ``final`` likewise, and in
-# ``flow/SCENE/frame_0001.flo`` the way of every pixel of that frame to the next one.
+# --- MPI-Sintel
 
 PASSES = ("clean", "final")
 """Two renderings of the same motion."""
 TRAINING, FLOW = "training", "flow"
 TESTED = 5
-"""One scene in this many is tested on where one folder is learned from too. Ours: no test set has
-public flow."""
-ABOUT = (
+"""One scene in this many is held out for testing. Ours: Sintel's test set has no public flow."""
+SINTEL_FLOW = (
     "Sintel's own, occluded pixels too; box-filtered and scaled with the frames, in pixels of the "
     "clip"
 )
 
 Split = Literal["learned", "tested"]
-"""Which scenes of a folder that is split by scenes."""
+"""The training or the test scenes of a Sintel folder."""
 
 
 def sintel_folder(where: Path) -> Path | None:
@@ -58,7 +64,7 @@ class SintelClips(Candidates):
 
         Args:
             folder: as :func:`sintel_folder` gives it.
-            frames: of a clip.
+            frames: the length of a clip.
             part: keep these scenes alone; None is all.
 
         Raises:
@@ -89,7 +95,7 @@ class SintelClips(Candidates):
         yield from islice(iterate_clip(source, start=self._starts[i], stride=stride), frames)
 
     def flow(self, clip: str, *, height: int, width: int) -> NDArray[np.float32]:
-        """(T - 1, H, W, 2) of the clip of that id, as its frames are resized and cropped.
+        """The flow (T - 1, H, W, 2) of a clip, resized and cropped like its frames.
 
         Raises:
             ConfigError: if a file is damaged, or of another size than its frame.
@@ -153,30 +159,30 @@ def _flow_file(folder: Path, scene: str, image: Path) -> Path:
     return folder / FLOW / scene / f"{image.stem}.flo"
 
 
-# --- TAP-Vid-DAVIS: thirty videos with annotated point tracks (arXiv 2211.03726).
-# ``tapvid_davis.pkl`` is a dictionary by name of ``video`` uint8 (T, H, W, 3), ``points`` (N, T, 2)
-# x and y as shares of width and height, and ``occluded`` bool (N, T).
+# --- TAP-Vid-DAVIS
 
-SUFFIX = ".pkl"
-RESIZED = "whole frames to size, their aspect lost (TAP-Vid's raster), Pillow's bicubic, uint8"
-FORM = (
+TAP_VID_SUFFIX = ".pkl"
+TAP_VID_RESIZE = (
+    "whole frames to size, their aspect lost (TAP-Vid's raster), Pillow's bicubic, uint8"
+)
+TAP_VID_FORM = (
     "of TAP-Vid are video uint8 (T, H, W, 3), points (N, T, 2) in [0, 1] and occluded bool (N, T)"
 )
 
 
 class TapVidClips(Candidates):
-    """The beginning of each film, with its points."""
+    """The first frames of each video, with their point tracks."""
 
     def __init__(self, path: Path, *, height: int, width: int) -> None:
         """Read the file; all of its films are in memory.
 
         Args:
-            path: of the pickle, which is read without running anything in it.
-            height: of clips.
-            width: of clips.
+            path: the pickle, which is read without running anything in it.
+            height: the clips' height in pixels.
+            width: the clips' width in pixels.
 
         Raises:
-            ConfigError: if it is no such file.
+            ConfigError: if it is not a TAP-Vid file.
         """
         self._films = _read(path)
         self._size = (width, height)
@@ -196,7 +202,7 @@ class TapVidClips(Candidates):
             yield np.asarray(image.resize(self._size, Image.Resampling.BICUBIC))
 
     def tracks(self, clip: str, *, frames: int) -> tuple[NDArray[np.float64], NDArray[np.bool_]]:
-        """(N, T, 2) x and y in pixels, 0 the centre of the first one, and (N, T) what is seen."""
+        """Tracks (N, T, 2) in pixels from the first pixel's centre, and visibility (N, T)."""
         film = self._films[clip]
         tracks = film["points"][:, :frames].astype(np.float64) * self._size - 0.5
         return tracks, ~film["occluded"][:, :frames]
@@ -213,10 +219,10 @@ def _read(path: Path) -> Mapping[str, Mapping[str, Any]]:
     except Exception as error:  # a damaged pickle raises what it likes
         raise ConfigError(f"{path}: not a pickle, or a damaged one ({error})") from None
     if not isinstance(films, dict) or not films:
-        raise ConfigError(f"{path}: has no clips by name; those {FORM}")
+        raise ConfigError(f"{path}: has no clips by name; those {TAP_VID_FORM}")
     for name, film in films.items():
         if not (isinstance(name, str) and isinstance(film, dict) and _is_film(film)):
-            raise ConfigError(f"{path}: {name!r} is no clip; those {FORM}")
+            raise ConfigError(f"{path}: {name!r} is no clip; those {TAP_VID_FORM}")
     return films
 
 

@@ -1,4 +1,9 @@
-"""Optical flow by DIS or RAFT, its endpoint error, and its drawing in colours."""
+"""Optical flow by DIS or RAFT, its endpoint error, and its drawing in colours.
+
+The endpoint error follows ``evaluate.py::validate_sintel`` of princeton-vl/RAFT. Frames are padded
+to multiples of 8 with their edge pixels, half on either side, and the error is pooled over all
+pixels of all pairs, including occluded ones.
+"""
 
 import re
 from collections.abc import Sequence
@@ -23,7 +28,7 @@ from pvvae.metrics.weight_catalog import RAFT
 from pvvae.metrics.weight_loading import fetch
 from pvvae.pretrained.weight_files import fill
 
-# --- Optical flow by OpenCV's DIS, and flow drawn in colours.
+# --- Dense Inverse Search, and flow in colours
 
 FlowKind = Literal["truth", "dis", "raft"]
 Flow = NDArray[np.float32]
@@ -49,7 +54,7 @@ def estimated_flow(frames: Frames) -> Flow:
     grey = [enlarged(frame, times) for frame in grey]
     found = []
     for one, other in pairwise(grey):
-        guess = np.zeros((*one.shape, 2), np.float32)  # it would go on from what is passed
+        guess = np.zeros((*one.shape, 2), np.float32)  # DIS takes this as its initial flow
         found.append(reduced(np.asarray(search.calc(one, other, guess), np.float32), times))
     return np.stack(found)
 
@@ -60,14 +65,14 @@ def enlargement(height: int, width: int) -> int:
 
 
 def enlarged(frame: NDArray[np.uint8], times: int) -> NDArray[np.uint8]:
-    """One frame (H, W) or (H, W, 3)."""
+    """A frame (H, W) or (H, W, 3), upscaled bicubically by ``times``."""
     height, width = frame.shape[:2]
     size = (width * times, height * times)
     return np.asarray(cv2.resize(frame, size, interpolation=cv2.INTER_CUBIC), np.uint8)
 
 
 def reduced(flow: NDArray[np.float32], times: int) -> NDArray[np.float32]:
-    """Flow (H, W, 2) of enlarged frames, on the frames that they were made of."""
+    """Scale the flow (H, W, 2) of enlarged frames back to the original size."""
     height, width = flow.shape[:2]
     size = (width // times, height // times)
     smaller = cv2.resize(flow, size, interpolation=cv2.INTER_AREA) / times
@@ -75,7 +80,7 @@ def reduced(flow: NDArray[np.float32], times: int) -> NDArray[np.float32]:
 
 
 def speed(flow: Flow) -> NDArray[np.float32]:
-    """(T - 1, H, W) pixels a frame."""
+    """The magnitude (T - 1, H, W) of flow, in pixels per frame."""
     found: NDArray[np.float32] = np.hypot(flow[..., 0], flow[..., 1])
     return found
 
@@ -95,17 +100,14 @@ def in_colours(flow: NDArray[np.float32], *, fastest: float) -> Frames:
     return found
 
 
-# --- Endpoint error of optical flow, by RAFT's protocol on Sintel.
-# ``evaluate.py::validate_sintel`` of princeton-vl/RAFT: frames are padded to multiples of 8 by
-# their edge pixels, half on either side; the error is pooled over all pixels of all pairs, occluded
-# ones too.
+# --- Endpoint error
 
 MULTIPLE = 8
-MAGIC = 202021.25
+FLO_MAGIC = 202021.25
 """First number of every ``.flo`` file, which spells PIEH."""
-HEADER = 12
+FLO_HEADER = 12
 OUTLIERS = (1.0, 3.0, 5.0)
-"""Pixels within which shares are told."""
+"""Error thresholds in pixels; the share of pixels below each is reported."""
 
 
 @dataclass(frozen=True)
@@ -167,15 +169,15 @@ def read_flo(path: Path) -> Flow:
         content = path.read_bytes()
     except OSError as error:
         raise ConfigError(f"{path}: cannot be read ({error.strerror})") from None
-    if len(content) < HEADER or np.frombuffer(content, "<f4", 1)[0] != np.float32(MAGIC):
-        raise ConfigError(f"{path}: no .flo file: it does not begin with {MAGIC}")
+    if len(content) < FLO_HEADER or np.frombuffer(content, "<f4", 1)[0] != np.float32(FLO_MAGIC):
+        raise ConfigError(f"{path}: no .flo file: it does not begin with {FLO_MAGIC}")
     width, height = (int(side) for side in np.frombuffer(content, "<i4", 2, offset=4))
-    wanted = HEADER + 8 * width * height
+    wanted = FLO_HEADER + 8 * width * height
     if width < 1 or height < 1 or len(content) != wanted:
         raise ConfigError(
             f"{path}: {len(content)} bytes, and {width} x {height} pixels need {wanted}"
         )
-    values = np.frombuffer(content, "<f4", 2 * width * height, offset=HEADER)
+    values = np.frombuffer(content, "<f4", 2 * width * height, offset=FLO_HEADER)
     flow: Flow = values.reshape(height, width, 2).astype(np.float32)
     return flow
 
@@ -194,16 +196,16 @@ def pooled(parts: Sequence[EndpointErrors]) -> EndpointErrors:
     return total
 
 
-# --- Optical flow by RAFT (Teed and Deng 2020), with torchvision's weights.
+# --- RAFT
 
 UPDATES = 32
 """Rounds of refinement: ``validate_sintel`` of princeton-vl/RAFT."""
-MARK = "mask_predictor.convrelu.0.weight"
+RAFT_LARGE_KEY = "mask_predictor.convrelu.0.weight"
 """A tensor that the large network has and the small one lacks."""
 
 
 class Raft:
-    """Frames to flow, by the large or the small network, whichever the weights are of."""
+    """Estimates flow by RAFT (Teed and Deng 2020), large or small according to the weights."""
 
     def __init__(self, file: Path | None = None) -> None:
         """Load torchvision's file, downloaded on first use unless another is named.
@@ -228,7 +230,7 @@ class Raft:
         import_torchvision()
         from torchvision.models.optical_flow import raft_large, raft_small
 
-        self._network = (raft_large if MARK in tensors else raft_small)(weights=None)
+        self._network = (raft_large if RAFT_LARGE_KEY in tensors else raft_small)(weights=None)
         fill(self._network, tensors, where=str(path))
         self._network.eval().requires_grad_(False)
         self.about = f"RAFT of torchvision, {path.name}, sha256 {digest[:16]}"
@@ -238,7 +240,7 @@ class Raft:
         """Flow of a clip (T, H, W, 3), which is enlarged as for DIS where it is small.
 
         Frames are padded to multiples of 8 by their edges, half on either side, as RAFT's own
-        evaluation on Sintel does; what is said of the padding is cut off.
+        evaluation on Sintel does; the padding's flow is cropped away.
         """
         times = enlargement(*frames.shape[1:3])
         large = np.stack([enlarged(np.ascontiguousarray(frame), times) for frame in frames])

@@ -12,9 +12,9 @@ from pvvae.workflows.lab.scenes.held_out import Clip, scene_clip
 from pvvae.workflows.prepare.sample_videos import BIKES, BUNNY, CITY
 
 FRAMES, SIDE, OBSERVED = 17, 64, 9
-"""The box's: clips of five groups, of which a prediction sees three (Figure 6: about half)."""
+"""The box's clips have five groups, of which a prediction sees three (Figure 6: about half)."""
 LARGE = 128
-"""Side of the real clips that lead, in pixels."""
+"""The side, in pixels, of the real clips at the top of the page."""
 SCENES = SceneSettings(height=SIDE, width=SIDE, frames=FRAMES, texel=4.0, speed=1.2)
 """Settings of the box's held-out set (``tools/box_data.py``)."""
 PANS = {BUNNY: (0.2, 0.4), CITY: (0.6, 0.4)}
@@ -46,11 +46,11 @@ def real_clip() -> Clip:
 
 
 def real_clips(count: int, *, side: int = SIDE) -> list[Clip]:
-    """Clips of that video, one after another, none across a cut.
+    """Consecutive clips of the held-out video, none of which spans a cut.
 
     Args:
-        count: the first ones; fewer if there are fewer.
-        side: of their square frames, in pixels.
+        count: the most clips to return.
+        side: the side of their square frames, in pixels.
 
     Raises:
         ConfigError: if its package is missing.
@@ -66,7 +66,7 @@ def real_clips(count: int, *, side: int = SIDE) -> list[Clip]:
 
 
 def leading_clips() -> list[Clip]:
-    """Four clips from all over that video, at the size with which pages and pictures begin."""
+    """Four clips from all over the held-out video, for the top of pages and pictures."""
     return real_clips(10, side=LARGE)[::3]
 
 

@@ -25,12 +25,10 @@ from pvvae.pretrained.runs import load_vae
 from pvvae.run.folder import is_run, read_config
 from pvvae.run.interface import Output
 
-# --- The networks that a demonstration shows: the box's, and fine-tuned ones beside them.
-
 
 @dataclass(frozen=True)
 class Actor:
-    """A VAE as it is used: fine-tuning its decoder leaves another one to predict with."""
+    """A VAE to reconstruct with and one to predict with; they differ after decoder fine-tuning."""
 
     rebuilds: PredictiveVAE
     predicts: PredictiveVAE
@@ -38,14 +36,14 @@ class Actor:
 
 @dataclass(frozen=True)
 class Sampler:
-    """What makes clips out of noise."""
+    """A denoiser with the latent scale and the VAE that turn its samples into clips."""
 
     label: str
     denoiser: Denoiser
     scale: LatentScale
     vae: PredictiveVAE
     time_shift: int | None = None
-    """What its training had, for the sampler to have too."""
+    """The time shift used in training, which sampling must use too."""
     continues: bool = False
     """Whether it is shown continuing real clips, instead of starting from noise alone."""
     recommended: Mapping[str, Any] = field(default_factory=dict)
@@ -58,14 +56,14 @@ Group = Mapping[str, Actor]
 
 @dataclass(frozen=True)
 class Cast:
-    """Everyone on a page."""
+    """All the networks that a page shows, with its heading and introduction."""
 
     heading: str
     lead: str
     groups: Mapping[str, Group]
-    """By what tells a group's heads from the others', empty where there is one."""
+    """The groups by the name in their section headings, which is empty for a single group."""
     twins: Group
-    """Shown only where latents and errors are compared."""
+    """Counterparts trained without prediction, shown only in the latents and the errors."""
     samplers: Sequence[Sampler]
     references: Mapping[str, PredictiveVAE] = field(default_factory=dict)
     """What the first actor is compared with on real video, by label: a PCA, and its own start."""
@@ -87,7 +85,7 @@ class Cast:
 
 
 def cast_of(box: Box) -> Cast:
-    """The networks of a box, those that were not taught to predict among them.
+    """The networks of a box, including those trained without prediction.
 
     Raises:
         ConfigError: if one does not load.
@@ -118,7 +116,7 @@ BEFORE, AFTER = "before", "after"
 
 
 def cast_after(box: Box, runs: Path, *, folders: Mapping[Output, str]) -> Cast:
-    """Networks of a box, each beside what became of it in ``runs``/NAME.
+    """The networks of a box, each beside its fine-tuned version in ``runs``/NAME.
 
     ``folders`` names the runs there that hold the video VAE, its fine-tuned decoder and the
     denoiser. A network without a run is left out.
@@ -183,12 +181,11 @@ def _trained(folder: Path, folders: Mapping[Output, str]) -> Actor:
     return Actor(rebuilds=rebuilds, predicts=predicts)
 
 
-# --- Clips sampled by a denoiser, for the demo page.
-
 SAMPLES, STEPS = 10, 20
 """Ours: two of each class, and Euler steps for a denoiser that recommends no number."""
 GUIDANCE = 2.0
-"""Ours: by classes (Ho and Salimans 2022). Without it a fifth of the CNN's samples are empty."""
+"""Classifier-free guidance (Ho and Salimans 2022). Ours: without it, a fifth of the CNN's samples
+are empty."""
 KNOWN = 2
 """Groups of frames that a continuation is given."""
 

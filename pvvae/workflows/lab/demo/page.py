@@ -42,20 +42,20 @@ from pvvae.workflows.lab.scenes.held_out import Clip
 from pvvae.workflows.pages import film
 from pvvae.workflows.pages.html_shell import Section, shell
 
-# --- HTML of the demonstration's parts.
+# --- HTML fragments
 
 ClipsByRow = Mapping[str, Sequence[Frames]]
-"""By label, what became of each clip."""
+"""Each model's output for every clip, by the model's label."""
 
 
 def side_by_side(clips: Sequence[Clip], made: ClipsByRow, *, dB: bool, observed: int | None) -> str:  # noqa: N803
-    """A card a clip: it, and what every label made of it, in one video.
+    """One card for each clip, whose video shows the clip beside every model's output.
 
     Args:
-        clips: shown.
-        made: by label.
-        dB: say how near each comes, over the frames that were not observed if some were.
-        observed: frames that the maker was shown; None is all.
+        clips: the original clips.
+        made: each model's outputs, by label.
+        dB: whether to add each output's PSNR, over the predicted frames if there are any.
+        observed: frames that the models were shown; None is all.
     """
     cards = []
     for index, clip in enumerate(clips):
@@ -81,7 +81,7 @@ def card(frames: Frames, labels: Sequence[str]) -> str:
 
 
 def video(frames: Frames) -> str:
-    """A clip that plays on and on."""
+    """The HTML element of a looping video."""
     height, width = frames.shape[1:3]
     return (
         f'<video src="{film.video_uri(frames)}" width="{width}" height="{height}" '
@@ -115,12 +115,12 @@ def samples(made: Sequence[tuple[str, Frames]]) -> str:
     return f'<div class="grid samples">{"".join(cells)}</div>'
 
 
-# --- The demo page, written anew after each part is computed.
+# --- The page and its sections
 
 SHOWN, MEASURED = 5, 15
-"""Ours: one scene of each kind of motion is shown, three are measured, in seconds."""
+"""Ours: one scene of each kind of motion is shown and three are measured, which takes seconds."""
 REAL = 8
-"""Ours: real clips that are measured, in seconds; eleven are held out."""
+"""Real clips that are measured, of eleven held out. Ours: this takes seconds."""
 
 
 def demonstrate(
@@ -134,8 +134,8 @@ def demonstrate(
     """Write the page part by part; yields each part's head once the page has it.
 
     Args:
-        cast: who is shown.
-        path: of the page.
+        cast: the networks to show.
+        path: the HTML file to write.
         measured: scenes that errors are measured on.
         real: real clips, likewise.
         more: address of a page with curves and tables, to be linked.

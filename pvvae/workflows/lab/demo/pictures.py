@@ -26,11 +26,11 @@ from pvvae.workflows.pages import film
 
 NAMES = ("clips.webp", "latents.webp", "samples.webp")
 MOST_BYTES = 500_000
-"""Ours: a README is read over telephones."""
+"""The size limit of a picture. Ours: a README is also read on phones."""
 SIZES = ((2, 90), (2, 75), (2, 60), (2, 45), (1, 75), (1, 50), (1, 25))
-"""Pixels of the picture for one of a clip, and WebP's quality: tried until it is small enough."""
+"""Pairs of magnification and WebP quality, tried in order until the file is small enough."""
 HEAD, EDGE = 22, 8
-"""Ours: height of a line of words, white around."""
+"""The height of a caption and the width of the margin, in pixels. Ours."""
 COLUMNS = 5
 """Ours: samples of a row."""
 PREDICTED = "future predicted where the bar is amber"
@@ -45,7 +45,7 @@ def write_pictures(cast: Cast, folder: Path) -> Iterator[Path]:
     """``clips.webp``, ``latents.webp`` and ``samples.webp``; yields each path once it is written.
 
     Args:
-        cast: of a box; its first actors are shown.
+        cast: a box's networks, of which the first actor and the twins are shown.
         folder: where they are written.
 
     Raises:

@@ -33,11 +33,10 @@ MOVES, STILL, REAL = "what moves", "what stands still", "real video, every pixel
 
 @dataclass(frozen=True)
 class Verdicts:
-    """All that was measured."""
+    """The scores of all VAEs and baselines on the page."""
 
     horizons: Mapping[str, Mapping[str, Horizon]]
-    """By which pixels of which clips, then by what predicted them; of real clips no velocity is
-    known."""
+    """Errors by kind of pixel, then by predictor. Only scenes have the true-velocity baseline."""
     psnr: Mapping[str, tuple[float, float]]
     """dB on scenes and on real clips, by label."""
     scenes: int
@@ -53,7 +52,7 @@ def judge(
     *,
     references: Mapping[str, PredictiveVAE] | None = None,
 ) -> Verdicts:
-    """Measure all of them."""
+    """Measure each actor's reconstruction and prediction, on scenes and on real clips."""
     vaes = {label: actor.predicts for label, actor in actors.items()}
     made: dict[str, dict[str, list[Frames]]] = {}
     for where, clips in (("scenes", scenes), ("real", real)):
@@ -125,7 +124,7 @@ def _tile(value: str, unit: str, words: str) -> str:
 
 
 def table(found: Verdicts) -> str:
-    """Error against repetition with intervals, of each and of true velocities."""
+    """A table of each predictor's error relative to repeating the last frame, with intervals."""
     rows = []
     for label in found.horizons[MOVES]:
         if label == REPEATED:

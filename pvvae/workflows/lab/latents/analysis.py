@@ -1,4 +1,9 @@
-"""Measuring the latents of several VAEs on the same clips. An interrupted analysis can be resumed."""
+"""Measuring the latents of several VAEs on the same clips, in two passes.
+
+The first pass encodes each clip and stores its latents, so an interrupted analysis can be resumed.
+The second measures them as a denoiser would see them: normalised by each channel's mean and
+deviation over all clips.
+"""
 
 import math
 import time
@@ -50,9 +55,7 @@ from pvvae.workflows.lab.latents.statistics import (
     time_path,
 )
 
-# --- Per-clip statistics of latents, in two passes over the clips.
-# The first encodes a clip and keeps its latents. Once all are there, and with them each channel's
-# mean and deviation over all clips, the second looks at the latents as a denoiser would see them.
+# --- Statistics of one clip
 
 MATCHES = ("activation_pearson", "activation_spearman", "change_pearson", "change_spearman")
 
@@ -61,7 +64,7 @@ MATCHES = ("activation_pearson", "activation_spearman", "change_pearson", "chang
 def encoded(
     vae: PredictiveVAE, frames: Frames, flow: Flow, *, device: torch.device, seed: int, number: int
 ) -> ItemRow:
-    """First look at clip ``number``: its latents, what makes their scale, and where it moves.
+    """The first pass over clip ``number``: its latents, their moments, and its motion.
 
     ``latent`` (c, t, h, w) is drawn from the posterior by ``seed`` and ``number``, since a denoiser
     learns what is drawn. ``sum_mean``, ``sum_square`` (c,) are sums of moments; ``kl`` (c,) is the
@@ -88,14 +91,14 @@ def encoded(
 
 @dataclass(frozen=True)
 class KeptLatents:
-    """First looks at clips of one VAE, on disk."""
+    """The results of one VAE's first pass, on disk."""
 
     kept: ItemResults
     keys: Sequence[int]
     """Key of every clip's row, in the order of the clips."""
 
     def rows(self, chosen: Iterable[int] | None = None) -> Iterator[ItemRow]:
-        """One after another, of all clips or of some."""
+        """Yield the rows of the chosen clips, or of all."""
         for number in range(len(self.keys)) if chosen is None else chosen:
             yield self.kept.row(self.keys[number])
 
@@ -142,7 +145,7 @@ class KeptLatents:
 def looked_at(
     row: ItemRow, scale: LatentScale, *, stride: int, short_side: int
 ) -> dict[str, Tensor]:
-    """Second look at one clip.
+    """The second pass over one clip: the statistics of its normalised latents.
 
     ``distance`` (t - 1,) LTD; ``matches`` (4,) in the order of ``MATCHES``; ``scatter`` (c c,);
     ``energy``, ``pixel_energy`` (h, w), ``time_energy`` (t,); ``beyond`` and ``pixel_beyond``
@@ -167,9 +170,9 @@ def looked_at(
     return found | {"lds": near.lds[0], "cds": near.cds[0]}
 
 
-# --- Statistics of one VAE's latents over all clips.
+# --- Statistics over all clips
 
-LEAST = 4
+FEWEST_CLASS_CLIPS = 4
 """Clips that a class must have for a covariance of its own ("Diffusing in the Right Space")."""
 SHAPED = "depends on the latent's size: compare with latents of the same size alone"
 BY_CHANNELS = "depends on the number of channels: compare with latents of as many alone"
@@ -196,15 +199,15 @@ def latent_numbers(
     seed: int,
     on_clip: Callable[[], None] = lambda: None,
 ) -> LatentNumbers:
-    """Everything that is said of one VAE.
+    """Compute all statistics of one VAE's latents.
 
     Args:
-        kept: first looks at all clips.
+        kept: the results of the first pass.
         labels: class of each clip.
         stride: pixels of a cell.
         short_side: pixels of a frame's shorter side.
-        seed: of the intervals.
-        on_clip: called for every clip that was looked at.
+        seed: the seed of the confidence intervals.
+        on_clip: called after each clip.
 
     Raises:
         ConfigError: with fewer than two clips.
@@ -303,7 +306,7 @@ def _within(
     for number, label in enumerate(labels):
         if label is not None:
             members.setdefault(label, []).append(number)
-    chosen = [numbers for numbers in members.values() if len(numbers) >= LEAST]
+    chosen = [numbers for numbers in members.values() if len(numbers) >= FEWEST_CLASS_CLIPS]
     if len(chosen) < 2:
         return {}
 
@@ -316,7 +319,8 @@ def _within(
     return {
         "viv_within_classes": Value(
             value=math.fsum(part.viv for part in found) / len(found),
-            note=f"{len(found)} of {len(members)} classes have {LEAST} clips or more; {SHAPED}",
+            note=f"{len(found)} of {len(members)} classes have {FEWEST_CLASS_CLIPS} clips or "
+            f"more; {SHAPED}",
         ),
         "variance_within_classes": Value(value=variance / whole.variance),
     }
@@ -361,12 +365,12 @@ def _spectra(table: Mapping[str, Tensor], covariance: FactoredCovariance) -> dic
     }
 
 
-# --- Statistics of the latents of several VAEs on the same clips; a cut analysis can be resumed.
+# --- Analysing several VAEs
 
 FILE = "analysis.json"
 MEASURED = "measured"
 VERSION = 1
-"""Changes when what is kept of a clip changes its meaning."""
+"""The version of the cached rows; increase it when their meaning changes."""
 PROTOCOL = {
     "latents": "drawn from the posterior; each channel to mean 0 and deviation 1 over all clips",
     "distances": "LDS and CDS on the scale of a frame whose shorter side is 256",
@@ -395,7 +399,7 @@ def analyse_latents(sources: Sources, clips: AnalysedClips, out: Path) -> list[A
     same encoders and clips uses it.
 
     Raises:
-        ConfigError: if a VAE cannot be had or does not take such clips, its latents are not finite,
+        ConfigError: if a VAE cannot be loaded or rejects such clips, its latents are not finite,
             or a file cannot be written.
     """
     found = []
@@ -408,7 +412,7 @@ def analyse_latents(sources: Sources, clips: AnalysedClips, out: Path) -> list[A
 
 
 def forget(out: Path) -> None:
-    """Remove what was kept: all conclusions are written."""
+    """Delete the per-clip cache, once all results are written."""
     ItemResults(out / MEASURED, remember=False).discard()
 
 

@@ -19,15 +19,15 @@ from pvvae.workflows.pages import film
 from pvvae.workflows.pages.html_shell import Section, shell
 from pvvae.workflows.pages.svg import INK, STYLE, scale, stand_in, svg_of
 
-# --- What has to be said beside the numbers of latents, once for all that it is about.
+# --- Notes on the statistics
 
 
 def notes_on(found: Sequence[AnalysedVAE], *, named: Callable[[str], str]) -> list[str]:
-    """A line a note: which numbers have it, and which VAEs where not all.
+    """One line for each note, naming its statistics and, unless it concerns all, its VAEs.
 
     Args:
         found: at least one VAE.
-        named: how a reader knows a number, from its key in ``ANALYSIS``.
+        named: gives a statistic's display name from its key in ``ANALYSIS``.
     """
     notes: dict[str, dict[str, list[str]]] = {}
     for name in ANALYSIS:
@@ -57,7 +57,7 @@ def _on_sizes(found: Sequence[AnalysedVAE]) -> list[str]:
     return [f"These latents differ in size ({sizes}): numbers that depend on it do not compare."]
 
 
-# --- Plots about latents: Figure 5c and 5d, and spectra.
+# --- Plots: Figures 5c and 5d, and spectra
 
 Facts = Mapping[str, Mapping[str, Any]]
 """Facts of each VAE, by label."""
@@ -151,7 +151,7 @@ def _curves(axes: Any, curves: Sequence[Sequence[float]], *, first: int = 1) -> 
     axes.xaxis.set_major_locator(MaxNLocator(6, integer=True))
 
 
-# --- The page about latents, and its printed table.
+# --- The page and the table
 
 PAGE = "index.html"
 ARROWS = {"higher": "↑", "lower": "↓", None: ""}
@@ -169,7 +169,7 @@ def write_page(
     Args:
         found: at least one VAE.
         made: clips beside their latents.
-        out: a folder.
+        out: the output folder.
         components: clips beside what single components add to them.
 
     Raises:
@@ -214,7 +214,7 @@ def write_page(
 
 
 def text_table(found: Sequence[AnalysedVAE]) -> str:
-    """Lines to print: the numbers, and what has to be said of them."""
+    """The statistics and their notes as a table for the terminal."""
     rows = [["", *(one.label for one in found)]]
     for name, score in ANALYSIS.items():
         values = [one.results.metrics.get(name) for one in found]

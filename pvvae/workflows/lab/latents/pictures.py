@@ -27,12 +27,7 @@ from pvvae.workflows.lab.latents.analysis import AnalysedVAE, Sources, opened
 from pvvae.workflows.pages import film
 from pvvae.workflows.pages.svg import INK, STYLE, stand_in, svg_of
 
-# --- Latents as pictures: their three principal components as red, green and blue (Figures 1c and
-# 4).
-# The paper shows "the top three principal components as RGB images" (section 4.3), not how they are
-# scaled. Public code (SpectrumMatching, ``latent_analysis.py``) fits one basis for each model on 64
-# images and stretches each image by its own smallest and largest value; here limits belong to the
-# basis, so that a colour means the same latent in every picture that is painted with it.
+# --- Principal components as colours
 
 RgbImages = NDArray[np.uint8]
 EDGES = (2.0, 98.0)
@@ -41,7 +36,13 @@ EDGES = (2.0, 98.0)
 
 @dataclass(frozen=True)
 class ColourBasis:
-    """Which direction of a latent space is which colour."""
+    """A map from three principal components of latents to RGB (Figures 1c and 4).
+
+    The paper shows "the top three principal components as RGB images" (section 4.3), not how they
+    are scaled. Public code (SpectrumMatching, ``latent_analysis.py``) fits one basis for each model
+    on 64 images and stretches each image by its own smallest and largest value; here limits belong
+    to the basis, so that a colour means the same latent in every picture that is painted with it.
+    """
 
     centre: NDArray[np.float64]
     """(c,) what all components are measured from."""
@@ -55,10 +56,10 @@ class ColourBasis:
     """Part of the variance that the three components hold."""
 
     def paint(self, latents: NDArray[np.float32], *, stride: tuple[int, int] = (1, 1)) -> RgbImages:
-        """Latents (c, t, h, w) as frames (T, H, W, 3): colours that are alike are latents alike.
+        """Draw latents (c, t, h, w) as frames (T, H, W, 3); similar latents get similar colours.
 
         Args:
-            latents: of one clip, any number of groups and any size.
+            latents: one clip's latents, of any length and size.
             stride: frames of a group, but for the first, and pixels of a cell.
         """
         time, space = stride
@@ -95,7 +96,7 @@ def _cells(latents: NDArray[np.float32]) -> NDArray[np.float64]:
     return latents.reshape(len(latents), -1).astype(np.float64)  # (c, t h w)
 
 
-# --- Decoding single components of a clip's latents, content and motion apart.
+# --- Decoding single components
 
 DecodeLatents = Callable[[Tensor], Tensor]
 """Latents (1, c, t, h, w) to pixels (1, C, T, H, W)."""
@@ -106,9 +107,9 @@ class Response:
     """Pixels (C, T, H, W) that one component adds to a clip."""
 
     content: Tensor
-    """By its mean over time at every cell."""
+    """The contribution of the component's mean over time at each cell."""
     motion: Tensor
-    """By what it changes around that mean."""
+    """The contribution of its variation around that mean."""
 
 
 @torch.inference_mode()
@@ -138,7 +139,7 @@ def responses(decode: DecodeLatents, z: Tensor, axes: Tensor) -> tuple[Tensor, l
     return whole, found
 
 
-# --- Clips beside their optical flow and the PCA of their latents (Figures 1c and 4).
+# --- Clips beside their flow and latents
 
 Basis = Literal["own", "shared"]
 FITTED = 64
@@ -157,7 +158,7 @@ class Picture:
 
     @property
     def film(self) -> Frames:
-        """All columns in step."""
+        """All columns side by side in one video."""
         return film.beside([film.enlarged(clip) for clip in self.columns.values()])
 
     @property
@@ -188,7 +189,7 @@ def pictures(
 
 
 def flow_picture(clips: AnalysedClips, number: int, frames: Frames) -> Frames:
-    """(T, H, W, 3) how each frame's pixels go on; the last frame's stand twice."""
+    """A clip's flow in colours (T, H, W, 3); the last picture is repeated to fill T frames."""
     flow = clips.flow(number, frames)
     fastest = float(np.percentile(speed(flow), FAST))
     made = in_colours(flow, fastest=fastest)
@@ -212,7 +213,7 @@ def write_pictures(made: Sequence[Picture], folder: Path, *, prefix: str = "") -
 
 
 def bases_of(found: Sequence[AnalysedVAE], *, shared: bool) -> dict[str, ColourBasis]:
-    """What is red, green and blue of each VAE's latents.
+    """The colour basis of each VAE, by label.
 
     Raises:
         ConfigError: if one is to be shared by latents of different channels.
@@ -244,9 +245,9 @@ def normalised(one: AnalysedVAE, chosen: Sequence[int]) -> list[np.ndarray]:
     return [scale.normalize(row["latent"]).numpy() for row in one.kept.rows(chosen)]
 
 
-# --- Clips beside the decoder's response to single components of their latents.
+# --- Clips beside decoded components
 
-MOST = 2
+COMPONENT_CLIPS = 2
 """Clips shown of each VAE. Ours: every one is decoded seven times."""
 GAIN = 2.0
 """How much stronger a difference is shown: the strongest are about half of the range. Ours."""
@@ -263,14 +264,14 @@ def component_pictures(
     """The first clips, rebuilt by each VAE, beside the responses to the page's three colours.
 
     Raises:
-        ConfigError: if a VAE cannot be had any more.
+        ConfigError: if a VAE can no longer be loaded.
     """
     bases, made = bases_of(found, shared=basis == "shared"), []
     for one in found:
         decode = partial(_decoded, opened(sources, one.label), one.kept.scale())
         axes = torch.from_numpy(bases[one.label].axes).float()
         axes = axes[:, axes.abs().sum(dim=0) > 0]  # latents of fewer channels have fewer
-        for number in range(min(shown, MOST, len(clips))):
+        for number in range(min(shown, COMPONENT_CLIPS, len(clips))):
             z = torch.from_numpy(normalised(one, [number])[0])
             whole, parts = responses(decode, z, axes)
             columns = {f"{one.label}, rebuilt": to_uint8(whole[None])[0]}
@@ -297,19 +298,19 @@ def _on_grey(change: Tensor) -> Frames:
     return np.ascontiguousarray(shown)
 
 
-# --- A clip's trajectory through the latent space, group by group.
+# --- Trajectories
 
-CLIP = 0
+TRAJECTORY_CLIP = 0
 """Number of the clip that is drawn."""
 
 
 def trajectory_plot(found: Sequence[AnalysedVAE]) -> str:
-    """One line a VAE, from a large dot on, in the plane that holds most of it."""
+    """Plot one clip's trajectory for each VAE in its principal plane, starting at a large dot."""
     with rc_context(STYLE | {"svg.hashsalt": "trajectory"}):
         figure = Figure(figsize=(3.6, 2.2), layout="constrained")
         axes = figure.add_subplot()
         for colour, one in enumerate(found):
-            x, y = trajectory(normalised(one, [CLIP])[0]).T
+            x, y = trajectory(normalised(one, [TRAJECTORY_CLIP])[0]).T
             ink = stand_in(colour % 6)
             axes.plot(x, y, color=ink, linewidth=1.4, marker="o", markersize=3)
             axes.plot(x[:1], y[:1], color=ink, marker="o", markersize=7)

@@ -52,7 +52,7 @@ def sampled_paths(
                 denoiser, label=label, null_label=denoiser.num_classes, config=sampler
             )
             path = PathShape(noise.to(device))
-            told = partial(_told, path)
+            told = partial(_add_point, path)
             with torch.inference_mode():
                 sample(velocity, noise.to(device), sampler, on_step=told)
             rows.append(torch.stack([path.straightness, path.efficiency], dim=1))
@@ -60,7 +60,7 @@ def sampled_paths(
     return torch.cat(rows)
 
 
-def _told(path: PathShape, step: int, x: Tensor) -> None:
+def _add_point(path: PathShape, step: int, x: Tensor) -> None:
     path.add(x)
 
 
@@ -72,8 +72,8 @@ def analyse_paths(
     Args:
         runs: by label, run folders of stage latte, or ``box:NAME``.
         sampler: steps, method and guidance.
-        num: of samples.
-        seed: of noise, classes and intervals.
+        num: the number of samples.
+        seed: the seed of noise, classes and intervals.
 
     Raises:
         ConfigError: if a run holds no Latte, or its latents are gone.

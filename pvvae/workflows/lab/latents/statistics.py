@@ -1,4 +1,4 @@
-"""The formulas of the statistics of latents."""
+"""Formulas for statistics of latents: VIV, correlation with motion, LDS, CDS and straightness."""
 
 import math
 from collections.abc import Callable, Iterable, Mapping
@@ -13,11 +13,7 @@ from torch import Tensor
 from pvvae.errors import ConfigError
 from pvvae.metrics.intervals import BLOCKS, ConfidenceInterval, jackknife_interval
 
-# --- VIV, from the covariance of latents factored over time, space and channels.
-# VIV is the velocity's irreducible variance of "Diffusing in the Right Space" (arXiv 2606.03578,
-# Eq. 1 to 6): how much of rectified flow's velocity stays unknown to the best denoiser, for
-# Gaussian latents. Theirs is of images, with factors for space and channels; the factor for time is
-# ours.
+# --- VIV, from a factored covariance
 
 LatentBatches = Callable[[], Iterable[Tensor]]
 """Normalised latents (N, c, t, h, w) of clips, batch by batch; every call begins anew and gives the
@@ -34,7 +30,13 @@ are 168 MB; a frame of 512 x 512 at stride 16 has that many cells."""
 
 @dataclass(frozen=True)
 class FactoredCovariance:
-    """Sigma = Sigma_time (x) Sigma_space (x) Sigma_channels, scaled to the true total variance."""
+    """Sigma = Sigma_time (x) Sigma_space (x) Sigma_channels, scaled to the true total variance.
+
+    VIV is the velocity's irreducible variance of "Diffusing in the Right Space" (arXiv 2606.03578,
+    Eq. 1 to 6): how much of rectified flow's velocity stays unknown to the best denoiser, for
+    Gaussian latents. Theirs is of images, with factors for space and channels; the factor for time
+    is ours.
+    """
 
     time: Tensor
     """(t,) eigenvalues, largest first; they sum to t."""
@@ -47,7 +49,7 @@ class FactoredCovariance:
     viv: float
     """pi / 2 times the mean over elements of sqrt(lambda): 1.57 where latents are white."""
     interval: ConfidenceInterval | None
-    """95% of VIV, over clips; None with fewer than three, or more cells than ``MOST_CELLS``."""
+    """VIV's 95% interval over clips; None below three clips or above ``MOST_CELLS`` cells."""
     clips: int
 
     @property
@@ -88,13 +90,11 @@ def factored_covariance(batches: LatentBatches) -> FactoredCovariance:
                 total += _scatter(z, roots, axis)
             factors[axis] = _unit_trace(total)
     rows = _block_rows(centred, factors, count=count, sides=sides)
-    eigenvalues, variance = _conclusion(rows, sides)
+    eigenvalues, variance = _spectra(rows, sides)
     viv = _viv(eigenvalues, variance)
     interval = None
     if count >= 3 and sides[1] <= MOST_CELLS:
-        interval = jackknife_interval(
-            viv, lambda kept: _viv(*_conclusion(kept, sides)), rows, seed=0
-        )
+        interval = jackknife_interval(viv, lambda kept: _viv(*_spectra(kept, sides)), rows, seed=0)
     time, space, channels = eigenvalues
     return FactoredCovariance(time, space, channels, variance, viv, interval, count)
 
@@ -158,7 +158,7 @@ def _block_rows(
     return rows
 
 
-def _conclusion(rows: Tensor, sides: torch.Size) -> tuple[list[Tensor], float]:
+def _spectra(rows: Tensor, sides: torch.Size) -> tuple[list[Tensor], float]:
     """Eigenvalues of the factors, largest first, and the mean variance of an element."""
     total = rows.sum(dim=0)
     found = []
@@ -175,9 +175,7 @@ def _viv(eigenvalues: list[Tensor], variance: float) -> float:
     return math.pi / 2 * math.sqrt(variance) * roots
 
 
-# --- Correlation of latent activation and change with optical flow.
-# The paper shows it (section 4.3, Figure 4: "activation patterns strongly aligned with optical
-# flow") and puts no number on it; these are ours.
+# --- Correlation with optical flow
 
 
 def motion_of_cells(speed: NDArray[np.float32], *, time: int, space: int) -> NDArray[np.float32]:
@@ -199,6 +197,9 @@ def motion_matches(z: Tensor, motion: Tensor) -> Mapping[str, float]:
 
     ``activation``: of the length of the normalised latent; ``change``: of the length of its change
     since the group before; each Pearson's and Spearman's. NaN where one of the two is constant.
+
+    The paper shows "activation patterns strongly aligned with optical flow" (section 4.3, Figure 4)
+    without a number; these measures are ours.
 
     Args:
         z: (c, t, h, w), normalised channel by channel.
@@ -224,10 +225,7 @@ def _correlation(a: NDArray[np.float64], b: NDArray[np.float64]) -> float:
     return float((a * b).sum()) / scale
 
 
-# --- LDS and CDS: cosine similarity of near and far cells of a latent.
-# Defined by iREPA (End2End-Diffusion/iREPA, issue 6) for 256 x 256 images. The mean of a frame's
-# cells is taken away first, else what all cells share makes every pair alike. Distances are pixels
-# of a frame whose shorter side is 256, whatever the frame's own size: that rule is ours.
+# --- LDS and CDS
 
 NEAR, FAR = 24.0, 96.0
 """Distances up to which cells are near and from which on they are far."""
@@ -238,7 +236,12 @@ SHORT_SIDE = 256
 
 @dataclass(frozen=True)
 class NeighbourCosines:
-    """NaN where a frame has too few cells for such pairs."""
+    """LDS and CDS: cosine similarity of near and far cells; NaN if a frame has too few cells.
+
+    Defined by iREPA (End2End-Diffusion/iREPA, issue 6) for 256 x 256 images. The mean of a frame's
+    cells is taken away first, else what all cells share makes every pair alike. Distances are
+    pixels of a frame whose shorter side is 256, whatever the frame's own size: that rule is ours.
+    """
 
     lds: Tensor
     """(N,) mean cosine of near pairs less that of far pairs: higher is more local."""
@@ -289,13 +292,15 @@ def _mean_over_pairs(cosines: Tensor, chosen: Tensor) -> Tensor:
     return (cosines * chosen).sum(dim=(1, 2)) / chosen.sum()
 
 
-# --- Straightness of a path: of a clip's latents through time, or of a sample from noise to data.
-# Straightness and efficiency predict gFID with r = .83 and .90 over image tokenizers where the path
-# is a trained denoiser's ("Diffusing in the Right Space", arXiv 2606.03578).
+# --- Straightness of paths
 
 
 class PathShape:
-    """Straightness and efficiency of paths that come point by point; keeps three points of each."""
+    """Straightness and efficiency of paths that come point by point; keeps three points of each.
+
+    Straightness and efficiency predict gFID with r = .83 and .90 over image tokenizers where the
+    path is a trained denoiser's ("Diffusing in the Right Space", arXiv 2606.03578).
+    """
 
     def __init__(self, start: Tensor) -> None:
         """``start``: (N, ...) first point of every path."""
@@ -323,7 +328,7 @@ class PathShape:
 
     @property
     def efficiency(self) -> Tensor:
-        """(N,) distance from end to end over the length of the way: 1 is a straight line."""
+        """(N,) distance between the ends over the path's length: 1 is a straight line."""
         whole = (self._last - self._start).double()
         distance: Tensor = torch.linalg.vector_norm(whole, dim=1).cpu()
         return distance / self._length

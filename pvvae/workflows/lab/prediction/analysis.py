@@ -1,4 +1,8 @@
-"""Prediction error by horizon, beside three baselines."""
+"""Prediction error by horizon, beside three baselines.
+
+The baselines ("rivals") are the last observed frame repeated, that frame extrapolated at constant
+velocity, and the VAE's reconstruction. A "maker" is the prediction or any of these.
+"""
 
 import hashlib
 import time
@@ -31,7 +35,7 @@ from pvvae.workflows.lab.flow import speed
 from pvvae.workflows.lab.latents.analysis import MEASURED, Sources
 from pvvae.workflows.lab.scenes.ground_truth import MOVES, extrapolated, moved_on, moving
 
-# --- Baselines for predicted futures, and the mask of moving pixels.
+# --- Baselines and moving pixels
 
 
 @dataclass(frozen=True)
@@ -57,7 +61,7 @@ def repeated(frames: Frames, observed: int) -> Frames:
 
 
 def future_of(clips: AnalysedClips, number: int, *, observed: int) -> Future:
-    """Clip ``number``, of which ``observed`` frames, two at least, are seen."""
+    """Clip ``number`` with its moving pixels, extrapolated after ``observed`` >= 2 frames."""
     frames, scene = clips.frames(number), clips.scene(number)
     if scene is not None:
         return Future(frames, moving(scene), extrapolated(frames, scene, observed=observed))
@@ -72,7 +76,7 @@ def future_of(clips: AnalysedClips, number: int, *, observed: int) -> Future:
     return Future(frames, moves, np.concatenate([frames[:observed], *later]))
 
 
-# --- Prediction error by horizon, beside three baselines.
+# --- Errors by horizon
 
 FILE = "analysis.json"
 VERSION = 1
@@ -107,13 +111,13 @@ def analyse_prediction(
     the same VAEs and clips uses it.
 
     Args:
-        sources: by label.
-        clips: which clips.
+        sources: the VAEs, by label.
+        clips: the clips to predict.
         observed: numbers of frames to show; None is about half, as in Figure 6.
-        out: a folder.
+        out: the output folder.
 
     Raises:
-        ConfigError: if a VAE cannot be had, does not take such clips, or has nothing to predict, or
+        ConfigError: if a VAE cannot be loaded, rejects such clips, or has nothing to predict, or
             a file cannot be written.
     """
     found = []
@@ -166,7 +170,7 @@ def _analyse(
 def split_of(
     vae: PredictiveVAE, clips: AnalysedClips, asked: int | None, label: str
 ) -> tuple[int, int]:
-    """Groups to drop and frames that are then seen.
+    """The number of groups to drop, and the number of frames that are then observed.
 
     Raises:
         ConfigError: naming the VAE, if it does not take such clips, or nothing would be left.

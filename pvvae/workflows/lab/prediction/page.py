@@ -34,7 +34,7 @@ from pvvae.workflows.pages import film
 from pvvae.workflows.pages.html_shell import Section, shell
 from pvvae.workflows.pages.svg import INK, STYLE, scale, stand_in, svg_of
 
-# --- Plot of prediction error against horizon.
+# --- Error against horizon
 
 WORDS = {
     PREDICTED: "predicted",
@@ -42,12 +42,12 @@ WORDS = {
     EXTRAPOLATED: "motion kept going",
     REBUILT: "its own reconstruction",
 }
-"""What a reader is told of each maker of a future."""
+"""The captions of the prediction and of each baseline."""
 ErrorCurve = Sequence[float | None]
 
 
 def horizon_plot(facts: Mapping[str, Mapping[str, Any]], pixels: str, *, name: str) -> str:
-    """One plot of one kind of pixels.
+    """Plot error against horizon, for moving or for still pixels.
 
     Each VAE has a line with dots for what it predicts and a dashed one for what it rebuilds; the
     last frame repeated is dotted, its motion kept going dash-dotted, and both are of no VAE.
@@ -79,7 +79,7 @@ def _draw(axes: Any, curve: ErrorCurve, first: int, **look: Any) -> list[float]:
     return [value for _, value in known]
 
 
-# --- Films of predicted futures beside the truth, the rivals and each VAE's own reconstruction.
+# --- Videos of predictions and baselines
 
 
 @dataclass(frozen=True)
@@ -163,7 +163,7 @@ def write_films(made: Mapping[int, Sequence[Film]], folder: Path) -> None:
             write_video(folder / f"{observed}_{number:02d}.mp4", one.frames, fps=SAMPLE_FPS)
 
 
-# --- The page about predicted futures, and its printed table.
+# --- The page and the table
 
 PAGE = "index.html"
 KINDS = dict(zip(PIXELS, ("what moves", "what stands still"), strict=True))
@@ -207,7 +207,7 @@ def write_page(
 
 
 def text_table(found: Sequence[AnalysedPrediction]) -> str:
-    """Lines to print."""
+    """All metrics as a table for the terminal."""
     rows = [["", *(f"{one.label}, {one.observed} seen" for one in found)]]
     for name in found[0].results.metrics:
         rows.append([name, *(_plain(one.results.metrics[name], name) for one in found)])

@@ -1,4 +1,10 @@
-"""Which statistic of a VAE predicts the quality of samples, over the finished runs of any studies."""
+"""Which statistic of a VAE predicts the quality of samples, over the finished runs of studies.
+
+The level of FVD differs between studies, and each seed trains a different denoiser. So runs are
+compared within a *block*: one study at one seed. Quality is log FVD, which turns ratios into
+differences. Intervals are over seeds, because at equal seed studies share initial weights and often
+whole runs.
+"""
 
 import math
 from collections import Counter, defaultdict
@@ -26,11 +32,7 @@ from pvvae.workflows.study.statistics.correlation import (
 )
 from pvvae.workflows.study.statistics.effects import Floats
 
-# --- Which statistic of a VAE predicts the quality of samples, over the runs of any studies.
-# FVD has another level in every study, and in every seed another draw of the same denoiser. So runs
-# are compared at equal study and seed: in a *block*. Quality enters as its logarithm, in which
-# ratios are differences. Intervals are over seeds: at equal seed, studies share initial weights and
-# often whole runs.
+# --- Correlating a statistic with quality
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -47,7 +49,7 @@ class RatedRun:
 
 @dataclass(frozen=True, kw_only=True)
 class Predictor:
-    """What one number says of log FVD."""
+    """How well one statistic predicts log FVD."""
 
     runs: int
     blocks: int
@@ -82,9 +84,9 @@ def predictor(runs: Sequence[RatedRun], name: str, *, seed: int = 0) -> Predicto
     """How well the number ``name`` predicts quality.
 
     Args:
-        runs: of any studies; those without the number, or whose FVD is not above zero, do not
+        runs: the rated runs; those without the number, or whose FVD is not above zero, do not
             count, nor does a run that is alone in its block.
-        name: of the number.
+        name: the statistic's key in ``numbers``.
         seed: has no effect, since nothing is drawn.
 
     Returns:
@@ -146,7 +148,7 @@ def _share(
 
 
 def _less(share: Estimate) -> Estimate:
-    """One less a share."""
+    """One minus an estimated share, with its interval."""
     ends = share.interval
     return Estimate(
         value=1.0 - share.value, interval=None if ends is None else (1.0 - ends[1], 1.0 - ends[0])
@@ -165,7 +167,7 @@ def _slopes_of_others(blocks: Sequence[_Block]) -> dict[str, float]:
 
 
 def _pairs(block: _Block, slopes: Mapping[str, float]) -> tuple[float, float]:
-    """Pairs told rightly, and pairs, of a study that has others beside it."""
+    """Counts of correctly ranked and of untied pairs; zeros if no other study has a slope."""
     if block.study not in slopes:
         return 0.0, 0.0
     one, other = np.triu_indices(len(block.x), 1)
@@ -182,10 +184,10 @@ def _errors(block: _Block, slopes: Mapping[str, float]) -> tuple[float, float]:
     return float(np.square(y - slopes[block.study] * x).sum()), float(y @ y)
 
 
-# --- Joining what ``pvvae analyze latents`` and ``paths`` found to the outcomes of studies.
+# --- Joining analyses to the outcomes of studies
 
 KINDS = ("latents", "paths")
-"""Analyses whose numbers can be joined: ``KIND.`` stands before each."""
+"""The analyses that can be joined; their statistics get the prefix ``KIND.``."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -247,7 +249,7 @@ def compared(
     analysed: Sequence[AnalysedRun],
     owned: Mapping[int, str],
 ) -> list[str]:
-    """Notes on studies whose runs were analysed otherwise than those of the first.
+    """Notes on studies that were analysed with another protocol than the first.
 
     Numbers are compared at equal study and seed, so within one study all must be of the same clips.
 
@@ -277,13 +279,13 @@ def compared(
 
 
 def _differ(one: AnalysedRun, other: AnalysedRun) -> str:
-    """Names of what the numbers of two runs depend on, where it is not the same."""
+    """The protocol keys in which two runs differ, separated by commas."""
     keys = sorted({*one.protocol, *other.protocol})
     return ", ".join(key for key in keys if one.protocol.get(key) != other.protocol.get(key))
 
 
 def owners(analysed: Sequence[AnalysedRun], outcomes: Sequence[Outcome]) -> dict[int, str]:
-    """By place in ``analysed``, the run of the outcomes that it is of; without those of none.
+    """Map indices of ``analysed`` to the studies' runs, omitting those that match none.
 
     Raises:
         ConfigError: if one may be any of several runs, or two are of one run with other numbers.
@@ -312,7 +314,7 @@ def owners(analysed: Sequence[AnalysedRun], outcomes: Sequence[Outcome]) -> dict
 def numbers_of(
     outcome: Outcome, analysed: Sequence[AnalysedRun], owned: Mapping[int, str], *, kind: str
 ) -> Mapping[str, float]:
-    """What an analysis of that kind says of an outcome's runs; nothing if none was analysed.
+    """An outcome's statistics from analyses of that kind; empty if it was not analysed.
 
     A decoder that was tuned later has its VAE's encoder, and so its latents.
 
@@ -344,12 +346,12 @@ def notes_on(analysed: Sequence[AnalysedRun], owned: Mapping[int, str]) -> list[
     return [f"latents differ in size: {counts}; {named} compare latents of one size only"]
 
 
-# --- Finished runs of any studies: statistics of each VAE, and FVD of samples made with it.
+# --- Gathering finished runs
 
 QUALITY = "gfvd"
 """Name by which studies measure FVD of samples."""
 NOT_OF_THE_VAE = ("gfvd", QUALITY + UNTRAINED, "kvd", "is", "ispeed", "tspeed", "repeated")
-"""Measures that are no number of a VAE: of samples, of speed, of the clips alone."""
+"""Measures that are not candidate predictors: those of samples, of speed, or of the clips."""
 RATIO = "predicted_to_repeated"
 """Error of withheld frames over that of the last frame seen, repeated: below 1 a VAE predicts."""
 
@@ -361,7 +363,7 @@ class Gathered:
     runs: Sequence[RatedRun]
     left_out: Sequence[str]
     notes: Sequence[str] = ()
-    """What has to be read beside the numbers."""
+    """Caveats to show beside the results."""
 
 
 def gather(studies: Sequence[Path], analyses: Sequence[Path] = ()) -> Gathered:
@@ -373,7 +375,7 @@ def gather(studies: Sequence[Path], analyses: Sequence[Path] = ()) -> Gathered:
             added to outcomes whose runs they name.
 
     Raises:
-        ConfigError: if a study is none, is named twice, or no outcome of any has FVD of samples;
+        ConfigError: if a study is missing or named twice, or no outcome has FVD of samples;
             if an analysed run may be any of several, or was measured otherwise than others of its
             study.
     """

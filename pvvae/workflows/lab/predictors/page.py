@@ -22,18 +22,16 @@ from pvvae.workflows.pages.html_shell import Section, shell
 from pvvae.workflows.pages.svg import INK, LINE, STYLE, stand_in, svg_of
 from pvvae.workflows.study.statistics.correlation import Estimate
 
-# --- Scatter plots of sample quality against a statistic of latents.
-
 COLOURS = 6
-"""The page's."""
+"""The number of colours in the page's palette."""
 
 
 def scatter(runs: Sequence[RatedRun], name: str) -> str:
-    """FVD over its block's geometric mean, over the number less its block's mean; a dot a run.
+    """A scatter plot of FVD against a statistic, both relative to their block's mean.
 
     Args:
-        runs: with that number; their studies have a colour each, six of them.
-        name: of the number.
+        runs: the runs, each drawn as a dot in its study's colour.
+        name: the statistic's key in ``numbers``.
     """
     blocks: dict[tuple[str, int], list[RatedRun]] = defaultdict(list)
     for run in runs:
@@ -61,8 +59,6 @@ def scatter(runs: Sequence[RatedRun], name: str) -> str:
         axes.yaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:.3g}"))
         return svg_of(figure, name)
 
-
-# --- Which statistic of latents predicts the quality of samples: a page, and a printed table.
 
 PAGE, FILE = "index.html", "analysis.json"
 LABELS = {name: SCORES[name].label for name in ("psnr", "ssim", "lpips", "rfvd")} | {
@@ -96,7 +92,7 @@ Predictors = Mapping[str, Predictor]
 
 
 def predictors(gathered: Gathered) -> Predictors:
-    """What each number says, the one with the strongest rank correlation first."""
+    """Rate every statistic, and order them by the strength of their rank correlation."""
     names = sorted({name for run in gathered.runs for name in run.numbers})
     found = {name: predictor(gathered.runs, name) for name in names}
     known = {name: one for name, one in found.items() if one is not None}
@@ -142,7 +138,7 @@ def write_page(gathered: Gathered, found: Predictors, out: Path) -> Path:
 
 
 def text_table(found: Predictors) -> str:
-    """Lines to print, a number each."""
+    """A table for the terminal, with a row for each statistic."""
     rows = [["", "runs", "studies", *(HEADS[key] for key in HEADS)]]
     for name, one in found.items():
         cells = [_words(getattr(one, key)) for key in HEADS]
@@ -155,7 +151,7 @@ def text_table(found: Predictors) -> str:
 
 
 def label(name: str) -> str:
-    """A number in words."""
+    """The display name of a statistic."""
     kind, _, plain = name.partition(".")
     known = {"latents": ANALYSIS, "paths": PATHS}.get(kind, {})
     if plain in known:
@@ -175,7 +171,7 @@ def _words(one: Estimate) -> str:
 
 
 def _plain(value: Any) -> Any:
-    """JSON has no NaN."""
+    """Replace NaN with None recursively, since JSON has no NaN."""
     if isinstance(value, Mapping):
         return {key: _plain(each) for key, each in value.items()}
     return None if isinstance(value, float) and math.isnan(value) else value

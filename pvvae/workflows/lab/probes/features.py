@@ -1,7 +1,6 @@
-"""Frozen features of a clip for probes: of a denoiser, a VAE, or raw pixels.
+"""Frozen features of a clip for probes: from a denoiser, a VAE, or raw pixels.
 
-A source of features says how it is called, what it depends on and how large its cells are, and
-turns pixels into features; training and measuring know nothing else of it.
+Training and scoring see only a ``FeatureSource``: its label, digest, stride and features.
 """
 
 from abc import ABC, abstractmethod
@@ -27,7 +26,7 @@ from pvvae.pretrained.vae_source import open_vae
 from pvvae.workflows.lab.probes.head import folded
 
 PIXELS = "pixels"
-"""What raw pixels are called."""
+"""The label of the raw-pixel source."""
 DEFAULT_TIME = 0.2
 """Share of noise that a denoiser is shown. The paper names none; DIFT (arXiv 2306.03881) shows a
 fifth of its steps to find correspondences in video (t = 201 of 1,000)."""
@@ -37,23 +36,23 @@ class FeatureSource(ABC):
     """Frozen features of clips."""
 
     label: str
-    """What a page calls it."""
+    """The source's name on a page."""
     about: str
     """Which features, in a few words."""
     digest: str
-    """What they depend on, weights included."""
+    """A cache key for all that the features depend on, including weights."""
     stride: Stride
     """Pixels per cell; the first group is one frame."""
     vae: PredictiveVAE | None = None
-    """What they are behind, if anything: its reconstruction is a floor."""
+    """The VAE behind the features, if any; its reconstruction error is a floor for the probe."""
 
     @abstractmethod
     def features(self, x: Tensor, *, clip: str) -> Tensor:
         """Features (1, F, t, h, w) of pixels (1, C, T, H, W), T = 1 + (t - 1) * stride.time.
 
         Args:
-            x: in [-1, 1].
-            clip: names it, for what is drawn for it.
+            x: pixels in [-1, 1].
+            clip: an identifier of the clip, which seeds any noise.
         """
 
     def check(self, frames: int, height: int, width: int) -> None:
@@ -66,7 +65,7 @@ class FeatureSource(ABC):
             latent_grid(self.vae.backbone, clip=(frames, height, width), where=self.label)
 
     def to(self, device: torch.device) -> None:
-        """Move what computes."""
+        """Move the source's networks to ``device``."""
         if self.vae is not None:
             self.vae.to(device)
 
@@ -75,7 +74,7 @@ class PixelFeatures(FeatureSource):
     """The pixels themselves, folded into cells: what a head knows without any network."""
 
     def __init__(self, stride: Stride) -> None:
-        """See the class."""
+        """Use cells of the given stride."""
         self.label, self.stride = PIXELS, stride
         self.about = f"pixels in cells of {stride.time} x {stride.space} x {stride.space}"
         self.digest = f"{PIXELS} {tuple(stride)}"
@@ -102,7 +101,7 @@ class LatentFeatures(FeatureSource):
 
 @dataclass(frozen=True)
 class TrainedDenoiser:
-    """A denoiser with the scale and the maker of its latents."""
+    """A denoiser with its latents' scale and the VAE that encoded them."""
 
     denoiser: Denoiser
     scale: LatentScale
@@ -115,9 +114,9 @@ class TrainedDenoiser:
 
 
 class DenoiserFeatures(FeatureSource):
-    """What comes out of one block of a denoiser that sees a clip's latents with some noise.
+    """The output of one block of a denoiser that is given a clip's noised latents.
 
-    Noise belongs to seed and clip; the class is "no class".
+    The noise depends only on the seed and the clip. A class-conditional model gets its null label.
     """
 
     def __init__(
@@ -148,7 +147,7 @@ class DenoiserFeatures(FeatureSource):
         self._trained.denoiser.to(device)
 
     def features(self, x: Tensor, *, clip: str) -> Tensor:
-        """Tokens of the block, at their places."""
+        """The block's output tokens, arranged on the latent grid."""
         denoiser = self._trained.denoiser
         z = self._trained.scale.normalize(self._backbone.encode(x).mean.float())
         generator = seeding.torch_generator(self.seed, "probe", clip)
@@ -185,17 +184,17 @@ def open_sources(
     times: tuple[float, ...],
     seed: int,
 ) -> list[FeatureSource]:
-    """Every source that a RUN is: one for a VAE, and one a block and time for a denoiser.
+    """The sources of a run: one for a VAE, or one for each block and time of a denoiser.
 
     Args:
-        label: what a page calls it.
+        label: the run's name on a page.
         run: folder of a VAE stage or of stage latte, a published VAE, ``box:NAME``, or a peer.
-        blocks: of a denoiser, 1 the first; none is the middle one (14 of 28, section 4.3).
-        times: share of noise in what it sees.
-        seed: of the noise.
+        blocks: a denoiser's blocks, from 1; if empty, the middle one (14 of 28, section 4.3).
+        times: noise levels of the denoiser's input.
+        seed: the seed of the noise.
 
     Raises:
-        ConfigError: if a network cannot be had, or has no such block.
+        ConfigError: if a network cannot be loaded, or has no such block.
     """
     trained = _denoiser(run) if isinstance(run, str) else None
     if trained is None:
@@ -209,7 +208,7 @@ def open_sources(
 
 
 def frames_seen(sources: Sequence[FeatureSource], frames: int) -> int:
-    """Frames that all sources can see so that another one comes after: one group less of each.
+    """The most frames that fill whole groups of every source and leave a frame to predict.
 
     Raises:
         ConfigError: if none would be left.

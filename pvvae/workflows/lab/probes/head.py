@@ -16,7 +16,7 @@ from arch.ranges import Count, Number, Positive
 from pvvae import seeding
 
 NARROWING = 4
-"""Width of a head at its cells over that at its pixels, at most. Ours."""
+"""The largest factor by which a head's width shrinks from cells to pixels. Ours."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,14 +31,14 @@ class HeadConfig:
     steps: Count = 2000
     batch: Count = 8
     lr: Positive = 1e-3
-    """Adam's, falling along a cosine to zero."""
+    """Adam's learning rate, with cosine decay to zero."""
 
 
 class ProbeHead(nn.Module):
     """Features (B, F, t, h, w) to pixels (B, C, T, H, W), T = 1 + (t - 1) * stride.time.
 
-    Beside the convolutions runs one linear layer, so that what can be read off without any of them
-    is read. Both begin at zero: an untrained head says the mean of what it was fitted on.
+    A linear layer runs beside the convolutions, to capture what is linearly decodable. Both paths
+    start at zero, so an untrained head outputs the mean of its targets.
     """
 
     feature_mean: Tensor
@@ -134,7 +134,7 @@ def fresh_head(
 
 
 def _factors(space: int) -> list[int]:
-    """Twos, then what is left."""
+    """Upsampling factors whose product is ``space``: twos, then any odd remainder."""
     found = []
     while space % 2 == 0:
         found.append(2)

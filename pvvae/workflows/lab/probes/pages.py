@@ -48,7 +48,7 @@ from pvvae.workflows.report.tables.grid import Grid, upright
 from pvvae.workflows.report.tables.scores import Score, declared, metric
 from pvvae.workflows.report.tables.table import ScoredSubject, Table, make_table
 
-# --- Pictures of probes' predictions: flow in colours, frames, tracked points.
+# --- Pictures of predictions
 
 DOTS = 24
 """Most points of a picture. Ours: more would hide it."""
@@ -59,7 +59,7 @@ FASTEST = 99
 def answer_pictures(
     found: Sequence[ProbedSource], question: ProbeQuestion, number: int
 ) -> list[tuple[str, Frames]]:
-    """Caption and picture (H, W, 3): a frame, the truth, and what every source says.
+    """Captioned pictures (H, W, 3) of a frame, the ground truth and each source's prediction.
 
     Flow is that of the middle pair of frames, in the colours of the true speed; points are those of
     the first frame, in the last one.
@@ -88,8 +88,7 @@ def answer_pictures(
 def _points(
     frames: Frames, truth: Tensor, answers: Sequence[tuple[str, Tensor]]
 ) -> list[tuple[str, Frames]]:
-    """The first frame with points that are seen in the last one too, and where they are said to be
-    there."""
+    """Pictures of the first frame's points that are visible in the last, and their predictions."""
     y, x = (truth[2, -1] > 0.5).nonzero(as_tuple=True)
     start = torch.stack([x, y], dim=1).float()
     places = [(words, start + answer[:2, -1, y, x].T.float()) for words, answer in answers]
@@ -136,10 +135,10 @@ def _last(answer: Tensor) -> np.ndarray:
     return rearrange(answer.float().numpy(), "c h w -> h w c")
 
 
-# --- The table of probes: sources of features, and trivial baselines.
+# --- The table of probes
 
 PROBE_SOURCE = "probe"
-"""Under what name a row's numbers stand."""
+"""The key under which a table row holds a probe's metrics."""
 WORDS = {
     "zero": "no motion",
     "mean": "mean of the clips learned from",
@@ -150,11 +149,11 @@ WORDS = {
     MATCHED: "without a head, by likeness",
 }
 OF_EACH = (FLOOR, MATCHED)
-"""Rivals that every source has of its own."""
+"""Baselines that are computed separately for each source."""
 
 
 def probe_table(found: Sequence[ProbedSource], *, title: str) -> Table:
-    """A row a source with the best marked; rivals in grey, the floor of each VAE among them."""
+    """A table with a row for each source, the best marked, and the baselines in grey."""
     names = [_split(name)[1] for name in found[0].results.metrics if _split(name)[0] == OWN]
     subjects = [
         ScoredSubject(
@@ -195,7 +194,7 @@ def _heads_apart(found: Sequence[ProbedSource], entry: ScoreEntry) -> list[str]:
 
 
 def _differences(found: Sequence[ProbedSource], entry: ScoreEntry) -> list[str]:
-    """A sentence of every two sources on the same clips."""
+    """A remark that gives the paired difference between every two sources."""
     seed = found[0].results.seeds["intervals"]
     sentences = []
     for pair, (value, *_) in differences(found, seed=seed).items():
@@ -226,12 +225,12 @@ def _probe_row(one: ProbedSource, who: str) -> dict[str, dict[str, object]]:
 
 
 def _split(name: str) -> tuple[str, str]:
-    """``WHO_SCORE``."""
+    """Split a metric's name into the probe or baseline, and the score."""
     who, _, score = name.partition("_")
     return who, score
 
 
-# --- The page about probes, and the files beside it.
+# --- The page of probes
 
 PAGE, MARKDOWN, LATEX = "index.html", "table.md", "table.tex"
 HEADINGS = {
@@ -320,7 +319,7 @@ def _beside(frames: Sequence[Frames]) -> Frames:
 
 
 def _sweep(one: ProbedSource) -> str:
-    """Errors by block and noise on the clips to choose by, darker where they are smaller."""
+    """A table of validation errors by block and noise level, darker where they are smaller."""
     cells = one.results.facts.get("sweep")
     if not cells:
         return ""
@@ -349,12 +348,12 @@ def _cell(error: float, *, low: float, high: float) -> str:
     return f'<td{best} style="{ground}"><span>{error:.4g}</span></td>'
 
 
-# --- The page about tracers, and the files beside it.
+# --- The page of tracers
 
 TRACER_SOURCE = "tracer"
-"""Under what name a row's numbers stand."""
-RIVALS = {STAYING: "points stay where they are", KEPT: "points keep their true velocity"}
-TITLE = "Points followed by the predictive decoder alone"
+"""The key under which a table row holds a tracer's metrics."""
+TRACER_RIVALS = {STAYING: "points stay where they are", KEPT: "points keep their true velocity"}
+TRACER_TITLE = "Points followed by the predictive decoder alone"
 
 
 def write_tracer_page(
@@ -389,13 +388,13 @@ def write_tracer_page(
 
 
 def tracer_table(found: Sequence[TracedPoints]) -> Table:
-    """A row a VAE with the best marked; what needs none in grey."""
+    """A table with a row for each VAE, the best marked, and the baselines in grey."""
     subjects = [
         ScoredSubject(name=one.label, found=_tracer_row(one, TRACED), colour=place % 6)
         for place, one in enumerate(found)
     ]
     alike = len({one.results.protocol["observed"] for one in found}) == 1
-    for who, words in RIVALS.items():
+    for who, words in TRACER_RIVALS.items():
         for one in found[:1] if alike else found:
             name = words if alike else f"{words}, as {one.label} sees them"
             subjects.append(ScoredSubject(name=name, found=_tracer_row(one, who), reference=True))
@@ -407,7 +406,7 @@ def tracer_table(found: Sequence[TracedPoints]) -> Table:
     )
     columns = [_tracer_column(score, which) for which in (ALL, MOVING) for score in SCORES]
     return make_table(
-        columns, subjects, title=TITLE, remarks=[remark], references="Without a network"
+        columns, subjects, title=TRACER_TITLE, remarks=[remark], references="Without a network"
     )
 
 

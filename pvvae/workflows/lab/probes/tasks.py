@@ -19,16 +19,16 @@ from pvvae.workflows.lab.flow import ESTIMATE, Flow, estimated_flow
 from pvvae.workflows.lab.scenes.ground_truth import MOVES
 
 MEAN = "mean"
-"""The rival that says the mean of what heads were fitted on, everywhere."""
+"""The baseline that predicts the mean of the training targets at every pixel."""
 
 
 class ProbeTask(ABC):
-    """A question with an answer at every pixel, (C, K, H, W) for K frames."""
+    """A dense prediction task, whose answer is (C, K, H, W) for K frames."""
 
     name: ClassVar[str]
     channels: ClassVar[int]
     scores: ClassVar[tuple[str, ...]]
-    """What is measured of an answer to one clip."""
+    """The names of the values that ``errors`` returns."""
     protocol: ClassVar[dict[str, str]]
 
     @abstractmethod
@@ -36,7 +36,7 @@ class ProbeTask(ABC):
         """Refuse clips of which the truth is not known.
 
         Raises:
-            ConfigError: in one line.
+            ConfigError: if the clips lack this task's ground truth.
         """
 
     def depends_on(self, clips: AnalysedClips) -> dict[str, str]:
@@ -45,7 +45,7 @@ class ProbeTask(ABC):
 
     @abstractmethod
     def seen(self, frames: Frames) -> Frames:
-        """The frames of a clip that features may be of."""
+        """The frames of a clip from which features may be computed."""
 
     @abstractmethod
     def answer(self, pixels: Tensor) -> Tensor:
@@ -57,18 +57,18 @@ class ProbeTask(ABC):
 
     @abstractmethod
     def loss(self, answer: Tensor, truth: Tensor) -> Tensor:
-        """What heads learn by: (B, C, K, H, W) twice to one number."""
+        """The scalar training loss of answers against the truth, both (B, C, K, H, W)."""
 
     @abstractmethod
     def errors(self, answer: Tensor, truth: Tensor) -> Tensor:
-        """(len(scores),) of one clip, float64; NaN where it has no such pixels."""
+        """One clip's value of each of ``scores``, in float64; NaN if no pixel counts for it."""
 
     @abstractmethod
     def rivals(self, frames: Frames) -> dict[str, Tensor]:
         """Answers (C, K, H, W) that need no features, by name; :data:`MEAN` is every task's."""
 
     def floor(self, frames: Frames, vae: PredictiveVAE) -> Tensor | None:
-        """What the VAE makes of the answer itself; None where it says nothing."""
+        """The VAE's reconstruction of the right answer; None if that does not apply."""
         return None
 
     def read_off(self, features: Tensor, truth: Tensor, stride: Stride) -> Tensor | None:
@@ -103,7 +103,7 @@ class FlowTask(ProbeTask):
         return frames
 
     def answer(self, pixels: Tensor) -> Tensor:
-        return pixels[:, :, 1:]  # flow k is said with frame k + 1, whose group knows both
+        return pixels[:, :, 1:]  # flow k is output at frame k + 1, whose group knows both
 
     def truth(self, clips: AnalysedClips, number: int, frames: Frames) -> Tensor:
         return _pixels(clips.flow(number, frames))

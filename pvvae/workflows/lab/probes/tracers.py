@@ -1,4 +1,9 @@
-"""Tracking points with a VAE's prediction, by marking each point and seeing where the mark goes."""
+"""Tracking points with a VAE's prediction, by marking each point and seeing where the mark goes.
+
+A spot is added to the last observed frame. The decoder predicts the future with and without it, and
+the point is where the two differ. This needs no head and no training. It follows "KL-tracing"
+(arXiv 2507.09082), which compares a next-frame predictor's distributions instead of pixels.
+"""
 
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -35,16 +40,10 @@ from pvvae.workflows.lab.probes.tracking import (
     tracking_scores,
 )
 
-# --- Points followed by a predictor that was never asked to: a tracer is dropped, and it is seen
-# where
-# it goes.
-# A spot is laid on the last frame that the encoder sees, the predictive decoder goes on from the
-# clip with it and from the clip without, and the point is where the two differ. After "KL-tracing"
-# (arXiv 2507.09082), which does that to a next-frame predictor that gives distributions; a decoder
-# gives pixels, so it is their difference here. It needs no head and no training.
+# --- Tracing points
 
 Predict = Callable[[Tensor], Tensor]
-"""Clips (B, C, T, H, W) in [-1, 1], of which the leading frames are looked at, to all frames."""
+"""Predicts all frames of clips (B, C, T, H, W) in [-1, 1] from their leading frames."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -52,9 +51,9 @@ class TracerConfig:
     """The spot, and how it is found again. All numbers are ours, in pixels of a side of 64."""
 
     radius: float = 2.0
-    """Deviation of the spot, a Gaussian: about as large as what moves has parts."""
+    """Standard deviation of the Gaussian spot: about the size of a moving object's parts."""
     strength: float = 0.5
-    """How much it brightens or darkens its middle, of a range of 2."""
+    """The change of brightness at the spot's centre, for pixels in [-1, 1]."""
     reach: float = 4.0
     """Pixels around the largest difference whose centre of mass is the point."""
     batch: Count = 16
@@ -64,14 +63,14 @@ class TracerConfig:
 def traced(
     predict: Predict, x: Tensor, points: Tensor, *, observed: int, config: TracerConfig
 ) -> Tensor:
-    """Where points of the last observed frame are said to be in the frames after it.
+    """Predict where points of the last observed frame are in the later frames.
 
     Args:
         predict: a VAE that sees ``observed`` frames.
         x: one clip (1, C, T, H, W) in [-1, 1].
         points: (N, 2) x and y in frame ``observed - 1``, in pixels.
         observed: frames that the encoder sees.
-        config: of the spot.
+        config: the settings of the spot.
 
     Returns:
         (N, T - observed, 2) x and y in pixels; where nothing differs at all, the point stays.
@@ -83,7 +82,7 @@ def traced(
         marked = x.repeat(len(part), 1, 1, 1, 1)
         last = marked[:, :, observed - 1]
         spot = _spots(part, x.shape[3], x.shape[4], radius=config.radius * unit)
-        # Away from the nearer end of the range, so that all of it is there.
+        # Away from the nearer end of the range, so that the spot is not clipped.
         here = (last * spot).sum(dim=(1, 2, 3)) / spot.sum(dim=(1, 2, 3)) / x.shape[1]
         sign = torch.where(here > 0, -1.0, 1.0)[:, None, None, None]
         marked[:, :, observed - 1] = (last + sign * config.strength * spot).clamp(-1.0, 1.0)
@@ -119,7 +118,7 @@ def _places(change: Tensor, points: Tensor, *, reach: float, blur: float) -> Ten
     return there.reshape(count, frames, 2)
 
 
-# --- Point tracking by tracers: each VAE's error, beside trivial baselines.
+# --- Scoring VAEs beside baselines
 
 FILE = "analysis.json"
 VERSION = 1
@@ -136,7 +135,7 @@ PROTOCOL = {
 
 @dataclass(frozen=True)
 class TracedPoints:
-    """One VAE."""
+    """One VAE's tracking scores, and the tracks that its page shows."""
 
     label: str
     results: Results
@@ -159,16 +158,16 @@ def probe_tracers(
     What is found in a clip stays in OUT/measured until it is forgotten.
 
     Args:
-        sources: by label.
+        sources: the VAEs, by label.
         clips: scenes whose truth is known, or TAP-Vid-DAVIS.
-        out: a folder.
+        out: the output folder.
         observed: frames that the encoder sees; None is about half.
-        points: most of a clip.
-        config: of the tracer.
+        points: the most points to track in a clip.
+        config: the settings of the spot.
         shown: clips whose points are kept for a page.
 
     Raises:
-        ConfigError: if no points of the clips are known, a VAE cannot be had or does not take
+        ConfigError: if no points of the clips are known, a VAE cannot be loaded or does not take
             them, or a file cannot be written.
     """
     check_points(clips)
@@ -263,7 +262,7 @@ def _metrics(
 def _rivals(
     points: Points, places: NDArray[np.float64], *, observed: int
 ) -> Mapping[str, NDArray[np.float64]]:
-    """By name, (N, T', 2) where each has the points."""
+    """The positions (N, T', 2) that the tracer and each baseline predict, by name."""
     start = points.tracks[:, None, observed - 1]
     later = np.arange(1, places.shape[1] + 1)[None, :, None]
     return {

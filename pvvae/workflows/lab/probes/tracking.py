@@ -1,4 +1,10 @@
-"""The probe of point tracking: true tracks, zero-shot matching, and TAP-Vid's metrics."""
+"""The probe of point tracking: true tracks, zero-shot matching, and TAP-Vid's metrics.
+
+The metrics follow Doersch et al. 2022 (arXiv 2211.03726) and their code
+(``tapnet/tapvid/evaluation_datasets.py``). Coordinates are pixels of a 256 x 256 frame, thresholds
+are strict, and scores are computed per video and then averaged. A video with no visible point to
+evaluate is left out and counted, where that code divides by zero.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -20,19 +26,14 @@ from pvvae.workflows.lab.probes.tasks import ProbeTask
 from pvvae.workflows.lab.scenes import Scene, truth_of
 from pvvae.workflows.lab.scenes.ground_truth import MOVES, NUM_TRACKS, past_flow
 
-# --- Metrics of point tracking: TAP-Vid's, and the area under the accuracy curve.
-# TAP-Vid: Doersch et al. 2022 (arXiv 2211.03726), and what its public code does
-# (``tapnet/tapvid/evaluation_datasets.py``): coordinates are pixels of a 256 x 256 frame, a point
-# is within a threshold if its distance is *less* than that, and numbers are of one video, then
-# means over videos. A video without a visible point that is evaluated has none of them: it is None
-# here, and is left out and counted; the public code divides by zero there.
+# --- Metrics
 
 QueryMode = Literal["first", "strided"]
 """Which frames of a point count: those after its query alone, or all but that of its query."""
 SIDE = 256
-"""Pixels of a frame's sides that errors are told in."""
+"""Errors are reported in pixels of a square frame with this side."""
 THRESHOLDS = (1, 2, 4, 8, 16)
-"""Pixels of 256."""
+"""TAP-Vid's distance thresholds, in those pixels."""
 AUC_PIXELS = 10.0
 """Pixels over which the area is taken: the paper's AUC over 0 to 10 (section 4.3)."""
 QUERY_STRIDE = 5
@@ -41,12 +42,12 @@ QUERY_STRIDE = 5
 Tracks = NDArray[np.float64]
 """(N, T, 2) x and y of N points."""
 Seen = NDArray[np.bool_]
-"""(N, T)."""
+"""(N, T) whether each point is visible in each frame."""
 
 
 @dataclass(frozen=True)
 class Queries:
-    """Points that are asked for; of a track there may be many."""
+    """Query points; one track may have several."""
 
     frames: NDArray[np.int64]
     """(Q,) frame of each."""
@@ -80,7 +81,7 @@ class TrackingScores:
     jaccard: float
     """Mean over thresholds: true positives over visible points and false positives (AJ)."""
     occlusion: float
-    """Share of points of which it is right whether they are seen (OA)."""
+    """Share of points whose visibility is predicted correctly (OA)."""
     within: tuple[float, ...]
     """Share of visible points within each threshold."""
     auc: float
@@ -143,7 +144,7 @@ def area_within(errors: NDArray[np.float64]) -> NDArray[np.float64]:
 
 @dataclass(frozen=True)
 class TrackingMeans:
-    """Over videos."""
+    """Tracking scores averaged over videos."""
 
     scores: TrackingScores
     videos: int
@@ -167,7 +168,7 @@ def tracking_means(videos: Sequence[TrackingScores | None]) -> TrackingMeans | N
     return TrackingMeans(means, len(known), len(videos) - len(known))
 
 
-# --- Ground-truth point tracks: of synthetic scenes, and of annotated videos.
+# --- Ground-truth tracks
 
 QUERIES = (
     "points that are seen in one frame, the same for all, of the first frames of each film; "
@@ -195,10 +196,10 @@ class Points:
 
 
 def check_points(clips: AnalysedClips) -> None:
-    """Refuse clips of which no point's way is known.
+    """Refuse clips that have no ground-truth tracks.
 
     Raises:
-        ConfigError: in one line.
+        ConfigError: naming the data sets that have them.
     """
     if not clips.points_are_known:
         raise ConfigError(
@@ -208,7 +209,7 @@ def check_points(clips: AnalysedClips) -> None:
 
 
 def about_queries(clips: AnalysedClips) -> dict[str, str]:
-    """Which points of TAP-Vid are asked for, to be read beside a result; nothing of scenes."""
+    """The protocol entry that says how TAP-Vid's points are queried; empty for scenes."""
     return {} if clips.tracks(0) is None else {"queries": QUERIES}
 
 
@@ -250,21 +251,20 @@ def points_that_were_followed(
     return Points(tracks, visible, velocity)
 
 
-# --- Zero-shot point tracking: soft-argmax over the similarity of frozen features.
+# --- Zero-shot tracking
 
 TEMPERATURE = 0.1
 """What cosines are divided by: DIFT's for labels of video (arXiv 2306.03881, ``eval_davis.py``)."""
 MATCH_RADIUS = 2
-"""Cells on every side of the most alike one that have a say in where the point is. Ours: places
-between cells are told by them, and what looks alike far away is not."""
+"""The soft-argmax's radius around the best match, in cells. Ours: neighbours give positions between
+cells, and distant lookalikes are ignored."""
 
 
 def matched(features: Tensor, points: Tensor, stride: Stride) -> Tensor:
-    """Where points of the first frame have gone.
+    """Track points of the first frame by the similarity of frozen features.
 
-    The cell of every later frame that is most like a point is sought, and the mean place around it
-    taken, weighted by likeness (soft-argmax). What the same says of the first frame is subtracted,
-    so that where nothing changes nothing moves.
+    In each frame, a soft-argmax is taken around the cell most similar to the point. The result for
+    the first frame is subtracted, so that points in a still clip do not move.
 
     Args:
         features: (F, t, h, w) of one clip.
@@ -317,7 +317,7 @@ def _soft_argmax(like: Tensor) -> Tensor:
     return torch.stack([(weight * x).sum((2, 3)), (weight * y).sum((2, 3))], dim=2)
 
 
-# --- The tracking task of probes: points of the first frame, followed through a clip (Table 3).
+# --- The task (Table 3)
 
 
 class TrackingTask(ProbeTask):
@@ -399,7 +399,7 @@ class TrackingTask(ProbeTask):
         return {"staying": staying}
 
     def read_off(self, features: Tensor, truth: Tensor, stride: Stride) -> Tensor:
-        """The points found again by likeness; only their places are taken from the truth."""
+        """Track by feature matching; only the query positions are taken from the truth."""
         y, x = truth[2, 0].isfinite().nonzero(as_tuple=True)
         way = matched(features, torch.stack([x, y], dim=1).float(), stride)[:, 1:]
         found = torch.full_like(truth, torch.nan)

@@ -28,10 +28,10 @@ from pvvae.workflows.lab.probes.features import DenoiserFeatures, FeatureSource
 from pvvae.workflows.lab.probes.head import HeadConfig, ProbeHead, fresh_head
 from pvvae.workflows.lab.probes.tasks import MEAN, ProbeTask
 
-# --- Training a probe's head on frozen features.
+# --- Fitting a head
 
 ReadClip = Callable[[int], Tensor]
-"""Number of a clip to something of it, without an axis of the batch."""
+"""Reads a clip's features or ground truth by its index, without a batch axis."""
 
 
 @dataclass(frozen=True)
@@ -117,20 +117,20 @@ def fitted_head(
 def answered(
     head: ProbeHead, samples: ProbeSamples, number: int, task: ProbeTask, device: torch.device
 ) -> Tensor:
-    """What a head says of one clip: (C, K, H, W), on the CPU."""
+    """A head's prediction (C, K, H, W) for one clip, on the CPU."""
     pixels = head(samples.features(number)[None].to(device))
     answer: Tensor = task.answer(pixels)[0].cpu()
     return answer
 
 
-# --- Cached features and ground truth of clips on disk, read again in each epoch.
+# --- The cache of features and ground truth
 
 VERSION = 1
-"""Changes when what is kept changes its meaning."""
+"""The version of the cached rows; increase it when their meaning changes."""
 
 
 class KeptClips:
-    """Truths, rivals and features of one set of clips for one task; what is there stays there."""
+    """A disk cache of ground truth, baseline errors and features, for one task's clips."""
 
     def __init__(self, clips: AnalysedClips, task: ProbeTask, kept: ItemResults) -> None:
         """Nothing is computed yet; ``seen`` frames of each clip will be."""
@@ -152,7 +152,7 @@ class KeptClips:
                 bar.update()
 
     def prepare_rivals(self, title: str) -> None:
-        """Keep how far off those rivals are on every clip that know no other clips."""
+        """Cache each clip's errors for the baselines that need no other clips."""
         with progress(title, len(self)) as bar:
             for number in range(len(self)):
                 if not self.kept.has(self._key("rivals", number)):
@@ -195,7 +195,7 @@ class KeptClips:
         return self._row("rivals", number)
 
     def floor(self, source: FeatureSource, number: int) -> torch.Tensor | None:
-        """Errors of what a source's VAE makes of a clip's answer; None where it says nothing."""
+        """The errors of the VAE's reconstruction of the answer; None if that does not apply."""
         if source.vae is None:
             return None
         key = self._key("floor", number, weights_digest(source.vae))
@@ -224,7 +224,7 @@ class KeptClips:
         return self.kept.row(self._key(what, number, *parts))
 
 
-# --- Probes with a trained head: errors of every feature source beside baselines; resumable.
+# --- Scoring sources beside baselines
 
 FILE = "analysis.json"
 HEADS = "by_seed"
@@ -232,19 +232,19 @@ HEADS = "by_seed"
 OWN, FLOOR, MATCHED = "probe", "rebuilt", "matched"
 """Rows of a table that each source has of its own."""
 VALIDATION = 5
-"""One training clip in this many chooses among blocks and times, and fits no head. Ours."""
+"""One training clip in this many is held out to choose the block and the noise level. Ours."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ProbeQuestion:
-    """What is asked, of which clips."""
+    """The settings of a probe: its task, its training and test clips, and its head."""
 
     task: ProbeTask
     train: AnalysedClips
     test: AnalysedClips
     head: HeadConfig
     seeds: int
-    """Heads of each source; the seed of the first is that of the clips tested on."""
+    """The number of heads for each source; their seeds count up from the test clips' seed."""
     shown: int = 0
     """Test clips whose answers are kept for a page."""
 
@@ -271,10 +271,9 @@ def probe_trained(
     with the same networks and clips uses them.
 
     Args:
-        sources: of each RUN the ones to choose from, by the error of the first head on clips that
-            it was not fitted on.
-        question: what is asked.
-        out: a folder.
+        sources: each run's candidates; the one with the lowest validation error is scored.
+        question: the task, the clips and the head's settings.
+        out: the output folder.
 
     Raises:
         ConfigError: if a source does not take such clips, a clip is in training and test, or a
@@ -326,7 +325,7 @@ def _check_apart(train: AnalysedClips, test: AnalysedClips) -> None:
 
 
 class _Bench:
-    """Everything that the sources have in common."""
+    """Fits and scores heads for any source, on one split of the clips."""
 
     def __init__(
         self, question: ProbeQuestion, train: KeptClips, test: KeptClips, kept: ItemResults
@@ -337,7 +336,7 @@ class _Bench:
         self.fitting = [n for n in numbers if n not in self.choosing]
 
     def probe(self, candidates: Sequence[FeatureSource]) -> ProbedSource:
-        """The best of some sources, measured."""
+        """Choose the candidate with the lowest validation error, and score it on the test clips."""
         began, first = time.monotonic(), self.q.test.question.seed
         sweep, samples = [], []
         for source in candidates:
@@ -394,7 +393,7 @@ class _Bench:
         return torch.stack(rows)
 
     def _mean_error(self, head: ProbeHead, samples: ProbeSamples) -> float:
-        """The first score over the clips to choose by."""
+        """The mean of the task's first score over the validation clips."""
         task, device = self.q.task, distributed.device()
         each = [
             task.errors(answered(head, samples, n, task, device), samples.truth(n))[0]

@@ -1,7 +1,10 @@
 """Videos made from (seed, index) alone, with exact optical flow, point tracks and occlusion.
 
-Cut-outs of photographs move over a photograph. Every one of them is moved by a similarity, so where
-a point of it goes is a formula, not a measurement.
+Cut-outs of photographs move over a photograph by similarity transforms, so the path of every point
+is known in closed form. Begin with ``SceneSettings`` and ``draw_scene`` in ``scene.py``.
+``pictures.py`` supplies the photographs, and ``truth_of`` in ``ground_truth.py`` computes the
+motion. ``shards.py`` writes the shards of ``pvvae data scenes``, and ``held_out.py`` makes
+evaluation clips. The simpler videos of one moving shape are in ``pvvae.toy``.
 """
 
 from pvvae.workflows.lab.scenes.ground_truth import Truth, truth_of

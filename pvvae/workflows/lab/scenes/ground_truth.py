@@ -1,4 +1,4 @@
-"""Ground truth of a synthetic scene: optical flow, occlusion, point tracks."""
+"""Ground truth of a synthetic scene: flow, occlusion, tracks, and a constant-velocity future."""
 
 import io
 from dataclasses import dataclass
@@ -18,10 +18,10 @@ NUM_TRACKS = 256
 
 @dataclass(frozen=True)
 class Truth:
-    """Coordinates are pixels: x to the right, y downwards, integers in the middle of a pixel."""
+    """A scene's exact motion, in pixels: x to the right, y down, integers at pixel centres."""
 
     flow: NDArray[np.float32]
-    """(T - 1, H, W, 2) x and y that what a pixel shows moves by until the next frame."""
+    """(T - 1, H, W, 2) displacement in x and y of each pixel's content to the next frame."""
     occluded: NDArray[np.bool_]
     """(T - 1, H, W) whether it is then behind something else, or outside the frame."""
     owner: NDArray[np.uint8]
@@ -46,7 +46,7 @@ class Truth:
 
 
 def truth_of(scene: Scene, *, seed: int, index: int, num_tracks: int = NUM_TRACKS) -> Truth:
-    """All of a scene; ``seed`` and ``index`` draw the points that are followed."""
+    """A scene's whole ground truth; ``seed`` and ``index`` draw the tracked points."""
     frames, grid = scene.settings.frames, scene.grid
     owner = np.stack([foremost(scene, grid, t) for t in range(frames)])
     flow = np.empty((frames - 1, *grid.shape, 2), np.float32)
@@ -121,14 +121,12 @@ def _pairs(points: Coordinates) -> NDArray[np.float64]:
     return np.stack([points.real, points.imag], axis=-1)
 
 
-# --- The mask of a scene's moving pixels, and its future at constant velocity.
-
 MOVES = 0.5
 """Pixels a frame from which on something counts as moving. Ours: a slide is 1 to 3 of 64, and what
 drifts by less than half a pixel is rather still."""
 FILLED = 0.3
-"""Ours: share of a pixel that must have come to it, or it is taken from its neighbours. A zoom by
-1.35, the most that there is, leaves more than half."""
+"""The splatted weight below which a pixel is filled from its neighbours. Ours: the largest zoom,
+1.35, leaves more than half."""
 
 
 def past_flow(scene: Scene, t: int) -> NDArray[np.float64]:
@@ -164,7 +162,7 @@ def extrapolated(clip: Frames, scene: Scene, *, observed: int) -> Frames:
 
 
 def moved_on(frame: Frames, shift: NDArray[np.float64], owner: NDArray[np.uint8]) -> Frames:
-    """A frame (H, W, 3) each of whose pixels went on by its own ``shift`` (H, W, 2), x and y."""
+    """Warp a frame (H, W, 3) forwards by ``shift`` (H, W, 2), layer by layer."""
     canvas, known = _splatted(frame, shift, owner == 0)
     _, nearest = distance_transform_edt(known < FILLED, return_indices=True)
     canvas = canvas[tuple(nearest)]
@@ -177,7 +175,7 @@ def moved_on(frame: Frames, shift: NDArray[np.float64], owner: NDArray[np.uint8]
 def _splatted(
     frame: Frames, shift: NDArray[np.float64], chosen: NDArray[np.bool_]
 ) -> tuple[NDArray[np.float64], NDArray[np.float64]]:
-    """The chosen pixels where they come to, each shared out to the four that it lies between.
+    """Splat the chosen pixels bilinearly to their shifted positions.
 
     Returns:
         Colours (H, W, 3), 0 where none came, and how much came (H, W): 1 where nothing is enlarged.

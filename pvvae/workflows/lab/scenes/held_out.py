@@ -25,11 +25,11 @@ class Clip:
     observed: int
     """Frames that an encoder is shown where the rest is predicted."""
     scene: Scene | None = None
-    """What was drawn; None of a real clip."""
+    """The synthetic scene that the frames show; None for a real clip."""
 
     @cached_property
     def moving(self) -> NDArray[np.bool_]:
-        """(T, H, W) what a scene's pixels show moves."""
+        """The mask (T, H, W) of a scene's moving pixels."""
         assert self.scene is not None
         return moving(self.scene)
 
@@ -63,9 +63,9 @@ def horizon(
     """Errors of predicted clips.
 
     Args:
-        clips: scenes; of real clips ``moves`` must be None.
-        made: what was predicted of each.
-        moves: on the pixels that move, or on the others; None is on all.
+        clips: the true clips; for real ones ``moves`` must be None.
+        made: the prediction of each clip.
+        moves: True scores moving pixels, False still ones, and None all.
         observed: frames that were shown.
     """
     rows = []

@@ -1,4 +1,8 @@
-"""A random synthetic scene: background and sprites, with the motion of each."""
+"""A random synthetic scene: background and sprites, with the motion of each.
+
+Points are complex numbers, x + iy in units of the frame's shorter side, the origin in its middle.
+So turning and scaling is one multiplication, and its inverse a division.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -14,7 +18,7 @@ from pvvae.data.video.video import Frames
 from pvvae.errors import ConfigError
 from pvvae.workflows.lab.scenes.pictures import Pictures
 
-# --- Settings of synthetic scenes: size, length, textures, and how things move.
+# --- Settings
 
 Side = Annotated[int, Range(16, 65_536)]
 """Rows or columns. Ours: below 16 a sprite is a spot of 3."""
@@ -61,16 +65,14 @@ class SceneSettings:
         return min(self.height, self.width)
 
 
-# --- One layer of a scene: a picture that translates, rotates and scales over the screen.
-# Points are complex numbers, x + iy in units of the frame's shorter side, the origin in its middle.
-# So turning and scaling is one multiplication, and its inverse a division.
+# --- Layers and their motion
 
 GROUP = 4
 """Frames after which a course may change: the stride in time of the paper's VAEs (section 3.1)."""
 PERIOD = 32
-"""Frames in which what accelerates has also braked again. Ours: about two clips of 17."""
+"""The period, in frames, of accelerating and braking. Ours: about two clips of 17."""
 SURGE = 0.8
-"""How much faster and slower that is than its mean. Ours: it never stands still."""
+"""The relative amplitude of that change of speed. Ours: below 1, so that nothing stops."""
 
 NumberT = TypeVar("NumberT", np.float64, np.complex128)
 Values = NDArray[np.float64]
@@ -79,12 +81,12 @@ Path = NDArray[np.complex128]
 
 
 def course(*parts: int | str, intervals: int, predictability: float) -> Values:
-    """(intervals,) numbers in [0, 1), from one frame to the next: a direction, as part of a turn.
+    """A random direction for each of ``intervals`` frame steps, as a fraction of a turn.
 
     At each group's first frame the old one stays, with probability ``predictability``.
 
     Args:
-        parts: what it is drawn for.
+        parts: the seed and the names that key the random generator.
     """
     legs = max(-(-intervals // GROUP), 1)
     draws = seeding.numpy_generator(*parts).random((legs, 2))  # a row after the other
@@ -106,7 +108,7 @@ def plane(x: Values, y: Values) -> Path:
 
 
 def sense(course: Values) -> Values:
-    """A direction where there are two: -1 or 1."""
+    """Reduce each direction to a sign, -1 or 1."""
     return np.where(course < 0.5, -1.0, 1.0)
 
 
@@ -119,12 +121,12 @@ def surging(phase: float, *, frames: int) -> Values:
 
 
 def sum_up(steps: NDArray[NumberT]) -> NDArray[NumberT]:
-    """(frames,) sums of what happens between frames, from 0 on."""
+    """The cumulative sum (frames,) of the steps between frames, starting at 0."""
     return np.concatenate([np.zeros(1, steps.dtype), np.cumsum(steps)])
 
 
 def reflected(path: Path, *, half: float) -> Path:
-    """Held within ``half`` of the centre, in x and in y, by walls that throw it back."""
+    """The path, bouncing off walls at ``half`` from the centre in x and in y."""
     x, y = (half - np.abs((part + half) % (4 * half) - 2 * half) for part in (path.real, path.imag))
     return plane(x, y)
 
@@ -158,21 +160,21 @@ class Layer:
         return there
 
     def move(self, points: Coordinates, t: int, later: int) -> Coordinates:
-        """Where what frame ``t`` shows at ``points`` is in frame ``later``."""
+        """The positions in frame ``later`` of the layer's ``points`` of frame ``t``."""
         return self.on_screen(self.on_picture(points, t), later)
 
     def colour(self, points: Coordinates, t: int) -> NDArray[np.float32]:
-        """(..., 4) what is at ``points`` of the screen in frame ``t``, between texels bilinear."""
+        """The RGBA colours (..., 4) at screen ``points`` in frame ``t``, sampled bilinearly."""
         return self._between(self.texels, points, t)
 
     def covers(self, points: Coordinates, t: int) -> NDArray[np.bool_]:
-        """Whether it is there: at least half opaque."""
+        """Whether the layer is at least half opaque at each of ``points``."""
         if self.endless:
             return np.ones(points.shape, np.bool_)
         return self._between(self.texels[..., 3:], points, t)[..., 0] >= 0.5
 
     def reach(self, t: int) -> float:
-        """Distance from its middle beyond which it is nowhere, in frame ``t``."""
+        """The radius of the layer's bounding circle in frame ``t``."""
         return len(self.texels) / 2**0.5 * self.pitch * abs(complex(self.turn[t]))
 
     def _between(
@@ -205,29 +207,30 @@ class Layer:
         return before, (x - before).astype(np.float32)[..., None]
 
 
-# --- A random synthetic scene: background and sprites, with the motion of each.
+# --- Drawing a scene
 
 # All of these are ours, in units of the shorter side and of frames.
+# These values are ours. Lengths are in units of the shorter side, and times in frames.
 SLIDE = (0.015, 0.045)
 """A sprite's speed: 1 to 3 pixels of 64."""
 PAN = (0.01, 0.03)
-"""The camera's."""
+"""The speed of a panning camera."""
 SPIN = (0.01, 0.03)
-"""Turns of a frame: one in 33 to 100 frames."""
+"""Revolutions per frame: one in 33 to 100 frames."""
 SLOWED = 1 / 3
-"""What turns, slides slower by this factor, so that the turning is what one sees."""
+"""The factor on a rotating sprite's speed, so that its rotation dominates."""
 SWELL = 0.3
 """The most by which a zoom enlarges, as a logarithm: 1.35 times, or as much smaller."""
 SWELLING = (0.01, 0.03)
-"""How often in a frame a zoom goes from there to there and back."""
+"""The frequency of zooming in and out, in cycles per frame."""
 RADIUS = (0.12, 0.22)
-"""A sprite's, in the mean over its outline."""
+"""A sprite's mean radius."""
 BULGES = (2, 3, 4, 5)
 """Waves in the outline of a sprite."""
 BULGE = 0.12
 """The most that one of them adds to the radius; four together leave it positive."""
 ARENA = 0.4
-"""How far from the middle of the frame a sprite's may be."""
+"""How far a sprite's centre may be from the frame's, in x and in y."""
 GROUND = 1.5
 """Side of the background before it is seen again, mirrored."""
 TINT = (0.6, 1.4)

@@ -33,12 +33,10 @@ from pvvae.workflows.lab.scenes.ground_truth import truth_of
 from pvvae.workflows.lab.scenes.pictures import Pictures, packaged_pictures, pictures_in
 from pvvae.workflows.lab.scenes.scene import Scene, SceneSettings, draw_scene
 
-# --- Writing synthetic scenes as shards, with ground truth if wanted.
-
 UNFINISHED = ".scenes.json"
-"""What is being made, while a folder is incomplete."""
+"""The file that holds a set's settings while its folder is incomplete."""
 TRUTH = "truth.npz"
-"""Extension of what is true of a clip, beside its ``npy``."""
+"""The extension of a clip's ground truth, beside its ``npy``."""
 VERSION = 1
 """Version of the drawing code: another version makes other scenes of the same seed."""
 
@@ -74,11 +72,11 @@ def write_scenes(
     pictures: Pictures,
     on_progress: Callable[[int], None] = lambda done: None,
 ) -> int:
-    """Make what is not there yet; killed at any point, the same call goes on. Bytes on disk.
+    """Write the missing shards, and return the size of all in bytes. It resumes after a kill.
 
     Args:
         out: the folder of shards.
-        scenes: which.
+        scenes: which scenes to write.
         pictures: what they are made of.
         on_progress: called with the number of scenes that are done.
 
@@ -107,7 +105,7 @@ def write_scenes(
 
 
 def _begin(out: Path, identity: dict[str, Any]) -> None:
-    """Say what is being made, or go on with it."""
+    """Record the settings of a new set, or check them against those of an unfinished one."""
     path = out / UNFINISHED
     if path.exists():
         _check_same(out, formats.check(read_object(path), path), identity)
@@ -193,22 +191,19 @@ def _save_index(out: Path, scenes: SceneSet, identity: dict[str, Any]) -> None:
     save_contents(out / PACKED_INDEX, contents, settings=identity)
 
 
-# --- Scenes drawn again from the seeds that their shards hold, so that their exact motion is known.
-
-
 @dataclass(frozen=True)
 class SceneShards:
-    """Where a folder of shards came from."""
+    """The settings and photographs from which a folder's scenes were drawn."""
 
     settings: SceneSettings
     pictures: Pictures
 
     def scene(self, source: str, *, frames: int) -> Scene:
-        """The scene that a clip of these shards is of, as long as is asked for.
+        """Redraw the scene of a stored clip.
 
         Args:
-            source: of the clip, ``scene SEED/INDEX``.
-            frames: of the scene; its first ones do not depend on their number.
+            source: the clip's source in the index, ``scene SEED/INDEX``.
+            frames: the scene's length, which does not affect its first frames.
         """
         found = re.fullmatch(r"scene (\d+)/(\d+)", source)
         assert found is not None  # these shards were made by write_scenes
@@ -217,10 +212,10 @@ class SceneShards:
 
 
 def scene_shards(folder: Path, *, pictures: Path | None = None) -> SceneShards | str:
-    """What ``pvvae data scenes`` made, or a part of it; otherwise why it is not known here.
+    """Open shards of ``pvvae data scenes``, or a subset; else say why their motion is unknown.
 
     Args:
-        folder: of the shards.
+        folder: the folder of shards.
         pictures: folder of those that the scenes were made of; None are the packaged ones.
 
     Raises:
