@@ -7,8 +7,6 @@ counts is what is in the run folder: a launcher that a signal ends may well say 
 import argparse
 import os
 import signal
-import socket
-import subprocess
 import sys
 import time
 from collections.abc import Mapping, Sequence
@@ -21,28 +19,33 @@ from arch.ranges import Positive
 from launchers.arguments import number
 from launchers.jobs.local import UNFINISHED, exit_status
 from launchers.shipped_configs import config_named
-from launchers.slurm.client import amounts_in, hostnames, job_fields, node_names, patiently, told
+from launchers.slurm.client import patiently, requeue
 from launchers.slurm.nodes import (
-    LAUNCH,
     MOST_EXCLUDED,
     REPEATED,
     avoided,
     count_step_gpus,
+    current_job,
     examine_nodes,
     exclude,
     failed_first,
     first_status,
+    job_nodes,
+    launch_command,
     node_environment,
     not_yet_avoided,
     note_failed,
+    others_suffice,
     processes_per_node,
     settle_allocation,
+    srun_words,
+    start_step,
     step_environment,
 )
-from launchers.slurm.queue import DESK, NOTES, claim, noting_end, queued_jobs
+from launchers.slurm.queue import DESK, NOTES, claim, is_ended, noting_end
 from launchers.studies.attempt import MISTAKE, ArrayTask, read_array_task
 from launchers.tuning.group import Group
-from pvvae.accelerator import VISIBLE, refusing_old_driver, settle_accelerator
+from pvvae.accelerator import refusing_old_driver, settle_accelerator
 from pvvae.config import read_overrides
 from pvvae.config.overrides import write_override
 from pvvae.errors import ConfigError
@@ -57,9 +60,6 @@ GRACE = 270
 """Seconds from Slurm's signal to queueing again without a checkpoint. The signal comes 300 to 360
 seconds before the limit (Slurm may be early, not late); the rest is for the queueing. A run saves
 after the step that it is in."""
-PORTS = range(20_000, 32_000)
-"""Where the processes of a job meet, by its number. Linux gives ports from 32,768 on to outgoing
-connections, of which one would be in the way."""
 TASKS = "--tasks"
 """Before a file that has a line for each task of a study's array, in the place of words."""
 
@@ -93,9 +93,9 @@ def main(words: Sequence[str] | None = None) -> int:
 def _measure(arguments: argparse.Namespace) -> int:
     from launchers.tuning.choice import measure_into_file
 
-    _id()
-    nodes = _nodes()
-    count_step_gpus(_srun(nodes))
+    current_job()  # raises outside a Slurm job
+    nodes = job_nodes()
+    count_step_gpus(srun_words(nodes))
     group, out, minutes = _group(nodes), arguments.out, arguments.minutes
     measure_into_file(arguments.config, arguments.overrides, group, out=out, minutes=minutes)
     return 0
@@ -110,10 +110,10 @@ def _array_task(task: ArrayTask) -> int:
 
 
 def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) -> int:
-    job = _id()
-    nodes = _nodes()
-    count_step_gpus(_srun(nodes))
-    run, plain = _run(path, overrides, task, nodes=len(nodes))
+    job = current_job()
+    nodes = job_nodes()
+    count_step_gpus(srun_words(nodes))
+    run, plain = _checked_run(path, overrides, task, nodes=len(nodes))
     if is_done(run, plain):
         return _say(f"{run}: finished already", 0)
     claim(run, job)
@@ -121,7 +121,7 @@ def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) ->
     wish.unlink(missing_ok=True)
     began = time.monotonic()
     signal.signal(signal.SIGUSR2, lambda _number, _frame: wish.touch())  # the limit may be near
-    wrong = examine_nodes(nodes, _srun(nodes), _doctor_words(path, overrides, nodes), run)
+    wrong = examine_nodes(nodes, srun_words(nodes), _doctor_words(path, overrides, nodes), run)
     if wrong := not_yet_avoided(run, wrong):
         for node, why in wrong.items():
             _say(f"{node} is not right: {why}", 0)
@@ -133,13 +133,15 @@ def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) ->
     if task is not None:
         task.begin()
     try:
-        status = _launch(_command(path, overrides, nodes, run=run), wish, node_environment(run))
+        status = _launch(
+            launch_command(path, overrides, nodes, run=run), wish, node_environment(run)
+        )
         # srun returns the highest status, which is that of the nodes that it has ended itself.
         status = first_status(run) or status
     except OutOfTimeError:
         status = STOPPED
     status = 0 if is_finished(run) else status or UNFINISHED
-    ended = status not in (0, MISTAKE) and _is_ended(job)
+    ended = status not in (0, MISTAKE) and is_ended(job)
     retries = RETRIES if task is None else task.retries
     # A mistake was said in one line; another try would say it again.
     may = status not in (0, MISTAKE) and not ended
@@ -154,7 +156,7 @@ def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) ->
 def _group(nodes: Sequence[str]) -> Group:
     """The processes of a measurement: those that the run would have."""
     environment, each = step_environment({}), processes_per_node()
-    return Group(processes=each, nodes=len(nodes), srun=_srun(nodes), environment=environment)
+    return Group(processes=each, nodes=len(nodes), srun=srun_words(nodes), environment=environment)
 
 
 def _tuned(
@@ -186,10 +188,10 @@ def _failing(run: Path) -> tuple[str, ...]:
 
 def _may_exclude(run: Path, nodes: Sequence[str]) -> bool:
     """Whether to exclude these nodes; if not, the log says why."""
-    most = max(MOST_EXCLUDED, len(_nodes()))
+    most = max(MOST_EXCLUDED, len(job_nodes()))
     if len({*avoided(run), *nodes}) > most:
         why = f"a run excludes at most {most} nodes (delete {run / DESK / 'avoided'} to reset)"
-    elif not _others_suffice(run, nodes):
+    elif not others_suffice(run, nodes):
         why = "the partition has too few other nodes"
     else:
         return True
@@ -197,16 +199,7 @@ def _may_exclude(run: Path, nodes: Sequence[str]) -> bool:
     return False
 
 
-def _others_suffice(run: Path, nodes: Sequence[str]) -> bool:
-    """Whether the job could run without these and those that it avoids, or would wait for ever."""
-    listed = patiently(lambda: node_names(os.environ["SLURM_JOB_PARTITION"]))
-    left = not_yet_avoided(run, dict.fromkeys(listed, "")).keys() - set(nodes)
-    # A job that asked for a range of nodes needs only the lower end, which newer Slurms report.
-    asked = amounts_in(patiently(lambda: job_fields(_id())).get("ReqTRES", ""))
-    return len(left) >= (asked.get("node") or len(_nodes()))
-
-
-def _run(
+def _checked_run(
     path: Path, overrides: Sequence[str], task: ArrayTask | None, *, nodes: int
 ) -> tuple[Path, dict[str, Any]]:
     """The run folder of a config that may be run there and in this job, and the config."""
@@ -224,49 +217,10 @@ def _run(
     return Path(config.run), plain
 
 
-def _id() -> str:
-    """This job's, as Slurm's commands want it."""
-    task = os.environ.get("SLURM_ARRAY_TASK_ID")
-    if task is not None:
-        return f"{os.environ['SLURM_ARRAY_JOB_ID']}_{task}"
-    if "SLURM_JOB_ID" not in os.environ:
-        raise ConfigError("not in a Slurm job; give: sbatch launchers/slurm.sbatch CONFIG")
-    return os.environ["SLURM_JOB_ID"]
-
-
-def _nodes() -> list[str]:
-    """Names of the job's nodes."""
-    return hostnames(os.environ["SLURM_JOB_NODELIST"])
-
-
-def _srun(nodes: Sequence[str]) -> list[str]:
-    """The words that begin one task on each node."""
-    srun = ["srun", f"--nodes={len(nodes)}", f"--ntasks={len(nodes)}", "--kill-on-bad-exit=1"]
-    # srun no longer takes it over from sbatch. A 1 may be left over from the shell that submitted
-    # the job; without a number, a task has all cores that the job has on its node.
-    if (cores := os.environ.get("SLURM_CPUS_PER_TASK", "1")) != "1":
-        srun.append(f"--cpus-per-task={cores}")
-    return srun
-
-
 def _doctor_words(path: Path, overrides: Sequence[str], nodes: Sequence[str]) -> list[str]:
     """What each node is asked; the plan was made before, and takes longer than all of it."""
     number = ["--processes", str(processes_per_node()), "--nodes", str(len(nodes)), "--no-plan"]
     return [str(path), *overrides, *number]
-
-
-def _command(path: Path, overrides: Sequence[str], nodes: Sequence[str], *, run: Path) -> list[str]:
-    """The stage on all nodes: one task each, which is deepspeed's launcher."""
-    hosts = run / DESK / "hosts"
-    write_text(hosts, "".join(f"{node} slots={processes_per_node()}\n" for node in nodes))
-    port = PORTS[int(os.environ["SLURM_JOB_ID"]) % len(PORTS)]
-    where = ["--hostfile", str(hosts), "--no_ssh", "--log_level", "critical"]
-    # The batch half runs on the first node, which is where rank 0 will be.
-    where += ["--master_addr", socket.gethostname(), "--master_port", str(port)]
-    stage = ["--module", "pvvae.launch", "stages", str(path), *overrides]
-    # srun would show the GPUs again that were hidden from this process.
-    script = f"export {VISIBLE}=\n{LAUNCH}" if os.environ.get(VISIBLE) == "" else LAUNCH
-    return [*_srun(nodes), "bash", "-c", script, sys.executable, *where, *stage]
 
 
 def _launch(command: Sequence[str], wish: Path, more: Mapping[str, str]) -> int:
@@ -285,9 +239,7 @@ def _launch(command: Sequence[str], wish: Path, more: Mapping[str, str]) -> int:
 
     signal.signal(signal.SIGALRM, late)
     signal.signal(signal.SIGUSR2, ask)  # first of all: it may come at any moment
-    process = subprocess.Popen(
-        command, env=step_environment({STOP_FILE_VARIABLE: str(wish), **more})
-    )
+    process = start_step(command, {STOP_FILE_VARIABLE: str(wish), **more})
     try:
         return exit_status(process.wait())
     finally:
@@ -295,15 +247,9 @@ def _launch(command: Sequence[str], wish: Path, more: Mapping[str, str]) -> int:
         process.terminate()  # if it is out of time
 
 
-def _is_ended(job: str) -> bool:
-    """Whether the job was cancelled, or is at its limit."""
-    found = patiently(queued_jobs).get(job)
-    return found is None or found.state != "RUNNING"
-
-
 def _may_try(run: Path, job: str, status: int, retries: int) -> bool:
     """Whether there is sense in another try; the last ones may have brought nothing new."""
-    note, now = run / DESK / "ended", f"{job}: {_standing(run)}"
+    note, now = run / DESK / "ended", f"{job}: {_saved_so_far(run)}"
     before = note.read_text().splitlines() if note.is_file() else []
     vain = [line for line in before if line == now]
     write_text(note, "".join(f"{line}\n" for line in [*vain, now]))
@@ -322,7 +268,7 @@ def _may_try(run: Path, job: str, status: int, retries: int) -> bool:
 def _again(run: Path, job: str, status: int, *, without: Sequence[str] = ()) -> int:
     """Queue the job again, to run on other nodes than ``without``."""
     signal.signal(signal.SIGTERM, signal.SIG_IGN)  # Slurm's: the queue must hear of nodes first
-    patiently(lambda: told(["scontrol", "requeue", job]))
+    patiently(lambda: requeue(job))
     if without:
         exclude(job, without, run)  # of a running job Slurm takes no such word
         _say(f"excluded {', '.join(without)}; to undo: scontrol update jobid={job} ExcNodeList=", 0)
@@ -332,7 +278,7 @@ def _again(run: Path, job: str, status: int, *, without: Sequence[str] = ()) -> 
     return status
 
 
-def _standing(run: Path) -> str:
+def _saved_so_far(run: Path) -> str:
     """What a run has saved: its newest checkpoint, and how many results."""
     saved = checkpoint_folders(run / "checkpoints")
     newest = saved[-1].name if saved else "none"
@@ -347,5 +293,5 @@ def _say(text: str, status: int) -> int:
 
 
 if __name__ == "__main__":
-    with noting_end(_id()) if NOTES in os.environ else nullcontext():
+    with noting_end(current_job()) if NOTES in os.environ else nullcontext():
         sys.exit(main())

@@ -8,7 +8,7 @@ from pathlib import Path
 import torch
 
 from launchers.doctor.findings import Finding, Wanted, in_bytes, register_check
-from launchers.slurm.client import Fields, configuration, partitions_in, settings_in
+from launchers.slurm.client import configuration, default_partition, requeues_by_default
 from pvvae.errors import ConfigError
 
 # --- InfiniBand ports, and the limit on locked memory that NCCL needs to use them.
@@ -80,8 +80,7 @@ def defaults(settings: str, partitions: str) -> Iterator[Finding]:
         settings: what ``scontrol show config`` prints.
         partitions: what ``scontrol --oneliner show partition`` prints.
     """
-    cluster = settings_in(settings)
-    requeues = cluster.get("JobRequeue") != "0"
+    requeues = requeues_by_default(settings)
     yield Finding(
         name="slurm: requeue",
         found="a job may queue itself again"
@@ -93,8 +92,7 @@ def defaults(settings: str, partitions: str) -> Iterator[Finding]:
         else "launchers/slurm.sbatch asks for it with --requeue; if the "
         "cluster forbids it, give the same line again after each time limit",
     )
-    first = next((p for p in partitions_in(partitions) if p.get("Default") == "YES"), None)
-    if not first:
+    if (partition := default_partition(settings, partitions)) is None:
         yield Finding(
             name="slurm: partition",
             found="no default",
@@ -102,18 +100,10 @@ def defaults(settings: str, partitions: str) -> Iterator[Finding]:
             advice="name one: sbatch --partition=..., or slurm.partition=... of a pipeline",
         )
         return
-    name, time, most = (first.get(key, "") for key in ("PartitionName", "DefaultTime", "MaxTime"))
+    name, time, most, memory = partition
     yield Finding(
         name="slurm: partition",
-        found=f"{name}: {'no default time' if time == 'NONE' else time}, at most {most}; "
-        f"memory of a job {_memory(first, cluster)}",
+        found=f"{name}: {'no default time' if time is None else time}, at most {most}; "
+        f"memory of a job {memory}",
         advice="pipelines and studies set both; give --time and --mem to an sbatch of your own",
     )
-
-
-def _memory(partition: Fields, settings: Fields) -> str:
-    for fields in (partition, settings):
-        for key in ("DefMemPerNode", "DefMemPerCPU", "DefMemPerGPU"):
-            if (found := fields.get(key, "")) not in ("", "UNLIMITED"):
-                return f"{found} MB ({key})"
-    return "unlimited"

@@ -11,7 +11,7 @@ import sys
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from pvvae.errors import ConfigError
 
@@ -42,6 +42,15 @@ class Node:
     """Its generic resources, which may name the kind of its GPUs."""
     cores: int = 0
     """Physical cores; 0 if they are not known."""
+
+
+class PartitionDefaults(NamedTuple):
+    """What a partition gives a job that requests neither time nor memory, as text."""
+
+    name: str
+    time: str | None
+    max_time: str
+    memory: str
 
 
 def told(
@@ -100,7 +109,7 @@ def _rows(columns: int, *command: str, timeout: float = TIMEOUT) -> list[list[st
     return [row for line in lines if len(row := line.split("|", columns - 1)) == columns]
 
 
-# The cluster
+# --- The cluster
 
 
 def configuration(*, timeout: float = PATIENCE) -> tuple[str, str]:
@@ -164,7 +173,7 @@ def accounting(table: str, columns: Sequence[str], *conditions: str) -> list[Fie
     return [dict(zip(columns, row, strict=True)) for row in rows]
 
 
-# Jobs
+# --- Jobs
 
 
 def listed(form: str, *options: str) -> list[list[str]]:
@@ -178,6 +187,11 @@ def job_fields(job: str) -> Fields:
     # The first line ends with the job's name, which is the user's text and may look like fields.
     text = told(["scontrol", "show", "job", job]).partition("\n ")[2]
     return fields_in(text) | dict(re.findall(r"(?m)^ *(StdOut)=(.+)$", text)[:1])
+
+
+def requeue(job: str) -> None:
+    """Put a running job back into the queue, which ends its processes."""
+    told(["scontrol", "requeue", job])
 
 
 def job_end(job: str) -> tuple[str, int]:
@@ -207,7 +221,7 @@ def _accounted(columns: str, jobs: Sequence[str]) -> list[list[str]]:
     return if_known(lambda: _rows(columns.count(",") + 1, *command), [])
 
 
-# Slurm's notation
+# --- Slurm's notation
 
 
 def settings_in(text: str) -> Fields:
@@ -218,6 +232,29 @@ def settings_in(text: str) -> Fields:
 def partitions_in(text: str) -> list[Fields]:
     """The partitions that ``scontrol --oneliner show partition`` prints."""
     return [fields_in(line) for line in text.splitlines() if "PartitionName=" in line]
+
+
+def requeues_by_default(settings: str) -> bool:
+    """Whether jobs can be requeued without asking for it, given ``scontrol show config``."""
+    return settings_in(settings).get("JobRequeue") != "0"
+
+
+def default_partition(settings: str, partitions: str) -> PartitionDefaults | None:
+    """The default partition in the texts of :func:`configuration`, if there is one."""
+    row = next((p for p in partitions_in(partitions) if p.get("Default") == "YES"), None)
+    if row is None:
+        return None
+    name, usual, most = (row.get(key, "") for key in ("PartitionName", "DefaultTime", "MaxTime"))
+    memory = _default_memory(row, settings_in(settings))
+    return PartitionDefaults(name, None if usual == "NONE" else usual, most, memory)
+
+
+def _default_memory(partition: Fields, settings: Fields) -> str:
+    for fields in (partition, settings):
+        for key in ("DefMemPerNode", "DefMemPerCPU", "DefMemPerGPU"):
+            if (found := fields.get(key, "")) not in ("", "UNLIMITED"):
+                return f"{found} MB ({key})"
+    return "unlimited"
 
 
 def fields_in(text: str) -> Fields:
@@ -255,9 +292,6 @@ def gpus_by_type(gres: str) -> dict[str, int]:
 def gpus_in(gres: str) -> int:
     """The GPUs in a node's list of generic resources, such as ``gpu:h800:8(S:0-1),shard:64``."""
     return sum(gpus_by_type(gres).values())
-
-
-# --- Slurm's time limits, as text and as minutes.
 
 
 def minutes_of(time: object) -> float | None:

@@ -1,8 +1,9 @@
-"""Inside a job: the GPUs and processes of each node, and the check that excludes bad nodes."""
+"""The nodes of a job: starting steps on them, excluding faulty ones, and counting their GPUs."""
 
 import json
 import os
 import re
+import socket
 import subprocess
 import sys
 from collections import Counter
@@ -12,17 +13,23 @@ from pathlib import Path
 from typing import Any
 
 from launchers.jobs.local import LAUNCHER, exit_status
-from launchers.slurm.client import gpus_of_node, job_fields, told
+from launchers.slurm.client import (
+    amounts_in,
+    gpus_of_node,
+    hostnames,
+    job_fields,
+    node_names,
+    patiently,
+    told,
+)
 from launchers.slurm.queue import DESK
 from pvvae.accelerator import GIVEN, VISIBLE, settle_accelerator
 from pvvae.config.reading import read_json
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.errors import ConfigError, one_line
-from pvvae.files import names_in
+from pvvae.files import names_in, write_text
 from pvvae.run.declarations import interface_of
 from pvvae.vae.config import VAETrainingConfig
-
-# --- Checking the nodes of a Slurm job before the first step, and excluding bad ones.
 
 SWITCH = "PVVAE_DOCTOR"
 """Setting this variable to 0 skips the check of a job's nodes. ``slurm.doctor: false`` sets it."""
@@ -65,8 +72,55 @@ REQUESTS = (
 """Prefixes of the variables that srun reads as options. A job that another job submitted inherits
 that one's variables, which contradict its own. Without them, a step gets all of its job's
 resources."""
+PORTS = range(20_000, 32_000)
+"""The rendezvous ports, of which a job's id chooses one. Linux gives ports from 32,768 on to
+outgoing connections, so those may be taken."""
 COUNT = re.compile(r"(\d+)(?:-(\d+))?")
 """Numbers of nodes as sbatch takes them: 2, or 1-2."""
+
+
+# --- The job and its steps
+
+
+def current_job() -> str:
+    """The id of the job that this process runs in, as Slurm's commands take it."""
+    task = os.environ.get("SLURM_ARRAY_TASK_ID")
+    if task is not None:
+        return f"{os.environ['SLURM_ARRAY_JOB_ID']}_{task}"
+    if "SLURM_JOB_ID" not in os.environ:
+        raise ConfigError("not in a Slurm job; give: sbatch launchers/slurm.sbatch CONFIG")
+    return os.environ["SLURM_JOB_ID"]
+
+
+def job_nodes() -> list[str]:
+    """Names of the job's nodes."""
+    return hostnames(os.environ["SLURM_JOB_NODELIST"])
+
+
+def srun_words(nodes: Sequence[str]) -> list[str]:
+    """The beginning of an srun command that starts one task on each node."""
+    srun = ["srun", f"--nodes={len(nodes)}", f"--ntasks={len(nodes)}", "--kill-on-bad-exit=1"]
+    # srun no longer takes it over from sbatch. A 1 may be left over from the shell that submitted
+    # the job; without a number, a task has all cores that the job has on its node.
+    if (cores := os.environ.get("SLURM_CPUS_PER_TASK", "1")) != "1":
+        srun.append(f"--cpus-per-task={cores}")
+    return srun
+
+
+def launch_command(
+    path: Path, overrides: Sequence[str], nodes: Sequence[str], *, run: Path
+) -> list[str]:
+    """Write the hostfile, and return the command that starts DeepSpeed's launcher on each node."""
+    hosts = run / DESK / "hosts"
+    write_text(hosts, "".join(f"{node} slots={processes_per_node()}\n" for node in nodes))
+    port = PORTS[int(os.environ["SLURM_JOB_ID"]) % len(PORTS)]
+    where = ["--hostfile", str(hosts), "--no_ssh", "--log_level", "critical"]
+    # The batch half runs on the first node, which is where rank 0 will be.
+    where += ["--master_addr", socket.gethostname(), "--master_port", str(port)]
+    stage = ["--module", "pvvae.launch", "stages", str(path), *overrides]
+    # srun would show the GPUs again that were hidden from this process.
+    script = f"export {VISIBLE}=\n{LAUNCH}" if os.environ.get(VISIBLE) == "" else LAUNCH
+    return [*srun_words(nodes), "bash", "-c", script, sys.executable, *where, *stage]
 
 
 def node_environment(run: Path) -> dict[str, str]:
@@ -79,6 +133,14 @@ def step_environment(more: Mapping[str, str]) -> dict[str, str]:
     """The environment for srun, without variables that would request resources."""
     kept = {name: value for name, value in os.environ.items() if not name.startswith(REQUESTS)}
     return {**kept, **more}
+
+
+def start_step(command: Sequence[str], more: Mapping[str, str]) -> subprocess.Popen[bytes]:
+    """Start an srun command, with ``more`` added to its environment."""
+    return subprocess.Popen(command, env=step_environment(more))
+
+
+# --- Checking nodes, and excluding faulty ones
 
 
 def examine_nodes(
@@ -100,7 +162,7 @@ def examine_nodes(
     for path in folder.glob("*.json"):
         path.unlink()
     command = [*srun, "bash", "-c", EXAMINE, sys.executable, *words]
-    process = subprocess.Popen(command, env=step_environment(environment))
+    process = start_step(command, environment)
     late = False
     try:
         process.wait(PATIENCE)
@@ -194,6 +256,15 @@ def not_yet_avoided(run: Path, wrong: Mapping[str, str]) -> dict[str, str]:
     return {node: why for node, why in wrong.items() if node not in before}
 
 
+def others_suffice(run: Path, nodes: Sequence[str]) -> bool:
+    """Whether the partition has enough nodes besides these and those excluded before."""
+    listed = patiently(lambda: node_names(os.environ["SLURM_JOB_PARTITION"]))
+    left = not_yet_avoided(run, dict.fromkeys(listed, "")).keys() - set(nodes)
+    # A job that asked for a range of nodes needs only the lower end, which newer Slurms report.
+    asked = amounts_in(patiently(lambda: job_fields(current_job())).get("ReqTRES", ""))
+    return len(left) >= (asked.get("node") or len(job_nodes()))
+
+
 def exclude(job: str, nodes: Sequence[str], run: Path) -> None:
     """Add these nodes to those that a pending job excludes.
 
@@ -205,6 +276,28 @@ def exclude(job: str, nodes: Sequence[str], run: Path) -> None:
     before = job_fields(job).get("ExcNodeList", "")
     names = [*([] if before in ("", "(null)") else [before]), *nodes]
     told(["scontrol", "update", f"jobid={job}", f"ExcNodeList={','.join(names)}"])
+
+
+def _read(path: Path, *, late: bool = False) -> list[dict[str, Any]]:
+    """A node's findings; a missing answer is a fault, unless the node was only ``late``."""
+    try:
+        found = read_json(path)
+    except (ConfigError, json.JSONDecodeError):
+        found = None
+    if isinstance(found, list):
+        return found
+    why = "the doctor did not come to its end there; see the log"
+    return [
+        {
+            "name": "doctor",
+            "found": why,
+            "right": None if late else False,
+            "advice": "look at the node",
+        }
+    ]
+
+
+# --- The nodes, processes and cores of a request
 
 
 def check_nodes(config: object, slurm: Mapping[str, Any], processes: int | None) -> None:
@@ -276,26 +369,7 @@ def gpus_per_node(slurm: Mapping[str, Any]) -> int:
     return 1
 
 
-def _read(path: Path, *, late: bool = False) -> list[dict[str, Any]]:
-    """A node's findings; a missing answer is a fault, unless the node was only ``late``."""
-    try:
-        found = read_json(path)
-    except (ConfigError, json.JSONDecodeError):
-        found = None
-    if isinstance(found, list):
-        return found
-    why = "the doctor did not come to its end there; see the log"
-    return [
-        {
-            "name": "doctor",
-            "found": why,
-            "right": None if late else False,
-            "advice": "look at the node",
-        }
-    ]
-
-
-# --- Inside a Slurm job: which GPUs a stage may use, and how many processes it starts.
+# --- The GPUs and processes of a running job
 
 ON_NODE = "SLURM_GPUS_ON_NODE"
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Any, Literal
 
-from launchers.slurm.client import job_end, listed
+from launchers.slurm.client import job_end, listed, patiently
 from pvvae.config.reading import read_json, read_text
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import names_in, write_text
@@ -62,6 +62,12 @@ def queued_jobs() -> dict[str, Queued]:
     return {job: Queued(state, reason) for job, state, reason in parts}
 
 
+def is_ended(job: str) -> bool:
+    """Whether the job was cancelled, or is at its limit."""
+    found = patiently(queued_jobs).get(job)
+    return found is None or found.state != "RUNNING"
+
+
 def log_path(study: Path, stage: str, *, array: str, task: str) -> Path:
     """Where a task's output goes; Slurm fills in %A and %a."""
     return (study / JOBS).parent / f"{stage}-{array}_{task}.log"
@@ -79,8 +85,6 @@ def claim(run: Path, job: str) -> None:
     Raises:
         ConfigError: if another job is writing it.
     """
-    from pvvae.files import write_text
-
     check_free(run, job)
     write_text(run / DESK / "job", f"{job}\n")
 
@@ -130,6 +134,8 @@ NOTES = "PVVAE_ENDS"
 """The variable that names a folder in which each job leaves its id, unless it is killed."""
 LOST = ("NODE_FAIL", "BOOT_FAIL", "PREEMPTED")
 """States of jobs that ended through no fault of their command, and that nobody cancelled."""
+SLURM_PREFIXES = ("srun: ", "slurmstepd: ")
+"""Prefixes of the lines that Slurm appends after a run's own error message."""
 NOISE = re.compile(r"srun: |slurmstepd\S*: |\[[\d :,-]+\] \[\w+\] \[launch")
 """Beginnings of the lines that Slurm and DeepSpeed's launcher add after a job's own last line."""
 REFUSED = re.compile(r"srun: error: .* Exited with exit code 2$")

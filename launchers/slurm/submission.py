@@ -19,7 +19,7 @@ from itertools import groupby
 from pathlib import Path
 
 from launchers.closing import counted
-from launchers.slurm.client import PAUSE, listed, patiently, told
+from launchers.slurm.client import PAUSE, listed, patiently, requeue, told
 from launchers.slurm.queue import (
     NOTES,
     Queued,
@@ -516,6 +516,6 @@ if __name__ == "__main__":
     try:
         revive(Path(sys.argv[1]))
     except QueueFullError:  # other jobs have taken its successor's place, but it still has its own
-        told(["scontrol", "requeue", own])
+        requeue(own)
     except ConfigError as error:
         sys.exit(f"pvvae: {error}; this node could not submit, so repeat the command yourself")

@@ -15,7 +15,7 @@ import yaml
 from launchers.closing import counted
 from launchers.jobs.command import ConsoleCommand, typed
 from launchers.jobs.local import UNFINISHED, exit_status, pass_on_niceness, stage_command
-from launchers.slurm.queue import JOBS, log_path
+from launchers.slurm.queue import JOBS, SLURM_PREFIXES, log_path
 from launchers.studies.request import StudyRequest
 from pvvae.config import apply_values, decode
 from pvvae.distributed import visible_cores
@@ -37,8 +37,6 @@ MISTAKE = 2
 """The exit status of a user error, which a retry would only repeat."""
 ENDED = (130, STOPPED)
 """Statuses of a run that was ended from outside, which is no failure."""
-SLURM = ("srun: ", "slurmstepd: ")
-"""Prefixes of the lines that Slurm appends after a run's own error message."""
 LOWER_RATE = "a lower optimizer.lr"
 """What a run advises when its steps are not finite, or its network has stopped learning."""
 LONGEST = 240
@@ -114,7 +112,7 @@ def last_word(log: Path, status: int) -> str:
     line."""
     text = log.read_text(errors="replace") if log.is_file() else ""
     lines = [line.strip() for line in text.splitlines()]
-    lines = [line for line in lines if line and not line.startswith(SLURM)]
+    lines = [line for line in lines if line and not line.startswith(SLURM_PREFIXES)]
     own = [line.removeprefix("pvvae: ") for line in lines if line.startswith("pvvae: ")]
     said = own[-1] if own and status == MISTAKE else lines[-1] if lines else "it said nothing"
     said = DIVERGED + said if status == MISTAKE and LOWER_RATE in said else said

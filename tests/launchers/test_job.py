@@ -20,7 +20,7 @@ def test_processes_meet_at_a_port_that_no_outgoing_connection_has(
     number: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setenv("SLURM_JOB_ID", number)
-    words = job._command(Path("config.yaml"), [], ["n1", "n2"], run=tmp_path)
+    words = nodes.launch_command(Path("config.yaml"), [], ["n1", "n2"], run=tmp_path)
     assert 1024 < int(words[words.index("--master_port") + 1]) < OUTGOING
 
 
@@ -58,13 +58,14 @@ def test_a_fault_on_every_node_requeues_a_few_times_and_then_the_run_starts(
     monkeypatch.setenv("SLURM_JOB_PARTITION", "gpu")
     monkeypatch.setattr(nodes, "told", lambda command: "")
     monkeypatch.setattr(client, "told", lambda command: "")
+    monkeypatch.setattr(nodes, "node_names", lambda _: names)
+    monkeypatch.setattr(nodes, "job_nodes", lambda: [names[len(nodes.avoided(tmp_path))]])
     (tmp_path / job.DESK).mkdir()
     with mock.patch.multiple(
         job,
-        told=mock.DEFAULT,
-        node_names=lambda _: names,
-        _nodes=lambda: [names[len(nodes.avoided(tmp_path))]],
-        _run=lambda *_, **__: (tmp_path, {}),
+        requeue=mock.DEFAULT,
+        job_nodes=nodes.job_nodes,
+        _checked_run=lambda *_, **__: (tmp_path, {}),
         examine_nodes=lambda given, *_: dict.fromkeys(given, "driver: broken"),
         _launch=launch,
         claim=mock.DEFAULT,
@@ -90,17 +91,17 @@ def test_the_node_that_failed_first_decides_whether_a_job_is_requeued(
     monkeypatch.setenv("SLURM_JOB_ID", "1")
     with mock.patch.multiple(
         job,
-        _nodes=lambda: ["n1", "n2"],
-        _run=lambda *_, **__: (tmp_path, {}),
+        job_nodes=lambda: ["n1", "n2"],
+        _checked_run=lambda *_, **__: (tmp_path, {}),
         examine_nodes=lambda *_: {},
         _launch=launch,
-        _is_ended=lambda _: False,
-        told=mock.DEFAULT,
+        is_ended=lambda _: False,
+        requeue=mock.DEFAULT,
         signal=mock.DEFAULT,
         GRACE=0,
     ) as mocks:
         assert job.main(["config.yaml"]) == status
-    assert mocks["told"].call_count == (status != job.MISTAKE)
+    assert mocks["requeue"].call_count == (status != job.MISTAKE)
 
 
 def test_a_job_names_an_old_cudnn_and_keeps_its_node():

@@ -229,7 +229,7 @@ def test_a_node_has_a_process_for_each_gpu(tmp_path: Path, monkeypatch: pytest.M
     monkeypatch.delenv("PVVAE_PROCESSES", raising=False)
     monkeypatch.setenv("SLURM_GPUS_ON_NODE", "8")
     monkeypatch.setenv("SLURM_JOB_ID", "7")
-    words = job._command(Path("a.yaml"), [], ["n1", "n2"], run=tmp_path)
+    words = nodes_module.launch_command(Path("a.yaml"), [], ["n1", "n2"], run=tmp_path)
     hosts = Path(words[words.index("--hostfile") + 1])
     assert hosts.read_text() == "n1 slots=8\nn2 slots=8\n"
 
@@ -306,9 +306,9 @@ def test_a_controller_that_is_away_when_a_run_ends_is_asked_again(slurm, tmp_pat
 
 def test_a_step_has_all_cores_of_a_job_that_asked_for_none(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setenv("SLURM_CPUS_PER_TASK", "1")  # left over from the shell that submitted it
-    assert not [word for word in job._srun(["n1"]) if "cpus" in word]
+    assert not [word for word in nodes_module.srun_words(["n1"]) if "cpus" in word]
     monkeypatch.setenv("SLURM_CPUS_PER_TASK", "40")
-    assert "--cpus-per-task=40" in job._srun(["n1"])
+    assert "--cpus-per-task=40" in nodes_module.srun_words(["n1"])
 
 
 def test_a_node_that_fails_first_twice_is_left_out_if_others_can_take_its_place(slurm) -> None:
