@@ -12,5 +12,5 @@ if __name__ == "__main__":
     from launchers.cli import main
     from pvvae.run.processes import follow_lifeline
 
-    follow_lifeline()  # of a study, say, that gives this command
+    follow_lifeline()  # end with the process that started this command, such as a study
     sys.exit(main())

@@ -16,10 +16,10 @@ if TYPE_CHECKING:
 GOES_ON = "run the same command again to continue"
 BEGINS_ANEW = "given again, the command begins anew"
 UNTOUCHED = "{out} is as it was before"
-"""What an interrupt leaves; words of the command in braces."""
+"""The three messages after an interrupt. Braces name arguments of the command."""
 
 RunCommand = Callable[[argparse.Namespace], int]
-"""What a command does with its words; the exit status."""
+"""Runs a command with its parsed arguments, and returns the exit status."""
 
 
 class Parser(argparse.ArgumentParser):
@@ -43,17 +43,17 @@ def add_command(
     made: str = "",
     then: Sequence[str] = (),
 ) -> Parser:
-    """A command's parser, to which its own words are added.
+    """Add a subcommand, and return its parser, to which the caller adds the arguments.
 
     Args:
-        commands: where it belongs.
+        commands: the subparsers to add it to.
         name: the word that chooses it.
         help: one line for the list of commands.
-        more: an example and what to know, shown below the command's own help.
-        run: called with the words.
-        interrupted: what is true after Ctrl-C.
-        made: what there is at its end, words of this one in braces; heads the box that is shown
-            then, though not below JSON. Without it there is no box.
+        more: examples and notes, shown below the command's own help.
+        run: called with the parsed arguments.
+        interrupted: the message after Ctrl-C.
+        made: the heading of the summary box after a success; braces name arguments. There is no box
+            if this is empty, or after JSON output.
         then: commands that one may want next, written in the same way; shown in the box.
     """
     parser = commands.add_parser(
@@ -79,7 +79,7 @@ def add_overrides(command: Parser) -> None:
 
 
 def number(kind: Any) -> Callable[[str], Any]:
-    """How a word is read that must be a number of a declared kind: ``arch.ranges.Count``."""
+    """An argparse type for numbers within a declared range, such as ``arch.ranges.Count``."""
     plain, allowed = get_args(kind)[0], ranges.declared(kind)
 
     def read(word: str) -> Any:
@@ -119,7 +119,7 @@ def existing_file(path: Path, what: str) -> Path:
 
 
 def folder_here(word: str) -> Path:
-    """A path on this machine, for commands that would take an address apart."""
+    """An argparse type for a local path. It refuses URLs, which ``Path`` would mangle."""
     if is_remote(word):
         raise argparse.ArgumentTypeError(
             f"{word} is an address; name a folder on this machine. Training, evaluations and "
@@ -129,7 +129,7 @@ def folder_here(word: str) -> Path:
 
 
 def folder_anywhere(word: str) -> Path | str:
-    """A path on this machine, or an address."""
+    """An argparse type for a local path or a URL."""
     return word if is_remote(word) else Path(word)
 
 
@@ -146,10 +146,10 @@ def rows_and_columns(option: str, word: str) -> tuple[int, int]:
 
 
 def in_range(option: str, word: str, *, kind: Any) -> Any:
-    """A number that is a part of an option's word, of a declared kind: ``arch.ranges.Count``.
+    """Parse a part of an option's value as a number of a type such as ``arch.ranges.Count``.
 
     Raises:
-        ConfigError: if it is none.
+        ConfigError: if it is not a number, or is out of range.
     """
     try:
         return number(kind)(word)

@@ -47,7 +47,7 @@ def main(words: Sequence[str] | None = None) -> int:
         arguments = parse(words)
         left = arguments.interrupted.format_map(vars(arguments))
         settle_accelerator()
-        # A notebook's, for all that it starts: a package that this environment may not have.
+        # A notebook sets this for its subprocesses, to a package that we may not have.
         os.environ.pop("MPLBACKEND", None)
         with _unwinding_at_sigterm():
             status: int = arguments.command(arguments)
@@ -82,7 +82,7 @@ def _refuse(line: str) -> int:
 
 
 def _close(arguments: argparse.Namespace) -> None:
-    """Say what was made and what one may want next, unless a pipeline goes on by itself."""
+    """Print the summary box, unless this command is a part of a pipeline."""
     from launchers.closing import closing
     from pvvae.run.progress import PLACE
 
@@ -95,12 +95,12 @@ def _close(arguments: argparse.Namespace) -> None:
 
 
 class _Terminated(KeyboardInterrupt):
-    """SIGTERM came."""
+    """Raised on SIGTERM."""
 
 
 @contextmanager
 def _unwinding_at_sigterm() -> Iterator[None]:
-    """Let SIGTERM end a command as Ctrl-C does, so that what it was writing is taken away."""
+    """Let SIGTERM end a command as Ctrl-C does, so that its partial files are removed."""
     mine = os.getpid()
 
     def end(number: int, frame: FrameType | None) -> None:
@@ -130,7 +130,7 @@ class _WithoutCommands(argparse.RawDescriptionHelpFormatter):
 
 @functools.cache
 def parser() -> Parser:
-    """All commands; made once, since a study reads a line of words for each of its runs."""
+    """The parser of all commands. It is cached, since a study parses a command for each run."""
     whole = Parser(
         prog="pvvae",
         description=f"Train and use predictive video VAEs, and denoisers for them.\n\n{START}",
@@ -158,7 +158,7 @@ def _listed(group: str, summaries: Mapping[str, str | None]) -> str:
 
 
 def parse(words: Sequence[str] | None) -> argparse.Namespace:
-    """The words of a command line.
+    """Parse a command line.
 
     Raises:
         ConfigError: for words that no command has.

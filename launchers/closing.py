@@ -1,4 +1,4 @@
-"""What stands below a command that has ended at a terminal: what came of it, and what is next."""
+"""Output at a terminal: coloured rows that fit its width, and the summary box after a command."""
 
 import os
 import re
@@ -20,13 +20,13 @@ and of what `pvvae plan` says does not fit."""
 
 
 def fitted(row: str, *, state: str = "", look: str = "", below: int | None = None) -> str:
-    """A row as wide as the terminal, its state coloured; whole and plain where it is read.
+    """Fit a row to the terminal's width and colour its state. Redirected output stays as it is.
 
     Args:
-        row: with the state somewhere in it, as words of its own.
-        state: its first word chooses the colour. NO_COLOR leaves it away.
-        look: escape code for the state in the place of that colour.
-        below: column at which what has no room goes on in the next line; None cuts it off.
+        row: the line, which contains ``state`` as whole words.
+        state: the text to colour, unless NO_COLOR is set. Its first word chooses the colour.
+        look: an escape code to use instead of that colour.
+        below: the indentation of wrapped lines; None truncates the row instead.
     """
     if not sys.stdout.isatty():
         return row

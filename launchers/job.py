@@ -55,13 +55,13 @@ from pvvae.run.processes import STOP_FILE_VARIABLE, STOPPED
 from pvvae.run.resume import check_same_config, is_done
 
 RETRIES = 1
-"""How often a try is repeated that brought nothing new. Ours, as a study's."""
+"""How often an attempt that saved nothing new is repeated. Ours: the same as in a study."""
 GRACE = 270
-"""Seconds from Slurm's signal to queueing again without a checkpoint. The signal comes 300 to 360
-seconds before the limit (Slurm may be early, not late); the rest is for the queueing. A run saves
-after the step that it is in."""
+"""Seconds that a run has to save after Slurm's signal, before the job is requeued anyway. The
+signal comes 300 to 360 seconds before the limit (Slurm may be early, but not late), and the rest is
+for requeueing. A run saves after its current step."""
 TASKS = "--tasks"
-"""Before a file that has a line for each task of a study's array, in the place of words."""
+"""Replaces the usual arguments with a file that has a line for each task of a study's array."""
 
 
 class OutOfTimeError(Exception):
@@ -69,7 +69,7 @@ class OutOfTimeError(Exception):
 
 
 def main(words: Sequence[str] | None = None) -> int:
-    """Exit status: 0 finished, 2 a mistake of the user's, others as the run's."""
+    """Return 0 if the run is finished, 2 for a user error, and otherwise the run's exit status."""
     parser = argparse.ArgumentParser(prog="launchers/slurm.sbatch", description=__doc__)
     parser.add_argument("config", type=config_named, help="a YAML file that names a stage")
     parser.add_argument("overrides", nargs="*", metavar="key.path=value")
@@ -102,7 +102,7 @@ def _measure(arguments: argparse.Namespace) -> int:
 
 
 def _array_task(task: ArrayTask) -> int:
-    """A run of a study: a stage's as any other, a command here and now."""
+    """Run a study's task: a stage like any other job, and a command directly on this node."""
     if task.done:
         return _say(f"{task.run}: finished already", 0)
     task.check_needs()
@@ -117,10 +117,12 @@ def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) ->
     if is_done(run, plain):
         return _say(f"{run}: finished already", 0)
     claim(run, job)
-    wish = (run / DESK / "stop").resolve()
-    wish.unlink(missing_ok=True)
+    stop_file = (run / DESK / "stop").resolve()
+    stop_file.unlink(missing_ok=True)
     began = time.monotonic()
-    signal.signal(signal.SIGUSR2, lambda _number, _frame: wish.touch())  # the limit may be near
+    signal.signal(
+        signal.SIGUSR2, lambda _number, _frame: stop_file.touch()
+    )  # the limit may be near
     wrong = examine_nodes(nodes, srun_words(nodes), _doctor_words(path, overrides, nodes), run)
     if wrong := not_yet_avoided(run, wrong):
         for node, why in wrong.items():
@@ -134,7 +136,7 @@ def _job(path: Path, overrides: Sequence[str], task: ArrayTask | None = None) ->
         task.begin()
     try:
         status = _launch(
-            launch_command(path, overrides, nodes, run=run), wish, node_environment(run)
+            launch_command(path, overrides, nodes, run=run), stop_file, node_environment(run)
         )
         # srun returns the highest status, which is that of the nodes that it has ended itself.
         status = first_status(run) or status
@@ -202,7 +204,7 @@ def _may_exclude(run: Path, nodes: Sequence[str]) -> bool:
 def _checked_run(
     path: Path, overrides: Sequence[str], task: ArrayTask | None, *, nodes: int
 ) -> tuple[Path, dict[str, Any]]:
-    """The run folder of a config that may be run there and in this job, and the config."""
+    """Check a config against its run folder and this job; return the folder and the config."""
     from stages import program
 
     try:
@@ -218,20 +220,20 @@ def _checked_run(
 
 
 def _doctor_words(path: Path, overrides: Sequence[str], nodes: Sequence[str]) -> list[str]:
-    """What each node is asked; the plan was made before, and takes longer than all of it."""
+    """The doctor's arguments. The plan is skipped, since it is slow and was made before."""
     number = ["--processes", str(processes_per_node()), "--nodes", str(len(nodes)), "--no-plan"]
     return [str(path), *overrides, *number]
 
 
-def _launch(command: Sequence[str], wish: Path, more: Mapping[str, str]) -> int:
-    """Run to the end; Slurm's signal becomes the wish to stop.
+def _launch(command: Sequence[str], stop_file: Path, more: Mapping[str, str]) -> int:
+    """Run the command to its end. Slurm's signal creates ``stop_file``, so the run saves.
 
     Raises:
         OutOfTimeError: if the run goes on all the same.
     """
 
     def ask(_number: int, _frame: FrameType | None) -> None:
-        wish.touch()
+        stop_file.touch()
         signal.alarm(GRACE)
 
     def late(_number: int, _frame: FrameType | None) -> None:
@@ -239,7 +241,7 @@ def _launch(command: Sequence[str], wish: Path, more: Mapping[str, str]) -> int:
 
     signal.signal(signal.SIGALRM, late)
     signal.signal(signal.SIGUSR2, ask)  # first of all: it may come at any moment
-    process = start_step(command, {STOP_FILE_VARIABLE: str(wish), **more})
+    process = start_step(command, {STOP_FILE_VARIABLE: str(stop_file), **more})
     try:
         return exit_status(process.wait())
     finally:
@@ -248,7 +250,7 @@ def _launch(command: Sequence[str], wish: Path, more: Mapping[str, str]) -> int:
 
 
 def _may_try(run: Path, job: str, status: int, retries: int) -> bool:
-    """Whether there is sense in another try; the last ones may have brought nothing new."""
+    """Record this attempt, and allow another unless too many have saved nothing new."""
     note, now = run / DESK / "ended", f"{job}: {_saved_so_far(run)}"
     before = note.read_text().splitlines() if note.is_file() else []
     vain = [line for line in before if line == now]
@@ -267,10 +269,10 @@ def _may_try(run: Path, job: str, status: int, retries: int) -> bool:
 
 def _again(run: Path, job: str, status: int, *, without: Sequence[str] = ()) -> int:
     """Queue the job again, to run on other nodes than ``without``."""
-    signal.signal(signal.SIGTERM, signal.SIG_IGN)  # Slurm's: the queue must hear of nodes first
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)  # Slurm sends it before nodes are excluded
     patiently(lambda: requeue(job))
     if without:
-        exclude(job, without, run)  # of a running job Slurm takes no such word
+        exclude(job, without, run)  # Slurm refuses this for a running job
         _say(f"excluded {', '.join(without)}; to undo: scontrol update jobid={job} ExcNodeList=", 0)
     _say(f"{run}: queued again as job {job}", 0)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)

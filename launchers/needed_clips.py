@@ -11,20 +11,20 @@ from stages import program
 
 @dataclass(frozen=True, kw_only=True)
 class NeededClips:
-    """What packing is asked for."""
+    """The length, size and frame rate at which clips must be prepared."""
 
     frames: int
     short_side: int
     fps: float | None
-    """Frames a second, where a video has more; None keeps all."""
+    """The highest frame rate to keep; None keeps all frames."""
 
 
 def needed_clips(path: Path, *, fps: float | None = None) -> NeededClips:
     """The smallest clips that hold those of every bucket of a config.
 
     Args:
-        path: of the config.
-        fps: a rate to pack at in the place of the config's; clips last as long.
+        path: the config's file.
+        fps: a frame rate to use instead of the config's. The clips last at least as long.
 
     Raises:
         ConfigError: if it trains on no clips.

@@ -1,8 +1,8 @@
-"""Where a command may write: over nothing that it was not told to replace.
+"""Checks that keep a command from overwriting what it was not told to replace.
 
-A file that is there stays unless ``--overwrite`` is given. What was read, and what a run needs to
-be one, is never replaced. Pages are made again and again from the same runs, so a folder of pages
-has a note of what made it, and that same command may write there again.
+An existing file stays unless ``--overwrite`` is given. A command's inputs and a run's own files are
+never replaced. Reports are often rebuilt from the same runs, so their folder has a note of the
+command that made it, and that command may write there again.
 """
 
 import argparse
@@ -15,7 +15,7 @@ from pvvae.errors import ConfigError
 from pvvae.files import write_text
 
 NOTE = ".made_by"
-"""In a folder of pages: the command and what it is about."""
+"""The file in an output folder that records which command wrote it, and from what."""
 OWN = frozenset(
     (
         *("config.yaml", "provenance.json", "metrics.jsonl", "finished.json", "progress.json"),
@@ -27,7 +27,7 @@ OWN = frozenset(
         *("inputs.json", "samples.mp4", ".files.json"),
     )
 )
-"""Names in a run folder that are the run's."""
+"""The files and folders that a run itself writes into its folder."""
 
 
 def add_overwrite(parser: argparse.ArgumentParser) -> None:
@@ -68,7 +68,7 @@ def _has_lost_a_file(folder: Path) -> bool:
 
 
 def check_ending(out: Path, ending: str, *, what: str) -> None:
-    """Refuse a name by which a file would pass for another kind of file.
+    """Refuse a file name with the wrong extension.
 
     Raises:
         ConfigError: unless ``out``, where ``what`` is to be written, ends in ``ending``.
@@ -78,10 +78,10 @@ def check_ending(out: Path, ending: str, *, what: str) -> None:
 
 
 def check_data_folder(out: Path, *, sources: Sequence[Path | None] = ()) -> None:
-    """Refuse a folder in which shards have no place.
+    """Refuse a place to which shards must not be written.
 
-    Shards have no ``--overwrite``: they may be days of work, and what is there already says itself
-    whether it is the same set, to be finished, or another, to be refused.
+    Shards have no ``--overwrite``, since they may be days of work. Existing shards record their
+    settings, so the same data set is completed and any other is refused.
 
     Args:
         out: the folder.
@@ -101,7 +101,7 @@ def check_data_folder(out: Path, *, sources: Sequence[Path | None] = ()) -> None
 
 
 def check_not_of_a_run(out: Path) -> None:
-    """Refuse a place where a run keeps what it needs.
+    """Refuse a run folder, or a path inside it that the run itself writes.
 
     Raises:
         ConfigError: naming the run.
@@ -149,8 +149,7 @@ def discard_results(run: Path, *, stage: str) -> None:
 def claim_folder(
     folder: Path, made_by: str, *, names: Sequence[str], overwrite: bool, ours: bool = False
 ) -> None:
-    """Take a folder for pages that are made again and again; arguments and errors are those of
-    :func:`check_claim`."""
+    """Call :func:`check_claim`, and mark the folder so that this command may write there again."""
     check_claim(folder, made_by, names=names, overwrite=overwrite, ours=ours)
     write_text(folder / NOTE, f"{made_by}\n")
 
@@ -158,13 +157,13 @@ def claim_folder(
 def check_claim(
     folder: Path, made_by: str, *, names: Sequence[str], overwrite: bool, ours: bool = False
 ) -> None:
-    """Refuse a folder that others have.
+    """Refuse a folder in which this command would replace files that it did not write.
 
     Args:
         folder: where files will be.
-        made_by: the command and what it is about; who has the folder already must say the same.
+        made_by: the command and its input, which an existing note must match.
         names: patterns of the files that will be written.
-        overwrite: whether the user said that others' may be replaced.
+        overwrite: whether the user allowed such files to be replaced.
         ours: whether what else is in the folder shows that it is this command's.
 
     Raises:

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from launchers.arguments import Parser
     from pvvae.workflows.prepare.headers import Header
 
-# --- Options of the commands that make shards of videos and images.
+# --- Options
 
 FRAMES, SHORT_SIDE = 17, 256
 """Clips of section 4.1, and what configs/own ask for."""
@@ -25,7 +25,7 @@ FRAMES, SHORT_SIDE = 17, 256
 def add_packing_options(command: "Parser", *, held_out: float | None) -> None:
     """Declare source, folder and options of a command that packs.
 
-    Those of the clips are None where they are not given (``packing_settings.py``).
+    Options that describe the clips default to None, so that :func:`chosen_clips` can fill them in.
 
     Args:
         command: its parser.
@@ -164,7 +164,7 @@ def _add_clip_words(command: "Parser") -> None:
     )
 
 
-# --- What clips a packing command makes: by its options, else by its config, else the usual ones.
+# --- Settings
 
 AN_HOUR = 1.6e11
 """Pixels that one core packs in an hour, 45 minutes of 1920 x 1080 at 30 frames a second. Ours:
@@ -173,16 +173,16 @@ measured on two videos that were decoded, searched for cuts and stored as arrays
 
 @dataclass(frozen=True, kw_only=True)
 class ChosenClips:
-    """Settings of a pack, and whether the size of its clips was chosen."""
+    """The settings for packing, and whether the user chose the size of the clips."""
 
     settings: PackSettings
     is_size_chosen: bool
     larger: str
-    """Words of the command that make larger clips."""
+    """The options to suggest for larger clips."""
 
     @property
     def notice(self) -> str:
-        """What to know about the usual size before work goes into it; empty if it was chosen."""
+        """A warning about the default size, before packing starts; empty if one was chosen."""
         if self.is_size_chosen:
             return ""
         return (
@@ -191,7 +191,7 @@ class ChosenClips:
         )
 
     def check_size(self, headers: "Sequence[Header]", *, processes: int) -> None:
-        """Ask for the size before hours go into it, where sources have more pixels than usual.
+        """Require a choice of size before hours are spent on scaling down large videos.
 
         Raises:
             ConfigError: if it was not chosen, and packing takes more than an hour.
@@ -208,7 +208,7 @@ class ChosenClips:
 
 
 def chosen_clips(arguments: argparse.Namespace) -> ChosenClips:
-    """The clips that a command shall make.
+    """The settings of a packing command: its options, then its config, then the defaults.
 
     Raises:
         ConfigError: for a config that says nothing of clips, or has a key or value that is wrong.

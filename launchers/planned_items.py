@@ -43,12 +43,12 @@ Grid = tuple[int, int, int]
 def planned_items(
     config: object, path: Path, machines: Machines, earlier: Earlier | None = None
 ) -> ItemPlan | None:
-    """The plan of a stage that encodes clips or samples videos; None of any other.
+    """The plan of a stage that encodes clips or samples videos; None for any other stage.
 
     Args:
-        config: of the stage.
-        path: of its file; of runs that are not there yet, the configs beside it are read.
-        machines: that work.
+        config: the stage's config.
+        path: the config's file. The configs beside it describe runs that do not exist yet.
+        machines: the machines that run the stage.
         earlier: what is known of runs that are not there yet, in place of those configs.
 
     Raises:
@@ -69,9 +69,9 @@ def planned_items(
 
 
 def clip_encoder(config: object, path: Path, earlier: Earlier | None = None) -> Backbone | None:
-    """The VAE's network, on the meta device, where a denoiser has its clips encoded on the way.
+    """The VAE's backbone on the meta device, for a denoiser that encodes clips during training.
 
-    None where it has not, or if neither a run nor a config beside ``path`` says what the VAE is.
+    None for other configs, or if neither a run nor a config beside ``path`` says what the VAE is.
 
     Raises:
         ConfigError: if a peer's code does not load.
@@ -183,7 +183,7 @@ def _rolled_out(
     grid: tuple[int, int, int],
     frames: int,
 ) -> dict[str, Part]:
-    """The work on a video made in windows of ``grid``, given that on one, as ``roll_out`` does it.
+    """Scale the work on one window of ``grid`` to a whole video, as ``roll_out`` generates it.
 
     Raises:
         ConfigError: for windows that take over too much.
@@ -228,7 +228,7 @@ def _backbone(vae: str | PeerConfig, path: Path, earlier: Earlier) -> Backbone:
 
 
 def _beside(run: str, path: Path, *, key: str) -> dict[str, Any]:
-    """The config beside ``path`` whose run this will be.
+    """The config beside ``path`` that will make the run folder ``run``.
 
     Raises:
         ConfigError: if there is none.

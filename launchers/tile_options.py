@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from pvvae.model import PredictiveVAE
     from pvvae.pretrained.stored_facts import Sizes
 
-# --- How much memory a command may still take: what its device has free, or what ``--memory`` says.
+# --- The memory budget
 
 SHARE = 0.85
 """The share of the free memory that is used. The rest is left to other programs."""
@@ -70,7 +70,7 @@ def room(budget: int | None) -> int:
     return usable if budget is None else min(usable, budget - held())
 
 
-# --- The options ``--tile``, ``--overlap`` and ``--no-tiles``, which several commands share.
+# --- Tiles
 
 
 def add_tiles(command: argparse.ArgumentParser, *, default: str) -> None:

@@ -30,7 +30,7 @@ TOLERANCES = {torch.float32: 2e-5, torch.bfloat16: 2e-2}
 REFERENCE: Final = "sdpa"
 ABSENT = "not installed"
 COMPILED = "flex"
-"""Takes a compilation of its own, which is no matter of seconds."""
+"""The kernel that the quick check skips, because compiling it takes too long."""
 OTHER_GPU = 3
 """Exit status of a verification on a GPU that the kernel was not made for."""
 PATIENCE = 480.0
@@ -39,7 +39,7 @@ PATIENCE = 480.0
 
 @register_check("attention")
 def attention(wanted: Wanted) -> Iterator[Finding]:
-    """Every kernel that is here, by a small calculation against torch's own in double precision."""
+    """Compare each installed kernel with torch's own in double precision, on a small input."""
     load_for_xformers()
     for name, kernel in KERNELS.items():
         if mark_of(name).exists() and is_installed(name):
@@ -136,7 +136,7 @@ def computes(name: str, kernel: Kernel) -> Finding:
 
 
 def error(kernel: Attend, inputs: tuple[Tensor, Tensor, Tensor], mask: Mask) -> float:
-    """Largest error of values and gradients, relative to the largest value; infinite if none."""
+    """The largest error of outputs and gradients, relative to the largest value; inf for NaN."""
     q, k, v = (each.detach().double().requires_grad_() for each in inputs)
     wished = [*_with_gradients(KERNELS[REFERENCE], (q, k, v), mask)]
     found = [*_with_gradients(kernel, inputs, mask)]

@@ -11,11 +11,9 @@ from launchers.doctor.findings import Finding, Wanted, in_bytes, register_check
 from launchers.slurm.client import configuration, default_partition, requeues_by_default
 from pvvae.errors import ConfigError
 
-# --- InfiniBand ports, and the limit on locked memory that NCCL needs to use them.
-
 ADAPTERS = Path("/sys/class/infiniband")
 LOCKED = 2**30
-"""Bytes that count as enough. Ours: usual defaults are 64 KiB to 64 MiB."""
+"""Bytes of locked memory that count as enough for NCCL. Ours: defaults are 64 KiB to 64 MiB."""
 
 
 @register_check("infiniband")
@@ -47,8 +45,6 @@ def infiniband(wanted: Wanted) -> Iterator[Finding]:
             advice="run `ulimit -l unlimited` first, or submit with `sbatch --propagate=NONE`",
         )
 
-
-# --- Slurm: whether it answers, and defaults that would end a long run.
 
 PATIENCE = 3.0
 """Seconds that a controller has to answer. Ours: the whole command has ten."""

@@ -26,17 +26,17 @@ from pvvae.workflows.plan.cost import training_cost
 from pvvae.workflows.plan.plan import Machines
 
 JOB_ENDS = "SLURM_JOB_END_TIME"
-"""Slurm's: when the job's time limit is, in seconds since 1970."""
+"""Slurm's variable with the end of the job's time limit, in seconds since 1970."""
 HOUR = 3600.0
 
 
 def wanted_by(config: RunConfig, *, processes: int, nodes: int = 1) -> Wanted:
-    """What a stage wants of one node, by its config alone.
+    """What a stage requires of one node, as far as its config tells without a plan.
 
     Args:
-        config: the stage's.
-        processes: on each node.
-        nodes: that run it together.
+        config: the stage's config.
+        processes: the number of processes on each node.
+        nodes: the number of nodes.
     """
     plain = encode(config)
     buckets = config.data.buckets if isinstance(config, VAETrainingConfig) else ()
@@ -55,12 +55,12 @@ def wanted_by(config: RunConfig, *, processes: int, nodes: int = 1) -> Wanted:
 def with_plan(
     wanted: Wanted, *, freeze_encoder: bool, fraction: float, encoder: Backbone | None = None
 ) -> Wanted:
-    """Memory, disk and hours besides, as ``pvvae plan`` counts them; of a stage that trains.
+    """Add the memory, disk and hours that ``pvvae plan`` estimates, if the stage trains.
 
     Args:
-        wanted: with the stage's config.
+        wanted: the requirements so far, which include the stage's config.
         freeze_encoder: whether the stage's encoder learns nothing.
-        fraction: of a GPU's peak that training reaches.
+        fraction: the share of a GPU's peak FLOP/s that training reaches.
         encoder: the network that encodes a denoiser's clips on the way, on the meta device.
 
     Raises:
@@ -92,7 +92,7 @@ def with_plan(
 
 @register_check("stage")
 def stage(wanted: Wanted) -> Iterator[Finding]:
-    """Whether the stage would begin here, and how long it takes beside the job's time."""
+    """Check that the stage can start here, and compare its hours with the job's time limit."""
     if wanted.config is None:
         return
     try:
@@ -108,7 +108,7 @@ def stage(wanted: Wanted) -> Iterator[Finding]:
 
 
 def time_left(hours: float, environment: Mapping[str, str], *, now: float) -> Finding:
-    """The hours of a plan beside the time limit of the job that this is, if it is one."""
+    """Report the planned hours and, inside a Slurm job, the time until its limit."""
     ends = environment.get(JOB_ENDS, "")
     if not ends.isdecimal():
         return Finding(name="hours", found=f"{hours:.1f} by `pvvae plan` on what is here")
@@ -128,7 +128,7 @@ def _parts(plain: Mapping[str, Any]) -> frozenset[str]:
 
 
 def _weights(config: RunConfig) -> tuple[str, ...]:
-    """Names of the weights that the stage's numbers need."""
+    """The names of the pretrained weights that the stage's losses and metrics need."""
     found = []
     if isinstance(config, VAETrainingConfig) and config.objective.weight_lpips:
         found.append(LPIPS_ALEX.name if config.objective.lpips_net == "alex" else LPIPS_VGG.name)

@@ -10,7 +10,7 @@ from pvvae.accelerator import SOUND_CUDNN, VISIBLE, driver_error_line, old_drive
 
 SMI = "nvidia-smi"
 NONE_FOUND = "No devices were found"
-"""What it says where there are GPUs that this process may not use, or none that works."""
+"""What nvidia-smi prints if this process may not use the GPUs, or if none works."""
 IN_JOB = "SLURM_JOB_ID"
 """Slurm's variable in every job."""
 PATIENCE = 60.0
@@ -21,7 +21,7 @@ SLOW = f"{SMI} did not answer in time"
 PAPER_WORKERS = 4
 """Data workers of a process in the shipped configs of paper size (configs/shared)."""
 CPU_WORKERS = 1
-"""Where no config says and there is no GPU. Ours: one decodes while the other trains."""
+"""Data workers without a config or a GPU. Ours: one core decodes while the other trains."""
 
 
 def processes_here(wanted: Wanted) -> int:
@@ -32,7 +32,7 @@ def processes_here(wanted: Wanted) -> int:
 
 
 def workers_of(wanted: Wanted) -> int:
-    """Data workers of a process: as asked for, or what paper size asks for where there are GPUs."""
+    """Data workers per process: the config's, or else the default for GPUs or for CPUs."""
     import torch
 
     if wanted.workers is not None:
@@ -60,7 +60,7 @@ def has_usable_gpu() -> bool:
 
 
 OLD_CUDNN = 91_500
-"""Newest cuDNN that torch 2.13 does without for its attention (its sdp_utils.cpp)."""
+"""The newest cuDNN that torch 2.13 refuses to use for attention (its sdp_utils.cpp)."""
 
 
 @register_check("devices")
@@ -100,7 +100,7 @@ def devices(wanted: Wanted) -> Iterator[Finding]:
 
 
 def cudnn(version: int, *, built: str) -> Finding:
-    """cuDNN, which wheels of torch for older CUDA have too old.
+    """Check the version of cuDNN, which is too old in torch's wheels for older CUDA.
 
     Up to 9.15.0 torch's attention does without it on Hopper; and with 9.8 to 9.14 so do 3D
     convolutions in half precision whose channels are not last in memory, as in discriminators.
@@ -136,8 +136,8 @@ def judge(
         trouble: what is wrong with the driver, empty if nothing is.
         built: the CUDA that torch was built for, None for none.
         seen: GPUs that torch sees.
-        environment: this process's.
-        error: with which CUDA failed to start.
+        environment: the environment variables of this process.
+        error: the error with which CUDA failed to start, if it did.
     """
     if error is not None and (not trouble or trouble == SLOW):
         if listed:

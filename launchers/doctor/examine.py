@@ -25,7 +25,7 @@ FOUND = 31
 
 
 def examine(wanted: Wanted) -> Iterator[Finding]:
-    """Every finding, as it is made; a check that fails itself is one too."""
+    """Run all checks and yield their findings. An exception in a check becomes a finding too."""
     for name in MODULES:
         importlib.import_module(f"launchers.doctor.{name}")
     for name in sorted(CHECKS, key=(*ORDER, *CHECKS).index):
@@ -43,7 +43,7 @@ def examine(wanted: Wanted) -> Iterator[Finding]:
 
 
 def line(finding: Finding) -> str:
-    """One finding for people."""
+    """Format a finding as one line."""
     advice = f"; {finding.advice}" if finding.advice else ""
     return one_line(f"{MARKS[finding.right]:<6}{finding.name:<{FOUND - 7}} {finding.found}{advice}")
 

@@ -12,9 +12,9 @@ from pathlib import Path
 from launchers.doctor.findings import Finding, Wanted, in_bytes, register_check
 
 PIECE = 2**22
-"""Bytes written at a time. Ours: as large as a network's file system wants them."""
+"""Bytes written at a time. Ours: large enough for a network file system."""
 PIECES = 16
-"""64 MiB in all: more than a write is likely to be hidden in, and a second of a slow disk."""
+"""Blocks to write, 64 MiB in all: more than a cache is likely to hide, or a slow disk's second."""
 PATIENCE = 1.5
 """Seconds after which a rate is known well enough. Ours: the whole command has ten."""
 SLOW = 50 * 2**20
@@ -51,7 +51,7 @@ def nearest(path: Path) -> Path:
 
 
 def locks(folder: Path) -> Iterator[Finding]:
-    """Whether a lock is given, and kept from others."""
+    """Check that a file can be locked, and that the lock is exclusive."""
     path = folder / "lock"
     with path.open("a") as one, path.open("a") as other:
         try:
@@ -74,7 +74,7 @@ def locks(folder: Path) -> Iterator[Finding]:
 
 
 def renames(folder: Path) -> Finding:
-    """Whether a file takes another's place."""
+    """Check that a rename can replace an existing file."""
     old, new = folder / "old", folder / "new"
     old.write_text("old")
     new.write_text("new")
@@ -128,7 +128,7 @@ def _write(descriptor: int, piece: bytes) -> int:
 
 
 def _timed(move: Callable[[], int]) -> tuple[int, float]:
-    """Bytes moved and seconds, in pieces, until there are enough of either."""
+    """Call ``move`` up to the limit on blocks or on time; return the bytes and the seconds."""
     began, total = time.monotonic(), 0
     for _ in range(PIECES):
         moved = move()
@@ -152,7 +152,7 @@ def _rate(name: str, rate: float) -> Finding:
 
 
 def free(folder: Path, needed: int | None) -> Finding:
-    """Room for what the run will keep."""
+    """Compare the free disk space with what the run needs."""
     here = shutil.disk_usage(folder).free
     right = needed is None or here >= needed
     wants = "" if needed is None else f", wanted {in_bytes(needed)}"

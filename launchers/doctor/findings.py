@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from pvvae.run.run import RunConfig
 
-# --- Bytes as people read them.
 
 UNITS = ("B", "KiB", "MiB", "GiB", "TiB")
 
@@ -22,8 +21,6 @@ def in_bytes(number: float) -> str:
     return f"{number:.1f} {UNITS[-1]}"
 
 
-# --- Requirements that the machine is checked against.
-
 SHARED_MEMORY = Path("/dev/shm")
 """Where Linux keeps what processes share; torch's data workers hand over their batches there."""
 RUNS = Path("runs")
@@ -32,17 +29,17 @@ RUNS = Path("runs")
 
 @dataclass(frozen=True, kw_only=True)
 class Wanted:
-    """What is asked of one node; what is None was not asked for."""
+    """The requirements on one node. A value of None is not checked, or takes a default."""
 
     run: Path = RUNS
-    """Folder that will be written, there or not."""
+    """The folder that will be written, which need not exist yet."""
     shared_memory: Path = SHARED_MEMORY
     processes: int | None = None
-    """On this node; None is one for each GPU, or one."""
+    """Processes on this node; None is one for each GPU, or one."""
     nodes: int = 1
     """Nodes that run a stage together."""
     config: "RunConfig | None" = None
-    """The stage's; None is no config."""
+    """The stage's config, if one was given."""
     workers: int | None = None
     """Data workers of each process; None is no config."""
     batch_bytes: int = 0
@@ -65,9 +62,6 @@ class Wanted:
         return self.parts is not None and part in self.parts
 
 
-# --- The result of a check of the machine, and the list of checks.
-
-
 @dataclass(frozen=True, kw_only=True)
 class Finding:
     """One line: what was looked at, what was found, whether it is right, what to do."""
@@ -81,13 +75,13 @@ class Finding:
 
 
 CheckMachine = Callable[[Wanted], Iterator[Finding]]
-"""Looks at one side of the machine; quick, changes nothing, and leaves no file behind."""
+"""Checks one aspect of the machine. It is quick, changes nothing, and leaves no file behind."""
 CHECKS: dict[str, CheckMachine] = {}
-"""By name, in the order in which they are made."""
+"""The registered checks by name. ``examine.py`` decides their order."""
 
 
 def register_check(name: str) -> Callable[[CheckMachine], CheckMachine]:
-    """Function decorator: make a check one of those that ``pvvae doctor`` makes.
+    """Function decorator: add a check to those that ``pvvae doctor`` runs.
 
     Raises:
         ValueError: if the name is taken by another check.

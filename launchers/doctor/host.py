@@ -12,7 +12,7 @@ from launchers.doctor.devices import processes_here, workers_of
 from launchers.doctor.findings import Finding, Wanted, in_bytes, register_check
 from pvvae import distributed
 
-# --- CPU cores available to this process, against the worker processes that will need one.
+# --- CPU cores
 
 CGROUP = Path("/sys/fs/cgroup")
 """Where version 2 of Linux's control groups is mounted (cgroups(7))."""
@@ -64,7 +64,7 @@ def group_quota(folder: Path) -> float | None:
     """Cores that a control group and those above it allow, None for no bound.
 
     Args:
-        folder: the group's, whose ``cpu.max`` says ``max`` or microseconds in a period.
+        folder: the group's folder, whose ``cpu.max`` holds ``max`` or microseconds per period.
     """
     found: list[float] = []
     for each in (folder, *folder.parents):
@@ -87,24 +87,24 @@ def group_folder() -> Path:
     return CGROUP / own[0] if own else CGROUP
 
 
-# --- Memory: the machine's, what processes share, and the limits on files and maps.
+# --- Memory, shared memory, and limits on open files and memory maps
 
 MIB = 2**20
 LEAST_SHARED = 64 * MIB
 """What a container gets unless told otherwise (docker run --shm-size); NCCL takes some tens of
 megabytes of it for each pair of GPUs."""
 LEAST_FILES = 4096
-"""Open files. Ours: sockets of all pairs of processes are some, and so are files of weights; many
-systems begin with 1024."""
+"""Open files that a process needs. Ours: the sockets between all pairs of processes count, and so
+do weight files. Many systems default to 1024."""
 LEAST_MAPS = 65530
-"""Linux's own vm.max_map_count; what is lower has been lowered."""
+"""Linux's default for vm.max_map_count."""
 MAPS = Path("/proc/sys/vm/max_map_count")
 MEMINFO = Path("/proc/meminfo")
 
 
 @register_check("shared memory")
 def shared_memory(wanted: Wanted) -> Iterator[Finding]:
-    """The mount through which the GPUs' processes of a node meet; data workers need none."""
+    """Check the shared memory that NCCL uses within a node. Data workers need none."""
     folder = wanted.shared_memory
     needed = LEAST_SHARED if processes_here(wanted) > 1 else 0
     try:
@@ -154,7 +154,7 @@ def limits(wanted: Wanted) -> Iterator[Finding]:
 
 @register_check("memory")
 def memory(wanted: Wanted) -> Iterator[Finding]:
-    """Memory of the node that is free to take."""
+    """Compare the node's available memory with what the run needs."""
     here = available()
     if here is None:
         return
@@ -185,12 +185,12 @@ def available() -> int | None:
 
 
 def group_room(folder: Path) -> Iterator[int]:
-    """Bytes that a control group and those above it still allow, of each that has a bound.
+    """The bytes left under each memory limit of a control group and its ancestors.
 
-    What files keep in memory is given up when programs need it (memory.stat's ``inactive_file``).
+    The page cache counts as free, since it can be reclaimed (memory.stat's ``inactive_file``).
 
     Args:
-        folder: the group's, of version 2 (cgroups(7)).
+        folder: the group's folder, in version 2 of control groups (cgroups(7)).
     """
     for each in (folder, *folder.parents):
         try:

@@ -31,7 +31,7 @@ from launchers.doctor.findings import Finding
 from launchers.slurm.client import gpu_node_kinds, if_known
 from pvvae.errors import ConfigError, quoted
 
-# --- Which generation of GPU a name stands for, so that kernels can be chosen without one.
+# --- GPU generations
 
 NAMES = {
     7: ("v100", "v100s", "t4", "2080", "2080ti"),
@@ -43,7 +43,7 @@ NAMES = {
     10: ("b100", "b200", "b300", "gb200", "gb300"),
     12: ("5070", "5080", "5090"),
 }
-"""Names of GPUs by their major compute capability."""
+"""Names of GPUs by major compute capability, so that kernels can be chosen without a GPU."""
 
 
 def majors_in(text: str) -> set[int]:
@@ -74,7 +74,7 @@ def major_of_cluster() -> int | None:
     return found.pop() if all(nodes) and len(found) == 1 else None
 
 
-# --- Installing the builds of flash-attn and xformers that suit this GPU, and verifying them.
+# --- Installing and verifying
 
 OPTION = "--install-kernels"
 VERSIONS = {"flash-attn-4": "4.0.0b43", "flash-attn": "2.8.3.post2", "xformers": "0.0.35"}

@@ -18,8 +18,6 @@ from pvvae.config.reading import file_digest
 from pvvae.metrics import weight_catalog
 from pvvae.metrics.weight_catalog import WeightFile
 
-# --- Versions of Python and packages, against those required and those tested.
-
 LOCKS = ("requirements.lock", "requirements-torch.lock", "requirements-source.lock")
 ROOT = Path(__file__).parents[2]
 OLDEST = (3, 11)
@@ -27,7 +25,7 @@ OLDEST = (3, 11)
 OPTIONAL = ("flash-attn", "xformers", "diffusers", "onnx", "onnxscript", "polars", "trackio")
 """Packages of setup.py's extras that runs can use."""
 COMPILERS = ("c++", "g++", "clang++")
-"""Names under which torch looks for one."""
+"""The names under which torch looks for a C++ compiler."""
 
 
 @register_check("python")
@@ -161,7 +159,7 @@ def _differ(tested: str, here: str) -> bool:
 
 
 def _required(package: str = "pvvae") -> list[Requirement]:
-    """Dependencies of an installed package that are no extra's; none where it is not installed."""
+    """A package's dependencies without its extras; empty if it is not installed."""
     try:
         lines = importlib.metadata.requires(package) or []
     except importlib.metadata.PackageNotFoundError:
@@ -177,12 +175,9 @@ def _installed() -> dict[str, str]:
     return {normal(d.metadata["Name"]): d.version for d in here if d.metadata["Name"]}
 
 
-# --- Weight files of metrics and losses: present, and with the right checksum.
-
-
 @register_check("weights")
 def weights(wanted: Wanted) -> Iterator[Finding]:
-    """Each file of weights, by its digest."""
+    """Check that the weight files of metrics and losses are present, with the right checksum."""
     for source in weight_catalog.ALL:
         if wanted.weights is not None and source.name not in wanted.weights:
             continue

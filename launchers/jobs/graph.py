@@ -1,8 +1,8 @@
 """The job graph: what pipelines, tables and studies produce.
 
-``job_problems`` checks a graph, ``job_costs`` estimates its cost, ``job_runner`` runs it on this
-machine, and ``slurm`` submits it. Pipelines, tables and studies choose their own folder names, and
-what happens after a failure.
+``pipelines/problems.py`` checks a graph, ``pipelines/costs.py`` estimates its cost, ``runner.py``
+runs it on this machine, and ``slurm/batches.py`` submits it. Pipelines, tables and studies choose
+their own folder names, and what happens after a failure.
 """
 
 import re

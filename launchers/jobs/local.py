@@ -19,7 +19,7 @@ from pvvae.run.folder import is_finished
 from pvvae.run.processes import STOPPED, hold_lifeline
 from pvvae.run.progress import log_line
 
-# --- Hostfiles, and how DeepSpeed reaches the machines that they name: by pdsh and ssh.
+# --- Hostfiles, whose machines DeepSpeed reaches by pdsh and ssh
 
 HOST = re.compile(r"(\S+)\s+slots=([1-9]\d*)\s*(#.*)?")
 """A line of a hostfile, as DeepSpeed reads it: a machine, and how many processes it takes."""
@@ -92,9 +92,7 @@ def _is_here(host: str) -> bool:
     return True
 
 
-# --- ``nice`` for commands that are started in a session of their own.
-# Most Linux systems share the processor equally between sessions, whatever the niceness of their
-# processes (sched(7), "The autogroup feature"). A session has a niceness of its own, which is 0.
+# --- Niceness
 
 PAUSE = 0.1
 """Seconds that Linux requires between two changes of a session's niceness, except for root."""
@@ -103,7 +101,11 @@ TRIES = 20
 
 
 def pass_on_niceness(pid: int, *, proc: Path = Path("/proc")) -> None:
-    """Make the session of process ``pid`` as nice as this process, where sessions can be."""
+    """Give the session of process ``pid`` the niceness of this process, if Linux allows it.
+
+    Most Linux systems share the processor equally between sessions, whatever the niceness of their
+    processes (sched(7), "The autogroup feature"). A session has its own niceness, which is 0.
+    """
     niceness = os.nice(0)
     if niceness <= 0:
         return
@@ -117,7 +119,7 @@ def pass_on_niceness(pid: int, *, proc: Path = Path("/proc")) -> None:
             return
 
 
-# --- Running one stage on this machine or on those of a hostfile, by the deepspeed launcher.
+# --- Running a stage
 
 LAUNCHER = "deepspeed.launcher.runner"
 """The module behind the ``deepspeed`` program. The program itself may not be next to Python, as in
@@ -240,8 +242,7 @@ def run_command(command: Sequence[str], *, hostfile: Path | None = None) -> int:
 
 
 def explain(status: int, folder: Path) -> None:
-    """Print one line about a failed stage. User errors and requested stops have printed their
-    own."""
+    """Print one line about a failed stage. User errors and requested stops print their own."""
     if status in (0, 2, STOPPED):
         return
     if status == UNFINISHED:

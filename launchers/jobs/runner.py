@@ -32,8 +32,7 @@ class Order:
         return ready
 
     def end(self, number: int, *, failed: bool = False, again: bool = False) -> None:
-        """Record a job's end. Retry a failed job if ``again`` is set, or else fail its
-        dependents."""
+        """Record a job's end. A failed job is retried with ``again``, or fails its dependents."""
         if not failed:
             self.done.add(number)
         elif again:
@@ -47,8 +46,7 @@ class Order:
 
 
 class Runner(ABC, Generic[T]):
-    """Starts each job when it is ready. Subclasses define how a job runs and what a failure
-    means."""
+    """Starts each job when it is ready. Subclasses run the jobs and handle their failures."""
 
     def __init__(self, jobs: Sequence[Job], *, at_once: int = 1, processes: int = 1) -> None:
         self.jobs, self.order = jobs, Order(jobs)

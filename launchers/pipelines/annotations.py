@@ -1,4 +1,8 @@
-"""Checking that the annotation files of the videos can be read, or skipping the damaged ones."""
+"""Checking that the annotation files of the videos can be read, or skipping the damaged ones.
+
+``prepare.skip_unreadable=true`` lets any pipeline or study skip them. It is added to the commands
+last, so it changes neither a folder's name nor the address of a study's run.
+"""
 
 from collections.abc import Sequence
 
@@ -6,9 +10,6 @@ from launchers.jobs.command import Command, ConsoleCommand
 from launchers.recipe.prepared import list_sources
 from pvvae.errors import ConfigError, quoted
 from pvvae.workflows.prepare.sources import Fault
-
-# --- ``prepare.skip_unreadable=true``, which lets any pipeline or study skip damaged annotations.
-# It is added to the commands last, so it changes no folder's name and no address of a study.
 
 VARIABLE = "prepare.skip_unreadable"
 
@@ -37,8 +38,6 @@ def skipping_unreadable(command: Command) -> Command:
         return ConsoleCommand(words=(*command.words, "--skip-unreadable"))
     return command
 
-
-# --- Checking that the annotation files of a pipeline's or a study's videos can be read.
 
 SHOWN = 3
 """Files that are named; the others are counted."""

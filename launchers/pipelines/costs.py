@@ -21,7 +21,7 @@ from launchers.slurm.client import Node
 from launchers.slurm.nodes import gpus_per_node
 from launchers.slurm.resources import NodeCpus, cpus_here, cpus_of_job, cpus_of_smallest
 from launchers.slurm.site import read_site
-from launchers.tuning import search as search_module
+from launchers.tuning.search import MINUTES, pays, pending_search
 from pvvae.config.overrides import dotted
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.distributed import visible_cores
@@ -40,7 +40,7 @@ from pvvae.workflows.plan.stage import check_shares
 from pvvae.workflows.plan.table import GIB, columns
 from stages import program
 
-# --- Where each job of a graph would run, and the memory, hours and disk that it would take.
+# --- Estimates
 
 PAPER_GPU = "h800"
 STEP_NEUTRAL_KEYS = (
@@ -90,8 +90,7 @@ class JobCost:
 
 
 def place_of(graph: Graph, *, slurm: bool, dry_run: bool) -> Place:
-    """The machines to plan for. Without GPUs, a dry run assumes those that the pipeline asks
-    for."""
+    """The machines to plan for. Without GPUs, a dry run assumes those that the graph requests."""
     meant = DEVICES.get(graph.gpu or "")
     if not slurm and torch.cuda.is_available():
         own = torch.cuda.get_device_properties(0)
@@ -150,14 +149,14 @@ def _with_tuning(costs: list[JobCost]) -> Iterator[JobCost]:
     """The first job that needs a choice of options pays for the search."""
     searched = set()
     for one in costs:
-        name, hours = search_module.pending_search(one.job.config), one.cost.hours
+        name, hours = pending_search(one.job.config), one.cost.hours
         if name is None or name in searched or hours is None or one.job.done:
             yield one
-        elif not search_module.pays(one.job.config, hours=hours):
+        elif not pays(one.job.config, hours=hours):
             yield replace(one, tuning=0.0)
         else:
             searched.add(name)
-            search = search_module.MINUTES / 60
+            search = MINUTES / 60
             yield replace(one, tuning=search, cost=replace(one.cost, hours=hours + search))
 
 
@@ -306,7 +305,7 @@ def stage_cost(
     return Cost(memory=memory, hours=seconds / 3600 if timed else None, disk=disk)
 
 
-# --- The table of a graph's jobs: state, GPUs, ZeRO stage, memory, hours and disk, and totals.
+# --- The table of jobs
 
 HEADS = ("Job", "state", "GPUs", "ZeRO", "memory", "hours", "GPU-hours", "disk", "clips", "passes")
 UNKNOWN = "-"

@@ -10,7 +10,7 @@ from typing import TextIO
 from launchers.jobs.graph import Graph
 from launchers.pipelines.costs import JobCost, job_costs, job_table, place_of
 from launchers.pipelines.problems import Problem, problems_of
-from launchers.slurm import batches as batches_module
+from launchers.slurm.batches import Batch, check, plan, script, submit
 from launchers.slurm.queue import need_sbatch
 from launchers.slurm.resources import Options
 from launchers.slurm.site import Site, read_site
@@ -54,7 +54,7 @@ def launch_on_slurm(graph: Graph, arguments: argparse.Namespace) -> list[JobCost
     """Check a graph and submit it. A dry run prints an equivalent shell script instead."""
     if not arguments.dry_run and not graph.problems:
         need_sbatch()
-    batches_module.check(graph)
+    check(graph)
     site = read_site()
     given = graph.slurm
     graph, notes = _within_limits(graph, site)
@@ -64,13 +64,13 @@ def launch_on_slurm(graph: Graph, arguments: argparse.Namespace) -> list[JobCost
         print(f"pvvae: {note}", file=sys.stderr)
     jobs = examine(graph, arguments)
     costs = {one.job.name: one.cost for one in jobs if one.gpus}
-    batches = batches_module.plan(graph, costs=costs, site=site)
+    batches = plan(graph, costs=costs, site=site)
     if arguments.dry_run:
-        print("\n".join(batches_module.script(batches, graph)), flush=True)
+        print("\n".join(script(batches, graph)), flush=True)
         arguments.made = ""  # a script, and nothing else
     else:
         graph.get_ready()
-        batches_module.submit(batches, graph, site=site)
+        submit(batches, graph, site=site)
         arguments.made, arguments.then = "the jobs are submitted", ("pvvae status {folder}",)
     return jobs
 
@@ -89,14 +89,14 @@ def _ask_slurm(graph: Graph, site: Site, *, given: Options, dry_run: bool) -> No
     if any(job.problem for job in graph.jobs):
         return  # the other checks name them all
 
-    def plan(options: Options) -> list[batches_module.Batch]:
+    def plan_with(options: Options) -> list[Batch]:
         other = copy.copy(graph)  # unlike replace, this keeps the jobs, which are slow to load
         vars(other)["slurm"] = fitted(options, site)[0]
-        return batches_module.plan(other, site=site)
+        return plan(other, site=site)
 
-    batches = plan(given)
+    batches = plan_with(given)
     try:
-        check_requests(batches, site, given=given, plan=plan)
+        check_requests(batches, site, given=given, plan=plan_with)
     except ConfigError as error:
         if not dry_run:
             raise

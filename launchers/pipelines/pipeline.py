@@ -7,7 +7,7 @@
 Every command resumes where it stopped, so a killed pipeline does too. ``slurm:`` may hold options
 of sbatch, for :mod:`launchers.slurm.batches`. A pipeline that needs the bundled weights names a
 fallback under ``without_box:``, which is suggested if they are missing.
-:mod:`launchers.pipelines.pipeline` applies the overrides of the command line.
+:func:`read_pipeline` applies the overrides of the command line.
 """
 
 import hashlib
@@ -40,7 +40,7 @@ from launchers.pipelines.states import clear_outdated, lacking, with_states
 from launchers.recipe import Recipe, Stage, apply_recipe, recipe_name, with_keys
 from launchers.recipe.overfit import JUDGE, for_optimizer, overfit_recipe
 from launchers.recipe.recipe import RecipeRequest
-from launchers.recipe.sizes import Size, read_size
+from launchers.recipe.sizes import MOST_GPUS, Size, read_size
 from launchers.slurm.queue import last_line
 from pvvae import config as codec
 from pvvae.config.overrides import dotted
@@ -54,11 +54,9 @@ from pvvae.workflows.study.runs.journal import FILE as JOURNAL
 from pvvae.workflows.study.runs.journal import Attempt, Journal
 from stages import program
 
-# --- The commands that a pipeline suggests at its end, for using its folder as a model.
-
 
 def model_commands(graph: Graph) -> list[str]:
-    """The commands that work with the runs directly inside the graph's folder."""
+    """The commands to suggest at the end, which use the graph's folder as a model."""
     folder = graph.folder
     outputs = [job.interface.output for job in graph.jobs if Path(job.name).parent == folder]
     name = f"./{folder}" if str(folder).startswith("-") else str(folder)
@@ -70,7 +68,7 @@ def model_commands(graph: Graph) -> list[str]:
     return [shlex.join(["pvvae", *words]) for words in commands]
 
 
-# --- A pipeline's commands, changed by the variables and keys on its command line.
+# --- Applying variables and overrides
 
 FOLDER = "folder"
 RESOURCES = ("nodes", "gpus-per-node", "cpus-per-task", "time")
@@ -190,7 +188,7 @@ def _commands(commands: Sequence[Command], stages: Sequence[Stage]) -> list[Comm
     ]
 
 
-# --- A pipeline: a list of ``pvvae`` commands that run one after another.
+# --- Running a pipeline
 
 LOGS = "logs"
 INTERRUPTED = (130, 143, STOPPED)
@@ -410,6 +408,9 @@ def _exported(variables: Mapping[str, str]) -> Iterator[None]:
         os.environ.update(before)
 
 
+# --- Reading a pipeline's file
+
+
 def read_pipeline(path: Path, overrides: Sequence[str] = (), *, on_slurm: bool = False) -> Pipeline:
     """A pipeline's file.
 
@@ -493,7 +494,6 @@ def _adapted(
     """The pipeline with the user's ``words``; the options in ``slurm`` win over those of a size."""
     import torch  # which most pipelines begin without
 
-    from launchers.recipe.sizes import MOST_GPUS, Size
     from launchers.slurm.resources import asks_for_gpus, over_defaults
 
     def has_gpus(size: Size) -> bool:

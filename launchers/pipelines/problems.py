@@ -49,11 +49,14 @@ from pvvae.vae.config import VAETrainingConfig
 from pvvae.workflows.evaluate.judges import MOTION
 from pvvae.workflows.plan.loader import TOLERATED
 
-# --- The hub's models that jobs load, fetched beforehand, since compute nodes are often offline.
+# --- Models on the hub
 
 
 def hub_problems(configs: Sequence[Mapping[str, Any]], *, fetch: bool) -> Iterator[str]:
-    """What is wrong with the models that resolved configs name; ``fetch`` downloads them."""
+    """What is wrong with the models that resolved configs name; ``fetch`` downloads them.
+
+    They are downloaded before any job starts, since compute nodes are often offline.
+    """
     named = {(key, one.name): plain for plain in configs for key, one in inputs_of(plain).items()}
     for (key, name), plain in named.items():
         try:
@@ -86,7 +89,7 @@ def _is_diffusers_peer(key: str, plain: Mapping[str, Any]) -> bool:
     )
 
 
-# --- What a folder's file system allows: free space, the user's quota, and locks.
+# --- Free space, quotas and locks
 
 
 def room_in(folder: Path) -> int | None:
@@ -109,7 +112,7 @@ def has_locks(folder: Path) -> bool:
     return True
 
 
-# --- The warning that jobs have too few CPUs to decode clips as fast as their GPUs take them.
+# --- Too few CPUs to decode clips as fast as the GPUs take them
 
 LEAST_HOURS = 0.1
 """GPU-hours of waiting below which nothing is said. Ours: tests and rehearsals lose less."""
@@ -181,7 +184,7 @@ def _words(keys: set[str], workers: int, gpus: int, place: Place) -> str:
     return " ".join(words)
 
 
-# --- Finding what would stop a job graph before it starts: data, weights, disk space and memory.
+# --- All problems of a graph
 
 Missing = dict[tuple[str, bool], list[str]]
 """The keys that name a missing folder, by that folder and by whether it holds clips."""

@@ -36,13 +36,14 @@ from pvvae.run.resume import (
     other_data,
 )
 
-# --- Finding an earlier run that a job can reuse, so that ``--rerun`` can be undone.
-# ``--rerun`` moves outdated runs into the folder ``.replaced``. If the user later returns to the
-# earlier settings, the run that was made with them is moved back, and is not computed again.
+# --- Restoring replaced runs
 
 
 def earlier_run(job: Job, before: Sequence[Job]) -> Path | None:
     """The run in ``.replaced`` that has this job's settings and inputs, or None.
+
+    ``--rerun`` moves outdated runs there. If the user returns to the earlier settings, that run is
+    moved back instead of being computed again.
 
     A finished run is preferred to an unfinished one, and then a newer run to an older one.
     ``before`` lists the jobs that precede this one, whose own earlier runs may be its inputs.
@@ -87,7 +88,7 @@ def _as_restored(one: NamedInput, before: Sequence[Job]) -> NamedInput:
     return one
 
 
-# --- What repeating a command means for each job: it is finished, continues, is new or is outdated.
+# --- The states of jobs
 
 RETRAIN = "--retrain was given"
 

@@ -1,4 +1,4 @@
-"""``videos=toy:balls``: the command that draws the clips, and the keys that keep them lawful."""
+"""``videos=toy:balls``: the command that draws the clips, and keys that preserve their physics."""
 
 import argparse
 from collections.abc import Mapping, Sequence

@@ -1,4 +1,7 @@
-"""Keeping the length, rate and size of clips equal across stages, whose keys for them differ."""
+"""Keeping the length, rate and size of clips equal across stages, whose keys for them differ.
+
+Resolutions that would enlarge the user's videos are dropped.
+"""
 
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -17,7 +20,7 @@ from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import read_provenance
 from pvvae.run.folder import is_begun, read_config
 
-# --- Setting the resolution of all stages, and dropping those that would enlarge the data.
+# --- Resolution
 
 RESOLUTION = "resolution"
 Resolution = tuple[int, int]
@@ -142,7 +145,7 @@ def _of(bucket: Mapping[str, Any]) -> Resolution:
     return int(bucket["height"]), int(bucket["width"])
 
 
-# --- Keeping the length, rate and size of clips equal across stages, whose keys for them differ.
+# --- Length and frame rate
 
 RATES = ("fps", "frame_stride")
 EARLIER_RELEASES = ("0.1.", "0.2.", "0.3.", "0.4.")

@@ -1,4 +1,8 @@
-"""The variables ``optimizer=`` and ``recipe=fast``, which change how the networks are trained."""
+"""The variables ``optimizer=`` and ``recipe=fast``, which change how the networks are trained.
+
+``optimizer=NAME`` applies to the VAE and Latte, while the discriminator keeps AdamW. The savings of
+``recipe=fast`` change the numbers, but not the steps or the clips.
+"""
 
 from collections.abc import Mapping
 from typing import Any
@@ -8,8 +12,6 @@ from launchers.recipe.clip_keys import buckets
 from launchers.recipe.keys import Stage
 from launchers.recipe.sizes import Size
 from pvvae.errors import ConfigError
-
-# --- ``optimizer=NAME``: another optimizer for the VAE and Latte. The discriminator keeps AdamW.
 
 PAPERS = "adamw"
 
@@ -57,8 +59,6 @@ def with_optimizer(stage: Stage, name: str, size: Size, keys: Mapping[str, Any])
     rate = {"optimizer.lr": "auto"} if width and optimizer.rate_at_width(width) else {}
     return stage.with_sets({"optimizer.name": name} | rate)
 
-
-# --- ``recipe=fast``: savings that change the numbers, but not the steps or the clips.
 
 LPIPS_FRAMES = 4
 """Frames of a clip that LPIPS compares. Ours: each of 17 frames is in about every fourth step."""

@@ -1,4 +1,4 @@
-"""Comparing a prepared folder with its present sources, without decoding any of them."""
+"""Listing a preparation's sources and comparing them with its output, without decoding any."""
 
 import argparse
 import hashlib
@@ -31,9 +31,7 @@ from pvvae.workflows.prepare.records import plain_key
 from pvvae.workflows.prepare.settings import PackSettings
 from pvvae.workflows.prepare.sources import Fault, FoundSources, Member, Source
 
-# --- Listing the sources of a preparation. Long lists are cached until their folder changes.
-# Listing opens tables and caption files, which takes a minute for 100,000 videos. To find that
-# nothing has changed takes only the names, sizes and times of the files.
+# --- Listing sources
 
 MANY = 2000
 """A list is cached if it has this many sources. Ours: a shorter one takes a second to make."""
@@ -43,6 +41,9 @@ LISTED: dict[Path, FoundSources] = {}
 
 def list_sources(arguments: argparse.Namespace) -> FoundSources:
     """The sources that the ``arguments`` of ``pvvae data prepare`` name.
+
+    Listing opens tables and caption files, which takes a minute for 100,000 videos. So a long list
+    is cached until the names, sizes or times of its files change.
 
     Raises:
         ConfigError: if there are none.
@@ -114,7 +115,7 @@ def _state(place: Path, folders: Iterable[str]) -> str:
     return digest.hexdigest()
 
 
-# --- Comparing a prepared folder with its present sources, without decoding any of them.
+# --- Comparing a prepared folder with its sources
 
 SAMPLE = 256
 """Files whose contents are compared, at most. Ours: 32 MB of reading."""

@@ -495,12 +495,9 @@ def _with_channels(stage: Stage, channels: int, recipe: Recipe) -> Stage:
     return stage.with_sets({"denoiser.latent_channels": channels})
 
 
-# --- The words of a pipeline's or study's command line that are meant for its recipe.
-
-
 @dataclass(frozen=True)
 class RecipeRequest:
-    """Variables such as ``videos=`` and ``size=``, and keys of the stages."""
+    """The variables, such as ``videos=``, and the stages' keys that a command line gives."""
 
     variables: dict[str, str]
     """Text as typed, not YAML: a folder may be called "2024" or "a: b"."""

@@ -44,7 +44,7 @@ class Size:
     text: dict[str, Any] = field(default_factory=dict)
     """Latte's key ``text`` under ``text=true``; empty is its default, a T5-XXL."""
     fast_gpus: dict[str, Count] = field(default_factory=dict)
-    """By stage, its GPUs under ``recipe=fast``. Its micro-batches are merged until each GPU has one."""
+    """Each stage's GPUs under ``recipe=fast``. Micro-batches are merged until each GPU has one."""
     keep_adamw: tuple[str, ...] = ()
     """Stages that ``optimizer=`` leaves with AdamW, because their steps are too short for Muon."""
     overfit: bool = False
@@ -94,8 +94,6 @@ def size_label(name: str) -> str:
     """The name of a size as it appears in folder names."""
     return Path(name).stem
 
-
-# --- A size's synthetic camera motion, which the stages name by several keys.
 
 CAMERA_MOTION = "camera_motion"
 CLIPS_OF = {

@@ -18,7 +18,7 @@ from pvvae.files import names_in, write_text
 from pvvae.run.resume import is_longer
 from pvvae.workflows.study.outcomes import is_any_complete
 
-# --- Reading Slurm's queue, and which job a run folder belongs to.
+# --- The queue, and the job of a run folder
 
 DESK = ".slurm"
 """The folder in a run that holds its Slurm job's id, its hosts and any request to stop."""
@@ -127,7 +127,7 @@ def _is_record(data: Any) -> bool:
     )
 
 
-# --- How a job ended, from Slurm's records or else from the files that the job left.
+# --- How a job ended
 
 End = Literal["finished", "failed", "killed", "out of time", "forgotten"]
 NOTES = "PVVAE_ENDS"
@@ -174,7 +174,7 @@ def has_results(record: Record) -> bool:
 
 
 def end_of(record: Record, notes: Path) -> End:
-    """How a job ended that is no longer in the queue."""
+    """How a job that has left the queue ended, by its results, Slurm's records or its note."""
     if has_results(record):
         return "finished"
     state, number = job_end(record["job"])

@@ -268,7 +268,7 @@ def _without(slurm: Options, *names: str) -> dict[str, Any]:
     return {name: value for name, value in slurm.items() if name not in names}
 
 
-# --- The memory that a job asks Slurm for. Without a request, it would reserve a whole node's.
+# --- Memory
 
 PER_GPU, PER_LOADER_CORE, PER_CORE = 24, 2, 4
 """GiB for each GPU, for each core of a GPU job, and for each core of a CPU job. Ours: a process
@@ -285,6 +285,8 @@ def with_memory(
     offloaded: int = 0,
 ) -> dict[str, Any]:
     """A job's options with its share of ``slurm``'s ``mem``, or else with a default.
+
+    Without a request, a job would reserve all the memory of its node.
 
     Args:
         slurm: the options of a training job.
@@ -317,14 +319,14 @@ def with_memory(
     return dict(own) if 0 < whole <= part else {**own, "mem": f"{part}G"}
 
 
-# --- The CPUs of the machines that jobs run on, which bound how fast clips are decoded.
+# --- CPUs
 
 TOPOLOGY = Path("/sys/devices/system/cpu")
 
 
 @dataclass(frozen=True, kw_only=True)
 class NodeCpus:
-    """What a node has."""
+    """The CPUs of a node, which limit how fast clips are decoded."""
 
     count: int | None = None
     """None if it is not known."""

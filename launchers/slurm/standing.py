@@ -1,4 +1,8 @@
-"""What became of the jobs below a folder, and why those that are pending have not started."""
+"""What became of the jobs below a folder, and why those that are pending have not started.
+
+The sources are Slurm, the jobs' logs and the guard's notes. Slurm's controller forgets a job within
+minutes, and not every site keeps accounts, so each is used if those before it have no answer.
+"""
 
 import os
 import re
@@ -25,7 +29,7 @@ from pvvae.config.reading import read_object
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import find_below
 
-# --- Slurm's reasons for a pending job in plain words, with a remedy if it cannot start by itself.
+# --- Why a job is pending
 
 AGAIN = "run `scancel {jobs}`, and repeat the command"
 STUCK = {
@@ -160,9 +164,7 @@ def _partition_limit(job: str) -> str | None:
     return None
 
 
-# --- What became of the jobs below a folder, from Slurm, the guard's notes and the jobs' logs.
-# Slurm's controller forgets a job within minutes, and not every site keeps accounts. So each of
-# these sources is used where the ones before it are silent.
+# --- What became of a job
 
 ENDS = {
     "COMPLETED": "finished",
@@ -187,7 +189,7 @@ LOG_NAME = re.compile(r"-(\d+(?:_\d+)?)\.log$")
 
 @dataclass(frozen=True)
 class Standing:
-    """How a job stands, for its row of ``pvvae status``."""
+    """A job's state, for its row of ``pvvae status``."""
 
     state: str
     detail: str = ""

@@ -37,7 +37,7 @@ from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_json
 from pvvae.launch import python_module
 
-# --- Calls of sbatch, and what its refusals mean.
+# --- Calling sbatch, and handling its refusals
 
 TRIES = 4
 """Calls for one job while the controller does not answer."""
@@ -202,7 +202,7 @@ def array_command(tasks: Sequence[Record]) -> Record:
     return tasks[0] | {"sbatch": [re.sub(r"^--array=[^%]*", option, w) for w in tasks[0]["sbatch"]]}
 
 
-# --- Submitting jobs in waves if the queue is limited, and resubmitting those that are killed.
+# --- Waves of jobs, and the guard
 
 GUARD = "guard.json"
 """Beside ``jobs.json``: the guard's id and options, the queue's limits, and the format of both."""

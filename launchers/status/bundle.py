@@ -1,4 +1,4 @@
-"""One text file with all that is needed to understand from afar why runs have failed."""
+"""``pvvae doctor --bundle``: one text file about failed runs, without tokens, keys or passwords."""
 
 import importlib.metadata
 import os
@@ -24,7 +24,7 @@ from pvvae.config.reading import read_json
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import find_below, write_text
 
-# --- Removing tokens, keys and passwords from text that is meant to be sent to others.
+# --- Redacting secrets
 
 HIDDEN = "[redacted]"
 ENDINGS = (
@@ -107,7 +107,7 @@ def _hidden(found: re.Match[str], group: int, instead: str) -> str:
     return found[0][:start] + instead + found[0][end:]
 
 
-# --- One text file with all that is needed to understand from afar why runs have failed.
+# --- Collecting the bundle
 
 TITLE = "Made by `pvvae doctor --bundle`"
 HEAD = f"""\

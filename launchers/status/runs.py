@@ -32,14 +32,14 @@ SHOWN = {
     "train": ("mse", "lpips", "gan", "flow"),
     "held_out": ("psnr", "lpips", "prediction_mse", "predicted_motion_explained", "flow"),
 }
-"""Metrics of a kind that say most; of other kinds the first ones, for which there is room."""
+"""The metrics to show for each kind of log line. Other kinds show their first few."""
 ROOM = 4  # ours: values of one kind in a line
 QUIET = 600.0
-"""Seconds without a word after which it is said. Ours: ten lines of the log at paper size."""
+"""Seconds without output after which a run is called quiet. Ours: ten log lines at paper size."""
 MOST = 300
-"""Characters of a row about a damaged run. Ours: two lines of a wide terminal."""
+"""The most characters about a damaged or outdated run. Ours: two lines of a wide terminal."""
 MANY = 5
-"""Rows from which on they are counted in a last line. Ours: fewer are seen at a glance."""
+"""From this many rows on, a last line counts their states. Ours: fewer are seen at a glance."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -197,7 +197,7 @@ def _stage_and_steps(run: Path) -> dict[str, Any]:
 
 
 def _place(run: Path, config: ReadConfig) -> tuple[Path, tuple[int, str], str]:
-    """Runs of one folder are in the order in which one needs them."""
+    """A sort key that puts the runs of one folder in the order of their stages."""
     try:
         stage = config(run)["stage"]
     except ConfigError:

@@ -29,7 +29,7 @@ from pvvae.workflows.study.spec.entries import referred
 from pvvae.workflows.study.spec.expansion import Task
 from pvvae.workflows.study.spec.variations import RATE, Sweep
 
-# --- One attempt at a study's run: its process, its log and its outcome.
+# --- On this machine
 
 LOGS = "logs"
 """The folder in a study with the output of each run."""
@@ -108,8 +108,7 @@ def _command(
 
 
 def last_word(log: Path, status: int) -> str:
-    """A failed run's error message: pvvae's own line if there is one, or else the log's last
-    line."""
+    """A failed run's error message: pvvae's own line, or else the last line of the log."""
     text = log.read_text(errors="replace") if log.is_file() else ""
     lines = [line.strip() for line in text.splitlines()]
     lines = [line for line in lines if line and not line.startswith(SLURM_PREFIXES)]
@@ -131,9 +130,7 @@ def machine() -> str:
     return f"{counted(visible_cores(), 'CPU core')}, {platform.machine()}"
 
 
-# --- One task of a study's Slurm array, which runs the config that was stored at submission.
-# A job may wait for days, so it ignores later edits of the study's YAML. It starts only if the runs
-# that it builds on are complete, and it records its outcome in the study's journal.
+# --- As a task of a Slurm array
 
 CONFIGS = "configs"
 """The folder, beside a study's Slurm logs, with the configs that its tasks run."""
@@ -141,7 +138,12 @@ CONFIGS = "configs"
 
 @dataclass(frozen=True, kw_only=True)
 class ArrayTask:
-    """Everything that a Slurm task needs in order to make one run."""
+    """Everything that a Slurm task needs in order to make one run.
+
+    A job may wait for days, so it runs the config that was stored at submission and ignores later
+    edits of the study's YAML. It starts only if the runs that it builds on are complete, and it
+    records its outcome in the study's journal.
+    """
 
     study: str
     """The study's folder."""

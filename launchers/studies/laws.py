@@ -1,4 +1,7 @@
-"""Expanding a study's ``laws`` into stages, factors and cells."""
+"""Expanding a study's ``laws`` into stages, factors and cells.
+
+The withheld runs, which test a scaling law, begin only after their forecasts are written.
+"""
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
@@ -194,7 +197,7 @@ def _models(
         yield label, {TRUNK: own | {"steps": longest, "loop.keep_steps": kept}, BRANCH: own}
 
 
-# --- The withheld runs of a study's laws, which begin only after their forecasts are written.
+# --- Withheld runs
 
 
 def cells_to_run(study: LawStudy, cells: Sequence[Trial]) -> tuple[Trial, ...]:

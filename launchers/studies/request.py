@@ -19,7 +19,7 @@ from launchers.studies.resolver import (
     config_path,
     optimizer_names,
 )
-from launchers.studies.variables import has_variables
+from launchers.studies.variables import has_variables, preparations_of, read_with_variables
 from pvvae import config as codec
 from pvvae import formats
 from pvvae.data.latents.clip_timing import comparable_sets
@@ -48,11 +48,9 @@ from pvvae.workflows.study.spec.law_study import LawStudy
 from pvvae.workflows.study.spec.study import Study, read_study
 from pvvae.workflows.study.spec.variations import RATE, with_sweep_stages
 
-# --- Finished runs of pipelines, which a study takes in place of equal runs of its own.
-
 
 class PipelineRuns:
-    """The finished runs that lie directly in some folders."""
+    """The finished runs directly in pipelines' folders, which a study reuses if they match."""
 
     def __init__(self, folders: Iterable[str]) -> None:
         self._runs: dict[Path, Mapping[str, Any]] = {}
@@ -82,8 +80,6 @@ def _is_equal(plain: Mapping[str, Any], stored: Mapping[str, Any]) -> bool:
     found = codec.differences(bound(stored), bound(plain))
     return all(stored.get("tuning") and is_option(line.partition(": ")[0]) for line in found)
 
-
-# --- A study's file, read and expanded: every config decoded by its stage, nothing run yet.
 
 COMMANDS_WITH_RESULTS = ("pvvae probe ",)
 """Prefixes of the commands that write results.json."""
@@ -258,8 +254,6 @@ def _read(
     stated, recipe, preparations = None, None, {}
     words, _ = take_skip_unreadable(overrides)
     if has_variables(codec.read_yaml(path), words):
-        from launchers.studies.variables import preparations_of, read_with_variables
-
         study, stated, recipe = read_with_variables(path, words)
         preparations = preparations_of(recipe)
     else:

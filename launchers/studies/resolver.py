@@ -39,7 +39,7 @@ from pvvae.workflows.study.spec.variations import (
     width_of,
 )
 
-# --- Resolving the configs and commands of a study's stages under each cell's overrides.
+# --- Configs and commands
 
 
 def config_path(entry: StageEntry, sets: Sets) -> Path:
@@ -134,7 +134,7 @@ class Resolver:
             ) from None
 
 
-# --- The overrides of each cell in each stage, with relative values and FLOP budgets resolved.
+# --- Relative values and FLOP budgets
 
 RELATIVE = re.compile(r"\{(?:(?P<times>\d*\.?\d+) *\* *|(?=\w+\.))(?P<key>[A-Za-z_][\w.]*)\}")
 """A value such as ``{0.5 * backbone.width}``, ``{0.2 * vae.steps}`` or ``{samples.num}``."""

@@ -1,4 +1,4 @@
-"""Printing a study's plan: cells, shared runs, expected time, commands."""
+"""A study's printed plan, the expected time of its remaining runs, and its training FLOPs."""
 
 import functools
 import json
@@ -25,10 +25,10 @@ from pvvae.workflows.study.runs.staleness import why_another
 from pvvae.workflows.study.spec.expansion import Task, Trial
 from pvvae.workflows.study.spec.law_study import network_key
 
-# --- Total training FLOPs of a study's runs, shared runs counted once.
+# --- Training FLOPs
 
 FILE = "flops.json"
-"""In a study's folder: address to FLOPs."""
+"""The file in a study's folder that caches the FLOPs of each run by its address."""
 
 
 class TrainingFlops:
@@ -40,7 +40,7 @@ class TrainingFlops:
         self._known: dict[str, float] = formats.check(stored, self._path)
 
     def of(self, cell: Trial) -> float | None:
-        """FLOPs of a cell's training in all stages; its runs are complete.
+        """The training FLOPs of a complete cell, in which shared runs count once.
 
         None where a run's config is not one that this version can read.
         """
@@ -74,7 +74,7 @@ def flops_of(task: Task, *, count_optimizer: bool = False) -> float:
     return total_flops(config, freeze_encoder=output == "decoder", count_optimizer=count_optimizer)
 
 
-# --- How long a study's remaining runs may take, from the finished runs that are most like them.
+# --- Remaining time
 
 
 def expected_seconds(
@@ -145,7 +145,7 @@ def _parameters(key: str, network: str) -> int:
     return max(int(sum(parameter.numel() for parameter in built.parameters())), 1)
 
 
-# --- Printing a study's plan: cells, shared runs, expected time, commands.
+# --- The printed plan
 
 
 def plan_lines(asked: StudyRequest, *, commands: bool) -> Iterator[str]:

@@ -33,7 +33,7 @@ from pvvae.workflows.study.spec.expansion import SetsOf, Task
 from pvvae.workflows.study.spec.study import Study, read_study
 from stages import program
 
-# --- Which words of a study's command line are its own keys, and which are for its stages.
+# --- Telling the study's own keys from those of its stages
 
 OWN_KEYS = tuple(one.name for one in fields(Study))
 NEAR_OWN = ("size", "seed")
@@ -57,10 +57,10 @@ def has_variables(plain: Mapping[str, Any], words: Sequence[str]) -> bool:
     return adapts or bool(plain.get("variables"))
 
 
-# --- ``pipeline=FOLDER``: a study's stages take the configs that a pipeline's runs have stored.
+# --- Taking the configs of a pipeline's runs
 
 PIPELINE = "pipeline"
-"""The variable. A study takes it if its file lists it under ``variables``."""
+"""The variable that names a pipeline's folder, if a study lists it under ``variables``."""
 
 
 def on_pipeline(study: Study, folder: Path) -> Study:
@@ -124,7 +124,7 @@ def _distance(vae: Mapping[str, Any], size: str) -> int:
     return len(codec.differences(vae, program.resolved(sized.load())))
 
 
-# --- Applying a study's ``variables``, such as ``videos=`` and ``size=``, to its stages.
+# --- Applying the variables
 
 PREPARATION = "prepared"
 """The prefix of the names of the stages that prepare the data."""
@@ -373,8 +373,7 @@ def preparations_of(recipe: Recipe) -> dict[str, tuple[str, ...]]:
 
 
 def _preparing(words: Sequence[str]) -> StageEntry:
-    """The stage that prepares data. All addresses depend on it, so it keeps moved videos' old
-    path."""
+    """The stage that prepares data. Moved videos keep their old path, which is in all addresses."""
     data, prepare, source, out, *options = words
     former = origin_of(Path(out)).get("source", source)
     source = source if Path(former).exists() else former

@@ -1,4 +1,8 @@
-"""Table 1: samples of Latte on each VAE's latents, and what its training step costs."""
+"""Table 1: samples of Latte on each VAE's latents, and what its training step costs.
+
+All rows train on a data set with the same configs. They differ only in ``vae``, and therefore in
+the number of channels that the denoiser takes.
+"""
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -30,16 +34,14 @@ from pvvae.run.folder import is_run, read_config
 from pvvae.workflows.evaluate.clip_set import FILE as MANIFEST
 from pvvae.workflows.report.tables.comparison_figure import SampleFigure
 
-# --- From a VAE to its Latte: the runs that a row of Table 1 still needs before it has samples.
-# All rows learn a data set by the same files, so between two of them differs ``vae`` alone, and
-# with it the number of channels that the denoiser takes.
+# --- Training a row's VAE and Latte
 
 CHANNELS = "denoiser.latent_channels"
 
 
 @dataclass(frozen=True, kw_only=True)
 class LearnEntry:
-    """How Latte learns a data set, whatever the VAE."""
+    """The configs that train Latte on a data set, with any VAE."""
 
     latents: str
     """A YAML of stage extract_latents; ``vae`` and ``train`` are set in it."""
@@ -49,22 +51,22 @@ class LearnEntry:
 
 @dataclass(frozen=True, kw_only=True)
 class Lesson:
-    """One VAE and one data set."""
+    """A VAE and a data set on which a Latte is to be trained."""
 
     files: LearnEntry
     opened: Opened
     facts: LatentFacts | None
     """Channels and stride of the VAE's latents, where they are known before it is built."""
     real: str
-    """Clips to learn."""
+    """The training clips."""
     folder: Path
-    """What ``_latents`` and ``_latte`` are added to."""
+    """The prefix of the two run folders, which end in ``_latents`` and ``_latte``."""
 
 
 def learning(
     lesson: Lesson, *, clips: Clips, processes: int | None
 ) -> tuple[Path, list[StageCommand]]:
-    """The run folder of the Latte, and the commands that come to it.
+    """The Latte's run folder, and the commands that extract its latents and train it.
 
     Raises:
         ConfigError: for held-out clips that are not here, or clips of a size that the VAE does not
@@ -132,7 +134,7 @@ def check_learned(latte: Path, facts: LatentFacts | None) -> None:
 
     Args:
         latte: run folder of stage latte.
-        facts: of the VAE that shall decode its samples; None where they are not known yet.
+        facts: the latents of the VAE that will decode its samples; None if not known yet.
 
     Raises:
         ConfigError: with both numbers.
@@ -174,12 +176,12 @@ def making(
     return commands
 
 
-# --- Table 1: samples of Latte on each VAE's latents, and what its training step costs.
+# --- Planning the table
 
 
 @dataclass(frozen=True, kw_only=True)
 class DataSet:
-    """Real clips that samples are held against."""
+    """Real clips that samples are compared with."""
 
     real: str
     """Real clips that the generator was trained on: a folder of clips or of shards, or a list
@@ -196,7 +198,7 @@ class DataSet:
 
 @dataclass(frozen=True, kw_only=True)
 class GenerationTable(TableConfig):
-    """The defaults are section 4.1's."""
+    """The config of Table 1, with the defaults of section 4.1."""
 
     data: dict[str, DataSet]
     """Data sets by column name, in column order."""
@@ -227,11 +229,11 @@ class GenerationTable(TableConfig):
 
 
 def plan(config: GenerationTable, *, processes: int | None, whole: bool = False) -> TablePlan:
-    """All that is not there yet, VAE to samples, their evaluation, then the training steps.
+    """Plan each row's runs, from its VAE to the evaluation of its samples, and then the timings.
 
     Args:
-        config: of the table.
-        processes: of every run but those of speed.
+        config: the table's config.
+        processes: the number of processes of each run, except those that measure speed.
         whole: whether to plan as if all data and weights were here, to see what there is to do.
 
     Raises:
@@ -321,7 +323,7 @@ def _samples(
 
 @contextmanager
 def _at(subject: GeneratingSubject) -> Iterator[None]:
-    """Say which row it is that cannot be had."""
+    """Put the row's name in front of any ConfigError."""
     try:
         yield
     except ConfigError as error:
@@ -329,7 +331,7 @@ def _at(subject: GeneratingSubject) -> Iterator[None]:
 
 
 def _check_c3d(evaluation: dict[str, Any]) -> None:
-    """Refuse weights of C3D that are not here, before hours are spent on what they shall judge."""
+    """Refuse missing weights of C3D, before hours are spent on the samples that they score."""
     for key, source in (("c3d", C3D_UCF101), ("c3d_mean", C3D_MEAN)):
         given = evaluation.get(key)
         if given is None and (key == "c3d" or evaluation.get("c3d") is None):

@@ -1,4 +1,4 @@
-"""Making a table: its runs one after another, then its files."""
+"""Making a table: reading its config, running its stages, and writing its files and figure."""
 
 import base64
 import json
@@ -44,7 +44,7 @@ from pvvae.workflows.report.tables.comparison_figure import (
 )
 from pvvae.workflows.report.tables.paper import Kind
 
-# --- Figure 3 of a table: what its subjects rebuilt or made, side by side, as a picture.
+# --- Figure 3: reconstructions or samples side by side
 
 Crops = tuple[tuple[int, int, int], ...]
 
@@ -88,7 +88,7 @@ def draw_samples(plan: TablePlan, figure: SampleFigure, data: Sequence[str]) -> 
 
 
 def _bands(what: str, clips: Sequence[Frames | None], crops: dict[int, Crops]) -> list[Band]:
-    """One a frame, the middle one where none is asked for."""
+    """One band for each frame in ``crops``, or for the middle frame if there is none."""
     length = min((len(clip) for clip in clips if clip is not None), default=0)
     if length == 0:
         return []
@@ -119,10 +119,10 @@ def _clip(path: Path) -> Frames:
     return clip
 
 
-# --- The table of reconstruction for a user's own VAE, which needs no config file.
+# --- A table for the user's own VAE, without a config file
 
 WORDS = ("clips", "videos", "step", "beside")
-"""Their values are text as typed, not YAML: a folder may be called 2024."""
+"""Arguments whose values are text as typed, not YAML: a folder may be called 2024."""
 INHERITED = ("fps", "frame_stride", "fvd_side", "tile", "workers")
 """Keys that the table takes over from a pipeline's own evaluation."""
 PAPERS_SIZE = (256, 256)
@@ -215,7 +215,7 @@ def _usual_clips(model: Path) -> dict[str, Any]:
     return {"frames": 17, "height": height, "width": width, **rates}
 
 
-# --- Making a table: its runs one after another, then its files.
+# --- Running and writing a table
 
 FIGURE = "figure.png"
 
@@ -244,8 +244,8 @@ def read_table(
         kind: which table.
         path: its file, or a VAE to score.
         overrides: ``key.path=value``.
-        processes: of every run but those of speed.
-        whole: whether to plan as if all VAEs were here, and what Latte learns from.
+        processes: the number of processes of each run, except those that measure speed.
+        whole: whether to plan as if all VAEs and all training data were here.
 
     Raises:
         ConfigError: for anything wrong with the file or with what it names.

@@ -15,10 +15,10 @@ from pvvae.addresses import is_remote
 from pvvae.data.shards.tars import shard_files
 from pvvae.errors import ConfigError
 from pvvae.run.fingerprints import NAMED
-from pvvae.run.folder import is_run
+from pvvae.run.folder import is_run, run_of
 from pvvae.workflows.report.tables.paper import Kind
 
-# --- The VAEs that a table compares, ours or others, as its config names them.
+# --- The VAEs to compare
 
 Vae = str | dict[str, Any]
 """A run folder of a VAE stage (or one that ``pvvae export --format pretrained`` wrote), or a peer:
@@ -40,7 +40,7 @@ class SubjectEntry:
 
     @property
     def folder(self) -> str:
-        """The name as a folder can have it."""
+        """The row's name, made safe for a folder."""
         return re.sub(r"[^a-z0-9.+*-]+", "_", self.name.lower()).replace("*", "-star").strip("_")
 
 
@@ -66,7 +66,7 @@ class GeneratingSubject(SubjectEntry):
 
 @dataclass(frozen=True, kw_only=True)
 class Opened:
-    """A subject whose VAE has been looked for."""
+    """A row's VAE, and what can be measured with the files that are here."""
 
     vae: Vae
     plugins: tuple[str, ...]
@@ -79,7 +79,7 @@ class Opened:
 
     @property
     def sets(self) -> dict[str, Any]:
-        """What names it in a stage's config."""
+        """The overrides that select this VAE in a stage's config."""
         plugins = {"plugins": list(self.plugins)} if self.plugins else {}
         return {"vae": self.vae, **plugins}
 
@@ -90,15 +90,14 @@ def open_subject(subject: SubjectEntry, *, made: bool = False, whole: bool = Fal
     Args:
         subject: the row.
         made: whether its VAE is trained first, so need not be here.
-        whole: whether its VAE counts as here even if it is not, which is said.
+        whole: whether to plan for a missing VAE too, with a note that it is missing.
 
     Raises:
-        ConfigError: if it is ours and not there, or not said, or said twice.
+        ConfigError: if its run is missing, or it has both or neither of ``vae`` and ``config``.
     """
     from pvvae.pretrained.box import vae_path  # these import torch
     from pvvae.pretrained.vae_folder import is_published
     from pvvae.pretrained.vae_source import peer_of, plugins_of
-    from pvvae.run.folder import run_of
 
     vae, plugins = _vae(subject)
     if isinstance(vae, str) and not made and (peer := peer_of(vae)) is not None:
@@ -152,15 +151,15 @@ def _vae(subject: SubjectEntry) -> tuple[Vae, tuple[str, ...]]:
     return plain["vae"], tuple(plain["plugins"])
 
 
-# --- Packaged real clips in place of a data set that is not installed.
+# --- Clips
 
 PACKAGED = "packaged"
-"""Folder of a table that holds them, packed at each size that it needs."""
+"""A table's subfolder for the packaged clips that replace a missing data set, at each size."""
 
 
 @dataclass
 class Clips:
-    """Where the clips of a table come from; remembers what had to be replaced."""
+    """Finds a table's clips, and records where packaged clips replace a missing data set."""
 
     folder: Path
     """Folder of the table."""
@@ -168,7 +167,7 @@ class Clips:
     """Whether all data count as here."""
     replaced: list[str] = field(default_factory=list)
     commands: list[Command] = field(default_factory=list)
-    """Commands that pack the clips in their place."""
+    """Commands that pack the replacements."""
 
     def find(self, where: str, *, side: int) -> str:
         """``where``, or packaged clips of ``side`` rows if it is not here."""
@@ -184,11 +183,11 @@ class Clips:
         return out
 
     def check_shards(self, where: str, *, key: str) -> None:
-        """Refuse clips to learn from that are not here: nothing stands in for them.
+        """Refuse missing training clips, for which there is no replacement.
 
         Args:
             where: a folder of shards, or its address.
-            key: of the config that names it.
+            key: the config key that names the folder.
 
         Raises:
             ConfigError: if there are no shards.
@@ -200,26 +199,26 @@ class Clips:
             )
 
     def title(self, title: str) -> str:
-        """The table's title, which says so."""
+        """The table's title, with a note on any data sets that were replaced."""
         if not self.replaced:
             return title
         return f"{title}, on packaged real clips in place of {' and '.join(self.replaced)}"
 
 
 def _is_there(where: str) -> bool:
-    """Whether clips lie there; what an address gives shows when it is read."""
+    """Whether a path exists. A URL counts as existing, and is checked when it is read."""
     return is_remote(where) or Path(where).exists()
 
 
-# --- The runs that a table needs, as commands and run folders.
+# --- Runs
 
 SPEED = "speed"
-"""What the speed of a subject is filed under, beside sizes or data sets."""
+"""The key of a row's speed measurement among its runs; the others are sizes or data sets."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class TableConfig:
-    """What both tables have."""
+    """The keys that both tables have."""
 
     title: str
     """Title of the table. Where packaged clips stand in for a data set, that is added to it."""
@@ -264,7 +263,7 @@ class TablePlan:
     title: str
     folder: Path
     commands: tuple[Command, ...]
-    """In the order in which they are given."""
+    """The commands in the order in which they run."""
     rows: tuple[PlannedRow, ...]
     slurm: Mapping[str, Any]
     stand_ins: tuple[str, ...] = ()
@@ -280,7 +279,7 @@ def check_folders(names: Sequence[tuple[str, str]]) -> None:
     """Refuse subjects whose runs would lie in one folder.
 
     Args:
-        names: of each subject, and of its folder.
+        names: each subject's name and folder.
 
     Raises:
         ConfigError: naming two.

@@ -1,4 +1,4 @@
-"""Table 2: what VAEs rebuild at several sizes, and how fast; Figure 3's reconstructions."""
+"""Table 2: the quality and speed of reconstruction at several sizes, and the clips of Figure 3."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -24,7 +24,7 @@ from pvvae.workflows.report.tables.comparison_figure import FigureConfig, check_
 
 @dataclass(frozen=True, kw_only=True)
 class ReconstructionTable(TableConfig):
-    """The defaults are section 4.1's."""
+    """The config of Table 2, with the defaults of section 4.1."""
 
     clips: str
     """Clips to reconstruct: a folder of clips or of shards, or a list file."""
@@ -56,11 +56,11 @@ class ReconstructionTable(TableConfig):
 
 
 def plan(config: ReconstructionTable, *, processes: int | None, whole: bool = False) -> TablePlan:
-    """The runs of all subjects at all sizes, then those of speed, which want the machine alone.
+    """Plan the runs of all subjects at all sizes, then the timings, which need an idle machine.
 
     Args:
-        config: of the table.
-        processes: of every run but those of speed.
+        config: the table's config.
+        processes: the number of processes of each run, except those that measure speed.
         whole: whether to plan as if every VAE were here, to see what there is to do.
 
     Raises:
@@ -138,5 +138,5 @@ def _shown(
 
 
 def _manifest(config: ReconstructionTable, size: int) -> str:
-    """One for all subjects: they are measured on the same clips, which are drawn once."""
+    """The path of the list of clips. All subjects share it, so they get the same clips."""
     return str(Path(config.folder) / "clips" / config.shape(size) / MANIFEST)

@@ -41,10 +41,10 @@ from pvvae.workflows.plan.stage import stage_of
 from pvvae.workflows.plan.trials.synthetic_data import Training
 from stages import decoder_finetune, program
 
-# --- ``tune=true``: the options that a run starts with, measured once and then kept.
+# --- The stored choice of ``tune=true``
 
 FOLDER = "tuning"
-"""In the folder of a pipeline or a study."""
+"""The subfolder of a pipeline or a study in which the choices are stored."""
 MEMORY = ("engine.activation_checkpointing", "engine.zero_stage", "engine.overlap")
 
 
@@ -120,7 +120,7 @@ def _search(config: Training, group: Group, path: Path) -> bool:
 
 
 def _planned_hours(config: Training, group: Group) -> float | None:
-    """As in the table of jobs; None on CPUs, and where there is no plan."""
+    """The run's hours as in the table of jobs; None on CPUs, or if it cannot be planned."""
     device = device_in(processor_name()) if torch.cuda.is_available() else None
     if device is None or not isinstance(getattr(config, "latents", ""), str):
         return None
@@ -143,7 +143,7 @@ def _changed(config: Training, sets: Mapping[str, Any]) -> Training:
 
 
 def _fitting(config: Training, sets: dict[str, Any], group: Group) -> dict[str, Any]:
-    """The most of ``sets`` with which the plan fits the GPUs, or else those of the least memory."""
+    """The largest subset of ``sets`` that fits the GPUs, or else the one with the least memory."""
     keys = [key for key in MEMORY if key in sets]
     if not keys:
         return sets
@@ -160,7 +160,7 @@ def _fitting(config: Training, sets: dict[str, Any], group: Group) -> dict[str, 
     return min(tried, key=lambda one: one[0])[1] if tried else {}
 
 
-# --- ``pvvae plan --measure``: a table of trials, and a config with the winners.
+# --- The config file of ``pvvae plan --measure``
 
 HEAD = "# The fastest options"
 
@@ -177,11 +177,11 @@ def measure_into_file(
     """Measure a config, and write one that extends it by the overrides and the winners.
 
     Args:
-        path: of the config.
+        path: the config's file.
         overrides: ``key.path=value`` words; options among them are not varied.
         group: the processes that a run would have.
         out: by default RUN.tuned.yaml, beside the run folder.
-        minutes: as ``measure`` takes them.
+        minutes: the time limit of the search, as in ``measure``.
         quiet: whether to leave the table out.
 
     Raises:

@@ -27,10 +27,10 @@ class Group:
     """The processes that a stage would have."""
 
     processes: int
-    """On each node."""
+    """The number of processes on each node."""
     nodes: int = 1
     srun: Sequence[str] = ()
-    """The words that start one task on each node; none for this machine."""
+    """What ``launchers.slurm.nodes.srun_words`` returns; empty for this machine."""
     environment: Mapping[str, str] = field(default_factory=lambda: dict(os.environ))
 
     @property

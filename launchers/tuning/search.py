@@ -1,4 +1,8 @@
-"""The search for the fastest options: which are tried, in what order, and at what cost."""
+"""The search for the fastest options: which are tried, in what order, and at what cost.
+
+Only options that leave the method unchanged are tried, each on top of the best so far. Every trial
+runs in new processes, so that nothing it leaves behind affects the next measurement.
+"""
 
 import json
 import sys
@@ -41,7 +45,7 @@ from pvvae.workflows.plan.trials.synthetic_data import Training, on_made_up_data
 from pvvae.workflows.plan.trials.trial import Trial, beyond_rounding, for_trials
 from stages import decoder_finetune, program
 
-# --- What tuning costs, and whether a stage is long enough to earn that back.
+# --- Whether tuning pays
 
 MINUTES = 10.0
 """Time limit of the search. The trials of ``torch.compile`` and of the loader run even after it."""
@@ -60,7 +64,7 @@ def pays(config: Training, *, hours: float) -> bool:
 
 
 def choice_name(config: Training) -> str:
-    """How the folder of its choice begins; the kind of GPU follows."""
+    """The prefix of the folder that stores a run's choice. The GPU's name follows it."""
     return f"{program.resolved(config)['stage']}-{network_of(config)}"
 
 
@@ -72,7 +76,7 @@ def pending_search(config: object) -> str | None:
     return None if any(Path(config.tuning.folder).glob(f"{name}-*/choice.json")) else name
 
 
-# --- The options that leave the method unchanged, and which values of each are worth a trial.
+# --- The options to try
 
 HEAD = 64
 """A head size that every kernel takes; the trial shows whether it takes the network's."""
@@ -90,7 +94,7 @@ class Option:
 
 
 def options_for(config: Training, group: Group) -> Iterator[Option]:
-    """In the order of trying. Compiling comes late, since every later trial pays for it."""
+    """The options to try, in order. Compiling comes late, since every later trial pays for it."""
     engine, values, on_gpu = config.engine, options_of(config), torch.cuda.is_available()
     with torch.device("meta"):
         network = (
@@ -125,26 +129,26 @@ def _other_kernels(backend: Any, config: Training) -> list[str]:
     return [name for name, one in KERNELS.items() if name != used and one.obstacle(call) is None]
 
 
-# --- Trials of one stage, each in processes of its own: what one leaves behind is no measure.
+# --- Trials
 
 SECONDS = 8.0
-"""Of the timed steps. Ours: 30 to 100 steps at the paper's size."""
+"""How long a trial times its steps. Ours: 30 to 100 steps at the paper's size."""
 LEAST_PATIENCE = 30.0
 SLOWER = 20
-"""A step hangs if it takes that many seconds, and this many times the first trial's slowest."""
+"""A step hangs if it exceeds ``LEAST_PATIENCE`` and this multiple of the first trial's slowest."""
 COMPILING = ("compile", "attention_backend")
 
 
 @dataclass(kw_only=True)
 class Trials:
-    """Takes trials. The first that succeeds is what the others are held against."""
+    """Runs trials. The first that succeeds is the reference for the others."""
 
     config: Training
-    """As the trials have it, without their options."""
+    """The config of all trials, before their options are applied."""
     freeze_encoder: bool
     group: Group
     folder: Path
-    """For their files; all nodes see it."""
+    """The folder for the trials' files, which all nodes can see."""
     seconds: float
     made_up: str
     """Why the data is made up; empty if it is the stage's own."""
@@ -161,7 +165,7 @@ class Trials:
         return config
 
     def take(self, sets: Mapping[str, Any]) -> Trial | str:
-        """A trial with these options; in words, why it failed."""
+        """Run a trial with these options. Return its result, or the reason why it failed."""
         folder = Path(tempfile.mkdtemp(dir=self.folder))
         config = self.with_sets({**sets, "run": str(folder / "run")})
         patience = config.watch.hang_seconds or HANG_SECONDS
@@ -201,10 +205,10 @@ def trials_of(
     """Prepare trials on the stage's own data, or on made-up data if that is not there.
 
     Args:
-        config: of a stage that trains.
+        config: the config of a stage that trains.
         group: its processes.
         within: a folder that all nodes see, for files that are removed afterwards.
-        seconds: of the timed steps.
+        seconds: how long each trial times its steps.
 
     Raises:
         ConfigError: for a config that these processes cannot run.
@@ -228,13 +232,13 @@ def trials_of(
         )
 
 
-# --- Trying options one after another, each on top of the best so far.
+# --- The search
 
 TOO_SHORT = "The stage is too short for a search to pay, so no option was tried."
 GAIN = 0.02
 """Share of a step that an option must save. Ours: less may be noise."""
 SPARING = {"engine.activation_checkpointing": "all"}
-"""What a config that does not fit is tried with."""
+"""The options to fall back on if the config itself runs out of memory."""
 
 
 def measure(
@@ -251,13 +255,13 @@ def measure(
     """Find the fastest options that give the same numbers, and remember their times for plans.
 
     Args:
-        config: of a stage that trains.
+        config: the config of a stage that trains.
         group: its processes.
         within: a folder that all nodes see.
-        minutes: after which only compiling and more workers are still tried.
+        minutes: the time after which only compiling and more workers are still tried.
         keep: paths of keys that are not varied.
         options: what to try.
-        seconds: of each trial's timed steps.
+        seconds: how long each trial times its steps.
         must_pay: whether to stop after the first trial if that shows the stage to be too short.
 
     Raises:
@@ -394,7 +398,7 @@ def _label(row: Row) -> str:
 
 
 def _too_full(found: Trial) -> str | None:
-    """Validation and fragments need room too."""
+    """Why a trial leaves too little memory for validation and fragmentation, if it does."""
     if (
         found.peak
         and found.peak > (1 - RESERVED) * torch.cuda.get_device_properties(0).total_memory

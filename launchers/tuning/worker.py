@@ -64,7 +64,7 @@ def _take(request: dict[str, Any], folder: Path) -> None:
 
 
 def main(folder: Path) -> int:
-    """The exit status. The first process that fails says why."""
+    """Run the trial and return the exit status. The first process that fails records why."""
     set_up()
     faulthandler.dump_traceback_later(STARTING, exit=True)
     gc.disable()  # as a stage's process does, while it imports

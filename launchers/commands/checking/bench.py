@@ -29,7 +29,7 @@ class Bench(Protocol):
         """Add its options."""
 
     def run(self, arguments: argparse.Namespace) -> dict[str, Any]:
-        """Measure: plain data with ``ratios``."""
+        """Run the benchmark, and return plain data that has the key ``ratios``."""
 
     def table(self, result: Mapping[str, Any]) -> str:
         """The result as a table for people."""

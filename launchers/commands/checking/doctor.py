@@ -37,12 +37,12 @@ for each kind of machine; run the same command again to continue.
 """
 
 RESULTS = Path("runs/doctor.json")
-"""Carried to another machine of the same kind, it goes on there."""
+"""Results of the GPU checks. With a copy, they continue on another machine of the same kind."""
 
 BUNDLE = Path("pvvae-bundle.txt")
 
 MADE_BY = "pvvae doctor --pages"
-"""In the folder of its pages, so that they are made again there."""
+"""Marks the folder of ``--pages`` as this command's, so that it may write there again."""
 
 
 def add(commands: "Commands") -> None:

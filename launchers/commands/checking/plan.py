@@ -20,15 +20,15 @@ if TYPE_CHECKING:
 ENCODED = """
   Latents   Encoded on the way by the VAE in fp32, at the same part of {fp32:.0f} TFLOP/s. Its
             convolutions may be faster (TF32)."""
-"""What a plan of Latte rests on besides, where it has no cached latents."""
+"""A further assumption in the plan of a Latte that has no cached latents."""
 UNKNOWN = """
   Latents   Encoded on the way by a VAE that is not there yet: its work and memory do not count."""
-"""What it rests on where neither a run nor a config says what that VAE is."""
+"""Replaces that assumption if neither a run nor a config describes the VAE."""
 ON_GPUS = "run this on a GPU node, or submit launchers/slurm.sbatch CONFIG --measure"
 FABRIC = "8x400G"
 """What a node of eight H100s has, as NVIDIA sells them."""
 INDENT = 12
-"""Columns before the text of what a plan rests on."""
+"""The indentation of a plan's assumptions."""
 EXAMPLE = """\
 examples:
   pvvae plan configs/cnn/predictive.yaml
@@ -237,7 +237,7 @@ def _plan(arguments: argparse.Namespace) -> int:
 
 
 def _fitted(page: str) -> str:
-    """A page whose lines fit the terminal; what does not fit a GPU stands out."""
+    """Wrap a plan to the terminal's width, and highlight what exceeds a GPU's memory."""
     from launchers.closing import fitted
 
     return "\n".join(fitted(line, state="NO", below=INDENT) for line in page.splitlines())

@@ -62,7 +62,7 @@ def _weights(arguments: argparse.Namespace) -> int:
 
 
 def _fetch_all(folder: Path) -> None:
-    """Put every network into ``folder``; one failure does not keep the others from it."""
+    """Download all weights into ``folder``. After a failure, the others are still tried."""
     from pvvae.metrics.weight_catalog import ALL
     from pvvae.metrics.weight_loading import store
 
@@ -80,7 +80,7 @@ def _fetch_all(folder: Path) -> None:
 
 
 def _facts(source: "WeightFile | Download", cache: Path) -> dict[str, Any]:
-    """Everything there is to say of one file; ``present`` only if it is the right one."""
+    """The state, source and licence of a weight file. A wrong checksum is not ``present``."""
     from pvvae.config.reading import file_digest
     from pvvae.metrics.weight_catalog import WeightFile
 

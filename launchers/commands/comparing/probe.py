@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pvvae.workflows.lab.probes.tasks import ProbeTask
     from pvvae.workflows.lab.probes.training import ProbeQuestion
 
-# --- Arguments and steps shared by commands that train probes.
+# --- Options and steps that the probes share
 
 WRITTEN = ["index.html", "analysis.json", "results.json", "table.md", "table.tex"]
 
@@ -41,7 +41,7 @@ def add_trained(commands: "Commands", name: str, *, help: str, more: str, run: R
         made="{out}/index.html",
     )
     add_clips(probe, out=name, num=100, shown=False)
-    # An estimate of flow is no truth, and of the next frame none is needed.
+    # Flow and tracking need ground truth, so only the next frame may use estimated flow.
     probe.set_defaults(flow="dis" if name == "next-frame" else None, probe=name)
     probe.add_argument(
         "--train",
@@ -116,7 +116,7 @@ def add_shown(probe: "Parser") -> None:
 
 
 def claim_probe(arguments: argparse.Namespace) -> None:
-    """Take the folder that the answer goes to.
+    """Claim the probe's output folder.
 
     Raises:
         ConfigError: if something else is there.
@@ -125,7 +125,7 @@ def claim_probe(arguments: argparse.Namespace) -> None:
 
 
 def probed_sources(arguments: argparse.Namespace) -> "list[list[FeatureSource]]":
-    """What is probed of each RUN, and the pixels if they are asked for.
+    """The feature sources of each RUN, followed by raw pixels if ``--pixels`` is given.
 
     Raises:
         ConfigError: if a network cannot be had, has no such block, or does not take the clips.
@@ -149,7 +149,7 @@ def probed_sources(arguments: argparse.Namespace) -> "list[list[FeatureSource]]"
 
 
 def question_of(arguments: argparse.Namespace, task: "ProbeTask") -> "ProbeQuestion":
-    """What is asked, of which clips.
+    """The probe's task, its training and test clips, and the settings of its head.
 
     Raises:
         ConfigError: if there are no clips that can be used.
@@ -175,7 +175,7 @@ def question_of(arguments: argparse.Namespace, task: "ProbeTask") -> "ProbeQuest
 
 
 def write_results(found: "Sequence[Results]", out: Path) -> None:
-    """Write OUT/results.json, which studies read, where it is of one network alone.
+    """Write OUT/results.json, which studies read, if only one network was probed.
 
     Raises:
         ConfigError: if the disk is full or refuses.
@@ -189,7 +189,7 @@ def write_results(found: "Sequence[Results]", out: Path) -> None:
 def report(
     sources: "Sequence[Sequence[FeatureSource]]", question: "ProbeQuestion", out: Path
 ) -> int:
-    """Probe, write page and tables, and say where.
+    """Train and test the probes, write their page and tables, and print the page's path.
 
     Raises:
         ConfigError: if clips or sources do not fit, or a file cannot be written.
@@ -207,7 +207,7 @@ def report(
     return 0
 
 
-# --- ``pvvae probe``: flow, next frame and point tracks read from frozen features (Table 3).
+# --- The subcommands
 
 TRACERS = """\
 examples:

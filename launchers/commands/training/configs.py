@@ -84,7 +84,7 @@ def runnable_configs() -> list[Path]:
 
 
 def _stage(path: Path) -> str:
-    """The stage that a config is of; "" of a pipeline, a table or a study."""
+    """The stage that a config names; empty for a pipeline, a table or a study."""
     from pvvae import config as codec
 
     return str(codec.read_yaml(path).get("stage", ""))
@@ -132,7 +132,7 @@ def _configs(arguments: argparse.Namespace) -> int:
 
 
 def _commands(paths: Sequence[Path]) -> list[str]:
-    """What takes configs of these kinds; of a single one, its own command."""
+    """The commands that run these kinds of config. A single config is named in its command."""
     kinds = dict.fromkeys(key for path in paths for key in RUNNABLE.findall(path.read_text())[:1])
     config = short_name(paths[0]) if len(paths) == 1 else "CONFIG"
     return [f"pvvae {GIVEN_TO[kind]} {config}" for kind in kinds]

@@ -14,7 +14,6 @@ if TYPE_CHECKING:
     from launchers.arguments import Commands
     from pvvae.data.shards.index import ShardIndex
 
-# --- ``pvvae data subset``: nested random subsets of a data set.
 
 MORE = """\
 examples:
@@ -27,60 +26,6 @@ that were taken, and subset.json, which says how many and of what. A DIR with an
 anything else is refused until you delete it.
 """
 
-
-def add_subset(commands: "Commands") -> None:
-    """Declare the command."""
-    subset = add_command(
-        commands,
-        "subset",
-        help="take a subset of a data set",
-        more=MORE,
-        run=_run,
-        made="{out}",
-        then=("pvvae data inspect {out}",),
-    )
-    subset.add_argument(
-        "shards", type=folder_here, metavar="SHARDS", help="folder of prepared clips"
-    )
-    subset.add_argument(
-        "--fraction", required=True, metavar="PART", help="how much to take, such as 1/8 or 0.125"
-    )
-    subset.add_argument(
-        "--videos", action="store_true", help="take whole source videos instead of single clips"
-    )
-    subset.add_argument(
-        "--split",
-        action="store_true",
-        help="put the fraction in DIR/held_out and the rest in DIR/train",
-    )
-    subset.add_argument(
-        "--seed",
-        type=number(Seed),
-        default=0,
-        metavar="N",
-        help="each seed takes other clips; default: 0",
-    )
-    subset.add_argument(
-        "--out", type=Path, required=True, metavar="DIR", help="output folder for the subset"
-    )
-
-
-def _run(arguments: argparse.Namespace) -> int:
-    check_data_folder(arguments.out, sources=[arguments.shards])
-    from pvvae.data.shards.subset import make_subset, parse_fraction, split_shards
-
-    folders = arguments.shards, arguments.out
-    how = {"fraction": parse_fraction(arguments.fraction), "seed": arguments.seed}
-    if arguments.split:
-        train, held_out = split_shards(*folders, **how, videos=arguments.videos)
-        print(f"{arguments.out}/train: {train}\n{arguments.out}/held_out: {held_out}")
-        arguments.then = ("pvvae data inspect {out}/train",)
-    else:
-        print(f"{arguments.out}: {make_subset(*folders, **how, videos=arguments.videos)}")
-    return 0
-
-
-# --- ``pvvae data``: making, inspecting and subsetting shards.
 
 SAMPLES = """\
 example:
@@ -109,7 +54,7 @@ MP4 files once, before the first run, and training takes only clips that fit.
 
 
 def add(commands: "Commands") -> None:
-    """Declare the command and its own."""
+    """Declare ``pvvae data`` and its subcommands."""
     data = add_command(
         commands,
         "data",
@@ -190,6 +135,58 @@ def add(commands: "Commands") -> None:
     )
 
 
+def add_subset(commands: "Commands") -> None:
+    """Declare ``pvvae data subset``, which takes nested random subsets of a data set."""
+    subset = add_command(
+        commands,
+        "subset",
+        help="take a subset of a data set",
+        more=MORE,
+        run=_run,
+        made="{out}",
+        then=("pvvae data inspect {out}",),
+    )
+    subset.add_argument(
+        "shards", type=folder_here, metavar="SHARDS", help="folder of prepared clips"
+    )
+    subset.add_argument(
+        "--fraction", required=True, metavar="PART", help="how much to take, such as 1/8 or 0.125"
+    )
+    subset.add_argument(
+        "--videos", action="store_true", help="take whole source videos instead of single clips"
+    )
+    subset.add_argument(
+        "--split",
+        action="store_true",
+        help="put the fraction in DIR/held_out and the rest in DIR/train",
+    )
+    subset.add_argument(
+        "--seed",
+        type=number(Seed),
+        default=0,
+        metavar="N",
+        help="each seed takes other clips; default: 0",
+    )
+    subset.add_argument(
+        "--out", type=Path, required=True, metavar="DIR", help="output folder for the subset"
+    )
+
+
+def _run(arguments: argparse.Namespace) -> int:
+    check_data_folder(arguments.out, sources=[arguments.shards])
+    from pvvae.data.shards.subset import make_subset, parse_fraction, split_shards
+
+    folders = arguments.shards, arguments.out
+    how = {"fraction": parse_fraction(arguments.fraction), "seed": arguments.seed}
+    if arguments.split:
+        train, held_out = split_shards(*folders, **how, videos=arguments.videos)
+        print(f"{arguments.out}/train: {train}\n{arguments.out}/held_out: {held_out}")
+        arguments.then = ("pvvae data inspect {out}/train",)
+    else:
+        print(f"{arguments.out}: {make_subset(*folders, **how, videos=arguments.videos)}")
+    return 0
+
+
 def _samples(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out)
     from pvvae.workflows.prepare.sample_videos import pack_sample_videos
@@ -222,7 +219,7 @@ def _list(arguments: argparse.Namespace) -> int:
 
 
 def _contents(index: "ShardIndex") -> list[str]:
-    """What there is, class by class."""
+    """Lines that summarize a data set: its size, clip shapes, classes and rejected files."""
     import numpy as np
 
     from pvvae.workflows.prepare.report import reject_lines

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from pvvae.data.clips import DataConfig
     from pvvae.data.schedule import MoreData
     from pvvae.data.shards.index import ShardIndex
+    from pvvae.workflows.plan.compute import MicroBatchFlops
     from pvvae.workflows.plan.stage import Stage
     from pvvae.workflows.report.data_set import PricedBucket
 
@@ -97,7 +98,7 @@ def _run(arguments: argparse.Namespace) -> int:
 
 
 def _sides(folder: Path | str) -> list[Path | str]:
-    """What is trained on and what is held out, if both lie in a folder here; else itself."""
+    """The subfolders ``train`` and ``held_out`` of a local folder, or else the folder itself."""
     if is_remote(folder):
         return [folder]
     sides = [Path(folder) / name for name in ("train", "held_out")]
@@ -105,13 +106,12 @@ def _sides(folder: Path | str) -> list[Path | str]:
 
 
 def _place(folder: Path | str) -> str:
-    """One name of a folder, however it was written."""
+    """The canonical form of a folder's path or URL."""
     return str(folder).rstrip("/") if is_remote(folder) else str(Path(folder).resolve())
 
 
 def _priced(path: Path) -> "tuple[DataConfig, list[PricedBucket], str]":
-    """What a training stage says of its clips, its buckets with their FLOPs, and a sentence about
-    how evenly those lie on processes.
+    """A config's data section, its buckets with their FLOPs, and a sentence on load balance.
 
     Raises:
         ConfigError: if the config trains on no clips.
@@ -136,7 +136,7 @@ def _priced(path: Path) -> "tuple[DataConfig, list[PricedBucket], str]":
 
 
 def _balance(stage: "Stage", flops: "list[MicroBatchFlops]") -> str:
-    """How evenly FLOPs lie on as many processes as can share the micro-batches whole."""
+    """A sentence on the load balance if each sequence-parallel group has one micro-batch."""
     from pvvae.workflows.plan.compute import step_flops
     from pvvae.workflows.report.data_set import balance
 

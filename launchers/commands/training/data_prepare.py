@@ -9,7 +9,7 @@ from arch.ranges import Count
 from launchers.arguments import GOES_ON, add_command, number
 from launchers.closing import closing
 from launchers.outputs import check_data_folder
-from launchers.packing_options import add_packing_options
+from launchers.packing_options import add_packing_options, chosen_clips
 from launchers.shipped_configs import config_named
 from pvvae.errors import ConfigError
 
@@ -23,36 +23,6 @@ if TYPE_CHECKING:
     from pvvae.workflows.prepare.headers import Header
     from pvvae.workflows.prepare.report import PackReport
 
-# --- Packing as a terminal shows it: a progress bar, then what was packed and what was not.
-
-
-def shown(work: "Callable[[Callable[[int, int], None]], PackReport]", *, notice: str = "") -> int:
-    """Pack with a progress bar, and print what was packed and what was not.
-
-    Args:
-        work: packs, and tells how many sources are read, and of how many.
-        notice: said before the first is read, where there is anything to read.
-    """
-    from contextlib import ExitStack
-
-    from pvvae.run.progress import progress, say
-
-    bars: list[tqdm[None]] = []
-    with ExitStack() as stack:
-
-        def on_progress(done: int, total: int) -> None:
-            if not bars:
-                if notice:
-                    say(notice)
-                bars.append(stack.enter_context(progress("packing", total)))
-            bars[0].update(done - bars[0].n)
-
-        report = work(on_progress)
-    print(report)
-    return 0
-
-
-# --- ``pvvae data prepare`` and ``pvvae data pack``: videos and images made into shards.
 
 COLUMNS = (
     "file",
@@ -66,7 +36,7 @@ COLUMNS = (
     "video",
     "caption",
 )
-"""What columns of a table can say; ``pvvae.workflows.prepare.layouts.table.Columns`` says how."""
+"""The roles of a table's columns; see ``pvvae.workflows.prepare.layouts.table.Columns``."""
 RULES = """\
 A folder's name is the class of the files in it. Identical files are never split between training
 and held-out data. To continue an interrupted command, run it again; it also adds new videos and
@@ -191,7 +161,6 @@ def _part(word: str) -> tuple[int, int]:
 def _run(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out, sources=[arguments.source])
 
-    from launchers.packing_options import chosen_clips
     from launchers.recipe.prepared import list_sources
     from pvvae.distributed import visible_cores
     from pvvae.run.progress import PLACE, say
@@ -255,8 +224,34 @@ def _run(arguments: argparse.Namespace) -> int:
     return status
 
 
+def shown(work: "Callable[[Callable[[int, int], None]], PackReport]", *, notice: str = "") -> int:
+    """Pack with a progress bar, and print what was packed and what was not.
+
+    Args:
+        work: packs, and calls its argument with the number of sources read and their total.
+        notice: printed before the progress bar, if there is anything to read.
+    """
+    from contextlib import ExitStack
+
+    from pvvae.run.progress import progress, say
+
+    bars: list[tqdm[None]] = []
+    with ExitStack() as stack:
+
+        def on_progress(done: int, total: int) -> None:
+            if not bars:
+                if notice:
+                    say(notice)
+                bars.append(stack.enter_context(progress("packing", total)))
+            bars[0].update(done - bars[0].n)
+
+        report = work(on_progress)
+    print(report)
+    return 0
+
+
 def _close(out: Path) -> None:
-    """What one does with packed data."""
+    """Print the summary box, with commands that inspect the data and train on it."""
     if not (out / "held_out").is_dir():
         return closing(f"{out}: packed", then=[f"pvvae data inspect {out}"])
     own = f"data.train={out}/train data.held_out={out}/held_out"
@@ -265,7 +260,7 @@ def _close(out: Path) -> None:
 
 
 def _column(word: str) -> tuple[str, str]:
-    """What a column says, and its name.
+    """Split a value of ``--columns`` into the column's role and its name.
 
     Raises:
         ConfigError: if the word is written otherwise.

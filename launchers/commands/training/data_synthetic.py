@@ -12,10 +12,10 @@ from pvvae.errors import ConfigError
 if TYPE_CHECKING:
     from launchers.arguments import Commands
 
-# --- ``pvvae data shapes``: simple clips that a small Latte learns soon.
+# --- Moving shapes
 
 PictureSide = Annotated[int, Range(16, 1_024)]
-"""Pixels. Ours: below 16 a shape is a spot of 5."""
+"""The side of a frame in pixels. Ours: below 16, a shape is a spot of 5 pixels."""
 SHAPES_HELP = """\
 examples:
   pvvae data shapes --out data/shapes/train --clips 8192 --seed 0
@@ -32,7 +32,7 @@ pipeline or study with videos=toy:balls runs this command itself.
 
 
 def add_shapes(commands: "Commands") -> None:
-    """Declare the command."""
+    """Declare ``pvvae data shapes``, whose simple clips a small Latte learns quickly."""
     shapes = add_command(
         commands,
         "shapes",
@@ -108,7 +108,7 @@ def _draw_shapes(arguments: argparse.Namespace) -> int:
     return 0
 
 
-# --- ``pvvae data scenes``: synthetic videos with exact ground truth.
+# --- Scenes
 
 SCENES_HELP = """\
 examples:
@@ -125,7 +125,7 @@ Shards that are there are never replaced: a folder with other scenes is refused 
 
 
 def add_scenes(commands: "Commands") -> None:
-    """Declare the command."""
+    """Declare ``pvvae data scenes``, whose videos have exact ground truth."""
     scenes = add_command(
         commands,
         "scenes",

@@ -106,7 +106,7 @@ def _train(arguments: argparse.Namespace) -> int:
 
 
 def _close(run: Path) -> None:
-    """What came of a run, and what it is good for."""
+    """Print the summary box, with the run's last metrics and the commands that use it."""
     if not sys.stdout.isatty():
         return
     from launchers.closing import closing

@@ -17,40 +17,6 @@ if TYPE_CHECKING:
     from launchers.arguments import Commands
     from pvvae.autoencoder import Autoencoder
 
-# --- Options of ``pvvae export`` and ``pvvae push`` that choose a generator's weights.
-
-
-def add_generator_options(parser: argparse.ArgumentParser) -> None:
-    """Declare ``--vae`` and ``--no-average``."""
-    parser.add_argument(
-        "--vae",
-        type=Path,
-        metavar="RUN",
-        help="the VAE to include with a generator; default: the one that it was evaluated with, "
-        "or else the one that encoded its training latents",
-    )
-    parser.add_argument(
-        "--no-average",
-        action="store_true",
-        help="take the weights of the last step instead of their moving average",
-    )
-
-
-def check_generator_options(arguments: argparse.Namespace, *, generates: bool) -> None:
-    """Refuse options that would have no effect on the folder that is written.
-
-    Raises:
-        ConfigError: naming the option.
-    """
-    if generates and arguments.latents is not None:
-        raise ConfigError("--latents: a generator has the statistics of its own; leave it out")
-    if not generates and arguments.vae is not None:
-        raise ConfigError(f"--vae: is for a generator, and {arguments.run} is none; leave it out")
-    if not generates and arguments.no_average:
-        raise ConfigError("--no-average: of a VAE, it needs `pvvae export RUN FILE.safetensors`")
-
-
-# --- ``pvvae export``: a trained network for use elsewhere.
 
 EXAMPLE = """\
 examples:
@@ -93,7 +59,7 @@ OPTIONS = {
 }
 """Options that not every format has."""
 UNFINISHED = ".unfinished"
-"""In a folder while it is being exported."""
+"""The file that marks a folder while it is being exported."""
 
 
 def add(commands: "Commands") -> None:
@@ -156,6 +122,36 @@ def add(commands: "Commands") -> None:
     )
     add_generator_options(export)
     add_overwrite(export)
+
+
+def add_generator_options(parser: argparse.ArgumentParser) -> None:
+    """Declare ``--vae`` and ``--no-average``, which ``pvvae push`` has too."""
+    parser.add_argument(
+        "--vae",
+        type=Path,
+        metavar="RUN",
+        help="the VAE to include with a generator; default: the one that it was evaluated with, "
+        "or else the one that encoded its training latents",
+    )
+    parser.add_argument(
+        "--no-average",
+        action="store_true",
+        help="take the weights of the last step instead of their moving average",
+    )
+
+
+def check_generator_options(arguments: argparse.Namespace, *, generates: bool) -> None:
+    """Refuse options that would have no effect on the folder that is written.
+
+    Raises:
+        ConfigError: naming the option.
+    """
+    if generates and arguments.latents is not None:
+        raise ConfigError("--latents: a generator has the statistics of its own; leave it out")
+    if not generates and arguments.vae is not None:
+        raise ConfigError(f"--vae: is for a generator, and {arguments.run} is none; leave it out")
+    if not generates and arguments.no_average:
+        raise ConfigError("--no-average: of a VAE, it needs `pvvae export RUN FILE.safetensors`")
 
 
 def _export(arguments: argparse.Namespace) -> int:
@@ -247,7 +243,7 @@ def _unfinished(out: Path) -> Iterator[None]:
 
 
 def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
-    """One file, put together from the parts of a checkpoint."""
+    """Write one safetensors file, assembled from the shards of a checkpoint."""
     from safetensors.torch import save_file
 
     from pvvae.denoiser.generator import generator_metadata
@@ -306,7 +302,7 @@ def _pipeline(arguments: argparse.Namespace) -> int:
 
 
 def _wan(arguments: argparse.Namespace) -> int:
-    """One file with the names of Wan's authors."""
+    """Write one file with the parameter names of Wan's own code."""
     import torch
     from safetensors.torch import save_file
 
@@ -358,7 +354,7 @@ def _pretrained(arguments: argparse.Namespace) -> int:
 
 
 def _backbone(arguments: argparse.Namespace) -> int:
-    """A folder of the backbone's own class."""
+    """Write a folder for the class that diffusers has for this backbone."""
     from pvvae.pretrained.exported_statistics import export_backbone
     from pvvae.pretrained.inherited import weight_facts
 

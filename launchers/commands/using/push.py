@@ -130,7 +130,7 @@ def _write_generator(arguments: argparse.Namespace, folder: Path) -> tuple[str, 
 
 
 def _check_hub_id(repo: str) -> None:
-    """Refuse what no repository is called.
+    """Refuse a repository name that is not of the form OWNER/NAME.
 
     Raises:
         ConfigError: saying how one is written.
@@ -140,7 +140,7 @@ def _check_hub_id(repo: str) -> None:
 
 
 def _send_folder(folder: Path, repo: str, *, private: bool, message: str) -> str:
-    """Put all files of ``folder`` into a repository, made if need be; the commit's address.
+    """Upload ``folder`` to a repository, which is created if needed. Return the commit's URL.
 
     Raises:
         ConfigError: if the hub cannot be reached, or does not let one write there.

@@ -36,7 +36,7 @@ image, cropped and scaled to its size. A folder gives one sample for each file, 
 
 
 WORK = ".run"
-"""Folder beside the samples from which the same command goes on. Hidden: no stage of a study."""
+"""The run folder beside the samples, for resuming. It is hidden, since it is no study's stage."""
 
 NUM = 8
 """Videos that are generated from noise by default."""
@@ -242,7 +242,7 @@ def _sample(arguments: argparse.Namespace) -> int:
 
 
 def _make_room(config: "Config", *, overwrite: bool) -> "Config":
-    """Leave nothing in the samples' folder but what ``config`` makes now; the config to run.
+    """Check the folder for other samples, or delete them. Return the config to run.
 
     Raises:
         ConfigError: if it holds other samples, and they may not be replaced.
@@ -305,7 +305,7 @@ def _anywhere(source: Path) -> str:
 
 
 def _formats(text: str) -> "tuple[Shown, ...]":
-    """What to look at, from words with commas between.
+    """Parse the comma-separated value of ``--format``.
 
     Raises:
         ConfigError: for one that is not known.
@@ -364,7 +364,7 @@ def _config(a: argparse.Namespace, generator: "Generator") -> "Config":
 
 
 def _writable(a: argparse.Namespace, config: "Config") -> Path:
-    """``--out``, or the default folder; that moves to the working folder if the run's is not ours.
+    """``--out``, or the default folder: beside the run, or here if that is read-only.
 
     Raises:
         ConfigError: if it cannot be written.

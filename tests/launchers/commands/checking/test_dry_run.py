@@ -56,7 +56,7 @@ def test_process_0_of_16_holds_a_sixteenth_rounded_up(zero: int, config: Path, p
     )
     here = shard if zero == 3 else whole
     assert numbers(found, f"vae, ZeRO {zero}") == [whole, here, shard, shard, shard]
-    # 32 micro-batches of one clip of 17 x 32 x 48 pixels; two micro-batches and clips are this process's.
+    # 32 micro-batches of one clip of 17 x 32 x 48 pixels; this process gets two of them.
     for step in ("step 0", "step 1"):
         assert numbers(found, step) == [32, 32, 32 * 17 * 32 * 48, 2, 2]
 
