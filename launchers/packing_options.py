@@ -166,7 +166,7 @@ def _add_clip_words(command: "Parser") -> None:
 
 # --- Settings
 
-AN_HOUR = 1.6e11
+PIXELS_PER_HOUR = 1.6e11
 """Pixels that one core packs in an hour, 45 minutes of 1920 x 1080 at 30 frames a second. Ours:
 measured on two videos that were decoded, searched for cuts and stored as arrays."""
 
@@ -198,7 +198,7 @@ class ChosenClips:
         """
         large = (header for header in headers if min(header.size) > SHORT_SIDE)
         pixels = sum(header.frames * header.size[0] * header.size[1] for header in large)
-        hours = pixels / AN_HOUR / processes
+        hours = pixels / PIXELS_PER_HOUR / processes
         if hours > 1 and not self.is_size_chosen:
             raise ConfigError(
                 f"this takes about {hours:.1f} hours, so choose a clip size first: "

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 # --- The memory budget
 
-SHARE = 0.85
+USABLE_SHARE = 0.85
 """The share of the free memory that is used. The rest is left to other programs."""
 STATUS = Path("/proc/self/status")
 
@@ -66,7 +66,7 @@ def room(budget: int | None) -> int:
         free = available()
     if free is None:
         free = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // 2
-    usable = int(SHARE * free)
+    usable = int(USABLE_SHARE * free)
     return usable if budget is None else min(usable, budget - held())
 
 

@@ -46,7 +46,7 @@ def infiniband(wanted: Wanted) -> Iterator[Finding]:
         )
 
 
-PATIENCE = 3.0
+SLURM_TIMEOUT = 3.0
 """Seconds that a controller has to answer. Ours: the whole command has ten."""
 
 
@@ -57,7 +57,7 @@ def slurm(wanted: Wanted) -> Iterator[Finding]:
         yield Finding(name="slurm", found="none here", right=None)
         return
     try:
-        settings, partitions = configuration(timeout=PATIENCE)
+        settings, partitions = configuration(timeout=SLURM_TIMEOUT)
     except ConfigError as error:
         yield Finding(
             name="slurm",

@@ -33,7 +33,7 @@ from pvvae.errors import ConfigError, quoted
 
 # --- GPU generations
 
-NAMES = {
+GPU_NAMES = {
     7: ("v100", "v100s", "t4", "2080", "2080ti"),
     8: (
         *("a100", "a800", "a10", "a10g", "a30", "a40", "a4000", "a5000", "a6000"),
@@ -49,7 +49,7 @@ NAMES = {
 def majors_in(text: str) -> set[int]:
     """The major compute capabilities of the GPUs that a text names, such as ``gpu:h800:8``."""
     words = set(re.split(r"[^a-z0-9]+|rtx", text.lower()))
-    return {major for major, names in NAMES.items() if words.intersection(names)}
+    return {major for major, names in GPU_NAMES.items() if words.intersection(names)}
 
 
 def major_named(name: str) -> int:
@@ -59,7 +59,7 @@ def major_named(name: str) -> int:
         ConfigError: listing the known names.
     """
     if len(found := majors_in(name)) != 1:
-        known = ", ".join(one for names in NAMES.values() for one in names)
+        known = ", ".join(one for names in GPU_NAMES.values() for one in names)
         raise ConfigError(
             f"--device: no GPU is called {quoted(name)}; name one of its generation: {known}"
         )

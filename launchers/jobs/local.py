@@ -94,9 +94,9 @@ def _is_here(host: str) -> bool:
 
 # --- Niceness
 
-PAUSE = 0.1
+NICENESS_PAUSE = 0.1
 """Seconds that Linux requires between two changes of a session's niceness, except for root."""
-TRIES = 20
+NICENESS_TRIES = 20
 """Attempts to change it. Ours: more than the runs that a study starts at the same moment."""
 
 
@@ -109,12 +109,12 @@ def pass_on_niceness(pid: int, *, proc: Path = Path("/proc")) -> None:
     niceness = os.nice(0)
     if niceness <= 0:
         return
-    for _ in range(TRIES):
+    for _ in range(NICENESS_TRIES):
         try:
             (proc / str(pid) / "autogroup").write_text(str(niceness))
             return
         except BlockingIOError:
-            time.sleep(PAUSE)
+            time.sleep(NICENESS_PAUSE)
         except OSError:  # no such feature, so that nice works as it is; or the process has ended
             return
 

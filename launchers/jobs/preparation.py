@@ -9,7 +9,7 @@ from typing import Literal
 
 from launchers.jobs.command import ConsoleCommand
 from launchers.outputs import check_data_folder
-from launchers.packing_options import AN_HOUR
+from launchers.packing_options import PIXELS_PER_HOUR
 from launchers.recipe import prepared
 from launchers.recipe.balls import ball_set
 from launchers.recipe.prepared import list_sources
@@ -110,7 +110,7 @@ def _surveyed(arguments: argparse.Namespace, found: Preparation) -> Preparation:
         found,
         sources=len(new),
         clips=_expected(headers, settings, scale=scale * (0.9 if held is None else 1 - held)),
-        core_hours=pixels / AN_HOUR * (ENCODING if settings.store == "video" else 1.0),
+        core_hours=pixels / PIXELS_PER_HOUR * (ENCODING if settings.store == "video" else 1.0),
         disk=disk,
         # A part may be written already, and the sample may be larger than the rest.
         least_disk=0 if sides else disk // VIDEO_MARGIN,

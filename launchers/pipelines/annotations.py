@@ -11,7 +11,7 @@ from launchers.recipe.prepared import list_sources
 from pvvae.errors import ConfigError, quoted
 from pvvae.workflows.prepare.sources import Fault
 
-VARIABLE = "prepare.skip_unreadable"
+SKIP_VARIABLE = "prepare.skip_unreadable"
 
 
 def take_skip_unreadable(words: Sequence[str]) -> tuple[list[str], bool]:
@@ -23,12 +23,12 @@ def take_skip_unreadable(words: Sequence[str]) -> tuple[list[str], bool]:
     others, skips = [], False
     for word in words:
         name, _, value = word.partition("=")
-        if name.replace("-", "_") != VARIABLE:
+        if name.replace("-", "_") != SKIP_VARIABLE:
             others.append(word)
         elif value.lower() in ("true", "false"):
             skips = value.lower() == "true"
         else:
-            raise ConfigError(f"{VARIABLE}: must be true or false, got {quoted(value)}")
+            raise ConfigError(f"{SKIP_VARIABLE}: must be true or false, got {quoted(value)}")
     return others, skips
 
 
@@ -60,7 +60,7 @@ def check_faults(faults: Sequence[Fault], *, skips: bool, is_done: bool) -> tupl
     unreadable = [fault.text for fault in faults if fault.severity != "warning"]
     warnings = [fault.text for fault in faults if fault.severity == "warning"]
     if unreadable and not (is_done or skips):
-        remedy = f"to go on without {'them' if unreadable[1:] else 'it'}, add {VARIABLE}=true"
+        remedy = f"to go on without {'them' if unreadable[1:] else 'it'}, add {SKIP_VARIABLE}=true"
         return "; ".join([*_first_few(unreadable), remedy]), _first_few(warnings)
     outcome = "the clips are prepared already" if is_done else "the file is skipped"
     return "", _first_few([*(f"{text} ({outcome})" for text in unreadable), *warnings])

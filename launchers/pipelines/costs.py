@@ -21,7 +21,7 @@ from launchers.slurm.client import Node
 from launchers.slurm.nodes import gpus_per_node
 from launchers.slurm.resources import NodeCpus, cpus_here, cpus_of_job, cpus_of_smallest
 from launchers.slurm.site import read_site
-from launchers.tuning.search import MINUTES, pays, pending_search
+from launchers.tuning.search import SEARCH_MINUTES, pays, pending_search
 from pvvae.config.overrides import dotted
 from pvvae.denoiser.config import DenoiserTrainingConfig
 from pvvae.distributed import visible_cores
@@ -156,7 +156,7 @@ def _with_tuning(costs: list[JobCost]) -> Iterator[JobCost]:
             yield replace(one, tuning=0.0)
         else:
             searched.add(name)
-            search = MINUTES / 60
+            search = SEARCH_MINUTES / 60
             yield replace(one, tuning=search, cost=replace(one.cost, hours=hours + search))
 
 

@@ -114,7 +114,7 @@ def has_locks(folder: Path) -> bool:
 
 # --- Too few CPUs to decode clips as fast as the GPUs take them
 
-LEAST_HOURS = 0.1
+LEAST_LOST_HOURS = 0.1
 """GPU-hours of waiting below which nothing is said. Ours: tests and rehearsals lose less."""
 
 
@@ -122,7 +122,7 @@ def starving_warning(jobs: Sequence[JobCost], place: Place) -> str:
     """One line with the words to add to the command; nothing if all GPUs are fed."""
     starved = [one for one in jobs if one.waiting > TOLERATED]
     lost = sum(one.gpus * (one.cost.hours or 0.0) * one.waiting for one in starved)
-    if lost < LEAST_HOURS:
+    if lost < LEAST_LOST_HOURS:
         return ""
     worst = max(starved, key=lambda one: one.waiting)
     names = ", ".join(dict.fromkeys(one.job.array or one.job.label for one in starved))

@@ -33,7 +33,7 @@ from pvvae.workflows.prepare.sources import Fault, FoundSources, Member, Source
 
 # --- Listing sources
 
-MANY = 2000
+CACHED_FROM = 2000
 """A list is cached if it has this many sources. Ours: a shorter one takes a second to make."""
 LISTED: dict[Path, FoundSources] = {}
 """The long lists that this process has read, by the path of their cache file."""
@@ -57,7 +57,7 @@ def list_sources(arguments: argparse.Namespace) -> FoundSources:
         return LISTED.setdefault(path, listed)
     tree = _state(place, ())  # first, so that a file that arrives meanwhile counts as a change
     found = find_any(place, **options, skip_unreadable=True)  # callers look at its faults
-    if len(found.sources) >= MANY:
+    if len(found.sources) >= CACHED_FROM:
         LISTED[path] = found
         is_table = place.is_file() or arguments.files
         folders = sorted({str(one.path.parent) for one in found.sources}) if is_table else []

@@ -274,7 +274,7 @@ PER_GPU, PER_LOADER_CORE, PER_CORE = 24, 2, 4
 """GiB for each GPU, for each core of a GPU job, and for each core of a CPU job. Ours: a process
 builds the 1.2B network and copies its checkpoint on the host, and 8 GPUs with 64 cores fit in 384
 GiB."""
-UNITS = {"K": 2**-20, "": 2**-10, "M": 2**-10, "G": 1, "T": 2**10}
+GIB_PER_UNIT = {"K": 2**-20, "": 2**-10, "M": 2**-10, "G": 1, "T": 2**10}
 
 
 def with_memory(
@@ -314,7 +314,7 @@ def with_memory(
     size = re.fullmatch(r"(\d+)([KMGT]?)B?", str(stated).upper())
     if size is None or (share >= 1 and has_gpus == asks_for_gpus(slurm)):
         return dict(own)
-    whole = int(size[1]) * UNITS[size[2]]  # 0 is all that a node has
+    whole = int(size[1]) * GIB_PER_UNIT[size[2]]  # 0 is all that a node has
     part = math.ceil(max(whole * share if share < 1 else 0, usual))
     return dict(own) if 0 < whole <= part else {**own, "mem": f"{part}G"}
 

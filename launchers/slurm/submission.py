@@ -39,7 +39,7 @@ from pvvae.launch import python_module
 
 # --- Calling sbatch, and handling its refusals
 
-TRIES = 4
+SBATCH_TRIES = 4
 """Calls for one job while the controller does not answer."""
 SILENT = re.compile(
     r"timed out|unable to contact|temporarily|connection (refused|reset)|zero bytes", re.I
@@ -100,7 +100,7 @@ def submitted(
             time.sleep(PAUSE)
             if job := _find_submitted(record, known):
                 return job
-            if (tries := tries + 1) == TRIES:
+            if (tries := tries + 1) == SBATCH_TRIES:
                 raise ConfigError(f"{error}; repeat the command when Slurm answers") from None
 
 

@@ -34,7 +34,7 @@ ENDINGS = (
 """How the names of secrets end. Words like ``tokens`` and ``key_frames`` are no such names."""
 NAME = rf"(?i:{ENDINGS})"
 QUOTED = r""""[^"\n]*"|'[^'\n]*'"""
-VALUES = tuple(
+SECRET_VALUES = tuple(
     re.compile(pattern, re.MULTILINE)
     for pattern in (
         rf"""{NAME}\\?["']? ?= ?({QUOTED}|\S+)""",
@@ -47,7 +47,7 @@ VALUES = tuple(
     )
 )
 """Places of secrets, which are the first group: after their names, and within addresses."""
-FORMS = re.compile(
+SECRET_FORMS = re.compile(
     r"(?s:-----BEGIN [A-Z ]*PRIVATE KEY.*?(?:-----END [A-Z ]*PRIVATE KEY[A-Z ]*-----|\Z))"
     r"|(?<![A-Za-z0-9])(?:hf_[A-Za-z0-9]{20,}|(?:gh[pousr]_|github_pat_|glpat-|wandb_v1_|sk-|AIza|"
     r"xox[a-z]-|pypi-|eyJ)[\w.-]{20,}|A[KS]IA[A-Z0-9]{16}|[0-9a-f]{40}(?![A-Za-z0-9]))"
@@ -55,7 +55,7 @@ FORMS = re.compile(
 )
 """Secrets that are known by their form. Keys of Weights & Biases are 40 hexadecimal digits, and
 lines of base64 are what is left of a private key whose beginning was cut off."""
-SECTION = re.compile(rf"""(?m)^( *)(?:- )?["']?[\w.-]*{NAME}["']?:.*((?:\n\1 +\S.*)+)""")
+SECRET_SECTION = re.compile(rf"""(?m)^( *)(?:- )?["']?[\w.-]*{NAME}["']?:.*((?:\n\1 +\S.*)+)""")
 """A secret's name in YAML, and the indented lines that belong to it."""
 NO_SECRET = ("null", "none", "true", "false", "", "|", ">", "|-", ">-", "value...]", HIDDEN)
 SHORTEST = 8
@@ -82,7 +82,7 @@ def is_secret(name: str) -> bool:
 
 
 def _values(text: str) -> Iterator[str]:
-    for pattern in VALUES:
+    for pattern in SECRET_VALUES:
         for found in pattern.finditer(text):
             value = found[1].strip().strip("\"'")
             yield value
@@ -91,9 +91,9 @@ def _values(text: str) -> Iterator[str]:
 
 
 def _without(text: str, known: Iterable[str]) -> str:
-    text = FORMS.sub(HIDDEN, text)
-    text = SECTION.sub(lambda found: _hidden(found, 2, f"\n{found[1]}  {HIDDEN}"), text)
-    for pattern in VALUES:
+    text = SECRET_FORMS.sub(HIDDEN, text)
+    text = SECRET_SECTION.sub(lambda found: _hidden(found, 2, f"\n{found[1]}  {HIDDEN}"), text)
+    for pattern in SECRET_VALUES:
         text = pattern.sub(lambda found: _hidden(found, 1, HIDDEN), text)
     for secret in known:
         text = text.replace(secret, HIDDEN)

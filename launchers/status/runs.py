@@ -36,9 +36,9 @@ SHOWN = {
 ROOM = 4  # ours: values of one kind in a line
 QUIET = 600.0
 """Seconds without output after which a run is called quiet. Ours: ten log lines at paper size."""
-MOST = 300
+MOST_CHARACTERS = 300
 """The most characters about a damaged or outdated run. Ours: two lines of a wide terminal."""
-MANY = 5
+SUMMARY_FROM = 5
 """From this many rows on, a last line counts their states. Ours: fewer are seen at a glance."""
 
 
@@ -66,7 +66,7 @@ def print_status(folder: Path) -> None:
     for row in rows:
         cells = (f"{cell:<{width}}" for cell, width in zip(row, widths, strict=True) if width)
         print(fitted("  ".join(cells).rstrip(), state=row[2]))
-    if len(rows) >= MANY:
+    if len(rows) >= SUMMARY_FROM:
         print(_counted([row[2].split(",")[0] for row in rows]))
     if notes:
         print("", *notes, sep="\n")
@@ -217,7 +217,7 @@ def _described(
     try:
         return describe(run, job, queue, config=config)
     except ConfigError as error:
-        return "", "damaged", "", "", one_line(error, MOST)
+        return "", "damaged", "", "", one_line(error, MOST_CHARACTERS)
 
 
 def describe(
@@ -235,7 +235,7 @@ def describe(
     metrics = "  ".join([*said, *trouble])
     state = _state(run, job, queue or {})
     if state == "finished" and (why := why_outdated(run)):
-        state, metrics = "outdated", one_line(why, MOST)
+        state, metrics = "outdated", one_line(why, MOST_CHARACTERS)
     if state.startswith("interrupted") and "collapse" in newest.lines:
         state = "failed, collapsed"
     if "steps" in plain:

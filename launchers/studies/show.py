@@ -27,7 +27,7 @@ from pvvae.workflows.study.spec.law_study import network_key
 
 # --- Training FLOPs
 
-FILE = "flops.json"
+FLOPS_FILE = "flops.json"
 """The file in a study's folder that caches the FLOPs of each run by its address."""
 
 
@@ -35,7 +35,7 @@ class TrainingFlops:
     """What cells cost in FLOPs, as ``pvvae plan`` counts them, and optionally the optimizers'."""
 
     def __init__(self, folder: Path, *, count_optimizer: bool = False) -> None:
-        self._path, self._count_optimizer = folder / FILE, count_optimizer
+        self._path, self._count_optimizer = folder / FLOPS_FILE, count_optimizer
         stored = read_object(self._path) if self._path.is_file() else {}
         self._known: dict[str, float] = formats.check(stored, self._path)
 

@@ -14,7 +14,7 @@ import torch
 import yaml
 
 from launchers.tuning.group import Group
-from launchers.tuning.search import MINUTES, choice_name, measure, pays, table
+from launchers.tuning.search import SEARCH_MINUTES, choice_name, measure, pays, table
 from pvvae import config as codec
 from pvvae.accelerator import refusing_old_driver
 from pvvae.config.overrides import dotted
@@ -162,7 +162,7 @@ def _fitting(config: Training, sets: dict[str, Any], group: Group) -> dict[str, 
 
 # --- The config file of ``pvvae plan --measure``
 
-HEAD = "# The fastest options"
+FILE_HEADER = "# The fastest options"
 
 
 def measure_into_file(
@@ -199,16 +199,18 @@ def measure_into_file(
             raise PermissionError
     except OSError:
         raise ConfigError(f"--out: {out.parent} cannot be written; name another file") from None
-    found = measure(config, group, within=out.parent, minutes=minutes or MINUTES, keep=list(sets))
+    found = measure(
+        config, group, within=out.parent, minutes=minutes or SEARCH_MINUTES, keep=list(sets)
+    )
     if "plugins" in sets:  # in a file they would be relative to it
         sets["plugins"] = [str(Path(name).absolute()) for name in config.plugins]
     keys = codec.apply_values({"extends": str(path.absolute())}, sets | found.best)
     machines = f"{found.nodes} x {found.processes} {found.device}"
-    write_text(out, f"{HEAD} on {machines}.\n{yaml.safe_dump(keys, sort_keys=False)}")
+    write_text(out, f"{FILE_HEADER} on {machines}.\n{yaml.safe_dump(keys, sort_keys=False)}")
     if not quiet:
         print(f"{table(found)}\nWrote {out}", flush=True)
     return found, out
 
 
 def _is_ours(path: Path) -> bool:
-    return not path.exists() or path.read_bytes().startswith(HEAD.encode())
+    return not path.exists() or path.read_bytes().startswith(FILE_HEADER.encode())

@@ -47,7 +47,7 @@ from stages import decoder_finetune, program
 
 # --- Whether tuning pays
 
-MINUTES = 10.0
+SEARCH_MINUTES = 10.0
 """Time limit of the search. The trials of ``torch.compile`` and of the loader run even after it."""
 SAVING = 0.15
 """Share of a stage's time that tuning is expected to save, from plans of the paper's stages."""
@@ -60,7 +60,7 @@ def shared_steps(config: Training) -> int:
 
 def pays(config: Training, *, hours: float) -> bool:
     """Whether the expected saving exceeds the search, if this run alone takes ``hours``."""
-    return SAVING * hours * shared_steps(config) / config.steps >= MINUTES / 60
+    return SAVING * hours * shared_steps(config) / config.steps >= SEARCH_MINUTES / 60
 
 
 def choice_name(config: Training) -> str:
@@ -78,7 +78,7 @@ def pending_search(config: object) -> str | None:
 
 # --- The options to try
 
-HEAD = 64
+HEAD_SIZE = 64
 """A head size that every kernel takes; the trial shows whether it takes the network's."""
 
 
@@ -124,14 +124,14 @@ def options_for(config: Training, group: Group) -> Iterator[Option]:
 
 def _other_kernels(backend: Any, config: Training) -> list[str]:
     dtype = torch.bfloat16 if config.engine.precision == "bf16" else torch.float32
-    call = Call.on(distributed.device(), dtype, HEAD, learns=True)
+    call = Call.on(distributed.device(), dtype, HEAD_SIZE, learns=True)
     used = choose(backend, call)[0]
     return [name for name, one in KERNELS.items() if name != used and one.obstacle(call) is None]
 
 
 # --- Trials
 
-SECONDS = 8.0
+TRIAL_SECONDS = 8.0
 """How long a trial times its steps. Ours: 30 to 100 steps at the paper's size."""
 LEAST_PATIENCE = 30.0
 SLOWER = 20
@@ -200,7 +200,7 @@ class Trials:
 
 @contextmanager
 def trials_of(
-    config: Training, group: Group, *, within: Path | None = None, seconds: float = SECONDS
+    config: Training, group: Group, *, within: Path | None = None, seconds: float = TRIAL_SECONDS
 ) -> Iterator[Trials]:
     """Prepare trials on the stage's own data, or on made-up data if that is not there.
 
@@ -246,10 +246,10 @@ def measure(
     group: Group,
     *,
     within: Path,
-    minutes: float = MINUTES,
+    minutes: float = SEARCH_MINUTES,
     keep: Sequence[str] = (),
     options: Callable[[Training, Group], Iterable[Option]] = options_for,
-    seconds: float = SECONDS,
+    seconds: float = TRIAL_SECONDS,
     must_pay: bool = False,
 ) -> Measurement:
     """Find the fastest options that give the same numbers, and remember their times for plans.

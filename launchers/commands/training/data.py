@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from arch.ranges import Count, Pixels, Seed
 from launchers.arguments import GOES_ON, add_command, folder_anywhere, folder_here, number
 from launchers.commands.training import data_inspect, data_prepare, data_synthetic
-from launchers.commands.training.data_prepare import shown
+from launchers.commands.training.data_prepare import pack_with_progress
 from launchers.outputs import check_data_folder
 
 if TYPE_CHECKING:
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from pvvae.data.shards.index import ShardIndex
 
 
-MORE = """\
+SUBSET = """\
 examples:
   pvvae data subset data/lapped_cpu/train --fraction 1/8 --out data/eighth
   pvvae data subset data/lapped_cpu/train --fraction 0.25 --seed 1 --out data/quarter
@@ -141,8 +141,8 @@ def add_subset(commands: "Commands") -> None:
         commands,
         "subset",
         help="take a subset of a data set",
-        more=MORE,
-        run=_run,
+        more=SUBSET,
+        run=_subset,
         made="{out}",
         then=("pvvae data inspect {out}",),
     )
@@ -172,7 +172,7 @@ def add_subset(commands: "Commands") -> None:
     )
 
 
-def _run(arguments: argparse.Namespace) -> int:
+def _subset(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out, sources=[arguments.shards])
     from pvvae.data.shards.subset import make_subset, parse_fraction, split_shards
 
@@ -191,7 +191,7 @@ def _samples(arguments: argparse.Namespace) -> int:
     check_data_folder(arguments.out)
     from pvvae.workflows.prepare.sample_videos import pack_sample_videos
 
-    return shown(
+    return pack_with_progress(
         lambda on_progress: pack_sample_videos(
             arguments.out,
             short_side=arguments.short_side,

@@ -182,7 +182,7 @@ def _run(arguments: argparse.Namespace) -> int:
             say(line)
 
     columns = dict(_column(word) for word in arguments.columns)
-    status = shown(
+    status = pack_with_progress(
         lambda on_progress: pack(
             arguments.source,
             arguments.out,
@@ -224,7 +224,9 @@ def _run(arguments: argparse.Namespace) -> int:
     return status
 
 
-def shown(work: "Callable[[Callable[[int, int], None]], PackReport]", *, notice: str = "") -> int:
+def pack_with_progress(
+    work: "Callable[[Callable[[int, int], None]], PackReport]", *, notice: str = ""
+) -> int:
     """Pack with a progress bar, and print what was packed and what was not.
 
     Args:

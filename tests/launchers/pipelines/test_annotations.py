@@ -26,7 +26,7 @@ def _videos(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(launch, "need_sbatch", lambda: None)
     monkeypatch.setattr(launch, "read_site", lambda: None)
-    monkeypatch.setattr(launch.slurm, "submit", None)
+    monkeypatch.setattr(launch, "submit", None)
     write_videos(count=4)
     Path("videos/annotations.json").write_text(BROKEN)
     command = "pvvae data prepare videos data/mine --short-side 32 --processes 1 --keep-copies"

@@ -12,7 +12,7 @@ from tests.launchers.recipe.conftest import paper, write_videos
 @pytest.mark.parametrize("source", ["videos", "list.csv"])
 def test_many_videos_are_listed_once_until_a_file_changes(source, monkeypatch):
     monkeypatch.setenv("PVVAE_CACHE", "cache")
-    monkeypatch.setattr(prepared, "MANY", 3)
+    monkeypatch.setattr(prepared, "CACHED_FROM", 3)
     calls, find = [], prepared.find_any
     monkeypatch.setattr(prepared, "find_any", lambda *a, **k: calls.append(a) or find(*a, **k))
     write_videos("videos/a")

@@ -52,7 +52,7 @@ def test_a_long_pack_without_a_size_ends_before_anything_is_written(
     (tmp_path / "videos").mkdir()
     write_video(tmp_path / "videos/a.mp4", moving_squares(34, 258, 260), fps=FPS)
     line = ["data", "prepare", str(tmp_path / "videos"), str(tmp_path / "out")]
-    monkeypatch.setattr(packing_options, "AN_HOUR", 1000)
+    monkeypatch.setattr(packing_options, "PIXELS_PER_HOUR", 1000)
     assert cli.main(line) != 0
     assert "choose a clip size first: --short-side 256" in capsys.readouterr().err
     assert not (tmp_path / "out").exists()

@@ -44,7 +44,7 @@ def test_the_help_lists_every_variable(listed):
     assert "videos" in declared
     of_file = {field.name for field in fields(PipelineFile)} - ONLY_IN_THE_FILE
     of_clips = {*clip_keys.RATES, "frames", CAMERA_MOTION}
-    wanted = {*VARIABLES, FOLDER, PREPARE.rstrip("."), annotations.VARIABLE}
+    wanted = {*VARIABLES, FOLDER, PREPARE.rstrip("."), annotations.SKIP_VARIABLE}
     names = {word.partition("=")[0] for word in listed}
     names |= {name.partition(".")[0] for name in names}
     assert (wanted | declared | of_file | of_clips) - names == set()
