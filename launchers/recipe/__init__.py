@@ -1,4 +1,17 @@
-"""The paper's stages on a user's videos and at a chosen size, for pipelines and studies."""
+"""Adapting the paper's stages to a user's videos and a chosen size, for pipelines and studies.
+
+Begin with ``apply_recipe`` in ``recipe.py``, which turns variables such as ``videos=`` and
+``size=`` into a ``Recipe``: each stage's overrides, and the commands that prepare the data.
+``keys.py`` defines ``Stage``, and decides which stages a ``key.path=value`` reaches.
+
+``sizes.py`` reads the files in ``configs/sizes``, and ``overfit.py`` handles ``size=overfit``.
+``latent.py`` handles ``latent=``, ``optimizer.py`` handles ``optimizer=`` and ``recipe=fast``, and
+``clip_keys.py`` keeps the length, frame rate and resolution of clips equal across stages.
+
+``own_data.py`` inspects the user's videos, ``prepared.py`` compares them with clips that were
+prepared earlier, and ``balls.py`` handles ``videos=toy:balls``. ``passes.py`` warns if a stage
+would pass over its data often enough to memorise it.
+"""
 
 from launchers.recipe.keys import Stage, with_keys
 from launchers.recipe.recipe import VARIABLES, Recipe, apply_recipe, is_variable, recipe_name
