@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from pvvae.model import PredictiveVAE
     from pvvae.pretrained.stored_facts import Sizes
 
-# --- The memory budget
 
 USABLE_SHARE = 0.85
 """The share of the free memory that is used. The rest is left to other programs."""
@@ -68,9 +67,6 @@ def room(budget: int | None) -> int:
         free = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // 2
     usable = int(USABLE_SHARE * free)
     return usable if budget is None else min(usable, budget - held())
-
-
-# --- Tiles
 
 
 def add_tiles(command: argparse.ArgumentParser, *, default: str) -> None:

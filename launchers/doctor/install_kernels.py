@@ -31,8 +31,6 @@ from launchers.doctor.findings import Finding
 from launchers.slurm.client import gpu_node_kinds, if_known
 from pvvae.errors import ConfigError, quoted
 
-# --- GPU generations
-
 GPU_NAMES = {
     7: ("v100", "v100s", "t4", "2080", "2080ti"),
     8: (
@@ -73,8 +71,6 @@ def major_of_cluster() -> int | None:
     found = {major for majors in nodes for major in majors}
     return found.pop() if all(nodes) and len(found) == 1 else None
 
-
-# --- Installing and verifying
 
 OPTION = "--install-kernels"
 VERSIONS = {"flash-attn-4": "4.0.0b43", "flash-attn": "2.8.3.post2", "xformers": "0.0.35"}

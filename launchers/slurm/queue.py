@@ -18,8 +18,6 @@ from pvvae.files import names_in, write_text
 from pvvae.run.resume import is_longer
 from pvvae.workflows.study.outcomes import is_any_complete
 
-# --- The queue, and the job of a run folder
-
 DESK = ".slurm"
 """The folder in a run that holds its Slurm job's id, its hosts and any request to stop."""
 JOBS = "slurm/jobs.json"
@@ -126,8 +124,6 @@ def _is_record(data: Any) -> bool:
         and {"name", "job"} <= data.keys()
     )
 
-
-# --- How a job ended
 
 End = Literal["finished", "failed", "killed", "out of time", "forgotten"]
 NOTES = "PVVAE_ENDS"

@@ -280,7 +280,7 @@ def _state(run: Path, job: str | None, queue: Mapping[str, Queued]) -> str:
         return queued_standing(job, queue[job]).state
     if lost := lost_file(run):
         return f"incomplete, {lost} is missing"
-    return ("running" if _is_held(run) else "interrupted") + _quiet(run)
+    return ("running" if is_locked(run) else "interrupted") + _quiet(run)
 
 
 def _quiet(run: Path) -> str:
@@ -290,7 +290,7 @@ def _quiet(run: Path) -> str:
     return f", quiet for {hours(seconds)}" if seconds > QUIET else ""
 
 
-def _is_held(run: Path) -> bool:
+def is_locked(run: Path) -> bool:
     """Whether a process has the run's lock."""
     try:
         with (run / ".lock").open() as file:

@@ -1,6 +1,5 @@
 """What finished runs no longer need: finding it, listing it with sizes, and deleting it."""
 
-import fcntl
 import functools
 import os
 import re
@@ -15,6 +14,7 @@ from pathlib import Path
 from launchers.doctor.findings import in_bytes
 from launchers.outputs import OWN
 from launchers.slurm.queue import JOBS, queued_jobs, read_jobs
+from launchers.status.runs import is_locked
 from pvvae.config.reading import read_text
 from pvvae.errors import ConfigError, one_line
 from pvvae.files import find_below
@@ -123,7 +123,7 @@ class Survey:
             or _foreign(path for path in entries if path.name not in known and path not in steps)
             or _foreign(path for step in steps for path in _added_files(step))
             or _foreign(place for place in item.places if place.parent.name != REPLACED)
-            or "it is running" * _is_locked(run)
+            or "it is running" * is_locked(run)
         )
         if why:
             self.kept[run] = why
@@ -131,7 +131,7 @@ class Survey:
 
     def _why_whole(self, run: Path) -> str:
         """Why nothing of a training run may go; empty if something may."""
-        if _is_locked(run):
+        if is_locked(run):
             return "it is running"
         if not is_finished(run) or lost_weights(run):
             return "it is not finished"
@@ -143,7 +143,7 @@ class Survey:
         if A_RUN.match(str(run.absolute())):
             # Runs that a study has yet to begin may export this one's steps, or branch from them.
             page = run.absolute().parents[2] / "study.md"
-            if _is_locked(page.parent) or not (page.is_file() and WHOLE.search(read_text(page))):
+            if is_locked(page.parent) or not (page.is_file() and WHOLE.search(read_text(page))):
                 return "its study is not finished"
         return ""
 
@@ -205,15 +205,6 @@ def _added_files(checkpoint: Path) -> Iterator[Path]:
 
 def _foreign(paths: Iterable[Path]) -> str:
     return next((f"{path} may be your own" for path in paths), "")
-
-
-def _is_locked(run: Path) -> bool:
-    with suppress(OSError), (run / ".lock").open() as file:
-        try:
-            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
-        except BlockingIOError:
-            return True
-    return False
 
 
 def _freed(item: Item, links: Counter[tuple[int, int]]) -> int:

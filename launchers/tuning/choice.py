@@ -41,8 +41,6 @@ from pvvae.workflows.plan.stage import stage_of
 from pvvae.workflows.plan.trials.synthetic_data import Training
 from stages import decoder_finetune, program
 
-# --- The stored choice of ``tune=true``
-
 FOLDER = "tuning"
 """The subfolder of a pipeline or a study in which the choices are stored."""
 MEMORY = ("engine.activation_checkpointing", "engine.zero_stage", "engine.overlap")
@@ -159,8 +157,6 @@ def _fitting(config: Training, sets: dict[str, Any], group: Group) -> dict[str, 
             tried.append((memory, kept))
     return min(tried, key=lambda one: one[0])[1] if tried else {}
 
-
-# --- The config file of ``pvvae plan --measure``
 
 FILE_HEADER = "# The fastest options"
 

@@ -12,7 +12,6 @@ from pvvae.errors import ConfigError
 if TYPE_CHECKING:
     from launchers.arguments import Commands
 
-# --- Moving shapes
 
 PictureSide = Annotated[int, Range(16, 1_024)]
 """The side of a frame in pixels. Ours: below 16, a shape is a spot of 5 pixels."""
@@ -107,8 +106,6 @@ def _draw_shapes(arguments: argparse.Namespace) -> int:
     print(f"{a.out}: {a.clips} clips of one shape, 17 frames of {size}, seed {a.seed}")
     return 0
 
-
-# --- Scenes
 
 SCENES_HELP = """\
 examples:

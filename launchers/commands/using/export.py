@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 from arch.ranges import Length, Step
 from launchers.arguments import add_command, clip_of, number
 from launchers.outputs import add_overwrite, check_ending, check_output
-from pvvae.errors import ConfigError
-from pvvae.files import names_in, raise_if_unwritable
+from pvvae.errors import ConfigError, said_of
+from pvvae.files import names_in, raise_if_unwritable, write_atomic
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
@@ -247,7 +247,6 @@ def _weights(arguments: argparse.Namespace, *, generates: bool) -> int:
     from safetensors.torch import save_file
 
     from pvvae.denoiser.generator import generator_metadata
-    from pvvae.files import write_atomic
     from pvvae.pretrained.checkpoint_weights import (
         NEVER_AVERAGED,
         networks_in,
@@ -306,8 +305,6 @@ def _wan(arguments: argparse.Namespace) -> int:
     import torch
     from safetensors.torch import save_file
 
-    from pvvae.errors import said_of
-    from pvvae.files import write_atomic
     from pvvae.pretrained.inherited import file_metadata, weight_facts
     from pvvae.pretrained.stored_facts import ENDINGS
 

@@ -11,7 +11,7 @@ from launchers.arguments import GOES_ON, add_command, number
 from launchers.outputs import NOTE, add_overwrite, check_claim
 from pvvae.errors import ConfigError
 from pvvae.files import can_write, write_text
-from pvvae.run.fingerprints import NAMED
+from pvvae.run.fingerprints import NAMED, digest_of, recorded
 
 if TYPE_CHECKING:
     from launchers.arguments import Commands
@@ -248,7 +248,6 @@ def _make_room(config: "Config", *, overwrite: bool) -> "Config":
         ConfigError: if it holds other samples, and they may not be replaced.
     """
     from pvvae.denoiser.samples import FORMERLY_UNSAFE, sample_stems
-    from pvvae.run.fingerprints import recorded
     from pvvae.run.folder import is_begun, read_config
     from pvvae.run.progress import say
     from stages import program
@@ -380,7 +379,6 @@ def _writable(a: argparse.Namespace, config: "Config") -> Path:
 def _folder(a: argparse.Namespace, config: "Config") -> Path:
     """The default folder of the samples: beside the generator, named by the settings."""
     from pvvae.denoiser.samples import FORMERLY_UNSAFE, file_word
-    from pvvae.run.fingerprints import digest_of
 
     sampler = config.sampler
     words = [f"n{config.num}", f"steps{sampler.steps}", f"guidance{sampler.guidance:g}"]
