@@ -18,9 +18,8 @@ if TYPE_CHECKING:
     from pvvae.model import PredictiveVAE
     from pvvae.pretrained.stored_facts import Sizes
 
-# --- How much memory a command may still take: what its device has free, or what ``--memory`` says.
 
-SHARE = 0.85
+USABLE_SHARE = 0.85
 """The share of the free memory that is used. The rest is left to other programs."""
 STATUS = Path("/proc/self/status")
 
@@ -66,11 +65,8 @@ def room(budget: int | None) -> int:
         free = available()
     if free is None:
         free = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // 2
-    usable = int(SHARE * free)
+    usable = int(USABLE_SHARE * free)
     return usable if budget is None else min(usable, budget - held())
-
-
-# --- The options ``--tile``, ``--overlap`` and ``--no-tiles``, which several commands share.
 
 
 def add_tiles(command: argparse.ArgumentParser, *, default: str) -> None:

@@ -31,9 +31,7 @@ from launchers.doctor.findings import Finding
 from launchers.slurm.client import gpu_node_kinds, if_known
 from pvvae.errors import ConfigError, quoted
 
-# --- Which generation of GPU a name stands for, so that kernels can be chosen without one.
-
-NAMES = {
+GPU_NAMES = {
     7: ("v100", "v100s", "t4", "2080", "2080ti"),
     8: (
         *("a100", "a800", "a10", "a10g", "a30", "a40", "a4000", "a5000", "a6000"),
@@ -43,13 +41,13 @@ NAMES = {
     10: ("b100", "b200", "b300", "gb200", "gb300"),
     12: ("5070", "5080", "5090"),
 }
-"""Names of GPUs by their major compute capability."""
+"""Names of GPUs by major compute capability, so that kernels can be chosen without a GPU."""
 
 
 def majors_in(text: str) -> set[int]:
     """The major compute capabilities of the GPUs that a text names, such as ``gpu:h800:8``."""
     words = set(re.split(r"[^a-z0-9]+|rtx", text.lower()))
-    return {major for major, names in NAMES.items() if words.intersection(names)}
+    return {major for major, names in GPU_NAMES.items() if words.intersection(names)}
 
 
 def major_named(name: str) -> int:
@@ -59,7 +57,7 @@ def major_named(name: str) -> int:
         ConfigError: listing the known names.
     """
     if len(found := majors_in(name)) != 1:
-        known = ", ".join(one for names in NAMES.values() for one in names)
+        known = ", ".join(one for names in GPU_NAMES.values() for one in names)
         raise ConfigError(
             f"--device: no GPU is called {quoted(name)}; name one of its generation: {known}"
         )
@@ -73,8 +71,6 @@ def major_of_cluster() -> int | None:
     found = {major for majors in nodes for major in majors}
     return found.pop() if all(nodes) and len(found) == 1 else None
 
-
-# --- Installing the builds of flash-attn and xformers that suit this GPU, and verifying them.
 
 OPTION = "--install-kernels"
 VERSIONS = {"flash-attn-4": "4.0.0b43", "flash-attn": "2.8.3.post2", "xformers": "0.0.35"}

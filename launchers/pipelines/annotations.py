@@ -1,4 +1,8 @@
-"""Checking that the annotation files of the videos can be read, or skipping the damaged ones."""
+"""Checking that the annotation files of the videos can be read, or skipping the damaged ones.
+
+``prepare.skip_unreadable=true`` lets any pipeline or study skip them. It is added to the commands
+last, so it changes neither a folder's name nor the address of a study's run.
+"""
 
 from collections.abc import Sequence
 
@@ -7,10 +11,7 @@ from launchers.recipe.prepared import list_sources
 from pvvae.errors import ConfigError, quoted
 from pvvae.workflows.prepare.sources import Fault
 
-# --- ``prepare.skip_unreadable=true``, which lets any pipeline or study skip damaged annotations.
-# It is added to the commands last, so it changes no folder's name and no address of a study.
-
-VARIABLE = "prepare.skip_unreadable"
+SKIP_VARIABLE = "prepare.skip_unreadable"
 
 
 def take_skip_unreadable(words: Sequence[str]) -> tuple[list[str], bool]:
@@ -22,12 +23,12 @@ def take_skip_unreadable(words: Sequence[str]) -> tuple[list[str], bool]:
     others, skips = [], False
     for word in words:
         name, _, value = word.partition("=")
-        if name.replace("-", "_") != VARIABLE:
+        if name.replace("-", "_") != SKIP_VARIABLE:
             others.append(word)
         elif value.lower() in ("true", "false"):
             skips = value.lower() == "true"
         else:
-            raise ConfigError(f"{VARIABLE}: must be true or false, got {quoted(value)}")
+            raise ConfigError(f"{SKIP_VARIABLE}: must be true or false, got {quoted(value)}")
     return others, skips
 
 
@@ -37,8 +38,6 @@ def skipping_unreadable(command: Command) -> Command:
         return ConsoleCommand(words=(*command.words, "--skip-unreadable"))
     return command
 
-
-# --- Checking that the annotation files of a pipeline's or a study's videos can be read.
 
 SHOWN = 3
 """Files that are named; the others are counted."""
@@ -61,7 +60,7 @@ def check_faults(faults: Sequence[Fault], *, skips: bool, is_done: bool) -> tupl
     unreadable = [fault.text for fault in faults if fault.severity != "warning"]
     warnings = [fault.text for fault in faults if fault.severity == "warning"]
     if unreadable and not (is_done or skips):
-        remedy = f"to go on without {'them' if unreadable[1:] else 'it'}, add {VARIABLE}=true"
+        remedy = f"to go on without {'them' if unreadable[1:] else 'it'}, add {SKIP_VARIABLE}=true"
         return "; ".join([*_first_few(unreadable), remedy]), _first_few(warnings)
     outcome = "the clips are prepared already" if is_done else "the file is skipped"
     return "", _first_few([*(f"{text} ({outcome})" for text in unreadable), *warnings])

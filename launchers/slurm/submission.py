@@ -19,7 +19,7 @@ from itertools import groupby
 from pathlib import Path
 
 from launchers.closing import counted
-from launchers.slurm.client import PAUSE, listed, patiently, told
+from launchers.slurm.client import PAUSE, listed, patiently, requeue, told
 from launchers.slurm.queue import (
     NOTES,
     Queued,
@@ -37,9 +37,9 @@ from pvvae.errors import ConfigError
 from pvvae.files import names_in, write_json
 from pvvae.launch import python_module
 
-# --- Calls of sbatch, and what its refusals mean.
+# --- Calling sbatch, and handling its refusals
 
-TRIES = 4
+SBATCH_TRIES = 4
 """Calls for one job while the controller does not answer."""
 SILENT = re.compile(
     r"timed out|unable to contact|temporarily|connection (refused|reset)|zero bytes", re.I
@@ -100,7 +100,7 @@ def submitted(
             time.sleep(PAUSE)
             if job := _find_submitted(record, known):
                 return job
-            if (tries := tries + 1) == TRIES:
+            if (tries := tries + 1) == SBATCH_TRIES:
                 raise ConfigError(f"{error}; repeat the command when Slurm answers") from None
 
 
@@ -202,7 +202,7 @@ def array_command(tasks: Sequence[Record]) -> Record:
     return tasks[0] | {"sbatch": [re.sub(r"^--array=[^%]*", option, w) for w in tasks[0]["sbatch"]]}
 
 
-# --- Submitting jobs in waves if the queue is limited, and resubmitting those that are killed.
+# --- Waves of jobs, and the guard
 
 GUARD = "guard.json"
 """Beside ``jobs.json``: the guard's id and options, the queue's limits, and the format of both."""
@@ -516,6 +516,6 @@ if __name__ == "__main__":
     try:
         revive(Path(sys.argv[1]))
     except QueueFullError:  # other jobs have taken its successor's place, but it still has its own
-        told(["scontrol", "requeue", own])
+        requeue(own)
     except ConfigError as error:
         sys.exit(f"pvvae: {error}; this node could not submit, so repeat the command yourself")

@@ -32,14 +32,14 @@ SHOWN = {
     "train": ("mse", "lpips", "gan", "flow"),
     "held_out": ("psnr", "lpips", "prediction_mse", "predicted_motion_explained", "flow"),
 }
-"""Metrics of a kind that say most; of other kinds the first ones, for which there is room."""
+"""The metrics to show for each kind of log line. Other kinds show their first few."""
 ROOM = 4  # ours: values of one kind in a line
 QUIET = 600.0
-"""Seconds without a word after which it is said. Ours: ten lines of the log at paper size."""
-MOST = 300
-"""Characters of a row about a damaged run. Ours: two lines of a wide terminal."""
-MANY = 5
-"""Rows from which on they are counted in a last line. Ours: fewer are seen at a glance."""
+"""Seconds without output after which a run is called quiet. Ours: ten log lines at paper size."""
+MOST_CHARACTERS = 300
+"""The most characters about a damaged or outdated run. Ours: two lines of a wide terminal."""
+SUMMARY_FROM = 5
+"""From this many rows on, a last line counts their states. Ours: fewer are seen at a glance."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -66,7 +66,7 @@ def print_status(folder: Path) -> None:
     for row in rows:
         cells = (f"{cell:<{width}}" for cell, width in zip(row, widths, strict=True) if width)
         print(fitted("  ".join(cells).rstrip(), state=row[2]))
-    if len(rows) >= MANY:
+    if len(rows) >= SUMMARY_FROM:
         print(_counted([row[2].split(",")[0] for row in rows]))
     if notes:
         print("", *notes, sep="\n")
@@ -197,7 +197,7 @@ def _stage_and_steps(run: Path) -> dict[str, Any]:
 
 
 def _place(run: Path, config: ReadConfig) -> tuple[Path, tuple[int, str], str]:
-    """Runs of one folder are in the order in which one needs them."""
+    """A sort key that puts the runs of one folder in the order of their stages."""
     try:
         stage = config(run)["stage"]
     except ConfigError:
@@ -217,7 +217,7 @@ def _described(
     try:
         return describe(run, job, queue, config=config)
     except ConfigError as error:
-        return "", "damaged", "", "", one_line(error, MOST)
+        return "", "damaged", "", "", one_line(error, MOST_CHARACTERS)
 
 
 def describe(
@@ -235,7 +235,7 @@ def describe(
     metrics = "  ".join([*said, *trouble])
     state = _state(run, job, queue or {})
     if state == "finished" and (why := why_outdated(run)):
-        state, metrics = "outdated", one_line(why, MOST)
+        state, metrics = "outdated", one_line(why, MOST_CHARACTERS)
     if state.startswith("interrupted") and "collapse" in newest.lines:
         state = "failed, collapsed"
     if "steps" in plain:
@@ -280,7 +280,7 @@ def _state(run: Path, job: str | None, queue: Mapping[str, Queued]) -> str:
         return queued_standing(job, queue[job]).state
     if lost := lost_file(run):
         return f"incomplete, {lost} is missing"
-    return ("running" if _is_held(run) else "interrupted") + _quiet(run)
+    return ("running" if is_locked(run) else "interrupted") + _quiet(run)
 
 
 def _quiet(run: Path) -> str:
@@ -290,7 +290,7 @@ def _quiet(run: Path) -> str:
     return f", quiet for {hours(seconds)}" if seconds > QUIET else ""
 
 
-def _is_held(run: Path) -> bool:
+def is_locked(run: Path) -> bool:
     """Whether a process has the run's lock."""
     try:
         with (run / ".lock").open() as file:

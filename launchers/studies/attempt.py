@@ -15,7 +15,7 @@ import yaml
 from launchers.closing import counted
 from launchers.jobs.command import ConsoleCommand, typed
 from launchers.jobs.local import UNFINISHED, exit_status, pass_on_niceness, stage_command
-from launchers.slurm.queue import JOBS, log_path
+from launchers.slurm.queue import JOBS, SLURM_PREFIXES, log_path
 from launchers.studies.request import StudyRequest
 from pvvae.config import apply_values, decode
 from pvvae.distributed import visible_cores
@@ -29,7 +29,7 @@ from pvvae.workflows.study.spec.entries import referred
 from pvvae.workflows.study.spec.expansion import Task
 from pvvae.workflows.study.spec.variations import RATE, Sweep
 
-# --- One attempt at a study's run: its process, its log and its outcome.
+# --- On this machine
 
 LOGS = "logs"
 """The folder in a study with the output of each run."""
@@ -37,8 +37,6 @@ MISTAKE = 2
 """The exit status of a user error, which a retry would only repeat."""
 ENDED = (130, STOPPED)
 """Statuses of a run that was ended from outside, which is no failure."""
-SLURM = ("srun: ", "slurmstepd: ")
-"""Prefixes of the lines that Slurm appends after a run's own error message."""
 LOWER_RATE = "a lower optimizer.lr"
 """What a run advises when its steps are not finite, or its network has stopped learning."""
 LONGEST = 240
@@ -110,11 +108,10 @@ def _command(
 
 
 def last_word(log: Path, status: int) -> str:
-    """A failed run's error message: pvvae's own line if there is one, or else the log's last
-    line."""
+    """A failed run's error message: pvvae's own line, or else the last line of the log."""
     text = log.read_text(errors="replace") if log.is_file() else ""
     lines = [line.strip() for line in text.splitlines()]
-    lines = [line for line in lines if line and not line.startswith(SLURM)]
+    lines = [line for line in lines if line and not line.startswith(SLURM_PREFIXES)]
     own = [line.removeprefix("pvvae: ") for line in lines if line.startswith("pvvae: ")]
     said = own[-1] if own and status == MISTAKE else lines[-1] if lines else "it said nothing"
     said = DIVERGED + said if status == MISTAKE and LOWER_RATE in said else said
@@ -133,9 +130,7 @@ def machine() -> str:
     return f"{counted(visible_cores(), 'CPU core')}, {platform.machine()}"
 
 
-# --- One task of a study's Slurm array, which runs the config that was stored at submission.
-# A job may wait for days, so it ignores later edits of the study's YAML. It starts only if the runs
-# that it builds on are complete, and it records its outcome in the study's journal.
+# --- As a task of a Slurm array
 
 CONFIGS = "configs"
 """The folder, beside a study's Slurm logs, with the configs that its tasks run."""
@@ -143,7 +138,12 @@ CONFIGS = "configs"
 
 @dataclass(frozen=True, kw_only=True)
 class ArrayTask:
-    """Everything that a Slurm task needs in order to make one run."""
+    """Everything that a Slurm task needs in order to make one run.
+
+    A job may wait for days, so it runs the config that was stored at submission and ignores later
+    edits of the study's YAML. It starts only if the runs that it builds on are complete, and it
+    records its outcome in the study's journal.
+    """
 
     study: str
     """The study's folder."""

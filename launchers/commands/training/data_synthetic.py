@@ -12,10 +12,9 @@ from pvvae.errors import ConfigError
 if TYPE_CHECKING:
     from launchers.arguments import Commands
 
-# --- ``pvvae data shapes``: simple clips that a small Latte learns soon.
 
 PictureSide = Annotated[int, Range(16, 1_024)]
-"""Pixels. Ours: below 16 a shape is a spot of 5."""
+"""The side of a frame in pixels. Ours: below 16, a shape is a spot of 5 pixels."""
 SHAPES_HELP = """\
 examples:
   pvvae data shapes --out data/shapes/train --clips 8192 --seed 0
@@ -32,7 +31,7 @@ pipeline or study with videos=toy:balls runs this command itself.
 
 
 def add_shapes(commands: "Commands") -> None:
-    """Declare the command."""
+    """Declare ``pvvae data shapes``, whose simple clips a small Latte learns quickly."""
     shapes = add_command(
         commands,
         "shapes",
@@ -108,8 +107,6 @@ def _draw_shapes(arguments: argparse.Namespace) -> int:
     return 0
 
 
-# --- ``pvvae data scenes``: synthetic videos with exact ground truth.
-
 SCENES_HELP = """\
 examples:
   pvvae data scenes --out data/scenes/train --clips 4096 --seed 0
@@ -125,7 +122,7 @@ Shards that are there are never replaced: a folder with other scenes is refused 
 
 
 def add_scenes(commands: "Commands") -> None:
-    """Declare the command."""
+    """Declare ``pvvae data scenes``, whose videos have exact ground truth."""
     scenes = add_command(
         commands,
         "scenes",
