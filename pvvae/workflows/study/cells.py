@@ -90,13 +90,13 @@ class Condition:
         found = self.comparable(measure)
         if found and self.is_shared(measure.name):
             return []
-        seeds: dict[tuple[str, str], list[int]] = {}
+        seeds: dict[tuple[str, str], list[str]] = {}
         for seed in self.seeds:
             if seed not in found:
-                seeds.setdefault(self._reason(seed, measure), []).append(seed)
+                seeds.setdefault(self._reason(seed, measure), []).append(str(seed))
         return [
-            f"seed {listed[0]} {one}" if len(listed) == 1 else f"seeds {_listed(listed)} {several}"
-            for (one, several), listed in seeds.items()
+            f"seed {names[0]} {one}" if len(names) == 1 else f"seeds {listed(names)} {several}"
+            for (one, several), names in seeds.items()
         ]
 
     def _reason(self, seed: int, measure: Measure) -> tuple[str, str]:
@@ -138,8 +138,9 @@ def left_out(cells: Sequence[Condition], measure: Measure) -> str:
     return f" ({measure.label} that is no number is left out: {'; '.join(named)})" if named else ""
 
 
-def _listed(seeds: Sequence[int]) -> str:
-    return f"{', '.join(map(str, seeds[:-1]))} and {seeds[-1]}"
+def listed(parts: Sequence[str]) -> str:
+    """Join the parts as ``a, b and c``."""
+    return " and ".join(filter(None, (", ".join(parts[:-1]), *parts[-1:])))
 
 
 def same_arm(one: Arm, other: Arm) -> bool:

@@ -125,6 +125,16 @@ def paragraph(text: str) -> str:
     return BLOCK.sub(r"\g<0>\\", markdown_escaped(text.strip()))
 
 
+def bullets(sentences: Sequence[str]) -> str:
+    """A Markdown list with one item for each sentence."""
+    return "\n".join(f"- {paragraph(sentence)}" for sentence in sentences)
+
+
+def markdown_document(parts: Iterable[str]) -> str:
+    """Join blocks of Markdown with blank lines, skipping the empty ones."""
+    return "\n\n".join(part.strip("\n") for part in parts if part) + "\n"
+
+
 def code_block(text: str, language: str) -> str:
     """A fenced block that no backticks in the text can end."""
     fence = "`" * max(3, 1 + max(map(len, re.findall("`+", text)), default=0))

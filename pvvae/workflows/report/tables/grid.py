@@ -41,19 +41,19 @@ class Line:
 class Grid:
     """What a format writes, in this order."""
 
-    title: str
-    groups: tuple[tuple[str, int], ...]
+    title: str = ""
+    groups: tuple[tuple[str, int], ...] = ()
     """Text above columns and how many it spans, from the left; empty where nothing is grouped."""
     head: Line
     lines: tuple[Line, ...]
     """Reference lines last."""
     num_labels: int
     """Columns of words, on the left."""
-    references: str
+    references: str = ""
     """Stands above the grey lines."""
-    notes: tuple[tuple[str, str], ...]
+    notes: tuple[tuple[str, str], ...] = ()
     """Letters and footnotes."""
-    remarks: tuple[str, ...]
+    remarks: tuple[str, ...] = ()
 
 
 @dataclass(kw_only=True)
@@ -129,11 +129,9 @@ def sideways(table: Table, *, inline: bool = False) -> Grid:
     names = [GridCell(text=row.subject.name, colour=row.subject.colour) for row in rows]
     return Grid(
         title=table.title,
-        groups=(),
         head=Line(entries=(GridCell(), *names)),
         lines=tuple(lines),
         num_labels=1,
-        references="",
         notes=footnotes.listed(),
         remarks=table.remarks,
     )

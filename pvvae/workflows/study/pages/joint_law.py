@@ -22,11 +22,13 @@ from pvvae.files import write_json, write_text
 from pvvae.run.data_seen import value_at
 from pvvae.run.fingerprints import digest_of
 from pvvae.workflows.pages.html_shell import Section, shell
-from pvvae.workflows.pages.svg import INK, STYLE, stand_in, svg_of, tick_label
+from pvvae.workflows.pages.svg import INK, STYLE, stand_in, svg_of
 from pvvae.workflows.report.tables.formats import (
+    bullets,
     code_block,
     csv_table,
     html_table,
+    markdown_document,
     markdown_escaped,
     markdown_table,
     paragraph,
@@ -37,7 +39,7 @@ from pvvae.workflows.study.answers.doubts import CANNOT_TELL
 from pvvae.workflows.study.answers.learning_rates import law_edge_warnings, short_sweep_warnings
 from pvvae.workflows.study.cells import cells_of, standing
 from pvvae.workflows.study.outcomes import Outcome, arm_name, plain_name
-from pvvae.workflows.study.pages.plots import Plot, added_style, plot_file
+from pvvae.workflows.study.pages.plots import Plot, added_style, loss_ticks, write_plot_files
 from pvvae.workflows.study.pages.tables import without_nan
 from pvvae.workflows.study.scaling.joint_law import Estimate, TrainingLaw
 from pvvae.workflows.study.scaling.joint_law_analysis import (
@@ -96,11 +98,8 @@ def _plot(
         axes.set_xticks(ticks, [f"{x:,.0f}" if x < 1e4 else count(x) for x in ticks])
         axes.set_xlabel(x, color=INK, labelpad=2)
         low, high = axes.get_ylim()
-        wide = ticker.LogLocator(subs=(1.0, 2.0, 5.0))
-        axes.yaxis.set_major_locator(wide if high > 4 * low else ticker.MaxNLocator(5))
-        axes.yaxis.set_major_formatter(ticker.FuncFormatter(tick_label))
-        for axis in (axes.xaxis, axes.yaxis):
-            axis.set_minor_locator(ticker.NullLocator())
+        loss_ticks(axes, wide=high > 4 * low)
+        axes.xaxis.set_minor_locator(ticker.NullLocator())
         figure.legend(loc="upper center", ncols=3, frameon=False, fontsize=7, labelcolor=INK)
         marks = "dot: a run"
         if law.fitted is not None and not law.flat:
@@ -230,12 +229,9 @@ def _grid(
 
     return Grid(
         title=title,
-        groups=(),
         head=line(head),
         lines=tuple(map(line, rows)),
         num_labels=1,
-        references="",
-        notes=(),
         remarks=remarks,
     )
 
@@ -408,8 +404,7 @@ def write_law_page(
     notes += [*law_edge_warnings(study, cells), standing(cells)]
     problems = [f"{arm_name(o.arm)}, seed {o.seed}: {o.failed or o.stale}" for o in unsound]
     plots = {law.design.name: law_plots(law) for law in laws}
-    for plot in (plot for row in plots.values() for plot in row):
-        write_text(folder / "plots" / f"{plot.name}.svg", plot_file(plot.svg))
+    write_plot_files(plots, folder)
     advised = write_sizes(study, laws, folder)
     plain = {"title": study.title, "command": command, "laws": [_plain(law) for law in laws]}
     write_json(folder / "study.json", without_nan(plain) | {"pipelines": advised} | formats.stamp())
@@ -463,16 +458,15 @@ def _markdown(
 ) -> str:
     parts = [f"# {markdown_escaped(study.title)}", paragraph(study.note), *map(paragraph, notes)]
     for law in laws:
-        answers = "\n".join(f"- {paragraph(sentence)}" for sentence in law_sentences(law))
         parts += [
             f"## {markdown_escaped(law.design.name)}",
-            answers,
+            bullets(law_sentences(law)),
             *map(markdown_table, law_grids(law)),
         ]
     if advised:
         parts += [f"## {ADVISED}", code_block("\n".join(advised), "sh"), "## Make it again"]
     parts.append(code_block(command, "sh") if command else "")
-    return "\n\n".join(part.strip("\n") for part in parts if part) + "\n"
+    return markdown_document(parts)
 
 
 def _plain(law: LawAnalysis) -> dict[str, Any]:

@@ -14,8 +14,10 @@ from pvvae.files import write_json, write_text
 from pvvae.workflows.pages.html_shell import Section, shell
 from pvvae.workflows.pages.svg import INK, STYLE, scale, stand_in, svg_of
 from pvvae.workflows.report.tables.formats import (
+    bullets,
     code_block,
     html_table,
+    markdown_document,
     markdown_escaped,
     markdown_table,
     paragraph,
@@ -35,8 +37,8 @@ from pvvae.workflows.study.pages.plots import (
     paired_plots,
     panel,
     pareto_plots,
-    plot_file,
     relation_plots,
+    write_plot_files,
 )
 from pvvae.workflows.study.pages.power_law import scaling_plots
 from pvvae.workflows.study.pages.tables import (
@@ -80,13 +82,9 @@ def sweeps_grid(analysis: Analysis) -> Grid | None:
     ]
     return Grid(
         title="Learning rates",
-        groups=(),
         head=Line(entries=tuple(GridCell(text=title) for title in titles)),
         lines=tuple(lines),
         num_labels=3,
-        references="",
-        notes=(),
-        remarks=(),
     )
 
 
@@ -234,8 +232,7 @@ def write_study_page(
         "sweeps": sweep_plots(analysis),
         "paired": paired_plots(analysis),
     }
-    for plot in (plot for row in plots.values() for plot in row):
-        write_text(folder / "plots" / f"{plot.name}.svg", plot_file(plot.svg))
+    write_plot_files(plots, folder)
     write_json(folder / "study.json", plain_analysis(analysis) | formats.stamp())
     write_text(folder / "runs.csv", runs_csv(analysis))
     write_text(folder / "study.md", markdown_page(analysis))
@@ -369,23 +366,19 @@ def _listed(sentences: Sequence[str]) -> str:
     return _html(CAPTIONS, sentences=sentences)
 
 
-def _bullets(sentences: Sequence[str]) -> str:
-    return "\n".join(f"- {paragraph(sentence)}" for sentence in sentences)
-
-
 def markdown_page(analysis: Analysis) -> str:
     """Answer, tables, runs, and the command."""
     study = analysis.study
     title = re.sub(r"#(?=#*$)", r"\\#", markdown_escaped(study.title))
     note = "\n".join(map(paragraph, study.note.splitlines()))
-    opening = _bullets(analysis.opening)
+    opening = bullets(analysis.opening)
     answer_first = study.answer.summary or analysis.doubts
     parts = [f"# {title}", *((opening, note) if answer_first else (note, opening))]
     parts += map(paragraph, _warnings(analysis))
     parts += [markdown_escaped(analysis.standing), "## Table", REMARKS["means"]]
     parts += [markdown_table(means_grid(analysis)), *map(markdown_escaped, remarks(analysis))]
     if analysis.details:
-        parts += ["## Details", _bullets(analysis.details)]
+        parts += ["## Details", bullets(analysis.details)]
     if (sweeps := sweeps_grid(analysis)) is not None:
         parts += ["## Learning rates", REMARKS["sweeps"], markdown_table(sweeps)]
     if changes := changes_grids(analysis):
@@ -393,4 +386,4 @@ def markdown_page(analysis: Analysis) -> str:
     parts += ["## Runs", markdown_table(runs_grid(analysis))]
     if analysis.command:
         parts.append(code_block(analysis.command, "sh"))
-    return "\n\n".join(part.strip("\n") for part in parts if part) + "\n"
+    return markdown_document(parts)

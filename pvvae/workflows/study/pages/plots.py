@@ -4,7 +4,8 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
-from itertools import product
+from itertools import chain, product
+from pathlib import Path
 from typing import Any, cast
 
 import matplotlib as mpl
@@ -15,6 +16,7 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from numpy.typing import NDArray
 
+from pvvae.files import write_text
 from pvvae.workflows.pages.svg import (
     INK,
     STYLE,
@@ -24,6 +26,7 @@ from pvvae.workflows.pages.svg import (
     stand_alone,
     stand_in,
     svg_of,
+    tick_label,
 )
 from pvvae.workflows.study.analysis import Analysis
 from pvvae.workflows.study.answers.cost_comparison import COSTS, cost_of, pareto_front
@@ -117,6 +120,12 @@ class Plot:
     def __post_init__(self) -> None:
         caption = "; ".join(filter(None, (self.title, self.marks)))
         object.__setattr__(self, "svg", captioned(self.svg, caption))
+
+
+def write_plot_files(plots: Mapping[str, Sequence[Plot]], folder: Path) -> None:
+    """Write the plots of all sections of a page to ``folder/plots``."""
+    for plot in chain.from_iterable(plots.values()):
+        write_text(folder / "plots" / f"{plot.name}.svg", plot_file(plot.svg))
 
 
 def paired_plots(analysis: Analysis) -> list[Plot]:
@@ -337,6 +346,14 @@ def size_axis(axes: Any, sizes: Sequence[float], x: str) -> None:
     axes.set_xticks(list(sizes)[::every], [_thousands(size) for size in list(sizes)[::every]])
     axes.xaxis.set_minor_locator(ticker.NullLocator())
     axes.set_xlabel(size_name(x), color=INK, labelpad=2)
+
+
+def loss_ticks(axes: Any, *, wide: bool) -> None:
+    """Tick a scaling law's vertical axis evenly, or at 1, 2 and 5 of each decade if ``wide``."""
+    locator = ticker.LogLocator(subs=(1.0, 2.0, 5.0)) if wide else ticker.MaxNLocator(5)
+    axes.yaxis.set_major_locator(locator)
+    axes.yaxis.set_minor_locator(ticker.NullLocator())
+    axes.yaxis.set_major_formatter(ticker.FuncFormatter(tick_label))
 
 
 def _thousands(size: float) -> str:

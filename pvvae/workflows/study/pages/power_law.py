@@ -6,13 +6,12 @@ from typing import Any
 
 import matplotlib as mpl
 import numpy as np
-from matplotlib import ticker
 from matplotlib.figure import Figure
 
-from pvvae.workflows.pages.svg import INK, STYLE, stand_in, svg_of, tick_label
+from pvvae.workflows.pages.svg import INK, STYLE, stand_in, svg_of
 from pvvae.workflows.study.analysis import Analysis
 from pvvae.workflows.study.answers.doubts import sized_cells, step_zero
-from pvvae.workflows.study.pages.plots import Plot, legend, size_axis
+from pvvae.workflows.study.pages.plots import Plot, legend, loss_ticks, size_axis
 from pvvae.workflows.study.scaling.power_law import Observation, sample_of
 from pvvae.workflows.study.scaling.power_law_analysis import Scaling
 from pvvae.workflows.study.scaling.power_law_sentences import identified
@@ -81,16 +80,10 @@ def _step_zero(axes: Any, analysis: Analysis, curve: str) -> list[float]:
 
 
 def _ticks(axes: Any, values: Sequence[float], *, log: bool) -> None:
-    """A logarithmic axis is so even where values span little of one: laws are straight there."""
-    axes.yaxis.set_major_locator(ticker.MaxNLocator(5))
-    if log and values:
+    log = log and bool(values)
+    if log:  # even over a narrow range, because a power law is a straight line on this scale
         axes.set_yscale("log")
-        narrow = max(values) <= 4 * min(values)
-        axes.yaxis.set_major_locator(
-            ticker.MaxNLocator(5) if narrow else ticker.LogLocator(subs=(1.0, 2.0, 5.0))
-        )
-    axes.yaxis.set_minor_locator(ticker.NullLocator())
-    axes.yaxis.set_major_formatter(ticker.FuncFormatter(tick_label))
+    loss_ticks(axes, wide=log and max(values) > 4 * min(values))
 
 
 def _law(axes: Any, law: Scaling, colour: str) -> list[float]:

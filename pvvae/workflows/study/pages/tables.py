@@ -69,8 +69,6 @@ def means_grid(analysis: Analysis) -> Grid:
             lines.append(Line(entries=(name, *starts, *rest), grey=not study.paper))
     titles = [*(title(cost) for cost in costs), *(data_columns(analysis)[key] for key in data)]
     return Grid(
-        title="",
-        groups=(),
         head=Line(
             entries=(
                 GridCell(text=", ".join(study.factors)),
@@ -82,7 +80,6 @@ def means_grid(analysis: Analysis) -> Grid:
         num_labels=1,
         references=PAPER if study.paper else "",
         notes=notes.listed(),
-        remarks=(),
     )
 
 
@@ -133,16 +130,7 @@ def _line_of_changes(analysis: Analysis, name: str, pairs: Pairs, over: str = ""
 
 def _grid_of_changes(analysis: Analysis, lines: Sequence[Line], against: str) -> Grid:
     head = (GridCell(text=f"against {against}"), *map(_head, _shown(analysis)))
-    return Grid(
-        title="",
-        groups=(),
-        head=Line(entries=head),
-        lines=tuple(lines),
-        num_labels=1,
-        references="",
-        notes=(),
-        remarks=(),
-    )
+    return Grid(head=Line(entries=head), lines=tuple(lines), num_labels=1)
 
 
 def runs_grid(analysis: Analysis) -> Grid:
@@ -161,16 +149,7 @@ def runs_grid(analysis: Analysis) -> Grid:
         GridCell(text="Time"),
         GridCell(text="Machine"),
     )
-    return Grid(
-        title="",
-        groups=(),
-        head=Line(entries=head),
-        lines=tuple(lines),
-        num_labels=3,
-        references="",
-        notes=notes.listed(),
-        remarks=(),
-    )
+    return Grid(head=Line(entries=head), lines=tuple(lines), num_labels=3, notes=notes.listed())
 
 
 def state_of(outcome: Outcome | None) -> str:

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import ArrayLike
 from scipy.special import ndtr, stdtrit
 
-from pvvae.workflows.study.scaling.solver import Floats, PowerSum
+from pvvae.workflows.study.scaling.solver import LEVEL, Floats, PowerSum
 
 # --- The joint scaling law L(N, D) = E + A N^-alpha + B D^-beta, over model size N and data D.
 # It is fitted by a Huber loss on the logarithm of L, as in Hoffmann et al. (arXiv 2203.15556) and
@@ -18,7 +18,6 @@ from pvvae.workflows.study.scaling.solver import Floats, PowerSum
 
 HUBER = 1e-3
 """Residual of the logarithm beyond which the loss is linear, as in both papers."""
-LEVEL = 0.9
 JOINT_GRID = np.geomspace(0.03, 2.0, 12)
 """Exponents that are tried for a start. Ours."""
 PARAMETERS = 5

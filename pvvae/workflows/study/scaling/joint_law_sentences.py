@@ -2,9 +2,10 @@
 
 import math
 import shlex
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from statistics import fmean
 
+from pvvae.workflows.study.cells import listed
 from pvvae.workflows.study.scaling.joint_law import Estimate
 from pvvae.workflows.study.scaling.joint_law_analysis import (
     AXES,
@@ -227,8 +228,3 @@ def count(value: float) -> str:
         if rounded >= unit:
             return f"{rounded / unit:,g}{letter}"
     return f"{rounded:,.0f}"
-
-
-def listed(parts: Sequence[str]) -> str:
-    """``a, b and c``."""
-    return " and ".join(filter(None, (", ".join(parts[:-1]), *parts[-1:])))

@@ -12,14 +12,13 @@ from pvvae import seeding
 from pvvae.errors import ConfigError
 from pvvae.workflows.study.cells import Condition
 from pvvae.workflows.study.outcomes import Outcome, size_of
-from pvvae.workflows.study.scaling.solver import best_scales
+from pvvae.workflows.study.scaling.solver import LEVEL, Floats, best_scales
 from pvvae.workflows.study.spec.entries import Answer
 
 # --- The scaling law L(D) = E + A (D / D0)^-β, fitted by variable projection.
 # The one exponent is searched over a grid and then ever closer around its best point, for a
 # thousand redrawn samples at once. Residuals are relative: a loss is weighted by one over its mean.
 
-Floats = NDArray[np.float64]
 
 LOWEST, HIGHEST = 0.02, 1.2
 """Exponents that are looked at: below, a law is a logarithm or a constant; data laws of published
@@ -236,8 +235,6 @@ def _ends(values: Sequence[float]) -> tuple[float, float]:
 # residuals of single runs are drawn again, which cannot show what a seed does to all sizes alike.
 # Both are widened by Student's quantile over the normal one, as the spread of few runs is a guess.
 
-LEVEL = 0.9
-"""Confidence level of every interval of a law, as laws are commonly given."""
 DRAWS = 1000
 """Ours: beyond each end of a 90% interval lie 50 of them."""
 

@@ -11,11 +11,9 @@ from pvvae import seeding
 from pvvae.workflows.study.scaling.power_law import (
     DRAWS,
     HIGHEST,
-    LEVEL,
     LOWEST,
     PARAMETERS,
     ConfidenceInterval,
-    Floats,
     Intervals,
     Observation,
     PowerLaws,
@@ -29,6 +27,7 @@ from pvvae.workflows.study.scaling.power_law import (
     residuals,
     sample_of,
 )
+from pvvae.workflows.study.scaling.solver import LEVEL, Floats
 
 # --- Choosing between a scaling law and simpler models.
 # Akaike's criterion, corrected for few runs (Hurvich and Tsai, 1989); the deviation of the noise is

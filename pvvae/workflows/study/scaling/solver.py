@@ -17,6 +17,8 @@ from scipy.optimize import least_squares
 Floats = NDArray[np.float64]
 Rows = NDArray[np.bool_]
 
+LEVEL = 0.9
+"""Confidence level of every interval of a scaling law; 90% is customary for them."""
 LARGEST_EXPONENT = 3.0
 """Ours: published exponents are below 1."""
 STARTS = 4
