@@ -1,4 +1,8 @@
-"""Clips in a page: embedded videos and images, and players that one slider moves together."""
+"""Clips in a page: embedded videos and images, and players that one slider moves together.
+
+A player holds each clip as one picture of all its frames. The style sheet shows the frame that
+``player.js`` selects. An output's input and their difference lie over it, hidden until requested.
+"""
 
 import base64
 import io
@@ -17,7 +21,7 @@ from pvvae.data.video.encoders import CRF, REPEATABLE
 from pvvae.data.video.video import Frames
 from pvvae.metrics.pixel_errors import flat_frames, inflation
 
-# --- Clips as videos and images embedded in the page.
+# --- Embedded videos and images
 
 FPS = 8
 """Frames a second: Latte's, as the sample videos of training."""
@@ -26,7 +30,7 @@ SIDE = 192
 STRIP_SIDE = 128
 """Ours: largest height of a still, which the page shows at about 100."""
 PRESET = "veryfast"
-"""x264's, for half the time of its own choice: 2% larger on scenes, 0.5 dB below at 42 dB."""
+"""x264's preset. It halves the default's time; toy scenes are 2% larger and lose 0.5 of 42 dB."""
 BAR, GAP = 8, 6
 """Ours: height of the coloured bar and space between clips, in pixels of the video."""
 OBSERVED, PREDICTED = (100, 116, 139), (245, 158, 11)
@@ -73,7 +77,7 @@ def video_uri(frames: Frames) -> str:
 
 
 SHEET_SIDE = 256
-"""Ours: largest height at which the page's player has a clip; more is thinned."""
+"""The largest height of a clip in the player; taller clips are subsampled. Ours."""
 WEBP_SIDE = 16383
 """Most rows of a WebP picture."""
 
@@ -92,7 +96,7 @@ def sheet_uri(clip: Frames) -> str:
 
 
 def difference(clip: Frames, truth: Frames, *, times: int) -> Frames:
-    """How far a clip is from another, colour by colour, that many times as strong."""
+    """The absolute difference of two clips in each channel, amplified by the factor ``times``."""
     apart = np.abs(clip.astype(np.int16) - truth)
     strong: Frames = (apart * times).clip(max=255).astype(np.uint8)
     return strong
@@ -139,13 +143,10 @@ def _uri(kind: str, content: bytes) -> str:
     return f"data:{kind};base64,{base64.b64encode(content).decode()}"
 
 
-# --- Clips side by side that play in step: one slider moves all of a page.
-# Each clip is one picture of all its frames, of which the style sheet shows one; ``player.js`` says
-# which. Over a clip that was made lie the input it was made from and what differs, both hidden
-# until they are asked for.
+# --- Players
 
 AMPLIFIED = 4
-"""Ours: an error of 16 of 255 levels is seen at once, one of 64 is full."""
+"""The gain on differences. Ours: an error of 16 of 255 levels is obvious, and 64 saturates."""
 NARROWEST = 192
 """Ours: pixels that a clip has on a page, at least, where there is room. One that has fewer is
 enlarged so that its own pixels are seen."""
@@ -160,22 +161,22 @@ class Screen:
     head: str
     """HTML that stands above it."""
     words: str
-    """What it is, for those who do not see it."""
+    """Its description for screen readers."""
     clip: Frames
     group: str = ""
-    """Name of the runs that it is of; none for an input."""
+    """The name of the group of runs that made it; empty for an input."""
 
 
 def player(
     key: str, truth: Screen, made: Sequence[Screen], *, observed: int | None, stills: Sequence[int]
 ) -> str:
-    """An input, what was made of it, and a row of stills of each; heads stand above.
+    """The HTML of a player: an input beside its outputs, and a row of stills for each.
 
     Args:
-        key: no other player of the page has it.
+        key: an identifier that is unique within the page.
         truth: the input.
-        made: what networks made of it, of its shape.
-        observed: frames that the encoder saw; None says all.
+        made: the networks' outputs, each with the input's shape.
+        observed: frames that the encoder saw; None means all.
         stills: numbers of frames to show without playing.
     """
     frames = len(truth.clip)
@@ -203,7 +204,7 @@ def player(
 
 
 def alone(key: str, clip: Frames, *, words: str) -> str:
-    """One clip by itself, in step with the others of the page; ``key`` is its own."""
+    """A player for one clip, in step with the others; ``key`` must be unique within the page."""
     return (
         f'<div class="player" data-frames="{len(clip)}" style="{_shape(clip)}">'
         f'<style>{_rule(key, clip)}</style><div class="film large {key}" role="img" '

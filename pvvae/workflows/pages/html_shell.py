@@ -8,7 +8,7 @@ from pathlib import Path
 
 @dataclass(frozen=True, kw_only=True)
 class Section:
-    """A part of a page, in its contents too."""
+    """A section of a page, which also gets a link in the navigation bar."""
 
     key: str
     head: str
@@ -31,10 +31,10 @@ def shell(
 
     Args:
         sections: from top to bottom.
-        title: of the browser's window.
-        heading: the page's largest words.
-        header: HTML below them.
-        over: small words above them.
+        title: the title of the browser's window.
+        heading: the page's main heading.
+        header: HTML below the heading.
+        over: a line of small text above the heading.
         controls: HTML at the page's foot; the page then has the player's style and script.
     """
     files = Path(__file__).parent

@@ -93,7 +93,7 @@ def _with_legend(svg: str, names: Sequence[tuple[str, str]]) -> str:
 
 
 def stand_alone(svg: str, *, names: Sequence[tuple[str, str]] = ()) -> str:
-    """A page's plot as a file: on white, with the colours of the page by day, and with a legend.
+    """Turn a page's plot into a file of its own, with light-mode colours and a legend.
 
     ``names`` are the name and the colour of each run that the plot itself does not name.
     """
@@ -126,12 +126,12 @@ def tick_label(value: float, _position: int | None = None) -> str:
 
 
 def stand_in(colour: int) -> str:
-    """What the page replaces by its colour of that number."""
+    """A placeholder colour, which ``svg_of`` replaces by the page's colour with this index."""
     return f"#0102{colour + 16:02x}"
 
 
 def _for_page(svg: str, name: str) -> str:
-    """The bare element: no size of its own, colours by the page's names."""
+    """Strip an SVG's header and fixed size, and replace placeholder colours by CSS variables."""
     svg = svg[svg.index("<svg") :].strip()
     svg = re.sub(r'(<svg[^>]*?) (?:width|height)="[^"]*"', r"\1", svg)
     svg = re.sub(r'(<svg[^>]*?) (?:width|height)="[^"]*"', r"\1", svg)

@@ -1,4 +1,4 @@
-"""The page about a data set: a contact sheet, statistics, and the clips that each bucket can use."""
+"""The page about a data set: a contact sheet, statistics, and the clips that fit each bucket."""
 
 import re
 from collections import Counter
@@ -26,7 +26,7 @@ from pvvae.workflows.prepare.duplicates import Looks, alike
 from pvvae.workflows.prepare.records import SourceRecord, read_units
 from pvvae.workflows.prepare.report import reject_lines
 
-# --- Statistics of a data set, of its sources where recorded, else of its samples.
+# --- Statistics
 
 SHAPES = ((1, 1), (5, 4), (4, 3), (3, 2), (16, 10), (16, 9), (37, 20), (21, 9))
 """Width to height that pictures commonly have; others are counted as the nearest of these."""
@@ -42,7 +42,7 @@ SAMPLED, FRAMES = 12, 17
 
 @dataclass(frozen=True, kw_only=True)
 class DataFacts:
-    """A folder of shards, counted."""
+    """Statistics of a folder of shards: of its sources where recorded, or else of its samples."""
 
     name: str
     index: ShardIndex
@@ -59,7 +59,7 @@ class DataFacts:
     keys: Counter[str] = field(default_factory=Counter)
     """Clips of videos by how far their key frames lie apart, where the index says it."""
     looks: tuple[tuple[str, Looks], ...] = ()
-    """Names of the sources that gave clips, and how each looks."""
+    """The name and the visual fingerprint of each source that gave clips."""
     motions: tuple[SourceRecord, ...] = ()
     """The records of those whose motion was noted."""
     copies: int = 0
@@ -180,7 +180,7 @@ def _edge(count: int, edges: Sequence[int]) -> str:
     return str(most) if most < 2 else f"up to {most}"
 
 
-# --- The bucket table: which clips can be used for which batches of a config, and what those cost.
+# --- The table of buckets
 
 HEADS = (
     *("clips that fit", "too short", "too slow", "too small", "not known"),
@@ -192,7 +192,7 @@ EVEN = 1.05
 
 @dataclass(frozen=True)
 class PricedBucket:
-    """One shape of batch, and its price."""
+    """A bucket, which is one shape of batch, and its cost in FLOPs."""
 
     bucket: Bucket
     flops: float | None
@@ -201,13 +201,13 @@ class PricedBucket:
 
 @dataclass(frozen=True)
 class BucketMembers:
-    """How many clips a bucket can have, and why not the others."""
+    """How many clips fit a bucket, and how many do not for each reason."""
 
     fits: int
     too_short: int
     too_small: int
     unknown: int
-    """Clips of which no index says length, rate or size; they are looked at when they are read."""
+    """Clips whose length, rate or size the index lacks; they are checked when they are read."""
     too_slow: int = 0
     """Clips that show fewer frames a second than are wanted."""
 
@@ -215,14 +215,7 @@ class BucketMembers:
 def members(
     index: ShardIndex, bucket: Bucket, *, stride: int = 1, fps: float | None = None
 ) -> BucketMembers:
-    """Count the clips of an index for a bucket.
-
-    Args:
-        index: of the clips.
-        bucket: that takes of them.
-        stride: frames from one that it takes to the next.
-        fps: frames a second that it takes instead, by their times.
-    """
+    """Count the clips that fit a bucket, when read at every ``stride``-th frame or at ``fps``."""
     frames, height, width = (index.column(name) for name in ("frames", "height", "width"))
     unknown = (frames == 0) | (height == 0) | (width == 0)
     short, slow = frames < bucket.span(stride), np.zeros(len(index), bool)
@@ -270,7 +263,7 @@ def bucket_table(
 
 
 def balance(own: float, *, one_bucket: float) -> str:
-    """HTML: how evenly a step's work lies on processes that have a micro-batch each, and what would help.
+    """An HTML paragraph on the load balance with one micro-batch per process, and what would help.
 
     Args:
         own: FLOPs of the process with the most, over the mean of all.
@@ -302,13 +295,13 @@ def _cells(one: PricedBucket, found: BucketMembers, *, drawn: float, budget: int
     ]
 
 
-# --- The page about a data set: contact sheet, statistics, buckets.
+# --- The page
 
 PAGE = "index.html"
 SHOWN = 40
 """Clips on the contact sheet. Ours: a screen or two."""
 ROWS = 12
-"""Rows of a count. Ours: what is rarer is summed up."""
+"""The most rows in a bar chart; the remaining ones are summed into one. Ours."""
 REJECTS = 200
 """Rejects that are listed; ``sources.jsonl`` has all."""
 CAPTION = 400
@@ -330,10 +323,10 @@ def write_page(
     Args:
         parts: one folder, or what is trained on and what is held out.
         out: folder of the page.
-        buckets: of a config, for the bucket table.
-        balance: what stands below that table.
-        stride: frames from one that a bucket takes to the next.
-        fps: frames a second that it takes instead.
+        buckets: the buckets of a config, for the bucket table.
+        balance: HTML to show below that table.
+        stride: the frame stride at which clips are read.
+        fps: the frame rate at which they are read, in place of ``stride``.
         folders: all that the config draws from; the first of ``parts`` alone by default.
     """
     first = parts[0]
@@ -436,13 +429,13 @@ def _counts(part: DataFacts) -> str:
 
 
 def _first_number(row: tuple[str, int]) -> tuple[int, bool]:
-    """Rows of a scale in its order: below 5 s, below 10 s, 10 s or more."""
+    """A sort key for ranges, which gives the order: below 5 s, below 10 s, 10 s or more."""
     numbers = re.findall(r"\d+", row[0])
     return int(numbers[0]) if numbers else 0, "more" in row[0]
 
 
 def _bars(head: str, rows: Sequence[tuple[str, int]]) -> str:
-    """Counts with bars as long as they are large; those after the first ones as one."""
+    """A bar chart of counts; the rows after the first ``ROWS`` are summed into one."""
     rest = sum(count for _, count in rows[ROWS:])
     rows = [*rows[:ROWS], *([(f"{len(rows) - ROWS} others", rest)] if rest else [])]
     most = max(count for _, count in rows) or 1
@@ -455,7 +448,7 @@ def _bars(head: str, rows: Sequence[tuple[str, int]]) -> str:
 
 
 def _alike(parts: Sequence[DataFacts]) -> str:
-    """What looks the same, be it trained on or held out; first how much is both."""
+    """List the groups of near-duplicates, and warn of those both trained on and held out."""
     places = {f"{part.name}/{name}": part.name for part in parts for name, _ in part.looks}
     looks = ((f"{part.name}/{name}", own) for part in parts for name, own in part.looks)
     groups = alike(looks, {f"{part.name}/{r.name}": r for part in parts for r in part.motions})

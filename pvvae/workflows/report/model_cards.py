@@ -15,7 +15,7 @@ from pvvae.workflows.report.runs.provenance import commands_of
 from pvvae.workflows.report.runs.run_records import RunRecord
 from pvvae.workflows.report.tables.formats import code, code_block, markdown_escaped
 
-# --- The model card of a shared VAE, written from its run folder.
+# --- The card of a VAE
 
 VAE_CARD = """\
 ---
@@ -69,7 +69,7 @@ def model_card(run: Path, config: AutoencoderConfig, *, repo: str, step: int) ->
         run: folder of the run whose VAE it is.
         config: what goes into ``config.json`` beside it.
         repo: OWNER/NAME of the hub.
-        step: of the checkpoint.
+        step: the checkpoint's training step.
     """
     records = _trained(run)
     objectives = [record.config.get("objective") or {} for record in records]
@@ -92,7 +92,7 @@ def typed_commands(run: Path) -> list[str]:
 
 
 def _trained(run: Path) -> list[RunRecord]:
-    """The run, after those that it went on from, the first one first."""
+    """The chain of runs that leads to this one through ``init``, oldest first and itself last."""
     record = RunRecord(folder=run, name=run.name)
     before = record.config.get("init")
     if not isinstance(before, str) or not (Path(before) / "config.yaml").is_file():
@@ -167,7 +167,7 @@ def _evaluated(record: RunRecord) -> str:
     return "\n".join([head, "", "| | |", "|---|---|", *rows])
 
 
-# --- The model card of a shared generator.
+# --- The card of a generator
 
 SHOWN = 20
 """Classes that the card lists; ours."""

@@ -24,8 +24,6 @@ from pvvae.workflows.report.tables.result_files import read_results
 from pvvae.workflows.report.tables.scores import measured
 from pvvae.workflows.report.tables.table import ScoredSubject, Table, by_score, make_table
 
-# --- The artefact measures of several VAEs, as tables below the paper's Table 2.
-
 
 def artefact_tables(subjects: Sequence[ScoredSubject]) -> list[Table]:
     """One table for each size of clips at which artefacts were measured."""
@@ -35,9 +33,6 @@ def artefact_tables(subjects: Sequence[ScoredSubject]) -> list[Table]:
         title = f"Artefacts at {size}"
         made.append(make_table(scores, subjects, title=title, differences=by_score(scores, named)))
     return [table for table in made if table.scores]
-
-
-# --- The paper's two comparison tables, written from results.json files.
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -1,4 +1,4 @@
-"""The analysis of a study's outcomes: effects, claims and their sentences."""
+"""The analysis of a study's outcomes: its answers in order, and the warnings that qualify them."""
 
 import math
 from collections.abc import Mapping, Sequence
@@ -62,12 +62,12 @@ from pvvae.workflows.study.spec.study import Study
 COLOURS = 240
 """Number of colours that the report's plots can refer to."""
 SUMMARY_LINES = 5
-"""Ours: with one plot, they fit the first screen."""
+"""The most lines in a summary. Ours: with one plot, they fit the first screen."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ScalingAnswer:
-    """Answer of a study of sizes."""
+    """The power laws of a scaling study, and the sentences about them."""
 
     found: Mapping[str, Scaling]
     """By curve; those that no law can be fitted to are left out."""
@@ -75,7 +75,7 @@ class ScalingAnswer:
     repetitions: tuple[Repetition, ...]
     sentences: tuple[str, ...]
     doubts: Mapping[str, str]
-    """By curve, why it is no law of training. Its fit counts as degenerate."""
+    """For each doubtful curve, why training may not explain it. Its fit counts as degenerate."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -84,13 +84,13 @@ class Analysis:
 
     study: Study
     command: str
-    """Makes all of it again."""
+    """The command that reproduces the study."""
     cells: tuple[Condition, ...]
     foreign: tuple[Outcome, ...]
     """Outcomes of arms that the study does not have."""
     claims: tuple[Answered, ...]
     laws: ScalingAnswer | None
-    """None for a study that is not of sizes."""
+    """None for a study without scaling curves."""
     sooner: tuple[Sooner, ...]
     compared: tuple[Compared, ...]
     """At equal costs, where the study asks for quality against cost."""
@@ -178,7 +178,7 @@ class Analysis:
         return [sentence for sentence in self.sentences if sentence not in opening]
 
     def colour(self, cell: Condition) -> int:
-        """Number of a cell's colour: of its own, or in a study of sizes of its curve."""
+        """The index of a cell's colour; the cells of one scaling curve share a colour."""
         answer = self.study.answer
         if answer.kind == "benchmark":
             curve = answer.curves.get(answer.curve_of(cell.arm) or "", (cell.name,))
@@ -229,12 +229,12 @@ class Analysis:
 
     @property
     def standing(self) -> str:
-        """How much of the study there is."""
+        """A sentence that says how many of the runs have finished."""
         return standing(self.cells)
 
 
 def analyse(study: Study, outcomes: Sequence[Outcome], *, command: str = "") -> Analysis:
-    """Answer a study by what there is of its outcomes, in whatever order."""
+    """Analyse the outcomes that a study has so far; their order does not matter."""
     cells = cells_of(study, outcomes)
     study = _with_stored_labels(study, cells)
     kind = study.answer.kind
@@ -260,7 +260,7 @@ def analyse(study: Study, outcomes: Sequence[Outcome], *, command: str = "") -> 
 
 
 def _with_stored_labels(study: Study, cells: Sequence[Condition]) -> Study:
-    """The study with the words that its file leaves out and its metric plugins' runs stored."""
+    """Fill in missing labels, units and directions from those that metric plugins stored."""
     stored = {k: v for cell in cells for outcome in cell.sound for k, v in outcome.labels.items()}
     measures = dict(study.measures)
     for name in stored.keys() & measures.keys():
@@ -321,7 +321,7 @@ def _laws(study: Study, cells: Sequence[Condition]) -> ScalingAnswer:
     )
 
 
-# --- The controls of a gFVD, and warnings where it may measure the decoder, not the denoiser.
+# --- Warnings that a gFVD may measure only the decoder
 
 
 def measured_controls(analysis: Analysis) -> list[Measure]:
@@ -353,7 +353,7 @@ def control_warnings(analysis: Analysis) -> list[str]:
     return warnings
 
 
-# --- Warnings about rows in which a change to the VAE did not take effect.
+# --- Warnings that a change to the VAE had no effect
 
 LINEAR, DECIBELS = 0.95, 0.5
 """Linear share above which, and change of PSNR below which, two VAEs count as alike. Ours: the
@@ -361,7 +361,7 @@ paper's objective costs 2.0 dB."""
 
 
 def weak_row_warnings(analysis: Analysis) -> list[str]:
-    """Lines about such rows, in a study that reads the stage ``evaluate_effect``."""
+    """Warn of VAEs that hardly predict or differ from their control, by ``evaluate_effect``."""
     names = {measure.value: measure.name for measure in analysis.study.columns}
     return [*_without_motion(analysis, names), *_like_control(analysis, names)]
 

@@ -52,7 +52,7 @@ def is_released(path: Path) -> bool:
 
 
 def inherited_shortcomings(path: Path) -> set[str]:
-    """Those that the released studies which a file extends have themselves."""
+    """The shortcomings of the released studies that a file extends."""
     found: set[str] = set()
     for base in filter(is_released, _bases(path)):
         try:

@@ -40,13 +40,13 @@ class Condition:
         return dict([*found.items()][:1]) if self.is_shared(measure) else found
 
     def times(self, reading: ValueReference) -> dict[int, Mapping[str, float]]:
-        """Spread and load beside a time or a speed, by seed; empty for others, and in old ones."""
+        """The spread and machine load of a timing, by seed; empty if none were recorded."""
         if reading.clock is None:
             return {}
         return {o.seed: o.times[reading.stage] for o in self.sound if reading.stage in o.times}
 
     def crowded(self, reading: ValueReference) -> set[int]:
-        """Seeds with a time or a speed of a machine that was too busy to compare it."""
+        """The seeds that were timed on a machine too busy for a fair comparison."""
         return {seed for seed, times in self.times(reading).items() if is_crowded(times)}
 
     def comparable(self, measure: Measure) -> dict[int, float]:
@@ -59,7 +59,7 @@ class Condition:
         return any(measure in outcome.shared for outcome in self.sound)
 
     def over_clips(self, measure: str) -> Point | None:
-        """The interval over clips of such a value, if its stage gives one."""
+        """The interval over clips of a value that all seeds share, if its stage gives one."""
         return next((o.shared[measure] for o in self.sound if measure in o.shared), None)
 
     def costs(self, name: str) -> dict[int, float]:
@@ -68,11 +68,11 @@ class Condition:
         return {seed: cost for seed, cost in found.items() if math.isfinite(cost)}
 
     def looks(self, measure: str) -> dict[int, list[Point]]:
-        """The cell's curves after the first step, by seed: numbers alone, by rising steps."""
+        """Each seed's curve of finite values after step 0, sorted by step."""
         return {o.seed: found for o in self.sound if (found := looks(o, measure))}
 
     def broken(self, measure: str) -> list[int]:
-        """Seeds that gave a value or a look that is no number."""
+        """The seeds whose final value or curve holds NaN or infinity."""
         return [
             o.seed
             for o in self.sound
@@ -100,7 +100,7 @@ class Condition:
         ]
 
     def _reason(self, seed: int, measure: Measure) -> tuple[str, str]:
-        """What is said of one seed, and of several."""
+        """Why a seed has no usable value, in the singular and in the plural."""
         outcome = self.outcomes.get(seed)
         if outcome is None:
             return "is not there yet", "are not there yet"
@@ -115,7 +115,7 @@ class Condition:
 
 
 def looks(outcome: Outcome, measure: str, *, over_hours: bool = False) -> list[Point]:
-    """One outcome's curve after the first step: numbers alone, by rising steps, or hours."""
+    """An outcome's curve of finite values after step 0, sorted by steps or by hours."""
     points = (outcome.hours if over_hours else outcome.curves).get(measure, ())
     return sorted((at, value) for at, value in points if at > 0 and math.isfinite(value))
 
@@ -132,7 +132,7 @@ def without_repeated_curves(cells: Sequence[Condition], measure: Measure) -> lis
 
 
 def left_out(cells: Sequence[Condition], measure: Measure) -> str:
-    """Which seeds gave what is no number, after a sentence; nothing if none did."""
+    """A remark in parentheses that names the seeds with non-finite values; empty without any."""
     seeds = {cell.name: cell.broken(measure.name) for cell in cells}
     named = [f"{name}, seed {seed}" for name, found in seeds.items() for seed in found]
     return f" ({measure.label} that is no number is left out: {'; '.join(named)})" if named else ""

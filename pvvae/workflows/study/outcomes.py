@@ -1,7 +1,7 @@
-"""The outcome of one cell with one seed, as JSON and back.
+"""The outcome of one cell with one seed, and its JSON file.
 
-A cell is one value of every factor, a row of a table mostly. Its outcomes lie in
-``FOLDER/outcomes/CELL_seedN.json``, one a seed, whole or absent.
+A cell is one value of every factor, and usually one row of a table. Each of its outcomes is written
+atomically to ``FOLDER/outcomes/CELL_seedN.json``.
 """
 
 import json
@@ -24,7 +24,7 @@ SIZE_NAMES = {
 """What sizes are called in sentences and on axes."""
 
 MARK = ".finished"
-"""File in the folder of a finished command; its name is hidden, so readers of shards pass it by."""
+"""Marks the folder of a finished command. It is a hidden file, so readers of shards skip it."""
 
 
 def is_complete(folder: Path, *, command: bool) -> bool:
@@ -108,7 +108,7 @@ class Outcome:
     values: Mapping[str, float] = field(default_factory=dict)
     """By measure; empty if the cell failed."""
     data: Mapping[str, float] = field(default_factory=dict)
-    """unique_samples, epochs, steps: what was learned from, and how often."""
+    """The amount of training, such as ``unique_samples``, ``epochs`` and ``steps``."""
     costs: Mapping[str, float] = field(default_factory=dict)
     """parameters, flops, seconds, memory (bytes), where known."""
     curves: Mapping[str, tuple[Point, ...]] = field(default_factory=dict)
@@ -137,8 +137,8 @@ class Outcome:
     failed: str = ""
     """Why there are no values: a sentence."""
     stale: str = ""
-    """Why it is not of the study as it stands: a sentence. Its values are shown, and never averaged
-    with others."""
+    """Why the outcome no longer matches the study's file, as a sentence. Its values are then shown,
+    but never averaged with others."""
 
 
 def arm_name(arm: Arm) -> str:
@@ -152,14 +152,14 @@ def file_name(arm: Arm, seed: int) -> str:
 
 
 def plain_name(text: str) -> str:
-    """``text`` as a folder or a file can have it."""
+    """Turn ``text`` into a name that is safe for a file or a folder."""
     words = text.lower().replace("+", "plus ").replace("%", "pct ").replace("/", " of ")
     words = words.replace("*", " star")
     return re.sub(r"[^a-z0-9.]+", "-", words).strip("-.") or "cell"
 
 
 def write_outcome(folder: Path, outcome: Outcome) -> Path:
-    """Write one outcome of the study in ``folder``; where it is."""
+    """Write one outcome of the study in ``folder``, and return its path."""
     from pvvae.files import write_json
 
     path = folder / OUTCOMES / file_name(outcome.arm, outcome.seed)
@@ -188,7 +188,7 @@ def read_outcome(path: Path) -> Outcome:
     """One outcome.
 
     Raises:
-        ConfigError: if the file is none.
+        ConfigError: if the file does not hold an outcome.
     """
     try:
         plain = formats.check(json.loads(path.read_text()), path)
@@ -227,7 +227,7 @@ def size_name(x: str) -> str:
 
 
 def size_of(outcome: Outcome, x: str) -> float | None:
-    """The number of samples, or of parameters, that a run stands at."""
+    """A run's size ``x``, such as its samples or parameters; None unless it is positive."""
     size = outcome.data.get(x, outcome.costs.get(x))
     return None if size is None or not size > 0 else size
 

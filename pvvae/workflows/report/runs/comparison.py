@@ -40,7 +40,7 @@ SOURCES = (RECONSTRUCTION, GENERATION, REBUILDING, TRAINING)
 
 
 class DamagedRunError(ConfigError):
-    """A run below a path whose files cannot be read: its column is empty, the others stand."""
+    """A run's files cannot be read. Its column stays empty, and the others are still shown."""
 
 
 def _page(grid: Grid) -> str:
@@ -93,7 +93,7 @@ def comparison(paths: Sequence[Path], *, format: str = "text", anyway: bool = Fa
 
 
 def _column(path: Path) -> tuple[dict[str, dict[str, Any]], str]:
-    """Results of a path; of a damaged run nothing, and what is wrong with it."""
+    """A path's results and an error message; a damaged run has only the message."""
     try:
         return _results_of(path), ""
     except DamagedRunError as error:

@@ -1,4 +1,4 @@
-"""Small plots of runs, one number each."""
+"""Plots of the values that runs logged and evaluated, for the report and as SVG files."""
 
 import json
 import math
@@ -30,10 +30,10 @@ from pvvae.workflows.pages.svg import (
 from pvvae.workflows.report.runs.run_records import RunGroup, find_groups
 from pvvae.workflows.report.tables.scores import BY_FLOW, RECONSTRUCTION, at
 
-# --- The numbers behind a plot, in the plot itself, for the script that shows them.
+# --- Values shown under the pointer
 
 MOST = 200
-"""Ours: values of a line that can be pointed at; a plot is some 250 pixels wide."""
+"""The most points of a line whose values show on hover. Ours: a plot is about 250 pixels wide."""
 
 
 class DrawnLine(Protocol):
@@ -57,7 +57,7 @@ class DrawnLine(Protocol):
 
 
 def with_values(svg: str, axes: Any, lines: Sequence[DrawnLine]) -> str:
-    """A plot of matplotlib ``axes`` with the values of its ``lines``, thinned evenly."""
+    """Embed the evenly thinned values of ``lines`` in an SVG, for the script that shows them."""
     start, end = axes.get_xlim()
     place = axes.get_position()
     values = {
@@ -82,13 +82,13 @@ def _line(one: DrawnLine) -> dict[str, Any]:
 
 
 def _short(value: float) -> float | None:
-    """Four digits and no more; whole numbers as they are, what is no number as null."""
+    """Round a float to four significant digits; NaN and infinity become None."""
     if isinstance(value, int):
         return value
     return float(f"{value:.4g}") if math.isfinite(value) else None
 
 
-# --- Small plots of runs, one number each.
+# --- Plots
 
 SIZE = (3.1, 2.0)
 """Ours: inches; four plots in a row of the page."""
@@ -105,8 +105,8 @@ class Series:
     x: Sequence[float]
     y: Sequence[float]
     drawn: Drawn
-    """Training is a line, held-out values are points; both where there is one of them. A floor is
-    what no value of the same colour can be told to beat."""
+    """Training values are a line and held-out values are points, which are joined (``both``) if
+    there is no training line. ``floor`` is a dashed control, and ``real`` the dotted real clips."""
     name: str = ""
     intervals: Sequence[tuple[float, float, float]] = ()
     """The x, the lower end and the upper end of each interval that is drawn."""
@@ -114,7 +114,7 @@ class Series:
 
 @dataclass(frozen=True, kw_only=True)
 class Ground:
-    """What lies below a plot over the frames of a clip."""
+    """The background of a plot over frames, which marks groups of frames and predicted frames."""
 
     starts: tuple[int, ...]
     """First frame, from 1, of every group of frames but the first."""
@@ -135,7 +135,7 @@ class Panel:
     real: str | None = None
     """The key of real clips' value, drawn as a dotted line."""
     costly: bool = False
-    """Whether what it took to get there is asked as well: plotted over GPU-hours too."""
+    """Whether the value is also plotted over GPU-hours."""
 
 
 _PSNR = HELD_OUT["psnr"]
@@ -252,7 +252,7 @@ def _plugin_panels(groups: Sequence[RunGroup], stage: str) -> list[Panel]:
 
 
 def cost_plots(groups: Sequence[RunGroup], stage: str) -> list[tuple[str, str]]:
-    """(title, SVG) over GPU-hours in training steps, of values whose price is asked.
+    """(title, SVG) of the ``costly`` panels, over the GPU-hours spent in training steps.
 
     They depend on the clock.
     """
@@ -272,7 +272,7 @@ def cost_plots(groups: Sequence[RunGroup], stage: str) -> list[tuple[str, str]]:
 
 
 def _hours(group: RunGroup, stage: str) -> dict[int, float]:
-    """By step; empty where a value was logged at a step whose time was not."""
+    """The GPU-hours up to each step; empty if any logged step was not timed."""
     record = group.of(stage)
     hours = record.device_hours if record else {}
     steps = {line["step"] for line in record.metrics} if record else set()
@@ -378,7 +378,7 @@ def draw(
     whole: bool = True,
     ground: Ground | None = None,
 ) -> str:
-    """An SVG of a few lines; the same series give the same text. ``whole``: x counts something."""
+    """Draw the series as a reproducible SVG; ``whole`` puts the x ticks at integers."""
     with mpl.rc_context(STYLE | {"svg.hashsalt": name}):
         figure = Figure(figsize=SIZE)
         axes = figure.add_axes((0.14, 0.19, 0.83, 0.77))
@@ -456,5 +456,5 @@ def _name(svg: str) -> str:
 
 def _match(pattern: str, svg: str) -> re.Match[str]:
     found = re.search(pattern, svg)
-    assert found is not None  # curves.draw writes it
+    assert found is not None  # svg_of writes it
     return found

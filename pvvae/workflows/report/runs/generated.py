@@ -24,9 +24,9 @@ from pvvae.workflows.report.runs.summary import name
 from pvvae.workflows.report.tables.scores import at
 
 MOST_SAMPLES = 48
-"""Ours: more are no longer looked at one by one."""
+"""The number of samples that all runs share on a page. Ours: nobody looks at more one by one."""
 MOST_PAIRS = 12
-"""Of one run; they divide evenly into rows of two, three and four."""
+"""The most samples of a run shown beside a training clip; they fill rows of 2, 3 or 4 evenly."""
 MOST_PATHS = 10
 """Samples of one run whose paths are drawn: two rows of the page."""
 

@@ -1,7 +1,7 @@
 """The live report: a local server of one page, rebuilt as runs go on.
 
-It answers with that page, with a word for its state, and with nothing else: no address is ever made
-a path of the disk, and nothing is written.
+It serves only that page and a digest of the runs' state. No URL is ever mapped to a path on disk,
+and nothing is written.
 """
 
 import hashlib
@@ -54,12 +54,12 @@ class LivePage:
         self._made, self._html = "", ""
 
     def state(self) -> str:
-        """A word that is another one as soon as a run has changed."""
+        """A digest that changes whenever a run does."""
         with self._lock:
             return self._look()
 
     def html(self) -> str:
-        """The page, which asks for its state and loads itself anew."""
+        """The page, with a script that polls the state and reloads when it changes."""
         with self._lock:
             state = self._look()
             if state != self._made:
@@ -107,7 +107,7 @@ def _entries(folder: Path) -> Iterator[str]:
 
 
 class _Handler(BaseHTTPRequestHandler):
-    """Answers to two addresses."""
+    """Serves the page at ``/`` and its digest at ``/state``."""
 
     def __init__(self, page: LivePage, hosts: set[str], *inputs: object) -> None:
         self._page, self._hosts = page, hosts
@@ -120,7 +120,7 @@ class _Handler(BaseHTTPRequestHandler):
         self._answer(body=False)
 
     def _answer(self, *, body: bool) -> None:
-        # Another site's name that resolves to this machine is not ours.
+        # Refuse another site's name that resolves to this machine (DNS rebinding).
         if self._hosts and self.headers.get("Host", "") not in self._hosts:
             self.send_error(403, "another host's name")
         elif self.path == "/":
@@ -146,7 +146,7 @@ class _Handler(BaseHTTPRequestHandler):
             self.wfile.write(data)
 
     def log_message(self, format: str, *args: object) -> None:
-        """Say nothing: the terminal is for the address."""
+        """Log no requests, so that the terminal keeps showing the server's address."""
 
 
 class _Server(ThreadingHTTPServer):
@@ -161,12 +161,12 @@ def serve(runs: Path, *, host: str = "127.0.0.1", port: int = 0, every: float = 
 
     Args:
         runs: folder of run folders, now or later.
-        host: address to listen at; without being told otherwise, this machine's alone.
+        host: the address to listen on; by default, only this machine can connect.
         port: 0 is any free one.
         every: seconds between looks at the disk.
 
     Raises:
-        ConfigError: if the address cannot be had.
+        ConfigError: if the address cannot be bound.
     """
     page = LivePage(runs, every=every)
     names: set[str] = set()

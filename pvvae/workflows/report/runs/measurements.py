@@ -131,7 +131,7 @@ def paper_tables(groups: Sequence[RunGroup]) -> str:
 
 
 def _other_clips(groups: Sequence[RunGroup]) -> tuple[str, ...]:
-    """Clips that no name says are those of Table 2."""
+    """The evaluated data sets whose names do not suggest Kinetics, which Table 2 uses."""
     of = (r for group in groups for r in group.records if r.output == RECONSTRUCTION)
     named = dict.fromkeys(str(r.config["clips"]) for r in of if r.results and "clips" in r.config)
     return tuple(f"clips of {name}" for name in named if "kinetics" not in name.lower())

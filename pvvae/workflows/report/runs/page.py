@@ -194,7 +194,7 @@ def _colophon(groups: Sequence[RunGroup]) -> str:
     )
 
 
-# --- Two pages compared without what depends on the clock.
+# --- Comparing pages without their timings
 
 VOID = frozenset(("br", "img", "meta", "link", "hr", "input", "source", "wbr", "col"))
 """Elements without an end tag that a page may hold."""

@@ -72,7 +72,7 @@ def _unfinished(groups: Sequence[RunGroup]) -> str:
 
 
 def configurations(groups: Sequence[RunGroup]) -> str:
-    """One fold a run: its commands, and the resolved config that the run folder holds."""
+    """A collapsible block for each run, with its commands and its resolved config."""
     folds = []
     for group in groups:
         for record in group.records:

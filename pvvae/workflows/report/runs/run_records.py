@@ -23,7 +23,7 @@ from pvvae.run.interface import VAES, Output
 from pvvae.run.outdated import why_outdated
 from pvvae.workflows.report.tables.result_files import read_results
 
-# --- Damaged run folders as rows of the report, each with its reason.
+# --- Detecting damaged run folders
 
 PROVENANCE: Mapping[str, type] = {
     "command": str,
@@ -33,13 +33,13 @@ PROVENANCE: Mapping[str, type] = {
     "processes": int,
     "started": str,
 }
-"""What a run says of how it was made; each may be missing or null."""
+"""The type of each key of ``provenance.json``; any of them may be missing or null."""
 BATCHES = ("source", "real", "generated")
 """Files with several clips each, of the stages pick_clips and evaluate_continuation."""
 
 
 def damage_of(folder: Path) -> str:
-    """A line about the first file of a run that no run writes; empty if all can be read."""
+    """The error message for a run's first malformed file; empty if all can be read."""
     try:
         read_config(folder)
         read_metrics(folder)
@@ -71,7 +71,7 @@ def _check_labels(path: Path) -> None:
 
 
 def _check_clips(folder: Path) -> None:
-    """Look at the headers of all clips: those of one number show the same clip."""
+    """Check the header of every clip, and that files with the same number have the same shape."""
     shapes: dict[str, tuple[int, ...]] = {}
     for path in sorted(folder.glob("[!.]*.npy")):
         with expected_form(path, OSError, EOFError):
@@ -86,7 +86,7 @@ def _check_clips(folder: Path) -> None:
                 raise ValueError(f"{clip.shape}, others of clip {number} are {shapes[number]}")
 
 
-# --- Reading run folders for the report, however far each run has come.
+# --- Runs and groups of runs
 
 NUM_COLOURS = 6
 """Colours of the page's style sheet; a seventh group takes the first again."""
@@ -102,7 +102,7 @@ class RunRecord:
 
     @cached_property
     def damage(self) -> str:
-        """What is wrong with its files; empty if nothing is. All below is empty then."""
+        """What is wrong with its files, if anything. A damaged run has no config or results."""
         return damage_of(self.folder)
 
     @cached_property
@@ -223,7 +223,7 @@ class RunGroup:
     """Number of its colour, the same everywhere on the page."""
     records: tuple[RunRecord, ...]
     divided: bool = False
-    """Whether its folder has other groups too. It then lacks no stage that they have."""
+    """Whether its folder holds other groups too, whose stages then do not count as missing."""
     left_out: tuple[RunRecord, ...] = ()
     """Outdated samples and evaluations, which are not among ``records``."""
 
@@ -256,7 +256,7 @@ class RunGroup:
     def observed(self) -> int | None:
         """Frames that the evaluation showed before prediction: the first half of the groups.
 
-        Without an evaluation those of training's own looks. None where neither tells.
+        Without an evaluation, those of the validation during training; None if both are unknown.
         """
         looked = self.clips.parent / LOOKED_AT if self.clips else None
         if looked is not None and looked.exists():
@@ -273,7 +273,8 @@ class RunGroup:
 
     @property
     def stride(self) -> int | None:
-        """Frames of a group but the first, which has one; from the intervals between latents."""
+        """The VAE's temporal stride, derived from the evaluation's numbers of frames and
+        latents."""
         results = self.results("reconstruction_scores")
         frames = len(results.get("curves", {}).get("psnr", []))
         intervals = len(results.get("latent_distance", {}).get("raw", []))
@@ -350,13 +351,13 @@ def _in_full(name: str, backbone: str) -> str:
 
 
 def by_training(records: Sequence[RunRecord]) -> list[list[RunRecord]]:
-    """Runs side by side, apart where several VAEs were trained there.
+    """Split the runs of one folder into a group for each VAE that was trained there.
 
     The stages of one VAE stay together: each stage once, and all but the first begun from a run
     beside it. Otherwise every training stands alone, with the runs that build on it.
 
     Args:
-        records: of one folder, in the order of the method.
+        records: the runs of one folder, in the order of their stages.
     """
     trainings = [record for record in records if record.output in VAES]
     first = [r for r in trainings if "init" in r.config and not _goes_on(r)]

@@ -19,7 +19,7 @@ from pvvae.workflows.report.runs import curves, generated
 from pvvae.workflows.report.runs.run_records import RunGroup
 from pvvae.workflows.report.runs.summary import name
 
-# --- The report's first section: held-out clips beside the PCA baseline, before and after training.
+# --- Before and after training
 
 SHOWN = 2
 """Clips of each VAE; the section of reconstructions has more."""
@@ -67,7 +67,7 @@ def _card(key: str, group: RunGroup, index: int, *, first: Path, last: Path) -> 
     )
 
 
-# --- The report's section on distillation: teacher and student side by side.
+# --- Teacher and student
 
 DECODERS = ("teacher", "student")
 CARD = """<div data-run="{{ group }}"><h3>{{ run }} <small>step {{ found.step }},
@@ -117,7 +117,7 @@ def _player(key: str, run: Path, index: int, *, group: str) -> str:
     return player(key, original, screens, observed=None, stills=())
 
 
-# --- The report's sections of clips and curves; each is empty where there are none.
+# --- Predictions, reconstructions and curves
 
 RunSamples = tuple[RunGroup, Frames]
 """A clip (T, H, W, 3) and the group whose VAE made it."""
@@ -145,8 +145,8 @@ def _prediction_card(
     repeated = np.repeat(truth[observed - 1 : observed], frames - observed, axis=0)
     made = [
         Screen(
-            head=f"{name(group)} <small>{_psnr(clip[observed:], truth[observed:])} beyond frame "
-            f"{observed}</small>",
+            head=f"{name(group)} <small>{film.psnr_caption(clip[observed:], truth[observed:])} "
+            f"beyond frame {observed}</small>",
             words=f"Clip {index + 1} as {group.name} continues it",
             clip=clip,
             group=group.name,
@@ -154,8 +154,8 @@ def _prediction_card(
         for group, clip in shown
     ]
     input = Screen(
-        head=f"what happened <small>{_psnr(repeated, truth[observed:])} if frame {observed} is "
-        "repeated</small>",
+        head=f"what happened <small>{film.psnr_caption(repeated, truth[observed:])} if frame "
+        f"{observed} is repeated</small>",
         words=f"Clip {index + 1}",
         clip=truth,
     )
@@ -165,10 +165,6 @@ def _prediction_card(
         f'<figure class="card wide">{clips}<figcaption>Clip {index + 1}: the encoder saw frames '
         f"1–{observed} of {frames}.</figcaption></figure>"
     )
-
-
-def _psnr(clip: Frames, truth: Frames) -> str:
-    return film.psnr_caption(clip, truth)
 
 
 def reconstructions(groups: Sequence[RunGroup]) -> str:
@@ -188,7 +184,7 @@ def reconstructions(groups: Sequence[RunGroup]) -> str:
 def _reconstruction_card(key: str, index: int, truth: Frames, shown: Sequence[RunSamples]) -> str:
     made = [
         Screen(
-            head=f"{name(group)} <small>{_psnr(clip, truth)}</small>",
+            head=f"{name(group)} <small>{film.psnr_caption(clip, truth)}</small>",
             words=f"Clip {index + 1} as {group.name} rebuilds it",
             clip=clip,
             group=group.name,
@@ -258,7 +254,7 @@ def _shown(groups: Sequence[RunGroup], kind: str) -> list[int]:
 def _by_truth(
     groups: Sequence[RunGroup], index: int, kind: str
 ) -> list[tuple[Frames, list[RunSamples]]]:
-    """What the groups made of clip ``index``; those that saw another clip stand by themselves."""
+    """The groups' outputs for clip ``index``, with one row for each distinct input clip."""
     rows: list[tuple[Frames, list[RunSamples]]] = []
     for group in groups:
         truth, made = _clip(group, index, "original"), _clip(group, index, kind)

@@ -41,7 +41,7 @@ class FigureConfig:
 
     @property
     def numbers(self) -> tuple[int, ...]:
-        """The clips that are drawn, not rendered."""
+        """The indices of the evaluation clips, without the rendered page of text."""
         return tuple(clip for clip in self.clips if isinstance(clip, int))
 
     @property

@@ -9,7 +9,7 @@ from html import escape
 from pvvae.data.tables.delimited import guarded
 from pvvae.workflows.report.tables.grid import Grid, GridCell, Line
 
-# --- A table as plain text: ``*`` marks the best, ``+`` the second.
+# --- Plain text
 
 MARKS = {"best": "*", "second": "+", None: ""}
 
@@ -45,7 +45,7 @@ def _shown(entry: GridCell) -> str:
 
 
 def _end(entry: GridCell) -> str:
-    """What hangs behind a value without moving its digits."""
+    """The rank, interval and footnote marks after a value; padded separately, so digits align."""
     interval = f" {entry.interval}" if entry.interval else ""
     marks = f"[{','.join(entry.marks)}]" if entry.marks else ""
     return f"{MARKS[entry.rank]}{interval}{marks}"
@@ -82,7 +82,7 @@ def _text_below(grid: Grid) -> list[str]:
     return ["", *lines] if lines else []
 
 
-# --- A table as Markdown.
+# --- Markdown
 
 SPECIAL = re.compile(r"([\\`*_{}\[\]<>|~$]|&(?=#?\w+;))")
 """What Markdown would read as markup inside a cell."""
@@ -181,16 +181,11 @@ def _marks(entry: GridCell) -> str:
     return f"<sup>{','.join(entry.marks)}</sup>" if entry.marks else ""
 
 
-# --- A table as HTML, in the colours of the page's style sheet.
+# --- HTML
 
 
 def html_table(grid: Grid, *, look: Sequence[str] = ()) -> str:
-    """The table with its footnotes; the title is the page's to write.
-
-    Args:
-        grid: what is written.
-        look: classes of the table.
-    """
+    """The table and its footnotes, with the CSS classes ``look``; the caller writes the title."""
     body = [_html_line(line, grid) for line in grid.lines]
     first = first_reference(grid.lines)
     if first is not None and grid.references:
@@ -202,8 +197,9 @@ def html_table(grid: Grid, *, look: Sequence[str] = ()) -> str:
     notes = "".join(f"<li><sup>{letter}</sup> {printed(note)}</li>" for letter, note in grid.notes)
     listed = f'<ul class="notes">{notes}</ul>' if notes else ""
     remarks = "".join(f'<p class="caption">{printed(remark)}</p>' for remark in grid.remarks)
+    classes = " ".join(["measured", *look])
     return (
-        f'<div class="wide"><table class="{" ".join(["measured", *look])}"><thead>{_html_groups(grid)}'
+        f'<div class="wide"><table class="{classes}"><thead>{_html_groups(grid)}'
         f"<tr>{head}</tr></thead><tbody>{''.join(body)}</tbody></table></div>{listed}{remarks}"
     )
 
@@ -250,12 +246,12 @@ def _html_cell(entry: GridCell) -> str:
 
 
 def printed(text: str) -> str:
-    """Escaped, with real minus signs and crosses."""
+    """Escape text for HTML, with typographic minus and multiplication signs."""
     text = re.sub(r"(?<![\w-])-(?=[\d.])", "−", escape(text))
     return re.sub(r"(?<=\d)x(?=\d)", " × ", text)
 
 
-# --- A grid as a LaTeX table, with booktabs, xcolor and adjustbox.
+# --- LaTeX
 
 ESCAPES = {
     "\\": r"\textbackslash{}",
@@ -288,7 +284,7 @@ PREAMBLE = r"% \usepackage{adjustbox,booktabs,xcolor}"
 
 
 def latex_table(grid: Grid) -> str:
-    """A ``table*``, no wider than the page."""
+    """A ``table*`` no wider than the page; it needs the packages in ``PREAMBLE``."""
     columns = "l" * grid.num_labels + "r" * (len(grid.head.entries) - grid.num_labels)
     body = [_latex_row(line) for line in grid.lines]
     first = first_reference(grid.lines)
@@ -343,7 +339,7 @@ def _latex_groups(grid: Grid) -> list[str]:
 
 
 def _sizes(text: str) -> str:
-    """``17x256x256`` with real crosses."""
+    """Typeset sizes such as ``17x256x256`` with multiplication signs."""
     return re.sub(r"(?<=\d)x(?=\d)", lambda _: r"$\times$", text)
 
 
@@ -378,11 +374,12 @@ def _latex_below(grid: Grid) -> list[str]:
     return [rf"\par\smallskip\raggedright\footnotesize {paragraphs}"]
 
 
-# --- Rows as CSV, in which text stays text.
+# --- CSV
 
 
 def csv_table(rows: Iterable[Iterable[object]]) -> str:
-    """The rows, header included. Numbers are written as they are, negative ones too."""
+    """The rows as CSV. Text is guarded against being read as a formula; numbers stay as they
+    are."""
     return "".join(map(_csv_line, rows))
 
 

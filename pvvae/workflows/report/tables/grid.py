@@ -12,7 +12,7 @@ LETTERS = "abcdefghijklmnopqrstuvwxyz"
 
 @dataclass(frozen=True, kw_only=True)
 class GridCell:
-    """One place in a grid."""
+    """One cell of a grid: a label or a value, with its annotations."""
 
     text: str = ""
     arrow: str = ""
@@ -30,7 +30,7 @@ class GridCell:
 
 @dataclass(frozen=True, kw_only=True)
 class Line:
-    """One row of a grid."""
+    """One row of a grid, with one entry for each column."""
 
     entries: tuple[GridCell, ...]
     grey: bool = False
@@ -39,18 +39,18 @@ class Line:
 
 @dataclass(frozen=True, kw_only=True)
 class Grid:
-    """What a format writes, in this order."""
+    """A table that is laid out and ready for any format, with its parts from top to bottom."""
 
     title: str = ""
     groups: tuple[tuple[str, int], ...] = ()
     """Text above columns and how many it spans, from the left; empty where nothing is grouped."""
     head: Line
     lines: tuple[Line, ...]
-    """Reference lines last."""
+    """The rows of the body, with the grey reference rows last."""
     num_labels: int
-    """Columns of words, on the left."""
+    """The number of columns on the left that hold labels instead of values."""
     references: str = ""
-    """Stands above the grey lines."""
+    """The heading above the reference rows."""
     notes: tuple[tuple[str, str], ...] = ()
     """Letters and footnotes."""
     remarks: tuple[str, ...] = ()
@@ -73,7 +73,7 @@ class Footnotes:
 
 
 def upright(table: Table) -> Grid:
-    """A row a subject, as the paper's tables are."""
+    """Lay a table out with one row for each subject, as in the paper."""
     footnotes = Footnotes()
     common = [_common_notes(table, i) for i in range(len(table.scores))]
     latent = any(row.subject.latent for row in table.rows)
@@ -101,11 +101,10 @@ def upright(table: Table) -> Grid:
 
 
 def sideways(table: Table, *, inline: bool = False) -> Grid:
-    """A row a score: for few subjects and many scores. Reference rows are left out.
+    """Lay a table out with one row for each score, and without its reference rows.
 
-    Args:
-        table: what is laid out.
-        inline: whether clips and floors stand beside their values, in place of footnotes.
+    This suits few subjects with many scores. With ``inline``, the numbers of clips and the noise
+    floors are shown beside their values instead of in footnotes.
     """
     footnotes = Footnotes()
     rows = [row for row in table.rows if not row.subject.reference]
@@ -152,12 +151,12 @@ def _value(cell: TableCell, marks: tuple[str, ...], *, beside: str = "") -> Grid
 
 
 def _notes(cell: TableCell) -> list[str]:
-    """Evaluations join notes by semicolons; apart, values share those that they have in common."""
+    """A cell's notes, split at semicolons so that cells can share a footnote for each part."""
     return [note for note in (cell.beside, *cell.note.split("; ")) if note]
 
 
 def _common_notes(table: Table, column: int) -> list[str]:
-    """Notes of every value measured in a column: they stand at its head, once."""
+    """The notes that all measured values of a column share, which are shown once in its heading."""
     cells = [row.cells[column] for row in table.rows if not row.subject.reference]
     lists = [_notes(cell) for cell in cells if cell.text]
     return [note for note in lists[0] if all(note in other for other in lists)] if lists else []

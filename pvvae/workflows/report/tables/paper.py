@@ -1,4 +1,4 @@
-"""Tables 1 and 2 of "Video Generation with Predictive Latents", as printed."""
+"""Tables 1 and 2 of "Video Generation with Predictive Latents": published numbers and columns."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -112,7 +112,7 @@ def parameters(name: str) -> float:
     return row.figures[COLUMNS["generation"].index(("speed", "parameters"))] * 1e6
 
 
-# --- The columns of the paper's two tables.
+# --- Columns
 
 SPEED = "speed"
 """Source of what was timed."""

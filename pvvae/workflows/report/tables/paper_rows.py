@@ -28,7 +28,7 @@ INFERRED = (
 
 @dataclass(frozen=True, kw_only=True)
 class Context:
-    """What a table says of itself."""
+    """The kind of a table, its title, and the caveats that are printed with it."""
 
     kind: Kind
     title: str = ""
@@ -36,13 +36,13 @@ class Context:
     """Data sets of the paper that others stand in for."""
     remarks: tuple[str, ...] = ()
     apart: tuple[str, ...] = ()
-    """What else keeps the paper's figures from being held against these."""
+    """Further reasons why the paper's figures are not comparable with the measured ones."""
 
 
 def tables(
     context: Context, subjects: Sequence[ScoredSubject], *, paper_rows: bool = True
 ) -> list[Table]:
-    """Ours with the paper's rows below; or the paper's in a table of their own.
+    """The measured table with the paper's rows below it, or with those in a second table.
 
     They share columns only where sizes or data sets are the paper's. Reference rows take no part in
     what is best, and say why they cannot be compared, if they cannot.
@@ -108,7 +108,7 @@ def _heading(kind: Kind, gaps: Sequence[str]) -> str:
 
 
 def _gaps(context: Context, subjects: Sequence[ScoredSubject], groups: Sequence[str]) -> list[str]:
-    """Why the paper's figures are not to be held against these."""
+    """The reasons why the paper's figures are not comparable with the measured ones."""
     gaps = [f"other clips in place of {', '.join(context.stand_ins)}"] if context.stand_ins else []
     gaps += [*context.apart, *(group for group in groups if group not in _groups(context.kind))]
     counts = {

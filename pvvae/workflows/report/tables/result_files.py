@@ -31,7 +31,7 @@ from pvvae.workflows.report.tables.scores import (
     timed,
 )
 
-# --- Reading results.json, which evaluations and ``pvvae metrics --json`` write.
+# --- Reading and validating results.json
 
 OTHER_FORM = (
     "not of this version's form (pvvae/metrics/results.py); measure again, in another run folder"
@@ -71,7 +71,7 @@ def _is_counted(data: Any) -> bool:
 
 
 DRAWN = ("psnr", "ssim", "lpips", "raw", "normalised")
-"""Curves that a page draws: lists, where they are there."""
+"""The curves that the report plots; each must be a list if it is present."""
 
 
 def _is_curves(data: Any) -> bool:
@@ -92,7 +92,7 @@ def _is_prediction(data: Any) -> bool:
 
 
 def _is_protocol(data: Any) -> bool:
-    """Whether the parts that a page names are there where their metric is."""
+    """Whether the LPIPS network and the FVD features of a protocol are strings, where present."""
     named = {"lpips": "network", "fvd": "features"}
     return isinstance(data, Mapping) and all(
         isinstance(data[part], Mapping) and isinstance(data[part].get(key, ""), str)
@@ -136,7 +136,7 @@ FORMS: Mapping[str, Callable[[Any], bool]] = {
     "artefacts": _is_artefacts,
     LABELS: are_labels,
 }
-"""Parts of results that tables and pages take apart, where they are there."""
+"""A validator for each section of the results that tables and pages read, if it is present."""
 
 
 def _has_form(data: Any) -> bool:
@@ -167,7 +167,7 @@ def _is_value(data: Any) -> bool:
     )
 
 
-# --- The scores of a run, in the order of comparison tables.
+# --- The scores of comparison tables
 
 
 def against_repeating(found: Found) -> float | None:
@@ -210,7 +210,7 @@ def _computed(name: str, compute: Callable[[Found], float | None]) -> Score:
 
 
 def _of_frames(name: str) -> tuple[Score, ...]:
-    """A measure of reconstructions, and what was seen and predicted of predictions."""
+    """A metric's columns: for reconstructions, and a prediction's observed and predicted frames."""
     whole = measured(RECONSTRUCTION, name)
     return (
         whole,
@@ -270,4 +270,4 @@ SCORES = (
     timed(TRAINING, "tmem"),
 )
 HELD_OUT = tuple(held_out(name) for name in score_catalog.HELD_OUT)
-"""Scores of a training run that was named itself: values on its held-out clips."""
+"""The validation scores, which are shown when a training run is compared directly."""

@@ -19,7 +19,7 @@ from pvvae.metrics.score_catalog import (
 from pvvae.workflows.evaluate.timing.rounds import in_words, is_crowded
 
 Found = Mapping[str, Mapping[str, Any]]
-"""What was measured of one subject, by source: results.json of a stage, of a size or data set."""
+"""One subject's results by source, which is a stage's output, a clip size or a data set."""
 ReadValue = Callable[[Found], Value | None]
 
 RECONSTRUCTION, GENERATION = "reconstruction_scores", "generation_scores"
@@ -27,7 +27,7 @@ CONTINUATION = "continuation_scores"
 LAST = "held_out"
 """Source of a training run's last held-out values."""
 REBUILDING, TRAINING = "reconstruction_speed", "training_speed"
-"""Like the two for quality, these outputs of stages are sources where runs are compared."""
+"""The sources that hold the timings of reconstruction and of training."""
 SCORED = {
     RECONSTRUCTION: "Reconstructions:",
     GENERATION: "Samples:",
@@ -45,13 +45,13 @@ class Score:
 
     title: str
     source: str
-    """Whose protocol it stands under."""
+    """The key in ``Found`` of the results whose protocol applies to this score."""
     read: ReadValue
     better: Better | None
     form: str
     """Format specification of the value."""
     printed: str = ""
-    """The paper's, where it prints other digits."""
+    """The format of the paper's values, if it has other digits."""
     scale: float = 1.0
     unit: str = ""
     group: str = ""
@@ -77,7 +77,7 @@ class Score:
 
     @property
     def key(self) -> str:
-        """What no other column of its table has: group, title and unit."""
+        """A key that is unique within a table: group, title and unit."""
         return f"{self.name} {self.unit}".strip()
 
     def value(self, found: Found) -> float | None:
@@ -109,13 +109,13 @@ class Score:
         return f"[{formatted(low, self.form)}, {formatted(high, self.form)}]"
 
     def note(self, found: Found) -> str:
-        """What the evaluation says has to be read with the value."""
+        """The caveat that the evaluation stored with the value; empty without one."""
         read = self.read(found)
         return (read.note or "") if read is not None else ""
 
 
 def declared(entry: ScoreEntry, source: str, read: ReadValue) -> Score:
-    """A column with the words that ``pvvae.metrics.score_catalog`` has of its score."""
+    """A column with the label, unit and format of an entry in ``pvvae.metrics.score_catalog``."""
     return Score(
         title=entry.label,
         source=source,
@@ -171,8 +171,7 @@ def plugin_scores(subjects: Iterable[Found]) -> list[Score]:
 
 
 def timed(source: str, name: str) -> Score:
-    """The column of what stands below ``times``: a time or a speed with the machine's load, bytes
-    without."""
+    """The column of an entry of ``times``; times and speeds also show the machine's load."""
     entry = SCORES[f"times.{name}"]
     if name in BYTES:
         return replace(declared(entry, source, plain_number(source, "times", name)), timed=True)
@@ -217,7 +216,7 @@ def plain_number(source: str, *keys: str) -> ReadValue:
 
 
 def clocked(source: str, name: str) -> ReadValue:
-    """Read a time or a speed, between what nine rounds of ten lie where that was kept."""
+    """Read a time or a speed, with the range of 90% of its rounds if that was recorded."""
 
     def read(found: Found) -> Value | None:
         times = at(source, "times")(found) or {}
@@ -236,7 +235,7 @@ def load_beside(source: str) -> Callable[[Found], str]:
 
 
 def crowded_at(source: str) -> Callable[[Found], bool]:
-    """Whether it was too busy for its times to be compared."""
+    """Whether the machine was too busy for a source's times to be compared."""
     return lambda found: is_crowded(at(source, "times")(found) or {})
 
 

@@ -1,4 +1,4 @@
-"""A comparison table: subjects by scores, the best of each marked."""
+"""A comparison table of subjects by scores, which marks the best values and differing protocols."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -7,12 +7,12 @@ from typing import Any, Literal
 from pvvae.metrics.results import protocol_differences
 from pvvae.workflows.report.tables.scores import Found, Score, counts_of
 
-# --- Checking that results of one table were measured by the same protocol.
+# --- Differences between protocols
 
 NamedResults = tuple[str, Found]
-"""A subject's name and what was found of it."""
+"""A subject's name and its results."""
 SHARED = ("clips", "sampling")
-"""Mappings that are no single metric's: which clips, how they were read, how samples were made."""
+"""The sections of a protocol that apply to all metrics: how clips were read, and samples made."""
 SPEEDS = ("ispeed", "tspeed")
 """Parts that say how speed was measured: of a VAE, and of Latte's training step."""
 ProtocolSides = list[tuple[list[str], dict[str, Any]]]
@@ -123,14 +123,14 @@ def in_words(way: Mapping[str, Any]) -> str:
     return ", ".join(filter(None, known))
 
 
-# --- A comparison table: subjects by scores, the best of each marked.
+# --- The table
 
 Rank = Literal["best", "second"]
 
 
 @dataclass(frozen=True, kw_only=True)
 class ScoredSubject:
-    """A subject with what was found of it."""
+    """One of the things that a table compares, such as a VAE, with its results."""
 
     name: str
     found: Found
@@ -165,7 +165,7 @@ class TableRow:
 
 @dataclass(frozen=True, kw_only=True)
 class Table:
-    """What every format is written from."""
+    """The content of a comparison table, before ``grid.py`` lays it out."""
 
     title: str
     scores: tuple[Score, ...]

@@ -1,4 +1,4 @@
-"""Testing a study's claims, by comparing two arms over paired seeds or by correlating two measures."""
+"""Testing a study's claims: two arms compared over paired seeds, or two measures correlated."""
 
 import math
 import re
@@ -13,7 +13,7 @@ from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.statistics.correlation import LEVEL, Estimate, Relation, relation
 from pvvae.workflows.study.statistics.effects import Effect, P, paired_effect
 
-# --- What all seeds of an arm descend from, so that more seeds do not repeat it.
+# --- Runs and weights that all seeds of an arm share
 
 WEIGHTS = ("vae", "latte", "init", "predictor")
 """Keys of stages that name trained weights."""
@@ -53,10 +53,10 @@ def _ancestors(study: Study, one: Condition, other: Condition, stage: str) -> li
     return found
 
 
-# --- Testing a study's claims: two arms compared over paired seeds.
+# --- Two arms compared over paired seeds
 
 DIFFERENCES = ("dB", "%")
-"""Units that are ratios already: what changes them is a difference, not a share."""
+"""Units that are ratios already, so that their changes are given as absolute differences."""
 SHARES = ("motion_explained", "linear_share", "good_clips")
 """Endings of the metrics for which the same holds."""
 SIGNED = ("_steadiness", "_text_gain", "_against_repeated", "_against_extrapolated")
@@ -78,7 +78,7 @@ class Answered:
     """``open`` where one seed or none has both arms, or the study cannot tell."""
     sentence: str
     gaps: tuple[str, ...]
-    """Seeds that are not in it, and why."""
+    """The seeds that the comparison lacks, and why."""
 
 
 def answer_claims(study: Study, cells: Sequence[Condition]) -> list[Answered]:
@@ -194,7 +194,7 @@ def sentence_of(
 
 
 def _moved(effect: Effect, measure: Measure) -> str:
-    """What one pair does, in words."""
+    """The size and direction of a change in words, without an interval."""
     if effect.change == 0:
         return "does not change"
     way = "lower" if effect.change < 0 else "higher"
@@ -208,13 +208,13 @@ def amount(change: float, effect: Effect, measure: Measure) -> str:
 
 
 def ends_of(effect: Effect, *, sign: int) -> str:
-    """The ends of its interval, of changes upwards (1) or downwards (-1)."""
+    """An effect's interval in brackets, stated as a rise (``sign`` 1) or as a fall (-1)."""
     ends = sorted(sign * end for end in effect.interval or ())
     return f"[{', '.join(_digits(end, effect) for end in ends)}]"
 
 
 def _digits(change: float, effect: Effect) -> str:
-    """One digit of half the interval's width, and of whichever end is nearer to zero."""
+    """Round a change so that the interval's half-width and both ends keep a significant digit."""
     scale = 100.0 if effect.relative else 1.0
     ends = effect.interval or (effect.change, effect.change)
     half = (ends[1] - ends[0]) / 2 or abs(effect.change)
@@ -224,7 +224,7 @@ def _digits(change: float, effect: Effect) -> str:
 
 
 def plain_minus(text: str) -> str:
-    """Real minus signs before digits."""
+    """Replace the hyphen of each negative number by a typographic minus sign."""
     return re.sub(r"(?<![\w-])-(?=\d)", "−", text)
 
 
@@ -236,12 +236,12 @@ def _verdict(measure: Measure, effect: Effect | None) -> Verdict:
     return "better" if (effect.change > 0) == measure.higher_is_better else "worse"
 
 
-# --- Correlation of two measures over a study's runs (Figure 5a), in a sentence.
+# --- The correlation of two measures (Figure 5a)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Related:
-    """Runs of all arms, and what they have in common."""
+    """The correlation of two measures over the runs of all arms, and its sentence."""
 
     found: Relation | None
     """None with fewer than three runs, or where a measure is the same in all."""

@@ -1,4 +1,4 @@
-"""Comparing the arms of a study at equal cost, and by the steps that they need for equal quality."""
+"""Comparing a study's arms at equal cost, and by the steps that they need for equal quality."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -19,7 +19,7 @@ from pvvae.workflows.study.statistics.equal_cost import (
     time_of_curves,
 )
 
-# --- The arms of a study at equal parameters, FLOPs or seconds, and their Pareto front.
+# --- Equal cost and the Pareto front
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -86,8 +86,8 @@ def front(points: Sequence[CostPoint], *, higher_is_better: Sequence[bool]) -> l
     points do not dominate each other.
 
     Args:
-        points: one an arm.
-        higher_is_better: of each coordinate.
+        points: one point for each arm.
+        higher_is_better: the direction of each coordinate.
     """
     signs = [1.0 if higher else -1.0 for higher in higher_is_better]
     gains = [tuple(s * x for s, x in zip(signs, point, strict=True)) for point in points]
@@ -101,7 +101,7 @@ def _beats(one: CostPoint, other: CostPoint) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class Compared:
-    """All at one cost."""
+    """The comparison of all arms at one common cost."""
 
     equal: Equal
     effects: dict[str, Effect | None]
@@ -110,10 +110,10 @@ class Compared:
 
 
 def compare_at_equal_costs(study: Study, cells: Sequence[Condition]) -> list[Compared]:
-    """By the answer's measure, at every cost that two arms or more are known by."""
+    """Compare the arms on ``answer.y``, for each kind of cost that at least two of them have."""
     measure, found = study.drawn, []
     keys = [key for key, cost in COSTS.items() if cost.equal]
-    if study.answer.kind == "curves":  # parameters do not grow on the way
+    if study.answer.kind == "curves":  # parameters do not grow during training
         keys = ["flops", time_of_curves(cells, measure)]
         cells = without_repeated_curves(cells, measure)
     for key in keys:
@@ -125,8 +125,8 @@ def compare_at_equal_costs(study: Study, cells: Sequence[Condition]) -> list[Com
 
 
 def _whose(cells: Sequence[Condition], measure: Measure, cost: str) -> str:
-    """Whether the time of other stages is in that of a curve: spread over its steps, it is not
-    when they were taken."""
+    """A remark on whether a curve's cost includes the other stages. Their time is spread evenly
+    over the measured stage's steps, so it does not show when each step was taken."""
     several = any(looks(o, measure.name) and len(o.runs) > 1 for c in cells for o in c.sound)
     own = cost == "flops" and any(measure.name in o.flops for c in cells for o in c.sound)
     if several and (cost in HOURS or own):
@@ -182,15 +182,16 @@ def _mean(values: dict[int, float]) -> float:
     return sum(values.values()) / len(values)
 
 
-# --- How many fewer steps one arm needs to reach the other's final quality.
-# By seed: the steps after which the arm's curve first reaches the last value of the other's, beside
-# those after which the other's own curve first does. Looks that vary between steps cross a value by
-# chance, in both curves alike.
+# --- Steps to equal quality
 
 
 @dataclass(frozen=True, kw_only=True)
 class Sooner:
-    """How many steps an arm takes to the value that another ends with."""
+    """How many steps an arm takes to reach another arm's final value.
+
+    For each seed, both curves are timed to their first crossing of that value. A noisy curve
+    crosses it early by chance, and this way that affects both alike.
+    """
 
     arm: str
     against: str = ""
@@ -235,7 +236,7 @@ def _is_constant(cell: Condition, measure: Measure) -> bool:
 def _sooner(measure: Measure, cell: Condition, baseline: Condition, *, every_seed: bool) -> Sooner:
     own, theirs = cell.looks(measure.name), baseline.looks(measure.name)
     taken, needed, never = {}, {}, []
-    ended = baseline.values(measure.name)  # one that ended in no number is no target
+    ended = baseline.values(measure.name)  # a seed that ended in NaN gives no target
     for seed in sorted(own.keys() & theirs.keys() & ended.keys()):
         last = theirs[seed][-1][1]
         higher = measure.higher_is_better

@@ -12,11 +12,12 @@ from pvvae.workflows.study.outcomes import loss_format, size_name, size_of
 from pvvae.workflows.study.spec.entries import UNTRAINED, Measure
 from pvvae.workflows.study.spec.study import Study
 
-# --- A cell's scores at step 0: the same network, with all that is fitted or built in, untrained.
-
 
 def step_zero(cell: Condition, measure: Measure) -> dict[int, float]:
-    """Values by seed: those that an evaluation measured, or else the start of the curve."""
+    """The scores of the untrained network by seed, with all that is fitted or built into it.
+
+    They come from an evaluation, or else from the start of the curve.
+    """
     if measured := cell.values(measure.untrained or measure.name + UNTRAINED):
         return measured
     starts = {o.seed: dict(o.curves.get(measure.name, ())).get(0.0, math.nan) for o in cell.sound}
@@ -34,8 +35,6 @@ def is_unlearned(cell: Condition, measure: Measure) -> bool:
     ahead = effect.change > 0 if measure.higher_is_better else effect.change < 0
     return not ahead or (effect.interval is not None and not effect.seen)
 
-
-# --- Reasons why a study's outcomes cannot answer its question, and the conclusions they withhold.
 
 CANNOT_TELL = "This study cannot tell"
 BUILT_IN = 0.5
@@ -132,7 +131,7 @@ def _unlearned(measure: Measure, names: Sequence[str]) -> str:
 
 
 def curve_doubt(name: str, study: Study, cells: Sequence[Condition]) -> str:
-    """Why a scaling curve is no law of training; empty if nothing speaks against it."""
+    """Why training may not explain the fall of a scaling curve; empty if there is no such doubt."""
     measure, curve = study.drawn, sized_cells(name, study, cells)
     if not curve:
         return ""

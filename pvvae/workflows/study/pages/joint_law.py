@@ -1,4 +1,4 @@
-"""The page of a study of joint laws, with its plots, its tables and the size files that it advises."""
+"""The page of a study of joint laws: its plots, its tables and the size files that it advises."""
 
 import shlex
 from collections.abc import Callable, Iterable, Sequence
@@ -68,7 +68,7 @@ from pvvae.workflows.study.spec.law_study import (
 )
 from pvvae.workflows.study.spec.variations import at_length, near_width
 
-# --- Plots of a joint law: the held-out loss over videos, parameters and tokens seen.
+# --- Plots
 
 SIZE = (3.9, 3.4)
 """Inches; three plots in a row of the page."""
@@ -199,7 +199,7 @@ def _by_videos(runs: Sequence[LawRun]) -> list[tuple[float, list[LawRun], dict[s
 
 
 def _withheld(axes: Any, law: LawAnalysis, place: Callable[[float, float], float]) -> list[float]:
-    """Draw the forecast and the withheld runs; where they stand."""
+    """Draw the forecast and the withheld runs, and return their position on the x axis."""
     if (forecast := law.forecast) is None:
         return []
     x, loss = place(forecast.parameters, forecast.videos), forecast.loss
@@ -211,13 +211,13 @@ def _withheld(axes: Any, law: LawAnalysis, place: Callable[[float, float], float
     return [x]
 
 
-# --- Tables of a joint law: its values, its forecast and its runs.
+# --- Tables
 
 FORMULA = "L = E + A n^−alpha + B t^−beta + C n^kappa t^delta v^−gamma"
 
 
 def law_grids(law: LawAnalysis) -> list[Grid]:
-    """Those that have rows."""
+    """The tables of a law's values, its forecast and its runs, without the empty ones."""
     return [grid for make in (_values, _forecast, _runs) if (grid := make(law)).lines]
 
 
@@ -323,7 +323,7 @@ def laws_csv(laws: Sequence[LawAnalysis]) -> str:
     return csv_table(rows)
 
 
-# --- The advice of joint laws as size files, which ``pvvae pipeline size=FILE`` runs.
+# --- Size files for ``pvvae pipeline size=FILE``
 
 BATCH = ("data.buckets", "data.slots", "batch", "slots")
 """Keys that decide the tokens of a step."""
@@ -368,7 +368,7 @@ def write_sizes(study: LawStudy, laws: Sequence[LawAnalysis], folder: Path) -> l
 
 
 def _keys(design: LawDesign, advice: Advice) -> dict[str, Any]:
-    """A backbone for all stages; the rest, such as batch and length, for the law's stage."""
+    """The advised overrides: a backbone applies to all stages, the rest only to the law's stage."""
     plain = design.plain
     network = {**design.network, **near_width(design.network, advice.width)}
     network.pop("num_classes", None)  # a pipeline takes them from its videos
@@ -382,7 +382,7 @@ def _keys(design: LawDesign, advice: Advice) -> dict[str, Any]:
     return keys | {f"{plain['stage']}.{key}": value for key, value in own.items()}
 
 
-# --- The page of a study of joint laws: the answers, then each law's plots and tables.
+# --- The page
 
 ADVISED = "Train the advised size"
 LEAD = (

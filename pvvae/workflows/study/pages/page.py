@@ -53,7 +53,7 @@ from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.statistics.effects import POWER
 from pvvae.workflows.study.statistics.equal_cost import HOURS, time_of_curves
 
-# --- The sweeps over learning rates on a study's page: a table, and a plot for each stage.
+# --- Learning rate sweeps
 
 MEASURES = {
     "psnr": ("Validation PSNR (dB)", ".2f"),
@@ -64,7 +64,7 @@ MEASURES = {
 
 
 def sweeps_grid(analysis: Analysis) -> Grid | None:
-    """A row a sweep; None if the study has none."""
+    """A table with one row for each sweep; None if the study has none."""
     if not analysis.sweeps:
         return None
     titles = ("Cell", "Stage", "Score at each rate", "Steps", "Chosen rate")
@@ -101,7 +101,7 @@ def _colour(analysis: Analysis, one: Swept) -> int:
 
 
 def sweep_plots(analysis: Analysis) -> list[Plot]:
-    """The validation score over the rate, a line a cell."""
+    """For each stage, plot the validation score over the learning rate, with one line per cell."""
     stages = dict.fromkeys(one.stage for one in analysis.sweeps)
     return [_plot(analysis, [s for s in analysis.sweeps if s.stage == stage]) for stage in stages]
 
@@ -130,7 +130,7 @@ def _plot(analysis: Analysis, sweeps: Sequence[Swept]) -> Plot:
         return Plot(name=name, title=title, svg=svg_of(figure, name), marks="ring: chosen rate")
 
 
-# --- The page of a study: its answer first, then tables, plots, every run, and how to repeat it.
+# --- The page
 
 REMARKS = {
     "means": "Means over seeds with Student's 95% interval; in brackets, where all seeds share a "
@@ -154,7 +154,7 @@ REMARKS = {
     "paired": "Dots are runs, thin lines join those of a seed. Upright marks are means; the tint "
     "is their 95% interval. Crosses are the same runs at step 0.",
 }
-"""Below the head of each section."""
+"""The explanation below the heading of each section."""
 
 HEADER = """<div class="lead">{% if analysis.opening %}<ul class="answers">
 {% for sentence in analysis.opening %}<li>{{ sentence | printed | safe }}</li>{% endfor %}</ul>
@@ -177,7 +177,7 @@ CAPTIONS = (
 
 
 def remarks(analysis: Analysis) -> list[str]:
-    """What has to be said of this study's numbers."""
+    """The statistical caveats that apply to this study's numbers."""
     seeds = max((len(cell.seeds) for cell in analysis.cells), default=0)
     found = []
     if 1 < seeds < 10:
@@ -206,20 +206,20 @@ def remarks(analysis: Analysis) -> list[str]:
 def write_study_page(
     study: Study, outcomes: Sequence[Outcome], folder: Path, *, command: str = ""
 ) -> Path:
-    """Write what a study's outcomes answer, however many of them there are; the page's path.
+    """Write the page of a study, finished or not, and return its path.
 
     Beside ``index.html`` are ``study.md`` (the same without plots), ``study.json`` (everything
     that was computed), ``runs.csv`` and ``plots/*.svg``. The same outcomes, in any order, give the
     same files, byte for byte; times of runs are in elements of class ``time``.
 
     Args:
-        study: with the seeds that were asked for.
+        study: the study, with the seeds that were asked for.
         outcomes: as ``read_outcomes`` gives them.
         folder: where the files are written, over older ones.
-        command: makes all of it again.
+        command: the command that reproduces the study.
 
     Raises:
-        ConfigError: if the disk is full or refuses.
+        ConfigError: if the files cannot be written.
     """
     if isinstance(study, LawStudy):
         return write_law_page(study, outcomes, folder, command=command)

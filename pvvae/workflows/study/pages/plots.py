@@ -37,7 +37,7 @@ from pvvae.workflows.study.spec.entries import Measure
 from pvvae.workflows.study.statistics.effects import Floats, mean_with_interval
 from pvvae.workflows.study.statistics.equal_cost import curves_of, time_of_curves
 
-# --- Colours for studies with more rows than the style sheet has colours.
+# --- Colours beyond those of the style sheet
 
 LUMINANCE = (0.06, 0.28)
 """Range of the added colours' relative luminance: 3:1 on white, and clearly not black."""
@@ -50,7 +50,7 @@ VARIABLE = re.compile(r"var\(--b(\d+)\)")
 
 @cache
 def _own() -> tuple[str, ...]:
-    """The style sheet's colours by day."""
+    """The style sheet's colours in light mode."""
     style = STYLE_SHEET.read_text()
     return tuple(re.findall(r"--b\d+: (#[0-9a-f]+)", style[: style.index("}")]))
 
@@ -96,10 +96,10 @@ def _lighter(colour: str) -> str:
     return to_hex((red, green, blue))
 
 
-# --- The plots of a study: runs paired by seed, quality against cost, and curves.
+# --- Plots
 
 MOST_ARMS = 14
-"""Ours: rows of dots that a plot holds; of more, those of claims are shown."""
+"""The most arms in one plot; a larger study shows only those that its claims name. Ours."""
 WIDTH = 4.6
 """Ours: inches; two plots in a row of the page."""
 DASHES, EACH = ("-", "--", ":"), 6
@@ -129,7 +129,7 @@ def write_plot_files(plots: Mapping[str, Sequence[Plot]], folder: Path) -> None:
 
 
 def paired_plots(analysis: Analysis) -> list[Plot]:
-    """Every run of every measure: a row an arm, a line between rows the same seed."""
+    """One plot for each measure, with a row for each arm and lines that join the runs of a seed."""
     cells = analysis.cells
     if len(cells) > MOST_ARMS:
         claimed = [arm for c in analysis.claims for arm in (c.claim.arm, c.claim.against)]
@@ -170,7 +170,7 @@ def _paired(analysis: Analysis, cells: Sequence[Condition], measure: Measure) ->
 
 
 def _row(axes: Any, y: int, values: Floats, colour: int) -> None:
-    """Dots, their mean, and its 95% interval, cut to where the plot's dots are."""
+    """Draw one arm's runs as dots, with their mean and its 95% interval."""
     mean, interval = mean_with_interval(values)
     ink = stand_in(colour)
     if interval is not None:
@@ -180,7 +180,7 @@ def _row(axes: Any, y: int, values: Floats, colour: int) -> None:
 
 
 def pareto_plots(analysis: Analysis) -> list[Plot]:
-    """Quality against every cost that two arms or more are known by; a line joins the front."""
+    """Plot quality against each cost that at least two arms have, with the Pareto front."""
     answer = analysis.study.answer
     if answer.kind != "pareto":
         return []
@@ -234,7 +234,7 @@ def _pareto(analysis: Analysis, measure: Measure, cost: str, best: Mapping[str, 
 
 
 def relation_plots(analysis: Analysis) -> list[Plot]:
-    """One measure over another, a dot a run, with the line of all and its 95% band (Figure 5a)."""
+    """A scatter plot of two measures, with the regression line and its 95% band (Figure 5a)."""
     related = analysis.related
     if related is None or related.found is None:
         return []
@@ -257,7 +257,7 @@ def relation_plots(analysis: Analysis) -> list[Plot]:
 
 
 def curve_plots(analysis: Analysis) -> list[Plot]:
-    """Measures taken on the way, over steps, FLOPs and time: a line a seed."""
+    """Plot the measures logged during training over steps, FLOPs and time, one line per seed."""
     plots = []
     for measure in analysis.study.columns:
         by_steps = _over_steps(analysis.full_size, measure)

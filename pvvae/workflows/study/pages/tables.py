@@ -1,4 +1,4 @@
-"""A study's tables: arms by measures, what they change, and every run."""
+"""A study's tables of means, changes and single runs, and the same results as JSON and CSV."""
 
 import math
 from collections.abc import Callable, Mapping, Sequence
@@ -47,7 +47,7 @@ def _shown(analysis: Analysis) -> list[Measure]:
 
 
 def means_grid(analysis: Analysis) -> Grid:
-    """A row an arm, and below it its step 0: means over seeds with Student's 95% interval."""
+    """The table of each arm's means over seeds, with Student's 95% interval and its step 0."""
     study, notes = analysis.study, Footnotes()
     unmeasured = [cost for cost in COSTS if not _is_measured(cost, analysis)]
     costs = _known(analysis.cells, unmeasured, lambda outcome: outcome.costs)
@@ -84,7 +84,7 @@ def means_grid(analysis: Analysis) -> Grid:
 
 
 def changes_grid(analysis: Analysis) -> Grid | None:
-    """A row an arm: what it changes against the baseline, paired by seed; None without others."""
+    """The table of each arm's paired change from the baseline; None without a pair to compare."""
     study = analysis.study
     baseline = cell_of(analysis.cells, study.arm({}))
     others = [cell for cell in analysis.cells if cell is not baseline]
@@ -134,7 +134,7 @@ def _grid_of_changes(analysis: Analysis, lines: Sequence[Line], against: str) ->
 
 
 def runs_grid(analysis: Analysis) -> Grid:
-    """A row a cell and seed: its values as they are, time and machine; why it does not count."""
+    """The table of each cell and seed: its values, time and machine, or why it does not count."""
     study, notes = analysis.study, Footnotes()
     lines = []
     for cell in analysis.cells:
@@ -189,13 +189,13 @@ def _value(outcome: Outcome, measure: Measure) -> GridCell:
 
 
 def _rounds(measure: Measure, times: Mapping[str, float]) -> tuple[float, float] | None:
-    """Between what nine rounds of ten of one measurement lie, where that was kept."""
+    """The range that holds 90% of a timing's rounds, if it was recorded."""
     low, high = (times.get(f"{measure.clock}_{end}") for end in ("low", "high"))
     return None if low is None or high is None else (low, high)
 
 
 def _load(cell: Condition, reading: ValueReference | None) -> str:
-    """How busy the machine was, for the seed that had least of it."""
+    """The machine's load in words, for the seed that was timed under the heaviest load."""
     times = cell.times(reading).values() if reading is not None else ()
     return in_words(max(times, key=lambda one: one.get("others_cores", 0.0), default={}))
 
@@ -233,7 +233,7 @@ def _spread(by_seed: Mapping[int, float], places: int) -> GridCell:
 
 
 def _places(measure: Measure, cells: Sequence[Condition]) -> int:
-    """Two digits of the narrowest interval; without any, four of the smallest mean."""
+    """Decimal places for two digits of the narrowest interval, or else four of the least mean."""
     found = [np.array(list(cell.values(measure.name).values())) for cell in cells]
     means = [mean_with_interval(values) for values in found if len(values)]
     widths = [interval[1] - mean for mean, interval in means if interval and interval[1] > mean]
@@ -291,7 +291,7 @@ def _known(cells: Sequence[Condition], names: Sequence[str], read: ReadScores) -
 
 
 def _is_measured(cost: str, analysis: Analysis) -> bool:
-    """Whether the column of a measure says the same: a speed that is asked for as both."""
+    """Whether a cost repeats a measure's column, as when a speed is requested as both."""
     sound = [outcome for cell in analysis.cells for outcome in cell.sound]
     return any(
         all(cost in o.costs and o.costs[cost] == o.values.get(measure.name) for o in sound)
@@ -309,7 +309,7 @@ def _paper(analysis: Analysis, num_others: int) -> list[Line]:
     return rows
 
 
-# --- A study's results as files: JSON of all statistics, CSV of every run.
+# --- JSON and CSV files
 
 
 def plain_analysis(analysis: Analysis) -> dict[str, Any]:
@@ -359,7 +359,7 @@ def _plain_relation(analysis: Analysis) -> dict[str, Any] | None:
 
 
 def runs_csv(analysis: Analysis) -> str:
-    """A line a run, with whatever is known of it."""
+    """The text of ``runs.csv``, with one line for each outcome."""
     factors, measures = list(analysis.study.factors), list(analysis.study.measures)
     data = data_columns(analysis)
     head = [*factors, "seed", "state", *measures, *data, *COSTS, "machine", "why"]
@@ -383,7 +383,7 @@ def runs_csv(analysis: Analysis) -> str:
 
 
 def without_nan(plain: Any) -> Any:
-    """JSON has no NaN and no infinity: what is no number is null."""
+    """Replace NaN and infinity by None at any depth, since JSON has neither."""
     if isinstance(plain, Mapping):
         return {key: without_nan(value) for key, value in plain.items()}
     if isinstance(plain, list | tuple):
@@ -396,7 +396,7 @@ def _all(outcomes: Mapping[int, Outcome]) -> list[Outcome]:
 
 
 def _plain_study(analysis: Analysis) -> dict[str, Any]:
-    """What was asked; how it is run stands in the study's file."""
+    """The study's question as plain data, without the settings for running it."""
     study = analysis.study
     return {key: getattr(study, key) for key in ("title", "folder", "arms", "seeds", "paper")} | {
         "factors": {factor: list(values) for factor, values in study.factors.items()},

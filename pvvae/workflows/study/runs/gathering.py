@@ -34,11 +34,9 @@ from pvvae.workflows.study.spec.expansion import DIGITS, Task, Trial
 from pvvae.workflows.study.spec.law_study import ALL_VIDEOS, BRANCH
 from pvvae.workflows.study.spec.study import Study
 
-# --- What an outcome of a scaling law records beyond those of other studies.
-
 
 def law_data(study: Study, cell: Trial) -> dict[str, float]:
-    """The tokens that a finished cell saw, and the videos that its subset was taken from."""
+    """The extra data that scaling laws need: the tokens seen, and the number of source videos."""
     if study.answer.doubling and study.data is not None:
         # A run counts its videos only if it trains on a subset.
         train = value_at(cell.runs[study.data].plain, "data.train")
@@ -62,13 +60,11 @@ def _videos(subset: Path) -> float:
 
 @cache
 def _count(shards: str, _digest: str) -> float:
-    """Read once for all cells, unless the shards change."""
+    """Count the source videos of some shards. ``_digest`` renews the cache when they change."""
     from pvvae.data.shards.index import ShardIndex
 
     return float(len(set(ShardIndex.open(shards, cut=True).column("source").tolist())))
 
-
-# --- Collecting the results of a cell's runs, and the reasons of cells without results.
 
 RESULTS = "results.json"
 """What an evaluation writes (pvvae/metrics/results.py, which imports numpy)."""
@@ -98,13 +94,9 @@ def settle(
 def found_now(
     study: Study, cell: Trial, journal: Journal, *, flops: Flops | None = None
 ) -> Outcome | None:
-    """The cell's outcome as it stands now, written nowhere; None if there is none yet.
+    """The cell's current outcome, without writing it; None if there is none yet.
 
-    Args:
-        study: whose cell it is.
-        cell: with its runs.
-        journal: of the study.
-        flops: what cells trained with; asked for where the answer is drawn against it.
+    ``flops`` is called only if the answer or a stage's budget needs the training FLOPs.
 
     Raises:
         ConfigError: for a measure that its stage does not give.
@@ -119,14 +111,14 @@ def found_now(
 
 
 def earlier_outcome(folder: Path, cell: Trial) -> Outcome | None:
-    """What was found before, with values."""
+    """The cell's stored outcome, if it exists and has values."""
     path = folder / OUTCOMES / file_name(cell.arm, cell.seed)
     outcome = read_outcome(path) if path.is_file() else None
     return outcome if outcome is not None and outcome.values else None
 
 
 def stale_cells(study: Study, cells: Sequence[Trial]) -> dict[str, str]:
-    """Cells whose outcome is of runs other than the study's, which would be made now; and why."""
+    """The unfinished cells whose stored outcome came from other runs, each with the reason."""
     found = {}
     for cell in cells:
         earlier = earlier_outcome(Path(study.folder), cell)
@@ -140,7 +132,7 @@ def stale_cells(study: Study, cells: Sequence[Trial]) -> dict[str, str]:
 def _unfinished(study: Study, cell: Trial, journal: Journal) -> Outcome | None:
     """Outcome of an unfinished cell: a failure, or its earlier outcome marked stale; else None."""
     failed = _failure(cell, journal)
-    if failed:  # of the study as it stands, which says more than that older values are stale
+    if failed:  # a current failure says more than that older values are stale
         return _failed(cell, failed)
     earlier = earlier_outcome(Path(study.folder), cell)
     stale = "" if earlier is None else why_stale(study, cell, earlier)
@@ -150,7 +142,7 @@ def _unfinished(study: Study, cell: Trial, journal: Journal) -> Outcome | None:
 def _with_known(found: Outcome, earlier: Outcome | None) -> Outcome:
     """An outcome with the hours and the machine that an earlier one has of the same runs.
 
-    The journal says them once; where it is gone, as in a copy of the runs alone, they stay known.
+    They come from the journal, which a copy of the study may lack.
     """
     if earlier is None or earlier.runs != found.runs or earlier.stale:
         return found
@@ -298,7 +290,7 @@ def _over_clips(measure: MeasureEntry, cell: Trial) -> Point | None:
 
 
 def _times(study: Study, cell: Trial) -> dict[str, dict[str, float]]:
-    """What stands below ``times`` in the results of each stage that a time or speed is read of."""
+    """The ``times`` section of the results of each stage from which a time or a speed is read."""
     readings = (*study.measures.values(), *study.costs.values())
     found = {}
     for stage in dict.fromkeys(reading.stage for reading in readings if reading.clock):
@@ -351,7 +343,7 @@ def _curve(reading: ValueReference, cell: Trial) -> tuple[Point, ...]:
 
 
 def _over_hours(reading: ValueReference, cell: Trial) -> tuple[Point, ...]:
-    """The curve over hours of the run's processes; nothing if its log does not time every look."""
+    """The curve over the hours of all processes; empty unless the log times every point."""
     hours = device_hours(cell.runs[reading.stage].folder)
     points = _curve(reading, cell)
     if any(step not in hours for step, _ in points):
@@ -371,9 +363,6 @@ def _data(task: Task) -> dict[str, float]:
     named = ("unique_samples", "epochs", "steps", "videos", "at_limit")
     with expected_form(path):
         return found | {name: float(said[name]) for name in named if name in said}
-
-
-# --- Finding the cells that are finished although only their outcomes were kept.
 
 
 def stored_cells(study: Study, cells: Sequence[Trial]) -> set[str]:

@@ -1,4 +1,9 @@
-"""What a study records as it runs: each run's time and failure, and the rate that a sweep chose."""
+"""What a study records as it runs: each run's time and failure, and the rate that a sweep chose.
+
+``journal.jsonl`` gets one line when an attempt begins, and another when it ends by itself or saves
+at Slurm's time limit. A killed attempt has only the first, and a truncated line is ignored. Jobs on
+several machines append to the file under a lock, if the file system supports locks.
+"""
 
 import fcntl
 import json
@@ -18,12 +23,6 @@ from pvvae.run.folder import is_finished, read_config, read_metrics
 from pvvae.workflows.study.outcomes import RateChoice
 from pvvae.workflows.study.spec.variations import Sweep
 
-# --- The journal of a study's runs: how long each took, and why one failed.
-# ``journal.jsonl`` has a line for every attempt that began, and one for every one that ended by
-# itself, or on Slurm saved at its time limit; of one that was killed there is the first alone. A
-# line that is not whole, of a kill, is no line. Jobs on several machines add to it: each under a
-# lock, where the file system has them.
-
 FILE = "journal.jsonl"
 BEGAN = "began"
 """Only key of the line of an attempt that begins: its run's address."""
@@ -31,7 +30,7 @@ BEGAN = "began"
 
 @dataclass(frozen=True, kw_only=True)
 class Attempt:
-    """A line."""
+    """One ended attempt at a run, stored as one line of the journal."""
 
     address: str
     stage: str
@@ -39,7 +38,7 @@ class Attempt:
     seconds: float
     machine: str
     failed: str = ""
-    """Why, if it did."""
+    """The reason for its failure; empty if it did not fail."""
     stopped: bool = False
     """Whether it was asked to stop, and the run goes on in another attempt."""
 
@@ -50,12 +49,12 @@ class Journal:
     def __init__(
         self, folder: Path, *, shared: Mapping[Path, Collection[str]] | None = None
     ) -> None:
-        """Read what is there.
+        """Read the existing journals.
 
         Args:
-            folder: the study's.
+            folder: the study's folder.
             shared: folders of other studies, and addresses of the runs that are taken from them:
-                what their journals say of those alone.
+                only the lines about those runs are read from their journals.
         """
         self._path = folder / FILE
         self._attempts: dict[str, list[Attempt]] = {}
@@ -156,14 +155,15 @@ def _lines(path: Path) -> Iterator[dict[str, Any]]:
 
 
 def _whole(file: IO[bytes]) -> bool:
-    """Whether the last line was not cut by a kill; what follows a cut one would be lost with it."""
+    """Whether the last line is complete; text appended to a truncated line would be lost with
+    it."""
     if file.seek(0, os.SEEK_END) == 0:
         return True
     file.seek(-1, os.SEEK_END)
     return file.read(1) == b"\n"
 
 
-# --- Choosing a learning rate from the runs of a sweep, once.
+# --- Choosing a sweep's learning rate
 
 DIVERGED = "diverged: "
 """How the journal's reason begins for a run that a high rate ended. A sweep goes on without it."""

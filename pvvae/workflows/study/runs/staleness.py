@@ -57,11 +57,11 @@ def _differences(task: Task, folders: Mapping[str, str]) -> list[str]:
         now = codec.apply_values(now, {RATE: choice.rate})
     now = migrate(task.folder, stored, now) if MIGRATED in read_provenance(task.folder) else now
     asked = {key: _asked(now[key], then.get(key), folders) for key in now}
-    return codec.differences(restricted(then, asked), asked)  # see added_keys.py
+    return codec.differences(restricted(then, asked), asked)  # ignores keys that addresses omit
 
 
 def _asked(now: Any, then: Any, folders: Mapping[str, str]) -> Any:
-    """What the study asks for, the runs of a study that was moved meanwhile where they were."""
+    """Resolve the references in ``now``, keeping the path in ``then`` for a run that only moved."""
     if now == then:
         return now
     if isinstance(now, str) and (found := REFERENCE.match(now)):
@@ -79,7 +79,7 @@ def _asked(now: Any, then: Any, folders: Mapping[str, str]) -> Any:
 
 @cache
 def _config(folder: Path, _written: int) -> dict[str, Any]:
-    """Read once for all cells, unless it is written anew."""
+    """Read a run's config. Its modification time ``_written`` renews the cache when it changes."""
     return read_config(folder)
 
 
@@ -88,11 +88,10 @@ A_RUN = re.compile(rf"(.*/)?{RUNS}/[^/]+/([^/]*-)?[0-9a-f]{{{DIGITS}}}(/.*)?$")
 
 
 def why_stale(study: Study, cell: Trial, earlier: Outcome) -> str:
-    """What differs between the runs of an outcome and those that the study now asks for.
+    """How an outcome's runs differ from those that the study now asks for; empty if they do not.
 
-    Of what was changed the first stage is named: those after it only build on it. Nothing if the
-    runs are the same; a stage that is read for a new measure is no difference, but one that gives
-    a number that the outcome has of another is.
+    Only the first changed stage is named, since the later ones build on it. A stage that was added
+    for a new measure is no difference, but reading an existing measure from such a stage is.
     """
     for stage, task in cell.runs.items():
         run = earlier.runs.get(stage)
@@ -123,7 +122,7 @@ def _difference(run: Path, task: Task) -> str:
 
 
 def _masked(value: Any) -> Any:
-    """Plain data in which runs of studies, by reference or by folder, are all the same."""
+    """Replace each reference or path to a study's run by one placeholder, so they compare equal."""
     if isinstance(value, str):
         return "a run" if A_RUN.match(value) or REFERENCE.match(value) else value
     if isinstance(value, Mapping):

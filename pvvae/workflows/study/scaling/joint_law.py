@@ -1,4 +1,15 @@
-"""Scaling laws over several quantities: parameters, tokens seen and distinct videos."""
+"""Fitting scaling laws over several quantities.
+
+``JointLaw``, which ``pvvae.runs.fit_scaling_law`` returns, is L = E + A N^-alpha + B D^-beta over
+model size N and data D. It is fitted by a Huber loss on the logarithm of L, as in Hoffmann et al.
+(arXiv 2203.15556) and its replication by Besiroglu et al. (arXiv 2404.10102).
+
+``TrainingLaw``, which studies fit, is L = E + A n^-alpha + B t^-beta + C n^kappa t^delta v^-gamma,
+where n, t and v are the parameters, tokens seen and distinct videos over their largest fitted
+values. The first three terms are the law of Hoffmann et al., for data that never repeats. The last
+one is ours: the gap between held-out and training loss, which more videos close, and more
+parameters and steps open.
+"""
 
 import math
 from collections.abc import Callable, Mapping, Sequence
@@ -12,9 +23,7 @@ from scipy.special import ndtr, stdtrit
 
 from pvvae.workflows.study.scaling.solver import LEVEL, Floats, PowerSum
 
-# --- The joint scaling law L(N, D) = E + A N^-alpha + B D^-beta, over model size N and data D.
-# It is fitted by a Huber loss on the logarithm of L, as in Hoffmann et al. (arXiv 2203.15556) and
-# its replication by Besiroglu et al. (arXiv 2404.10102).
+# --- The law over model size and data
 
 HUBER = 1e-3
 """Residual of the logarithm beyond which the loss is linear, as in both papers."""
@@ -53,7 +62,7 @@ class JointLaw:
 
 
 def fit_joint_law(sizes: Floats, amounts: Floats, losses: Floats) -> JointLaw:
-    """The law of more than ``PARAMETERS`` runs; all values are positive."""
+    """Fit the law to more than ``PARAMETERS`` runs; all values must be positive."""
     # In units of their geometric means, all parameters are near 1.
     logs = np.log([sizes, amounts, losses])
     units = logs.mean(axis=1)
@@ -94,12 +103,7 @@ def _reach(jacobian: Floats, residuals: Floats) -> Floats:
     return reach
 
 
-# --- The loss of a training run over its parameters N, tokens seen T and distinct videos V.
-#     L = E + A n^-alpha + B t^-beta + C n^kappa t^delta v^-gamma
-# where n, t and v are N, T and V over their largest fitted values. The first three terms are the
-# law of Hoffmann et al. (arXiv 2203.15556), for data that never repeats. The last one is ours: the
-# gap between held-out and training loss, which more videos close, and more parameters and steps
-# open.
+# --- The law over parameters, tokens and videos
 
 SCALES = ("E", "A", "B", "C")
 EXPONENTS = ("alpha", "beta", "gamma", "delta", "kappa")
@@ -184,7 +188,7 @@ class FittedLaw:
         return float(np.sqrt(np.mean(np.square(misses))))
 
     def estimate(self, of: Callable[[TrainingLaw], float], *, noise: float = 0.0) -> Estimate:
-        """Any function of the law. ``noise`` is a deviation that the interval covers too."""
+        """Estimate a function of the law; the standard deviation ``noise`` widens the interval."""
         value = float(of(self.law))
         if not self.left_out:
             return Estimate(value, -math.inf, math.inf)

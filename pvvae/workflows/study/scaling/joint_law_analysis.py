@@ -46,7 +46,7 @@ from pvvae.workflows.study.spec.law_study import (
 )
 from pvvae.workflows.study.spec.variations import built_width, width_of
 
-# --- The finished runs of a joint law, and the length that their validation clips choose.
+# --- Finished runs
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -81,7 +81,7 @@ class LawRun:
         return self.lengths[: self.lengths.index(self.chosen) + 2]
 
     def point(self, outcome: Outcome) -> LawPoint:
-        """One of its lengths as the fit takes it."""
+        """Convert the outcome at one of its lengths into a point for the fit."""
         return LawPoint(
             parameters=self.size.parameters,
             tokens=outcome.data["tokens"],
@@ -113,7 +113,7 @@ def _is_valid(outcome: Outcome) -> bool:
     return not (outcome.failed or outcome.stale) and all(0 < loss < math.inf for loss in losses)
 
 
-# --- What a joint law advises for a budget: size, steps, and the gain from twice the videos.
+# --- Advice for a compute budget
 
 SIZES = np.geomspace(1e-2, 1e4, 1500)
 """The parameters that are considered, relative to the largest fitted model."""
@@ -139,7 +139,7 @@ class Advice:
     parameters: Estimate
     steps: Estimate
     width: int
-    """Of the nearest network that can be built."""
+    """Width of the nearest network that can be built."""
     built_steps: int
     """The best length of that network within the budget."""
     rate: float
@@ -227,12 +227,12 @@ def _rate(design: LawDesign, runs: Sequence[LawRun], width: int) -> float:
     return float(f"{np.exp(rates.mean() + slope * (np.log(width) - widths.mean())):.2g}")
 
 
-# --- A law's forecast of its withheld run: a small file that is written before that run begins.
+# --- The forecast of the withheld run
 
 
 @dataclass(frozen=True, kw_only=True)
 class Forecast:
-    """What the law expects of the withheld run, as a mean over its seeds."""
+    """The withheld run's expected loss, as a mean over seeds; it is stored before that run."""
 
     model: str
     parameters: int
@@ -280,7 +280,7 @@ def make_forecast(
 
 
 def runs_digest(runs: Sequence[LawRun]) -> str:
-    """The same for the same runs, wherever they lie."""
+    """A digest of the runs' folder names, which stays the same when the study is moved."""
     names = sorted(Path(one.runs.get(BRANCH, "")).name for run in runs for one in run.lengths)
     return hashlib.sha256("\n".join(names).encode()).hexdigest()[:16]
 
@@ -318,7 +318,7 @@ def read_forecast(path: Path) -> Forecast | None:
         )
 
 
-# --- Where a joint law is wrong: the falls that were measured, and a test of lack of fit.
+# --- Lack of fit
 
 SIGNIFICANCE = 0.01
 """Ours: strict, since runs that share videos or initial weights are not quite independent."""
@@ -339,7 +339,7 @@ class Misfit:
 
 
 def misfit_of(fitted: FittedLaw) -> Misfit | None:
-    """None unless some runs differ only in their seed."""
+    """Test the law for lack of fit; None unless some runs differ only in their seed."""
     cells: dict[tuple[float, float, int], list[float]] = defaultdict(list)
     for point in fitted.points:
         expected = fitted.law.loss(point.parameters, point.tokens, point.videos)
@@ -374,7 +374,7 @@ def measured_falls(runs: Sequence[LawRun]) -> dict[str, list[float]]:
     return found
 
 
-# --- The further runs that should identify a joint law.
+# --- Further runs that should identify the law
 
 MOST_SEEDS = 10
 """Ours: beyond that, larger runs are the better use of the time."""
@@ -444,7 +444,7 @@ def next_runs(
     )
 
 
-# --- Everything that a study's outcomes say about one joint law.
+# --- The whole analysis
 
 AXES = {"parameters": "alpha", "steps": "beta", "videos": "gamma"}
 """What the loss should fall with, and the exponent of each."""
@@ -456,7 +456,7 @@ BUDGETS = (1, 10, 100)
 
 @dataclass(frozen=True, kw_only=True)
 class LawAnalysis:
-    """One law; without ``fitted`` while too few runs have finished."""
+    """The analysis of one joint law; ``fitted`` is None while too few runs have finished."""
 
     design: LawDesign
     runs: Sequence[LawRun]
@@ -472,9 +472,9 @@ class LawAnalysis:
     """For each of ``AXES``, the share by which the loss falls over its fitted range."""
     misfit: Misfit | None = None
     advice: Sequence[Advice] = ()
-    """Only of a law that is identified."""
+    """One recommendation for each budget; empty unless the law is identified."""
     next_runs: NextRuns | None = None
-    """Only of one that is not, although all its runs have finished."""
+    """The runs to add, if all have finished and the law is still not identified."""
 
     @property
     def sound(self) -> list[LawRun]:
@@ -489,7 +489,7 @@ class LawAnalysis:
 
     @property
     def loose(self) -> list[str]:
-        """Those whose exponent is not determined."""
+        """The axes whose exponent the runs do not determine."""
         counts = self.counts
         return [
             axis
@@ -499,7 +499,7 @@ class LawAnalysis:
 
     @property
     def counts(self) -> dict[str, int]:
-        """The different values of each of ``AXES`` among the runs."""
+        """The number of distinct values of each of ``AXES`` among the runs."""
         return {
             "parameters": len({run.size for run in self.runs}),
             "steps": max((len(run.fitted) for run in self.runs), default=0),
@@ -562,7 +562,7 @@ def _value(fitted: FittedLaw, name: str) -> Estimate:
 
 
 def _fall(fitted: FittedLaw, axis: int) -> Estimate:
-    """From the smallest fitted value of one axis to the largest, with the others at theirs."""
+    """The relative fall of the loss over one axis's range, with the others at their largest."""
     least = min((p.parameters, p.tokens, p.videos)[axis] for p in fitted.points)
 
     def fall(law: TrainingLaw) -> float:

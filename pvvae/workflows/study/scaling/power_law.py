@@ -1,4 +1,13 @@
-"""The scaling law over one size: its observations, its fit and its bootstrap."""
+"""The scaling law L(D) = E + A (D / D0)^-β over one size D: observations, fit and bootstrap.
+
+The fit uses variable projection. It searches the exponent on ever finer grids, for a thousand
+bootstrap samples at once. Residuals are relative: a loss is weighted by one over its mean.
+
+Where every size has several seeds, the seed is the bootstrap's independent unit: its deviations
+from the mean curve get one random weight for all sizes, and the law is fitted again. Otherwise the
+relative residuals of single runs are resampled, which misses what a seed does to all sizes alike.
+Both are widened by Student's quantile over the normal one, as the spread of few runs is uncertain.
+"""
 
 import math
 from collections.abc import Mapping, Sequence
@@ -15,25 +24,23 @@ from pvvae.workflows.study.outcomes import Outcome, size_of
 from pvvae.workflows.study.scaling.solver import LEVEL, Floats, best_scales
 from pvvae.workflows.study.spec.entries import Answer
 
-# --- The scaling law L(D) = E + A (D / D0)^-β, fitted by variable projection.
-# The one exponent is searched over a grid and then ever closer around its best point, for a
-# thousand redrawn samples at once. Residuals are relative: a loss is weighted by one over its mean.
+# --- The fit
 
 
 LOWEST, HIGHEST = 0.02, 1.2
-"""Exponents that are looked at: below, a law is a logarithm or a constant; data laws of published
+"""Range of exponents to search: below, a law is a logarithm or a constant; data laws of published
 work lie between 0.05 and 1 (Hoffmann et al. 0.28; Besiroglu et al., arXiv 2404.10102, 0.37)."""
 SPACING = 0.02
-"""Ours: between exponents of the grid; the profile of six sizes is far wider."""
+"""Step of the first grid of exponents. Ours: with six sizes, the minimum is far wider."""
 CLOSER = np.linspace(-1.0, 1.0, 9)
-"""Grid of a round around its best exponent, in spacings: the next spacing is a quarter."""
+"""Offsets from the best exponent that the next round tries, in units of the current spacing."""
 EXACT, ROUGH = 14, 4
-"""Rounds: to 1e-10 of an exponent for a fit, to 1e-4 for one of a thousand redrawn ones."""
+"""Rounds of refinement: they give the exponent to 1e-10 in a fit, and to 1e-4 in a bootstrap."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class PowerLaws:
-    """Any number of laws, each of the same sizes."""
+    """A batch of B power laws that were fitted at the same sizes."""
 
     floors: Floats
     """E (B,), in the unit of the loss."""
@@ -53,14 +60,14 @@ class PowerLaws:
 def fit(
     losses: Floats, *, sizes: Floats, weights: Floats, floor: bool = True, rounds: int = EXACT
 ) -> PowerLaws:
-    """The law of every row of losses.
+    """Fit one law to each row of ``losses``.
 
     Args:
         losses: (B, n), all positive.
         sizes: (n,), rising.
         weights: (n,), of squared residuals: number of runs over the squared mean loss.
-        floor: whether the law may have one; without, E = 0.
-        rounds: how often the grid is made closer.
+        floor: whether to fit the floor E; otherwise it is 0.
+        rounds: how often the grid is refined.
     """
     logs = np.log(sizes / sizes[0])
     grid = np.linspace(LOWEST, HIGHEST, round((HIGHEST - LOWEST) / SPACING) + 1)
@@ -87,7 +94,7 @@ def _project(
     return scales[..., 0] * floor, scales[..., -1], costs
 
 
-# --- The observations that a scaling law is fitted to.
+# --- Observations
 
 PARAMETERS = 3
 """Number of parameters of a law: E, A, β."""
@@ -112,7 +119,7 @@ class SizeSample:
     where: NDArray[np.int64]
     """(N,): index of each run's size."""
     losses: Floats
-    """(N,)."""
+    """(N,): the loss of each run."""
     seeds: tuple[int, ...] = ()
     """The seed of each run."""
     pure: bool = False
@@ -142,19 +149,19 @@ class SizeSample:
         return means
 
     def laws(self, losses: Floats, *, rounds: int = EXACT, floor: bool = True) -> PowerLaws:
-        """The law of every row (B, N), weighted as what was measured."""
+        """Fit a law to each row of ``losses`` (B, N), with the weights of the measured runs."""
         floor = floor and not self.pure
         return fit(
             self.means(losses), sizes=self.sizes, weights=self.weights, floor=floor, rounds=rounds
         )
 
     def law(self, *, floor: bool = True) -> PowerLaws:
-        """The one law of what was measured."""
+        """Fit the law to the measured losses."""
         return self.laws(self.losses[None], floor=floor)
 
 
 def in_order(observations: Sequence[Observation]) -> list[Observation]:
-    """By size, then by seed."""
+    """Sort the runs by size, then by seed."""
     return sorted(observations, key=lambda run: (run.size, run.seed))
 
 
@@ -181,7 +188,7 @@ def sample_of(observations: Sequence[Observation]) -> SizeSample:
 
 @dataclass(frozen=True, kw_only=True)
 class Repetition:
-    """How often what was learned from was seen, by size."""
+    """The range of steps and of epochs among the runs of one size."""
 
     size: float
     steps: tuple[float, float]
@@ -190,9 +197,9 @@ class Repetition:
 
 
 def grouped(cells: Sequence[Condition], answer: Answer) -> Mapping[str, tuple[Observation, ...]]:
-    """Observations by value of the answer's factor, of sound outcomes with a size and a value.
+    """The observations of each scaling curve, from valid outcomes that have a size and a loss.
 
-    One factor more than that sets sizes; a study of others is refused when it is read.
+    At most one factor besides ``answer.by`` may vary; ``read_study`` refuses any other study.
     """
     groups: dict[str, list[Observation]] = {}
     for cell in cells:
@@ -208,7 +215,7 @@ def grouped(cells: Sequence[Condition], answer: Answer) -> Mapping[str, tuple[Ob
 
 
 def repetitions(cells: Sequence[Condition], x: str) -> list[Repetition]:
-    """Steps and epochs of every size, where runs say so: repeated data is not more data."""
+    """The steps and epochs at each size, where recorded, since repeated data is not more data."""
     found: dict[float, list[Outcome]] = {}
     for cell in cells:
         for outcome in cell.sound:
@@ -229,21 +236,17 @@ def _ends(values: Sequence[float]) -> tuple[float, float]:
     return min(values), max(values)
 
 
-# --- Bootstrap of scaling laws over runs.
-# Where every size has several seeds, the seed is the independent unit: each seed's deviations from
-# the mean curve get one random weight for all sizes, and the law is fitted anew. Otherwise relative
-# residuals of single runs are drawn again, which cannot show what a seed does to all sizes alike.
-# Both are widened by Student's quantile over the normal one, as the spread of few runs is a guess.
+# --- The bootstrap
 
 DRAWS = 1000
-"""Ours: beyond each end of a 90% interval lie 50 of them."""
+"""Number of bootstrap samples. Ours: 50 of them lie beyond each end of a 90% interval."""
 
 ConfidenceInterval = tuple[float, float]
 
 
 @dataclass(frozen=True, kw_only=True)
 class Intervals:
-    """90%, of the parameters of a law."""
+    """The 90% confidence intervals of a law's parameters."""
 
     floor: ConfidenceInterval
     scale: ConfidenceInterval
@@ -251,9 +254,9 @@ class Intervals:
 
 
 def redrawn(sample: SizeSample, law: PowerLaws, *, seed: int, num: int = DRAWS) -> PowerLaws | None:
-    """Laws (num) of residuals drawn again; None where none are left to judge their spread by.
+    """Fit ``num`` bootstrap laws; None if there are no more runs than parameters.
 
-    The same seed draws the same runs of another sample of as many.
+    The same seed gives the same draws for any sample of the same shape, which pairs two samples.
     """
     left = residuals(sample, law)
     if left is None:
@@ -288,7 +291,7 @@ def residuals(sample: SizeSample, law: PowerLaws) -> Floats | None:
 
 
 def redrawn_by_seeds(sample: SizeSample, *, seed: int) -> PowerLaws | None:
-    """Laws (DRAWS) drawn around the measured means, not a law; None where a size has one run."""
+    """Bootstrap around the measured means instead of the law; None if a size has only one run."""
     counts = sample.counts
     if counts.min() < 2:
         return None

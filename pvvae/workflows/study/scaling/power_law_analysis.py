@@ -29,24 +29,16 @@ from pvvae.workflows.study.scaling.power_law import (
 )
 from pvvae.workflows.study.scaling.solver import LEVEL, Floats
 
-# --- Choosing between a scaling law and simpler models.
-# Akaike's criterion, corrected for few runs (Hurvich and Tsai, 1989); the deviation of the noise is
-# one of the parameters that are counted.
+# --- Degenerate fits and simpler models
 
 FEWEST = 5
-"""Ours: sizes below which three parameters follow every accident of the few there are."""
+"""The fewest sizes that identify a law. Ours: with fewer, three parameters only fit the noise."""
 NO_FLOOR = 0.01
 """Ours: a floor below a hundredth of the lowest loss is none."""
 
 
 def reasons(sample: SizeSample, law: PowerLaws, drawn: PowerLaws | None) -> tuple[str, ...]:
-    """Everything that is wrong, in words; empty if nothing is.
-
-    Args:
-        sample: what was measured.
-        law: of it.
-        drawn: the same with runs drawn again, if there were enough.
-    """
+    """The reasons why a fit is degenerate, if any; ``drawn`` holds its bootstrap laws."""
     found = []
     if len(sample.sizes) < FEWEST:
         found.append(f"{len(sample.sizes)} sizes, fewer than {FEWEST}")
@@ -85,21 +77,21 @@ def _rises(sample: SizeSample) -> list[str]:
     means, counts = sample.middle, sample.counts
     spare = len(sample.losses) - len(means)
     squares = ((sample.losses / means[sample.where] - 1.0) ** 2).sum()
-    variance = squares / spare if spare else 0.0  # of one seed a size nothing is known: any rise
+    variance = squares / spare if spare else 0.0  # with one seed for each size, any rise counts
     errors = np.sqrt(variance * (1.0 / counts[:-1] + 1.0 / counts[1:]))
     risen = np.flatnonzero(means[1:] > means[:-1] * (1.0 + 2.0 * errors))
     return [f"{sample.sizes[i]:,.0f} to {sample.sizes[i + 1]:,.0f}" for i in risen]
 
 
 UNDECIDED = 2.0
-"""A difference below it decides nothing (Burnham and Anderson, 2002, section 2.6)."""
+"""A smaller difference in AIC decides nothing (Burnham and Anderson, 2002, section 2.6)."""
 ROUNDING = 1e-24
 """Squares of relative errors of 1e-12, which is what float64 leaves of runs without noise."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Rivals:
-    """Differences of AIC."""
+    """Differences in Akaike's information criterion (AIC) between a law and simpler models."""
 
     constant: float | None
     """AIC of a constant less that of the better of both laws: positive where the loss changes with
@@ -109,7 +101,11 @@ class Rivals:
 
 
 def against_rivals(sample: SizeSample, law: PowerLaws) -> Rivals:
-    """Hold a sample's law against the simpler ones."""
+    """Compare a law by AIC with a constant, and with a law that has no floor.
+
+    The criterion is corrected for few runs (Hurvich and Tsai, 1989), and counts the standard
+    deviation of the noise as a parameter.
+    """
     means, weights = sample.middle, sample.weights
     average = (weights * means).sum() / weights.sum()
     rivals = (average, sample.law(floor=False).at(sample.sizes)[0], law.at(sample.sizes)[0])
@@ -134,29 +130,29 @@ def _criterion(squares: float, *, num: int, parameters: int) -> float | None:
     return noise + 2.0 * parameters * (1.0 + (parameters + 1.0) / spare)
 
 
-# --- Forecasting the largest size by a scaling law fitted to the smaller ones.
+# --- The forecast of the largest size
 
 
 @dataclass(frozen=True, kw_only=True)
 class Forecast:
-    """What the smaller sizes say of the largest."""
+    """The loss at the largest size, as predicted by a law fitted to the smaller ones."""
 
     size: float
     predicted: float
     interval: ConfidenceInterval | None
-    """90%, of the mean of as many seeds as were measured."""
+    """The 90% prediction interval for the mean of as many seeds as were measured."""
     measured: float
     repeated: float
     """Loss of the size before: the forecast if more data brought nothing."""
 
     @property
     def error(self) -> float:
-        """Relative to what was measured."""
+        """The forecast's error, relative to the measured loss."""
         return self.predicted / self.measured - 1.0
 
 
 def forecast_largest(observations: Sequence[Observation], *, seed: int) -> Forecast | None:
-    """Fit all sizes but the largest, and hold that against it; None with fewer than four sizes."""
+    """Predict the largest size's loss from the other sizes; None with fewer than four sizes."""
     sizes = sorted({run.size for run in observations})
     if len(sizes) <= PARAMETERS:
         return None
@@ -180,7 +176,7 @@ def forecast_largest(observations: Sequence[Observation], *, seed: int) -> Forec
     )
 
 
-# --- What a scaling curve says about collecting data: the size for a target loss, and saturation.
+# --- The size that a target loss needs
 
 DEFAULT_TARGET = 0.9
 """The target where none is given, relative to the loss at the largest size."""
@@ -195,7 +191,7 @@ class Needed:
     target: float
     size: float
     interval: ConfidenceInterval | None
-    """90%."""
+    """The 90% confidence interval of ``size``."""
 
 
 def size_needed(law: PowerLaws, drawn: PowerLaws | None, target: float) -> Needed:
@@ -224,15 +220,15 @@ def saturated_from(sample: SizeSample) -> float | None:
     return None
 
 
-# --- Testing whether a loss falls with size, and by which law.
+# --- The whole analysis
 
 LINE = 41
-"""Ours: points of a band, smooth on a page."""
+"""Number of points in a confidence band. Ours: enough to look smooth on a page."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Scaling:
-    """Everything that is said of one arm."""
+    """The fitted law of one scaling curve, with its intervals, tests and forecast."""
 
     observations: tuple[Observation, ...]
     floor: float
@@ -264,7 +260,7 @@ class Scaling:
 
     @property
     def sizes(self) -> tuple[float, ...]:
-        """All, rising."""
+        """The distinct sizes, in ascending order."""
         return tuple(sorted({run.size for run in self.observations}))
 
 
@@ -286,11 +282,11 @@ def measure_scaling(
     allow_pure: bool = False,
     target: float | None = None,
 ) -> Scaling:
-    """Fit the law and everything that is said with it.
+    """Fit a power law, and compute its intervals, tests and forecast.
 
     Args:
-        observations: one a run, of a loss (lower is better).
-        seed: of the draws.
+        observations: the loss of each run; lower is better.
+        seed: the random seed of the bootstrap.
         allow_pure: where no floor shows, fit a pure power law instead of calling the fit
             degenerate.
         target: the loss to find the size for; None is a tenth below the largest size's.
@@ -353,7 +349,7 @@ def difference_of_exponents(
 ) -> ExponentDifference:
     """How much steeper ``other`` falls than ``one``.
 
-    Of sizes and seeds that both have. The residuals of a pair are drawn together, so that what
+    Only shared sizes and seeds are used. The residuals of a pair are drawn together, so that what
     moves both alike does not count.
 
     Raises:

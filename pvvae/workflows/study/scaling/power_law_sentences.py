@@ -21,7 +21,7 @@ from pvvae.workflows.study.scaling.power_law_analysis import (
 )
 from pvvae.workflows.study.spec.study import Study
 
-# --- Sentences about a fitted scaling law.
+# --- The detailed answer
 
 DETECTABLE = (1.645 + 0.842) / 1.645
 """The difference that is found with a power of 80%, in half-widths of a normal 90% interval."""
@@ -31,8 +31,8 @@ def law_sentences(name: str, found: Scaling, *, loss: str, size: str) -> list[st
     """The law of one arm, whether it may be believed, and what it would have forecast.
 
     Args:
-        name: of the arm.
-        found: of it.
+        name: the arm's name.
+        found: its fitted law.
         loss: label of the measure.
         size: what D counts.
     """
@@ -49,7 +49,7 @@ def law_sentences(name: str, found: Scaling, *, loss: str, size: str) -> list[st
 
 
 def scales(found: Scaling) -> bool:
-    """Whether a law is better than a constant by more than decides nothing."""
+    """Whether the loss falls with size, and a law beats a constant by over ``UNDECIDED`` in AIC."""
     constant = found.rivals.constant
     return constant is not None and constant > UNDECIDED and found.scale > 0
 
@@ -106,9 +106,9 @@ def difference_sentence(
     """Which of two arms gains more from size.
 
     Args:
-        one: the arm that is held against.
+        one: the reference arm.
         other: the arm that is steeper, if the difference is positive.
-        difference: of their exponents.
+        difference: the exponent of ``other`` minus that of ``one``.
         degenerate: names of those whose exponents mean nothing.
     """
     if degenerate:
@@ -154,7 +154,7 @@ def interval_text(ends: ConfidenceInterval | None, form: str) -> str:
     return "" if ends is None else f" [{ends[0]:{form}}, {ends[1]:{form}}]"
 
 
-# --- The short answer of a scaling study: each law, its forecast, and the data for a target loss.
+# --- The summary
 
 
 def summary_lines(name: str, found: Scaling, study: Study, cells: Sequence[Condition]) -> list[str]:

@@ -13,17 +13,17 @@ from pvvae.errors import ConfigError, quoted
 from pvvae.metrics.score_catalog import BYTES, PLUGIN_PREFIX, Better, ScoreEntry, score_entry
 from pvvae.workflows.study.outcomes import Arm, arm_name
 
-# --- Resolving references between the stages of a study.
+# --- References between stages
 
 REFERENCE = re.compile(r"^\$([A-Za-z_]\w*)(?=/|$)")
-"""A text that begins with a stage's run folder."""
+"""Matches ``$NAME`` at the start of a value, which stands for the run folder of that stage."""
 
 
 def known(name: str, names: Iterable[str], what: str) -> None:
     """Refuse a name that is not among ``names``.
 
     Raises:
-        ConfigError: with the nearest, or all of them.
+        ConfigError: suggesting the closest name, or else listing all names.
     """
     there = list(names)
     if name in there:
@@ -58,7 +58,7 @@ def referred(value: Any, folders: Mapping[str, str]) -> Any:
     return value
 
 
-# --- Entries of a study's file: stages, measures and claims.
+# --- Stages, measures and claims
 
 Sets = dict[str, Any]
 """Key path to value, as on the command line."""
@@ -202,7 +202,7 @@ class MeasureEntry(ValueReference):
         return score_entry(self.value, held_out=self.of is not None)
 
     def measure(self, name: str) -> "Measure":
-        """The column as a page shows it: what was left out is what tables have."""
+        """Complete the entry with the label, unit and direction from the score catalog."""
         entry, label, unit, better = self._entry, self.label, self.unit, self.better
         if entry is not None:
             own = entry.study_label
@@ -225,7 +225,7 @@ class MeasureEntry(ValueReference):
 
 @dataclass(frozen=True, kw_only=True)
 class Measure(MeasureEntry):
-    """A column with all its words, and its name in the study's file."""
+    """A measure with its name, and with its label, unit and direction filled in."""
 
     name: str
     label: str
@@ -302,7 +302,7 @@ class Answer:
         return any(arm_name(arm) in cells[1:] for cells in self.curves.values())
 
 
-# --- An entry of a study's ``laws``: the grid of runs of one joint scaling law.
+# --- Joint scaling laws
 
 Part = str | Positive
 """A fraction, such as 1/3 or 0.25."""
@@ -361,7 +361,7 @@ def fractions(key: str, parts: tuple[Part, ...]) -> list[Fraction]:
     return sorted(found)
 
 
-# --- The controls that a study shows without declaring them, where its runs measured them.
+# --- Controls that a study shows without declaring them
 
 UNTRAINED, RECONSTRUCTION, HELD_OUT = "_untrained", "_reconstruction", "_held_out"
 """Suffixes that turn the name of a measure into the names of its controls."""

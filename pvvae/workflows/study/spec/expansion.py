@@ -1,8 +1,8 @@
 """Expanding a study into its runs; runs with equal configs are shared.
 
-An address is a digest of a stage's resolved config, its seed, and the addresses of the runs that it
-builds on. Nothing is in it that changes no result: not where runs lie, nor what only says how the
-same is computed, unless a factor sets it.
+A run's address is a digest of its stage's resolved config, its seed, and the addresses of the runs
+that it builds on. It leaves out what changes no result: where runs are stored, and options that
+only affect how a result is computed, unless a factor sets them.
 """
 
 import dataclasses
@@ -25,11 +25,9 @@ from pvvae.workflows.study.spec.entries import CONFIG, Sets, references, referre
 from pvvae.workflows.study.spec.study import Study, check_size
 from pvvae.workflows.study.spec.variations import Sweep
 
-# --- Keeps the addresses of a study's runs stable when a release adds config keys.
-# ``original_keys.json`` lists the keys that each config class had when it was first released. Any
-# other key enters an address only where it differs from its default. Never extend an entry.
-
 ORIGINAL_KEYS = Path(__file__).with_name("original_keys.json")
+"""The keys that each config class had when it was first released; never extend an entry. Any other
+key enters an address only where it differs from its default, so new keys change no address."""
 
 
 @functools.cache
@@ -57,8 +55,6 @@ def without_added_defaults(plain: Any, config: Any) -> Any:
         if key not in added or value != defaults.get(key)
     }
 
-
-# --- Expanding a study into its runs; runs with equal configs are shared.
 
 RUNS = "runs"
 """Folder in a study's folder."""
@@ -95,8 +91,8 @@ LATER_KEYS: Mapping[str, Sequence[str]] = {
     "generate": ("sampler.time_shift", "tf32"),
     **dict.fromkeys(("evaluate_reconstruction", "evaluate_generation", "show_clips"), ("workers",)),
 }
-"""By stage, keys that came after studies were published, whose null is as before. At null they are
-in no address: what was made without the key is the same run."""
+"""By stage, keys that were added after studies were published, and whose null keeps the old
+behaviour. A null value is left out of the address, so runs made without the key still match."""
 
 Resolve = Callable[[str, Sets], Mapping[str, Any]]
 """A stage's whole config as plain data, given what a cell sets in it; references stay."""
@@ -105,11 +101,11 @@ SetsOf = Callable[[Arm, str], Sets]
 FindRun = Callable[[Mapping[str, Any]], Path | None]
 """The folder of a finished run of a config, with its seed and inputs, that was made elsewhere."""
 ASSUMED = "assumed"
-"""In such a config: keys of its denoiser that were left to the latents, which do not exist yet."""
+"""In a resolved config, lists the denoiser's keys that depend on latents yet to be extracted."""
 
 
 def without_assumed(plain: Mapping[str, Any]) -> dict[str, Any]:
-    """A resolved config that leaves these keys to the stage again."""
+    """Remove the ``ASSUMED`` keys from a resolved config, so that the stage derives them itself."""
     rest = {key: value for key, value in plain.items() if key != ASSUMED}
     if ASSUMED in plain:
         rest["denoiser"] = {k: v for k, v in plain["denoiser"].items() if k not in plain[ASSUMED]}
@@ -156,7 +152,7 @@ class Trial:
     arm: Arm
     seed: int
     runs: Mapping[str, Task]
-    """By stage: those that are read, and what they build on first."""
+    """By stage, the runs that are measured, each after the runs that it builds on."""
 
     @property
     def name(self) -> str:
@@ -206,7 +202,7 @@ def expand(
 
 
 def _check_different(cells: Sequence[Trial]) -> None:
-    """Refuse two arms that would be one and the same: nothing between them could be told."""
+    """Refuse two arms that expand to the same runs, since they could show no difference."""
     seen: dict[tuple[str, ...], Trial] = {}
     for cell in cells:
         other = seen.setdefault(tuple(task.address for task in cell.runs.values()), cell)
@@ -398,7 +394,7 @@ class _Expander:
             fixed = {k: v for k, v in _as_before(bound(plain)).items() if k not in FREE_KEYS}
             fixed.pop(ASSUMED, None)
             plain = without_assumed(plain)
-            # What a factor sets is what is asked about, so it tells runs apart though it is free.
+            # A free key that a factor sets is under study, so it must enter the address.
             self._plain[key] = plain, json.dumps([fixed, free] if free else fixed, sort_keys=True)
         return self._plain[key]
 
@@ -412,8 +408,8 @@ class _Expander:
 
 
 def _runs_there(study: Study) -> dict[str, Path]:
-    """Folders by the last digits of their names: the study's own that are complete, then others'
-    that are, then its own that are begun."""
+    """Existing run folders by short address. The study's own complete runs take precedence, then
+    the complete runs of shared studies, then its own unfinished ones."""
     own = _by_digits(Path(study.folder))
     others = [folder for other in study.shared for folder in _by_digits(other).items()]
     complete = {digits: path for digits, path in own.items() if is_any_complete(path)}
@@ -425,7 +421,7 @@ def _by_digits(folder: Path) -> dict[str, Path]:
 
 
 def _as_before(plain: Mapping[str, Any]) -> dict[str, Any]:
-    """A stage's config without later keys that change nothing."""
+    """A stage's config without those of ``LATER_KEYS`` that are null."""
     rest = dict(plain)
     for key in LATER_KEYS.get(plain.get("stage", ""), ()):
         rest = _without_null(rest, key.split("."))
@@ -441,7 +437,7 @@ def _without_null(plain: Mapping[str, Any], path: Sequence[str]) -> dict[str, An
 
 
 def _is_free(key: str, value: Any) -> bool:
-    """Whether setting a key touches what no address is made of otherwise."""
+    """Whether an override sets an option that addresses normally leave out."""
     first, _, rest = key.partition(".")
     if first in FREE_KEYS:
         return True

@@ -10,7 +10,7 @@ from pvvae.workflows.study.outcomes import Arm
 from pvvae.workflows.study.spec.study import Study
 
 MODEL, VIDEOS, STEPS = "model", "videos", "steps"
-"""Its factors."""
+"""The factors of a ``LawStudy``."""
 TRUNK, BRANCH = "trunk", "branch"
 """Its stages: the longest run of a model on some videos, and each length."""
 LOSS, VALIDATION, PCA, PSNR = "loss", "validation", "pca", "psnr"

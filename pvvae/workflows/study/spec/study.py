@@ -1,4 +1,21 @@
-"""Reading and checking a study's file."""
+"""The top-level keys of a study's file, and how it is read and checked. For example:
+
+    stages:
+      images: {config: configs/cnn/image_pretrain.yaml}
+      vae: {config: configs/cnn/predictive.yaml, set: {init: $images}}
+      ...
+    factors:
+      dropping:
+        none: {vae: {objective.max_drop_ratio: 0.0}}
+        all: {}
+    measures:
+      psnr: {stage: rebuilt, value: psnr}
+      gfvd: {stage: generated, value: fvd}
+
+``$images`` is the run folder of stage ``images``, and makes ``vae`` wait for it. A stage may be a
+pvvae ``command``, with the placeholder ``{run}`` for its folder and one for each key of its
+``set``. A study that ``extends`` another removes an inherited key with null, as in ``costs: null``.
+"""
 
 import itertools
 import math
@@ -28,12 +45,10 @@ from pvvae.workflows.study.spec.entries import (
     references,
 )
 
-# --- The keys of a study's file.
-
 
 @dataclass(frozen=True, kw_only=True)
 class DeclaredStudy:
-    """What a study's file says, true or not: :class:`~pvvae.workflows.study.spec.study.Study` is checked."""
+    """The keys of a study's file, not yet checked against each other as :class:`Study` does."""
 
     title: str
     """Title of the page."""
@@ -124,7 +139,7 @@ class DeclaredStudy:
     """Python files that register networks or parts of the objective, for all stages."""
 
     def arm(self, chosen: str | Mapping[str, str]) -> dict[str, str]:
-        """A value of every factor, in their order.
+        """Complete ``chosen`` with the baseline value of every factor that it omits.
 
         Raises:
             ConfigError: for a factor or a value that is not there.
@@ -162,7 +177,7 @@ class DeclaredStudy:
 
     @property
     def drawn(self) -> Measure:
-        """The measure of an answer that is more than a table."""
+        """The measure that ``answer.y`` names."""
         return next(measure for measure in self.columns if measure.name == self.answer.y)
 
     @property
@@ -188,13 +203,13 @@ class DeclaredStudy:
 
     @property
     def shared(self) -> tuple[Path, ...]:
-        """Folders of those that it shares runs with; a base may name the study itself."""
+        """The folders in ``shares``, without the study's own, which an extended file may list."""
         own = Path(self.folder).resolve()
         return tuple(Path(other) for other in self.shares if Path(other).resolve() != own)
 
     @property
     def read(self) -> tuple[str, ...]:
-        """Stages in which something is read."""
+        """The stages from which a measure or a cost is read."""
         readings = [*self.measures.values(), *self.costs.values()]
         return tuple(dict.fromkeys(reading.stage for reading in readings))
 
@@ -204,7 +219,7 @@ def labelled(cell: str | Mapping[str, Any]) -> str | dict[str, str]:
     return cell if isinstance(cell, str) else {f: str(label) for f, label in cell.items()}
 
 
-# --- Validation of a study's file before anything is run.
+# --- Validation
 
 DATA = ("unique_samples", "epochs", "steps", "videos")
 """Keys of an outcome's ``data``."""
@@ -213,10 +228,10 @@ MOST_CELLS, MOST_TRIALS = 10_000, 100_000
 
 
 def check_study(study: DeclaredStudy) -> None:
-    """Refuse names of what is not there, factors that undo one another, and empty studies.
+    """Refuse unknown names, factors that set the same key, and empty studies.
 
     Raises:
-        ConfigError: saying where.
+        ConfigError: naming the key at fault.
     """
     if study.laws and not study.factors:  # it is checked again when its laws have become factors
         _check_stages(study)
@@ -252,7 +267,7 @@ def check_size(study: DeclaredStudy, num_seeds: int) -> None:
 
 @contextmanager
 def _at(where: str) -> Iterator[None]:
-    """Say where it was that something is refused."""
+    """Prefix the message of a ``ConfigError`` with the key ``where``."""
     try:
         yield
     except ConfigError as error:
@@ -276,7 +291,7 @@ def _check_laws(study: DeclaredStudy) -> None:
 
 
 def _check_stages(study: DeclaredStudy) -> None:
-    """Every stage that is named is there."""
+    """Check the stages' names, the references to them, and the overrides of their keys."""
     for name, entry in study.stages.items():
         if not name.isidentifier():
             raise ConfigError(f"stages.{name}: a name has letters, digits and _, got {name!r}")
@@ -307,7 +322,7 @@ def _check_stages(study: DeclaredStudy) -> None:
 
 
 def _check_keys(study: DeclaredStudy, entry: StageEntry, keys: Sets) -> None:
-    """Folder and seed are the study's to set; budgets and borrowed rates can be worked out."""
+    """Refuse overrides of a run's folder or seed, and an invalid ``flops`` or ``rate_of``."""
     for key, value in keys.items():
         if key == FLOPS and entry.config:
             budget_of(value)
@@ -349,7 +364,7 @@ def _overlap(one: str, other: str) -> bool:
 
 
 def _check_questions(study: DeclaredStudy) -> None:
-    """What is read, claimed and drawn is there."""
+    """Check that measures, costs, claims and the answer name only what the study defines."""
     with _at("baseline"):
         study.arm(study.baseline)
     for what, readings in (("measures", study.measures), ("costs", study.costs)):
@@ -404,7 +419,7 @@ def _check_over(study: DeclaredStudy, claim: ClaimEntry) -> None:
 
 
 def _check_answer(study: DeclaredStudy) -> None:
-    """What is drawn is there, and a law is of one factor's values."""
+    """Check the names in ``answer``, and that only one factor varies along a scaling curve."""
     answer = study.answer
     if answer.y or answer.kind != "table":
         known(answer.y, study.measures, "measure")
@@ -442,7 +457,7 @@ def _check_answer(study: DeclaredStudy) -> None:
 
 
 def _check_cells(study: DeclaredStudy) -> None:
-    """No two cells have one file, and the paper's figures are of cells."""
+    """Check that no two cells share an outcome file, and that ``paper`` names existing cells."""
     for number, cell in enumerate(study.cells):
         with _at(f"cells[{number}]"):
             study.arm(cell)
@@ -462,21 +477,7 @@ def _check_cells(study: DeclaredStudy) -> None:
             known(name, files.values(), "cell")
 
 
-# --- Reading a study's file: stages, factors, measures and claims.
-#     stages:
-#       images: {config: configs/cnn/image_pretrain.yaml}
-#       vae: {config: configs/cnn/predictive.yaml, set: {init: $images}}
-#       ...
-#     factors:
-#       dropping:
-#         none: {vae: {objective.max_drop_ratio: 0.0}}
-#         all: {}
-#     measures:
-#       psnr: {stage: rebuilt, value: psnr}
-#       gfvd: {stage: generated, value: fvd}
-# ``$images`` is the run folder of stage ``images``, and makes ``vae`` wait for it. A stage may be a
-# ``command`` of pvvae, in which ``{run}`` is its folder and any key of its ``set`` may stand. A
-# study that ``extends`` another gives up a key of it by null: ``costs: null``.
+# --- Reading
 
 MADE_BY_LAWS = ("factors", "cells", "measures", "claims", "answer")
 
@@ -497,7 +498,7 @@ def read_study(
     size: str | None = None,
     on_balls: bool = False,
 ) -> Study:
-    """A study's file; nothing of what it names is opened.
+    """Read and check a study's file, without opening the configs that its stages name.
 
     ``adapted`` applies ``with_variables``, and ``size`` its entry of ``with_size``. ``on_balls``
     applies ``with_balls`` instead of that entry, if the file has it.

@@ -1,4 +1,9 @@
-"""A stage at other lengths, widths and learning rates."""
+"""A stage at other lengths, widths and learning rates.
+
+For a stage NAME with ``sweep``, NAME_split sets a tenth of its training videos aside, and
+NAME_sweep trains briefly on the others at each rate. A denoiser's cached latents are encoded again
+from that split, in NAME_latents. So no sweep sees the held-out clips that a study reports.
+"""
 
 import itertools
 import math
@@ -12,7 +17,7 @@ from pvvae.workflows.study.outcomes import Arm, arm_name
 from pvvae.workflows.study.spec.entries import RATE_OF, Sets, StageEntry, SweepEntry, references
 from pvvae.workflows.study.spec.study import DeclaredStudy, labelled
 
-# --- A training stage at another length, with all that is counted in steps scaled along.
+# --- Other lengths
 
 TIED = (
     "optimizer.warmup",
@@ -20,7 +25,7 @@ TIED = (
     "objective.gan_start",
     "objective.discriminator_warmup",
 )
-"""Keys that keep their share of the steps."""
+"""Keys that count steps, and are scaled along with the length of the run."""
 
 
 def at_length(plain: Mapping[str, Any], steps: int) -> Sets:
@@ -36,7 +41,7 @@ def validation_interval(plain: Mapping[str, Any], steps: int) -> Sets:
     return {"loop.evaluate_every": unit * max(1, round(every * steps / plain["steps"] / unit))}
 
 
-# --- A network at other widths. The width of a CNN is its decoder's most channels.
+# --- Other widths
 
 Network = Mapping[str, Any]
 """The resolved section ``backbone`` or ``denoiser`` of a config."""
@@ -51,7 +56,7 @@ SIDES = ("encoder_channels", "decoder_channels")
 
 
 def width_of(network: Network) -> int | None:
-    """None for a network that cannot be scaled."""
+    """A network's width, or a CNN decoder's largest channel count; None if it cannot be scaled."""
     width = max(network[SIDES[1]]) if network["name"] == "cnn" else network.get("width")
     return None if width is None else int(width)
 
@@ -98,10 +103,7 @@ def _cnn(network: Network, times: float) -> dict[str, Any]:
     return keys | ({"shortcut_channels": shortcuts * taken // parts} if taken < parts else {})
 
 
-# --- The stages and overrides of a sweep over learning rates.
-# For a stage NAME with ``sweep``, NAME_split sets a tenth of its training videos aside, and
-# NAME_sweep trains briefly on the others at each rate. A denoiser's cached latents are encoded
-# again from that split, in NAME_latents. So no sweep sees the held-out clips that a study reports.
+# --- Learning rate sweeps
 
 SPLIT, LATENTS, SWEEP = "_split", "_latents", "_sweep"
 """Endings of the names of the added stages."""

@@ -1,4 +1,7 @@
-"""Correlation coefficients with confidence intervals over clustered runs."""
+"""Correlation coefficients, with 95% jackknife intervals over independent units such as seeds.
+
+For a mean, this is exactly Student's interval. A percentile bootstrap of so few is far too narrow.
+"""
 
 import math
 from collections.abc import Sequence
@@ -9,9 +12,6 @@ from scipy.special import nctdtrinc, ndtri, stdtrit
 from scipy.stats import pearsonr, rankdata
 
 from pvvae.workflows.study.statistics.effects import POWER, Floats, student_reach
-
-# --- 95% intervals of any statistic from a few independent units, by leaving out one at a time.
-# For a mean this is exactly Student's interval. A percentile bootstrap of so few is far too narrow.
 
 
 def leave_one_out(units: Sequence[int]) -> Floats:
@@ -32,8 +32,6 @@ def jackknife_reach(values: Floats) -> Floats:
         reach: Floats = (rest.shape[-1] - 1) * student_reach(rest)
     return reach
 
-
-# --- Correlation coefficients with confidence intervals over clustered runs.
 
 XY = tuple[Floats, Floats]
 LEVEL = 0.95
@@ -58,7 +56,7 @@ class Relation:
     pearson: Estimate
     spearman: Estimate
     chance: float
-    """How often unrelated normal measures of as many runs correlate as strongly (Student's t)."""
+    """The p-value of Pearson's correlation, for independent normal measures (Student's t)."""
     detectable: float | None
     """The weakest true correlation that these runs would show with probability ``POWER``."""
     slope: float
@@ -77,7 +75,7 @@ class Relation:
 def relation(
     x: Sequence[float], y: Sequence[float], *, units: Sequence[int] | None = None, seed: int = 0
 ) -> Relation | None:
-    """How y (n,) goes with x (n,); None with fewer than three runs or where one is constant.
+    """Correlate and regress y (n,) on x (n,); None with under three runs, or if one is constant.
 
     Args:
         units: the seed of each run; runs that share one count once in the intervals. None if all
@@ -150,7 +148,7 @@ def correlation(parts: Sequence[XY], counts: Floats) -> Estimate:
 
 
 def ranked(parts: Sequence[XY]) -> list[XY]:
-    """Both replaced by their ranks over all parts, equal values sharing theirs."""
+    """Replace x and y by their ranks over all parts; ties get their mean rank."""
     ends = np.cumsum([len(x) for x, _ in parts])[:-1]
     x, y = (
         np.split(rankdata(np.concatenate(each).round(12)), ends)

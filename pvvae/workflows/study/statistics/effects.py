@@ -48,7 +48,7 @@ class Effect:
     """Mean over deviation of the paired changes (of logarithms, if relative), corrected for few
     seeds (Hedges, 1981); None with fewer than three, or where all seeds change alike."""
     pairs: tuple[Pair, ...]
-    """What the two runs of each have in common, in order."""
+    """The key of each pair of runs, in ascending order."""
     changes: tuple[float, ...]
     """Change of each pair, in their order."""
 
@@ -89,12 +89,12 @@ class Effect:
 def paired_effect(
     arm: Mapping[P, float], against: Mapping[P, float], *, relative: bool
 ) -> Effect | None:
-    """What ``arm`` changes; None if they have no pair.
+    """The mean change from ``against`` to ``arm``; None if they have no pair of runs in common.
 
     Args:
         arm: value by seed, or by seed and another factor's value.
-        against: the same, of the arm it is held against.
-        relative: whether by ratios, whose logarithms are averaged; all values are then positive.
+        against: the same for the reference arm.
+        relative: whether to average the logarithms of ratios; all values must then be positive.
     """
     pairs = sorted(arm.keys() & against.keys())
     if not pairs:

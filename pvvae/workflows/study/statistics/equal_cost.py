@@ -1,8 +1,7 @@
 """Comparing arms at equal parameters, FLOPs or seconds.
 
-Where a measure was taken on the way, it is read off between two looks, on a logarithmic scale of
-cost; where arms come in sizes, between two sizes. Nothing is read off outside what was measured:
-there it says that a cost was not reached.
+A measure is interpolated on a logarithmic scale of cost, between two validations of a run or
+between two sizes of an arm. Nothing is extrapolated: such a cost is reported as not reached.
 """
 
 import math
@@ -21,17 +20,17 @@ CostCurves = Mapping[str, Mapping[int, CostCurve]]
 
 
 HOURS = ("GPU-hours", "process-hours")
-"""Costs that are known at every look, by the log of the run that was measured. Processes on a CPU
-share its cores, so their hours are called by another name."""
+"""Costs that the measured run's log gives at every validation. Processes on a CPU share its cores,
+so their hours have another name."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Equal:
-    """All compared at one cost."""
+    """The values of all arms at one common cost."""
 
     cost: str
     at: float | None
-    """The largest that all reach with every seed they have; None where none is common."""
+    """The largest cost that every arm reaches with every seed; None if they share none."""
     values: Mapping[str, Mapping[int, float]]
     """By name, then seed; empty without a common cost."""
     ranges: Mapping[str, tuple[float, float]]
@@ -52,7 +51,7 @@ def value_at(curve: CostCurve, cost: float) -> float | None:
 def cost_of_reaching(curve: CostCurve, value: float, *, higher_is_better: bool) -> float | None:
     """The first cost at which a curve is as good as ``value``; None if it never is.
 
-    A curve that begins as good says only that its first cost is enough, and gives that.
+    If the curve is that good from the start, its first cost is returned as an upper bound.
     """
     sign = 1.0 if higher_is_better else -1.0
     for i, (cost, found) in enumerate(curve):
@@ -66,7 +65,7 @@ def cost_of_reaching(curve: CostCurve, value: float, *, higher_is_better: bool) 
 
 
 def at_equal_cost(curves: CostCurves, cost: str) -> Equal:
-    """Everybody's value at the largest cost that all of them reached."""
+    """Interpolate every curve at the largest cost that all of them reached."""
     ranges = {
         name: (min(c[0][0] for c in seeds.values()), max(c[-1][0] for c in seeds.values()))
         for name, seeds in curves.items()
@@ -95,18 +94,12 @@ def time_of_curves(cells: Sequence[Condition], measure: Measure) -> str:
 
 
 def curves_of(cells: Sequence[Condition], measure: Measure, cost: str, *, by: str) -> CostCurves:
-    """What can be read off at any cost, of those that have such a curve.
+    """The curves of a measure over ``cost``, which is a key of ``Outcome.costs`` or in ``HOURS``.
 
-    A cell whose measure was taken on the way is a curve over its steps, its whole cost spread
-    evenly over them, or over the hours at each look. Otherwise the cells that share their value of
-    ``by`` are one curve, over what each cost; parameters do not grow on the way, so over them that
-    is always so.
-
-    Args:
-        cells: of a study.
-        measure: what is compared.
-        cost: a key of ``Outcome.costs``, or one of ``HOURS``.
-        by: the factor that is compared; empty compares all cells.
+    If the measure was logged during training, each cell is a curve: over the hours at each
+    validation, or with its whole cost spread evenly over its steps. Otherwise, and always for
+    parameters, each cell is a point, and those that share a value of the factor ``by`` form a
+    curve. An empty ``by`` keeps all cells apart.
     """
     points: dict[str, dict[int, list[Point]]] = {}
     for cell in cells:
@@ -123,7 +116,7 @@ def curves_of(cells: Sequence[Condition], measure: Measure, cost: str, *, by: st
 
 
 def _on_the_way(outcome: Outcome, measure: Measure, cost: str) -> list[Point]:
-    """By the hours at each look, or by the share of its steps that the look came after."""
+    """The (cost, value) of each validation, by logged hours or in proportion to its step."""
     if cost in HOURS:
         return looks(outcome, measure.name, over_hours=True)
     found, spent = looks(outcome, measure.name), _spent(outcome, cost)
@@ -131,7 +124,7 @@ def _on_the_way(outcome: Outcome, measure: Measure, cost: str) -> list[Point]:
         spent = outcome.flops.get(measure.name, spent)
     if not found or spent is None or cost == "parameters":
         return []
-    last = max(steps for steps, _ in outcome.curves[measure.name])  # though no number came of it
+    last = max(steps for steps, _ in outcome.curves[measure.name])  # even if its value is NaN
     return [(spent * steps / last, value) for steps, value in found]
 
 
