@@ -182,7 +182,7 @@ def _edge(count: int, edges: Sequence[int]) -> str:
 
 # --- The table of buckets
 
-HEADS = (
+BUCKET_HEADINGS = (
     *("clips that fit", "too short", "too slow", "too small", "not known"),
     *("clips in a batch", "drawn", "million pixels", "pixel budget", "TFLOP"),
 )
@@ -254,7 +254,7 @@ def bucket_table(
             cells = _cells(one, found, drawn=drawn, budget=budget)
             body = "".join(f"<td>{escape(cell)}</td>" for cell in cells)
             rows.append(f"<tr><th>{escape(name)}</th>{body}</tr>")
-    head = "".join(f"<th>{name}</th>" for name in HEADS)
+    head = "".join(f"<th>{name}</th>" for name in BUCKET_HEADINGS)
     return (
         '<div class="wide"><table class="measured upright"><thead><tr>'
         f"<th>clips (width x height)</th>{head}</tr></thead><tbody>{''.join(rows)}</tbody></table>"
@@ -282,7 +282,7 @@ def balance(own: float, *, one_bucket: float) -> str:
 
 
 def _cells(one: PricedBucket, found: BucketMembers, *, drawn: float, budget: int) -> list[str]:
-    """A row below ``HEADS``."""
+    """A row below ``BUCKET_HEADINGS``."""
     pixels = one.bucket.batch * one.bucket.pixels
     counts = found.fits, found.too_short, found.too_slow, found.too_small, found.unknown
     return [
@@ -298,7 +298,7 @@ def _cells(one: PricedBucket, found: BucketMembers, *, drawn: float, budget: int
 # --- The page
 
 PAGE = "index.html"
-SHOWN = 40
+SHEET_CLIPS = 40
 """Clips on the contact sheet. Ours: a screen or two."""
 ROWS = 12
 """The most rows in a bar chart; the remaining ones are summed into one. Ours."""
@@ -383,7 +383,7 @@ def _headline(part: DataFacts) -> str:
 
 
 def _sheet(index: ShardIndex) -> str:
-    chosen = dict.fromkeys(np.linspace(0, len(index) - 1, SHOWN).round().astype(int).tolist())
+    chosen = dict.fromkeys(np.linspace(0, len(index) - 1, SHEET_CLIPS).round().astype(int).tolist())
     cards = []
     for i in chosen:
         sample = index.sample(i)

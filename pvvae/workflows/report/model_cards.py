@@ -169,7 +169,7 @@ def _evaluated(record: RunRecord) -> str:
 
 # --- The card of a generator
 
-SHOWN = 20
+MOST_CLASSES = 20
 """Classes that the card lists; ours."""
 WARP = "a warp along classical optical flow, which follows a moving camera without training"
 GENERATOR_CARD = """\
@@ -220,8 +220,9 @@ def generator_card(
         ),
     )
     if classes := generator.classes:
-        listed = json.dumps(classes[:SHOWN], ensure_ascii=False, indent=1)
-        more = f"\n`denoiser/config.json` lists all {len(classes)}.\n" * (len(classes) > SHOWN)
+        listed = json.dumps(classes[:MOST_CLASSES], ensure_ascii=False, indent=1)
+        is_cut = len(classes) > MOST_CLASSES
+        more = f"\n`denoiser/config.json` lists all {len(classes)}.\n" * is_cut
         text += f"\n## Classes\n\n```json\n{listed}\n```\n{more}"
     if step is not None:
         commands = "\n".join(typed_commands(Path(generator.name)))

@@ -32,7 +32,7 @@ from pvvae.workflows.report.tables.scores import BY_FLOW, RECONSTRUCTION, at
 
 # --- Values shown under the pointer
 
-MOST = 200
+MOST_HOVER_POINTS = 200
 """The most points of a line whose values show on hover. Ours: a plot is about 250 pixels wide."""
 
 
@@ -72,7 +72,7 @@ def with_values(svg: str, axes: Any, lines: Sequence[DrawnLine]) -> str:
 
 
 def _line(one: DrawnLine) -> dict[str, Any]:
-    every = -(-len(one.x) // MOST)
+    every = -(-len(one.x) // MOST_HOVER_POINTS)
     return {
         "name": one.name,
         "colour": one.colour,

@@ -273,8 +273,7 @@ class RunGroup:
 
     @property
     def stride(self) -> int | None:
-        """The VAE's temporal stride, derived from the evaluation's numbers of frames and
-        latents."""
+        """The VAE's temporal stride, from the evaluation's numbers of frames and latents."""
         results = self.results("reconstruction_scores")
         frames = len(results.get("curves", {}).get("psnr", []))
         intervals = len(results.get("latent_distance", {}).get("raw", []))

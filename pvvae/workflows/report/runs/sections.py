@@ -70,7 +70,7 @@ def _card(key: str, group: RunGroup, index: int, *, first: Path, last: Path) -> 
 # --- Teacher and student
 
 DECODERS = ("teacher", "student")
-CARD = """<div data-run="{{ group }}"><h3>{{ run }} <small>step {{ found.step }},
+DISTILLATION_CARD = """<div data-run="{{ group }}"><h3>{{ run }} <small>step {{ found.step }},
 {{ found.clips }} clips, fp32 on {{ found.device }}</small></h3>
 <div class="scroll"><table><thead><tr><th>Decoder</th><th>PSNR (dB)</th>
 <th>LPIPS ({{ found.lpips_net }})</th><th>ms a clip</th><th>Speed</th></tr></thead><tbody>
@@ -87,7 +87,7 @@ def teacher_and_student(groups: Sequence[RunGroup]) -> str:
     """A table and clips for each finished distillation; empty if there is none."""
     runs = [(group.name, record.folder) for group in groups for record in group.records]
     return "".join(
-        Template(CARD, autoescape=True).render(
+        Template(DISTILLATION_CARD, autoescape=True).render(
             group=group,
             run=run.name,
             found=read_object(run / TEACHER_COMPARISON),

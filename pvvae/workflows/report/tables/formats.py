@@ -378,8 +378,7 @@ def _latex_below(grid: Grid) -> list[str]:
 
 
 def csv_table(rows: Iterable[Iterable[object]]) -> str:
-    """The rows as CSV. Text is guarded against being read as a formula; numbers stay as they
-    are."""
+    """The rows as CSV. Text is guarded against being read as a formula, and numbers are not."""
     return "".join(map(_csv_line, rows))
 
 

@@ -70,7 +70,7 @@ from pvvae.workflows.study.spec.variations import at_length, near_width
 
 # --- Plots
 
-SIZE = (3.9, 3.4)
+PLOT_SIZE = (3.9, 3.4)
 """Inches; three plots in a row of the page."""
 DOTS = {"linestyle": "", "marker": "o", "markersize": 3.5, "markeredgewidth": 0}
 
@@ -92,7 +92,7 @@ def _plot(
 ) -> Plot:
     name = f"law-{plain_name(law.design.name)}-{key}"
     with mpl.rc_context(STYLE | {"svg.hashsalt": name}):
-        figure = Figure(figsize=SIZE)
+        figure = Figure(figsize=PLOT_SIZE)
         axes = figure.add_axes((0.13, 0.13, 0.83, 0.7), xscale="log", yscale="log")
         ticks = sorted(set(panel(axes, law)))
         axes.set_xticks(ticks, [f"{x:,.0f}" if x < 1e4 else count(x) for x in ticks])
@@ -327,7 +327,7 @@ def laws_csv(laws: Sequence[LawAnalysis]) -> str:
 
 BATCH = ("data.buckets", "data.slots", "batch", "slots")
 """Keys that decide the tokens of a step."""
-HEADER = """\
+SIZE_FILE_HEADER = """\
 # A scaling law's advice for {hours:g} hours of training in {stages}.
 # Learning rates are extrapolated from the study's sweeps. Other stages keep their steps and rates.
 """
@@ -360,7 +360,7 @@ def write_sizes(study: LawStudy, laws: Sequence[LawAnalysis], folder: Path) -> l
         stages = " and as many in ".join(design.plain["stage"] for design, _ in parts.values())
         if not path.exists():
             text = yaml.safe_dump(data, sort_keys=False, default_flow_style=None)
-            write_text(path, HEADER.format(hours=hours, stages=stages) + text)
+            write_text(path, SIZE_FILE_HEADER.format(hours=hours, stages=stages) + text)
         words = [f"{name}={value}" for name, value in (variables | {"size": path}).items()]
         pipeline = f"configs/{network if is_papers else 'vit'}/pipeline.yaml"
         commands.append(shlex.join(["pvvae", "pipeline", pipeline, *words]))

@@ -55,7 +55,7 @@ from pvvae.workflows.study.statistics.equal_cost import HOURS, time_of_curves
 
 # --- Learning rate sweeps
 
-MEASURES = {
+SWEEP_MEASURES = {
     "psnr": ("Validation PSNR (dB)", ".2f"),
     "mean_mse": ("Validation MSE, reconstructed and predicted", ".4f"),
     "flow": ("Validation flow loss", ".4f"),
@@ -89,7 +89,7 @@ def sweeps_grid(analysis: Analysis) -> Grid | None:
 
 
 def _scores(one: Swept) -> str:
-    form = MEASURES[one.choice.measure][1]
+    form = SWEEP_MEASURES[one.choice.measure][1]
     return ", ".join(
         f"{rate:g}: {'diverged' if score is None else format(score, form)}"
         for rate, score in zip(one.choice.rates, one.choice.scores, strict=True)
@@ -126,7 +126,7 @@ def _plot(analysis: Analysis, sweeps: Sequence[Swept]) -> Plot:
         axes.set_xlabel("learning rate", color=INK, labelpad=2)
         scale(axes, values, log=False)
         legend(axes, [(one.cell, _colour(analysis, one), "-") for one in sweeps])
-        title = f"{MEASURES[measure][0]} in stage {stage}"
+        title = f"{SWEEP_MEASURES[measure][0]} in stage {stage}"
         return Plot(name=name, title=title, svg=svg_of(figure, name), marks="ring: chosen rate")
 
 

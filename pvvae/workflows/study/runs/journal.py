@@ -155,8 +155,7 @@ def _lines(path: Path) -> Iterator[dict[str, Any]]:
 
 
 def _whole(file: IO[bytes]) -> bool:
-    """Whether the last line is complete; text appended to a truncated line would be lost with
-    it."""
+    """Whether the last line is complete; text appended to a truncated line would be lost."""
     if file.seek(0, os.SEEK_END) == 0:
         return True
     file.seek(-1, os.SEEK_END)

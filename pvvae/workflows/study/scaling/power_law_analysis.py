@@ -37,7 +37,7 @@ NO_FLOOR = 0.01
 """Ours: a floor below a hundredth of the lowest loss is none."""
 
 
-def reasons(sample: SizeSample, law: PowerLaws, drawn: PowerLaws | None) -> tuple[str, ...]:
+def why_degenerate(sample: SizeSample, law: PowerLaws, drawn: PowerLaws | None) -> tuple[str, ...]:
     """The reasons why a fit is degenerate, if any; ``drawn`` holds its bootstrap laws."""
     found = []
     if len(sample.sizes) < FEWEST:
@@ -222,7 +222,7 @@ def saturated_from(sample: SizeSample) -> float | None:
 
 # --- The whole analysis
 
-LINE = 41
+BAND_POINTS = 41
 """Number of points in a confidence band. Ours: enough to look smooth on a page."""
 
 
@@ -311,7 +311,7 @@ def measure_scaling(
         by_seeds=intervals(redrawn_by_seeds(sample, seed=seed), fitted=law),
         rivals=rivals,
         forecast=forecast_largest(observations, seed=seed),
-        degenerate=reasons(sample, law, drawn),
+        degenerate=why_degenerate(sample, law, drawn),
         band=_band(sample, drawn),
         pure=sample.pure,
         needed=size_needed(law, drawn, target or DEFAULT_TARGET * float(sample.middle[-1])),
@@ -370,6 +370,6 @@ def difference_of_exponents(
 def _band(sample: SizeSample, drawn: PowerLaws | None) -> tuple[tuple[float, float, float], ...]:
     if drawn is None:
         return ()
-    line = np.geomspace(sample.sizes[0], sample.sizes[-1], LINE)
+    line = np.geomspace(sample.sizes[0], sample.sizes[-1], BAND_POINTS)
     low, high = ends(drawn.at(line))
     return tuple(zip(line.tolist(), low.tolist(), high.tolist(), strict=True))

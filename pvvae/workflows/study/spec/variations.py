@@ -48,7 +48,7 @@ Network = Mapping[str, Any]
 
 HEAD_MULTIPLE, WIDEST_HEAD = 8, 256
 """What attention kernels need of a head's channels."""
-STEPS = 8
+WIDTH_STEPS = 8
 """A CNN is scaled in steps of at least one in this many. Ours: its channels stay aligned."""
 FINEST = 8
 """Channels that a CNN keeps at full resolution, for its last norm. Ours: four cost 0.8 dB."""
@@ -86,7 +86,7 @@ def _cnn(network: Network, times: float) -> dict[str, Any]:
     head = math.gcd(HEAD_MULTIPLE, coarsest)
     groups = (encoder[-1] // (2 * shortcuts), decoder[-1] // shortcuts)
     whole = (*encoder[1:], *decoder[1:], coarsest // head, *(groups if times > 1 else [shortcuts]))
-    parts = math.gcd(STEPS, *whole)
+    parts = math.gcd(WIDTH_STEPS, *whole)
     taken = max(1, round(times * parts))
     if taken == parts:
         return {}
