@@ -1,4 +1,4 @@
-"""The page of a study of joint laws, with its plots, its tables and the size files that it advises."""
+"""The page of a study of joint laws: its plots, its tables and the size files that it advises."""
 
 import shlex
 from collections.abc import Callable, Iterable, Sequence
@@ -22,11 +22,13 @@ from pvvae.files import write_json, write_text
 from pvvae.run.data_seen import value_at
 from pvvae.run.fingerprints import digest_of
 from pvvae.workflows.pages.html_shell import Section, shell
-from pvvae.workflows.pages.svg import INK, STYLE, stand_in, svg_of, tick_label
+from pvvae.workflows.pages.svg import INK, STYLE, stand_in, svg_of
 from pvvae.workflows.report.tables.formats import (
+    bullets,
     code_block,
     csv_table,
     html_table,
+    markdown_document,
     markdown_escaped,
     markdown_table,
     paragraph,
@@ -37,7 +39,7 @@ from pvvae.workflows.study.answers.doubts import CANNOT_TELL
 from pvvae.workflows.study.answers.learning_rates import law_edge_warnings, short_sweep_warnings
 from pvvae.workflows.study.cells import cells_of, standing
 from pvvae.workflows.study.outcomes import Outcome, arm_name, plain_name
-from pvvae.workflows.study.pages.plots import Plot, added_style, plot_file
+from pvvae.workflows.study.pages.plots import Plot, added_style, loss_ticks, write_plot_files
 from pvvae.workflows.study.pages.tables import without_nan
 from pvvae.workflows.study.scaling.joint_law import Estimate, TrainingLaw
 from pvvae.workflows.study.scaling.joint_law_analysis import (
@@ -66,9 +68,9 @@ from pvvae.workflows.study.spec.law_study import (
 )
 from pvvae.workflows.study.spec.variations import at_length, near_width
 
-# --- Plots of a joint law: the held-out loss over videos, parameters and tokens seen.
+# --- Plots
 
-SIZE = (3.9, 3.4)
+PLOT_SIZE = (3.9, 3.4)
 """Inches; three plots in a row of the page."""
 DOTS = {"linestyle": "", "marker": "o", "markersize": 3.5, "markeredgewidth": 0}
 
@@ -90,17 +92,14 @@ def _plot(
 ) -> Plot:
     name = f"law-{plain_name(law.design.name)}-{key}"
     with mpl.rc_context(STYLE | {"svg.hashsalt": name}):
-        figure = Figure(figsize=SIZE)
+        figure = Figure(figsize=PLOT_SIZE)
         axes = figure.add_axes((0.13, 0.13, 0.83, 0.7), xscale="log", yscale="log")
         ticks = sorted(set(panel(axes, law)))
         axes.set_xticks(ticks, [f"{x:,.0f}" if x < 1e4 else count(x) for x in ticks])
         axes.set_xlabel(x, color=INK, labelpad=2)
         low, high = axes.get_ylim()
-        wide = ticker.LogLocator(subs=(1.0, 2.0, 5.0))
-        axes.yaxis.set_major_locator(wide if high > 4 * low else ticker.MaxNLocator(5))
-        axes.yaxis.set_major_formatter(ticker.FuncFormatter(tick_label))
-        for axis in (axes.xaxis, axes.yaxis):
-            axis.set_minor_locator(ticker.NullLocator())
+        loss_ticks(axes, wide=high > 4 * low)
+        axes.xaxis.set_minor_locator(ticker.NullLocator())
         figure.legend(loc="upper center", ncols=3, frameon=False, fontsize=7, labelcolor=INK)
         marks = "dot: a run"
         if law.fitted is not None and not law.flat:
@@ -200,7 +199,7 @@ def _by_videos(runs: Sequence[LawRun]) -> list[tuple[float, list[LawRun], dict[s
 
 
 def _withheld(axes: Any, law: LawAnalysis, place: Callable[[float, float], float]) -> list[float]:
-    """Draw the forecast and the withheld runs; where they stand."""
+    """Draw the forecast and the withheld runs, and return their position on the x axis."""
     if (forecast := law.forecast) is None:
         return []
     x, loss = place(forecast.parameters, forecast.videos), forecast.loss
@@ -212,13 +211,13 @@ def _withheld(axes: Any, law: LawAnalysis, place: Callable[[float, float], float
     return [x]
 
 
-# --- Tables of a joint law: its values, its forecast and its runs.
+# --- Tables
 
 FORMULA = "L = E + A n^−alpha + B t^−beta + C n^kappa t^delta v^−gamma"
 
 
 def law_grids(law: LawAnalysis) -> list[Grid]:
-    """Those that have rows."""
+    """The tables of a law's values, its forecast and its runs, without the empty ones."""
     return [grid for make in (_values, _forecast, _runs) if (grid := make(law)).lines]
 
 
@@ -230,12 +229,9 @@ def _grid(
 
     return Grid(
         title=title,
-        groups=(),
         head=line(head),
         lines=tuple(map(line, rows)),
         num_labels=1,
-        references="",
-        notes=(),
         remarks=remarks,
     )
 
@@ -327,11 +323,11 @@ def laws_csv(laws: Sequence[LawAnalysis]) -> str:
     return csv_table(rows)
 
 
-# --- The advice of joint laws as size files, which ``pvvae pipeline size=FILE`` runs.
+# --- Size files for ``pvvae pipeline size=FILE``
 
 BATCH = ("data.buckets", "data.slots", "batch", "slots")
 """Keys that decide the tokens of a step."""
-HEADER = """\
+SIZE_FILE_HEADER = """\
 # A scaling law's advice for {hours:g} hours of training in {stages}.
 # Learning rates are extrapolated from the study's sweeps. Other stages keep their steps and rates.
 """
@@ -364,7 +360,7 @@ def write_sizes(study: LawStudy, laws: Sequence[LawAnalysis], folder: Path) -> l
         stages = " and as many in ".join(design.plain["stage"] for design, _ in parts.values())
         if not path.exists():
             text = yaml.safe_dump(data, sort_keys=False, default_flow_style=None)
-            write_text(path, HEADER.format(hours=hours, stages=stages) + text)
+            write_text(path, SIZE_FILE_HEADER.format(hours=hours, stages=stages) + text)
         words = [f"{name}={value}" for name, value in (variables | {"size": path}).items()]
         pipeline = f"configs/{network if is_papers else 'vit'}/pipeline.yaml"
         commands.append(shlex.join(["pvvae", "pipeline", pipeline, *words]))
@@ -372,7 +368,7 @@ def write_sizes(study: LawStudy, laws: Sequence[LawAnalysis], folder: Path) -> l
 
 
 def _keys(design: LawDesign, advice: Advice) -> dict[str, Any]:
-    """A backbone for all stages; the rest, such as batch and length, for the law's stage."""
+    """The advised overrides: a backbone applies to all stages, the rest only to the law's stage."""
     plain = design.plain
     network = {**design.network, **near_width(design.network, advice.width)}
     network.pop("num_classes", None)  # a pipeline takes them from its videos
@@ -386,7 +382,7 @@ def _keys(design: LawDesign, advice: Advice) -> dict[str, Any]:
     return keys | {f"{plain['stage']}.{key}": value for key, value in own.items()}
 
 
-# --- The page of a study of joint laws: the answers, then each law's plots and tables.
+# --- The page
 
 ADVISED = "Train the advised size"
 LEAD = (
@@ -408,8 +404,7 @@ def write_law_page(
     notes += [*law_edge_warnings(study, cells), standing(cells)]
     problems = [f"{arm_name(o.arm)}, seed {o.seed}: {o.failed or o.stale}" for o in unsound]
     plots = {law.design.name: law_plots(law) for law in laws}
-    for plot in (plot for row in plots.values() for plot in row):
-        write_text(folder / "plots" / f"{plot.name}.svg", plot_file(plot.svg))
+    write_plot_files(plots, folder)
     advised = write_sizes(study, laws, folder)
     plain = {"title": study.title, "command": command, "laws": [_plain(law) for law in laws]}
     write_json(folder / "study.json", without_nan(plain) | {"pipelines": advised} | formats.stamp())
@@ -463,16 +458,15 @@ def _markdown(
 ) -> str:
     parts = [f"# {markdown_escaped(study.title)}", paragraph(study.note), *map(paragraph, notes)]
     for law in laws:
-        answers = "\n".join(f"- {paragraph(sentence)}" for sentence in law_sentences(law))
         parts += [
             f"## {markdown_escaped(law.design.name)}",
-            answers,
+            bullets(law_sentences(law)),
             *map(markdown_table, law_grids(law)),
         ]
     if advised:
         parts += [f"## {ADVISED}", code_block("\n".join(advised), "sh"), "## Make it again"]
     parts.append(code_block(command, "sh") if command else "")
-    return "\n\n".join(part.strip("\n") for part in parts if part) + "\n"
+    return markdown_document(parts)
 
 
 def _plain(law: LawAnalysis) -> dict[str, Any]:

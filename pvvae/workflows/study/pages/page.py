@@ -14,8 +14,10 @@ from pvvae.files import write_json, write_text
 from pvvae.workflows.pages.html_shell import Section, shell
 from pvvae.workflows.pages.svg import INK, STYLE, scale, stand_in, svg_of
 from pvvae.workflows.report.tables.formats import (
+    bullets,
     code_block,
     html_table,
+    markdown_document,
     markdown_escaped,
     markdown_table,
     paragraph,
@@ -35,8 +37,8 @@ from pvvae.workflows.study.pages.plots import (
     paired_plots,
     panel,
     pareto_plots,
-    plot_file,
     relation_plots,
+    write_plot_files,
 )
 from pvvae.workflows.study.pages.power_law import scaling_plots
 from pvvae.workflows.study.pages.tables import (
@@ -51,9 +53,9 @@ from pvvae.workflows.study.spec.study import Study
 from pvvae.workflows.study.statistics.effects import POWER
 from pvvae.workflows.study.statistics.equal_cost import HOURS, time_of_curves
 
-# --- The sweeps over learning rates on a study's page: a table, and a plot for each stage.
+# --- Learning rate sweeps
 
-MEASURES = {
+SWEEP_MEASURES = {
     "psnr": ("Validation PSNR (dB)", ".2f"),
     "mean_mse": ("Validation MSE, reconstructed and predicted", ".4f"),
     "flow": ("Validation flow loss", ".4f"),
@@ -62,7 +64,7 @@ MEASURES = {
 
 
 def sweeps_grid(analysis: Analysis) -> Grid | None:
-    """A row a sweep; None if the study has none."""
+    """A table with one row for each sweep; None if the study has none."""
     if not analysis.sweeps:
         return None
     titles = ("Cell", "Stage", "Score at each rate", "Steps", "Chosen rate")
@@ -80,18 +82,14 @@ def sweeps_grid(analysis: Analysis) -> Grid | None:
     ]
     return Grid(
         title="Learning rates",
-        groups=(),
         head=Line(entries=tuple(GridCell(text=title) for title in titles)),
         lines=tuple(lines),
         num_labels=3,
-        references="",
-        notes=(),
-        remarks=(),
     )
 
 
 def _scores(one: Swept) -> str:
-    form = MEASURES[one.choice.measure][1]
+    form = SWEEP_MEASURES[one.choice.measure][1]
     return ", ".join(
         f"{rate:g}: {'diverged' if score is None else format(score, form)}"
         for rate, score in zip(one.choice.rates, one.choice.scores, strict=True)
@@ -103,7 +101,7 @@ def _colour(analysis: Analysis, one: Swept) -> int:
 
 
 def sweep_plots(analysis: Analysis) -> list[Plot]:
-    """The validation score over the rate, a line a cell."""
+    """For each stage, plot the validation score over the learning rate, with one line per cell."""
     stages = dict.fromkeys(one.stage for one in analysis.sweeps)
     return [_plot(analysis, [s for s in analysis.sweeps if s.stage == stage]) for stage in stages]
 
@@ -128,11 +126,11 @@ def _plot(analysis: Analysis, sweeps: Sequence[Swept]) -> Plot:
         axes.set_xlabel("learning rate", color=INK, labelpad=2)
         scale(axes, values, log=False)
         legend(axes, [(one.cell, _colour(analysis, one), "-") for one in sweeps])
-        title = f"{MEASURES[measure][0]} in stage {stage}"
+        title = f"{SWEEP_MEASURES[measure][0]} in stage {stage}"
         return Plot(name=name, title=title, svg=svg_of(figure, name), marks="ring: chosen rate")
 
 
-# --- The page of a study: its answer first, then tables, plots, every run, and how to repeat it.
+# --- The page
 
 REMARKS = {
     "means": "Means over seeds with Student's 95% interval; in brackets, where all seeds share a "
@@ -156,7 +154,7 @@ REMARKS = {
     "paired": "Dots are runs, thin lines join those of a seed. Upright marks are means; the tint "
     "is their 95% interval. Crosses are the same runs at step 0.",
 }
-"""Below the head of each section."""
+"""The explanation below the heading of each section."""
 
 HEADER = """<div class="lead">{% if analysis.opening %}<ul class="answers">
 {% for sentence in analysis.opening %}<li>{{ sentence | printed | safe }}</li>{% endfor %}</ul>
@@ -179,7 +177,7 @@ CAPTIONS = (
 
 
 def remarks(analysis: Analysis) -> list[str]:
-    """What has to be said of this study's numbers."""
+    """The statistical caveats that apply to this study's numbers."""
     seeds = max((len(cell.seeds) for cell in analysis.cells), default=0)
     found = []
     if 1 < seeds < 10:
@@ -208,20 +206,20 @@ def remarks(analysis: Analysis) -> list[str]:
 def write_study_page(
     study: Study, outcomes: Sequence[Outcome], folder: Path, *, command: str = ""
 ) -> Path:
-    """Write what a study's outcomes answer, however many of them there are; the page's path.
+    """Write the page of a study, finished or not, and return its path.
 
     Beside ``index.html`` are ``study.md`` (the same without plots), ``study.json`` (everything
     that was computed), ``runs.csv`` and ``plots/*.svg``. The same outcomes, in any order, give the
     same files, byte for byte; times of runs are in elements of class ``time``.
 
     Args:
-        study: with the seeds that were asked for.
+        study: the study, with the seeds that were asked for.
         outcomes: as ``read_outcomes`` gives them.
         folder: where the files are written, over older ones.
-        command: makes all of it again.
+        command: the command that reproduces the study.
 
     Raises:
-        ConfigError: if the disk is full or refuses.
+        ConfigError: if the files cannot be written.
     """
     if isinstance(study, LawStudy):
         return write_law_page(study, outcomes, folder, command=command)
@@ -234,8 +232,7 @@ def write_study_page(
         "sweeps": sweep_plots(analysis),
         "paired": paired_plots(analysis),
     }
-    for plot in (plot for row in plots.values() for plot in row):
-        write_text(folder / "plots" / f"{plot.name}.svg", plot_file(plot.svg))
+    write_plot_files(plots, folder)
     write_json(folder / "study.json", plain_analysis(analysis) | formats.stamp())
     write_text(folder / "runs.csv", runs_csv(analysis))
     write_text(folder / "study.md", markdown_page(analysis))
@@ -369,23 +366,19 @@ def _listed(sentences: Sequence[str]) -> str:
     return _html(CAPTIONS, sentences=sentences)
 
 
-def _bullets(sentences: Sequence[str]) -> str:
-    return "\n".join(f"- {paragraph(sentence)}" for sentence in sentences)
-
-
 def markdown_page(analysis: Analysis) -> str:
     """Answer, tables, runs, and the command."""
     study = analysis.study
     title = re.sub(r"#(?=#*$)", r"\\#", markdown_escaped(study.title))
     note = "\n".join(map(paragraph, study.note.splitlines()))
-    opening = _bullets(analysis.opening)
+    opening = bullets(analysis.opening)
     answer_first = study.answer.summary or analysis.doubts
     parts = [f"# {title}", *((opening, note) if answer_first else (note, opening))]
     parts += map(paragraph, _warnings(analysis))
     parts += [markdown_escaped(analysis.standing), "## Table", REMARKS["means"]]
     parts += [markdown_table(means_grid(analysis)), *map(markdown_escaped, remarks(analysis))]
     if analysis.details:
-        parts += ["## Details", _bullets(analysis.details)]
+        parts += ["## Details", bullets(analysis.details)]
     if (sweeps := sweeps_grid(analysis)) is not None:
         parts += ["## Learning rates", REMARKS["sweeps"], markdown_table(sweeps)]
     if changes := changes_grids(analysis):
@@ -393,4 +386,4 @@ def markdown_page(analysis: Analysis) -> str:
     parts += ["## Runs", markdown_table(runs_grid(analysis))]
     if analysis.command:
         parts.append(code_block(analysis.command, "sh"))
-    return "\n\n".join(part.strip("\n") for part in parts if part) + "\n"
+    return markdown_document(parts)
