@@ -9,7 +9,7 @@ from pathlib import Path
 from pvvae import config as codec
 from pvvae.errors import ConfigError
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.box import vae_path
+from pvvae.pretrained.box import resolve_vae
 from pvvae.pretrained.exported_statistics import channel_facts
 from pvvae.pretrained.inherited import lost_statistics, weight_facts
 from pvvae.pretrained.runs import load_vae, vae_config
@@ -17,7 +17,6 @@ from pvvae.pretrained.scored_runs import holds_runs, latents_in
 from pvvae.pretrained.stored_facts import PredictionFacts
 from pvvae.pretrained.vae_folder import AutoencoderConfig, describe, read_folder
 from pvvae.pretrained.weight_files import model_folder
-from pvvae.run.folder import is_run, run_of
 from pvvae.vae.predictor import prediction_facts
 
 
@@ -31,8 +30,9 @@ def open_model(
 ) -> tuple[PredictiveVAE, AutoencoderConfig, PredictionFacts]:
     """A VAE in float32, its config, and whether it predicts. ``Autoencoder`` has the arguments."""
     codec.load_plugins({"plugins": [str(plugin) for plugin in plugins]})
-    path, facts = vae_path(source), None
-    if path.exists() and step is None and not is_run(run_of(path)):
+    kind, path = resolve_vae(source)
+    facts = None
+    if kind != "run" and path.exists() and step is None:
         vae, config = read_folder(path, variant=variant)
     else:
         vae, known = load_vae(path, step=step).requires_grad_(True), weight_facts(path)

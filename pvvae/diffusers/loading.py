@@ -116,12 +116,11 @@ class PublishedModel(Autoencoder, ModelMixin):  # type: ignore[misc]
     def _locate(cls, name: str | Path, **options: Any) -> tuple[Any, dict[str, Any]]:
         """The folder behind a name and facts that its config lacks, or else the opened model."""
         # A standalone export replaces this method, and so need not carry these modules.
-        from pvvae.pretrained.box import pretrained_path, vae_path
-        from pvvae.run.folder import is_run, run_of
+        from pvvae.pretrained.box import pretrained_path, resolve_vae
         from pvvae.vae.predictor import boxed_facts
 
-        folder = vae_path(source := pretrained_path(name, **options))
-        if is_run(run_of(folder)) or is_other_format(folder):
+        kind, folder = resolve_vae(source := pretrained_path(name, **options))
+        if kind == "run" or is_other_format(folder):
             return cls.from_run(source), {}
         return folder, vars(boxed.portable()) if (boxed := boxed_facts(folder)) else {}
 

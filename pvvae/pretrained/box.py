@@ -32,7 +32,7 @@ from pvvae.model import PredictiveVAE
 from pvvae.pretrained.stored_facts import MANIFEST, Sizes
 from pvvae.pretrained.vae_folder import find_folder, is_published, read_folder
 from pvvae.pretrained.weight_files import fill, model_folder, read_tensors
-from pvvae.run.folder import is_run
+from pvvae.run.folder import is_run, run_of
 
 if TYPE_CHECKING:  # a VAE's training locates its weights here, and needs no generator's code
     from pvvae.pretrained.generator_files import GeneratorFacts
@@ -203,14 +203,25 @@ def located(source: str | Path) -> Path:
     raise ConfigError(f"{source}: the box has no {shown(name)}; it has {', '.join(known)}")
 
 
+def resolve_vae(source: str | Path) -> tuple[Literal["run", "export", "unknown"], Path]:
+    """Find one of our VAEs by any of its names, and say how it is stored there.
+
+    A "run" may be one of its checkpoints. An "export" is a folder with ``config.json``, like the
+    models of the box and the hub, or a file of weights. A pipeline's folder stands for its VAE.
+    """
+    path = located(model_folder(source))
+    if path.is_dir() and not (is_run(path) or is_published(path)):
+        from pvvae.pretrained.scored_runs import scored_vae  # a training rarely needs it
+
+        path = scored_vae(path, quiet=True)
+    if is_run(run_of(path)):
+        return "run", path
+    return "export" if is_published(path) else "unknown", path
+
+
 def vae_path(source: str | Path) -> Path:
     """The run, checkpoint or export behind any name of one of our VAEs."""
-    path = located(model_folder(source))
-    if not path.is_dir() or is_run(path) or is_published(path):
-        return path
-    from pvvae.pretrained.scored_runs import scored_vae  # a training rarely starts from a pipeline
-
-    return scored_vae(path, quiet=True)
+    return resolve_vae(source)[1]
 
 
 def pretrained_path(

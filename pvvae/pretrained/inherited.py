@@ -14,7 +14,7 @@ from pvvae import config as codec
 from pvvae import formats
 from pvvae.config.reading import expected_form, read_object
 from pvvae.errors import ConfigError
-from pvvae.pretrained.box import HUB, located, vae_path
+from pvvae.pretrained.box import HUB, located, resolve_vae
 from pvvae.pretrained.stored_facts import (
     METADATA,
     TRAINED_FRAMES,
@@ -23,11 +23,10 @@ from pvvae.pretrained.stored_facts import (
     file_facts,
     folder_facts,
 )
-from pvvae.pretrained.vae_folder import is_published
 from pvvae.run.data_seen import value_at
 from pvvae.run.declarations import interface_of
 from pvvae.run.fingerprints import path_in_run
-from pvvae.run.folder import INHERITED, is_run, read_config, run_of
+from pvvae.run.folder import INHERITED, read_config, run_of
 
 
 def inherited_from(init: str | None, *, frozen_encoder: bool) -> dict[str, Any] | None:
@@ -42,12 +41,13 @@ def inherited_from(init: str | None, *, frozen_encoder: bool) -> dict[str, Any] 
 
 def weight_facts(source: Path, *, seen: tuple[Path, ...] = ()) -> WeightFacts:
     """The facts of a run, an exported file or folder, a folder of diffusers, or ``box:NAME``."""
-    source = run_of(vae_path(source))
+    kind, path = resolve_vae(source)
+    source = run_of(path)
     if source.resolve() in seen:
         return WeightFacts()
-    if is_run(source):
+    if kind == "run":
         return _of_run(source, (*seen, source.resolve()))
-    if source.is_dir() and is_published(source):
+    if kind == "export" and source.is_dir():
         return folder_facts(source)
     if source.is_file():
         return file_facts(source)

@@ -11,16 +11,11 @@ from arch.interface import BackboneConfig, DiscriminatorConfig
 from pvvae import config as codec
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import Pad, PredictiveVAE
-from pvvae.pretrained.box import vae_path
+from pvvae.pretrained.box import resolve_vae
 from pvvae.pretrained.checkpoint_weights import open_network, read_network, say_if_young
 from pvvae.pretrained.inherited import weight_facts
 from pvvae.pretrained.stored_facts import Sizes
-from pvvae.pretrained.vae_folder import (
-    WEIGHTS,
-    is_published,
-    read_folder,
-    read_published_config,
-)
+from pvvae.pretrained.vae_folder import WEIGHTS, read_folder, read_published_config
 from pvvae.pretrained.weight_files import LazyTensors, fill, inflate, open_tensors, read_tensors
 from pvvae.run import checkpoints
 from pvvae.run.checkpoints import Checkpoint
@@ -59,14 +54,14 @@ def load_vae(run: Path, *, step: int | None = None) -> PredictiveVAE:
     """The trained VAE of a run, in fp32, in evaluation mode, on the CPU.
 
     Args:
-        run: anything that ``vae_path`` resolves.
+        run: anything that ``resolve_vae`` finds.
         step: of the checkpoint; None means the newest.
 
     Raises:
         ConfigError: if the run holds no VAE.
     """
-    run = vae_path(run)
-    if is_published(run):
+    kind, run = resolve_vae(run)
+    if kind == "export":
         if step is not None:
             raise ConfigError(f"{run}: has only one set of weights; name its run to choose a step")
         return read_folder(run)[0].float().requires_grad_(False)
@@ -83,10 +78,11 @@ def vae_config(run: Path) -> tuple[BackboneConfig, Pad]:
     Raises:
         ConfigError: if it holds no VAE.
     """
-    run = run_of(vae_path(run))
-    if is_published(run):
+    kind, run = resolve_vae(run)
+    if kind == "export":
         facts = read_published_config(run)
         return facts.backbone.portable(), facts.pad
+    run = run_of(run)
     plain = read_config(run)
     if "backbone" not in plain:
         raise ConfigError(
@@ -105,10 +101,10 @@ def trained_frames(run: Path) -> int:
     Raises:
         ConfigError: if ``run`` is neither, or its config is damaged.
     """
-    run = run_of(vae_path(run))
-    if is_published(run):
+    kind, run = resolve_vae(run)
+    if kind == "export":
         return read_published_config(run).trained_frames
-    read_config(run)
+    read_config(run_of(run))  # refuses a path that holds no run
     return weight_facts(run).trained_frames
 
 
@@ -159,7 +155,7 @@ def load_vae_weights(
 
 
 def check_vae_run(backbone: BackboneConfig, run: Path) -> None:
-    """Refuse a run of another backbone, before its weights are read.
+    """Refuse a run or an export of another backbone, before its weights are read.
 
     Raises:
         ConfigError: naming the first key that differs; if the run holds no VAE.
@@ -174,20 +170,8 @@ def load_published(vae: PredictiveVAE, backbone: BackboneConfig, folder: Path) -
     Raises:
         ConfigError: if they are another backbone's.
     """
-    check_published(backbone, folder)
+    check_vae_run(backbone, folder)
     fill(vae, _with_pad(vae, open_tensors(folder / WEIGHTS)), where=str(folder / WEIGHTS))
-
-
-def check_published(backbone: BackboneConfig, folder: Path) -> None:
-    """Refuse such a folder with another backbone, before its weights are read.
-
-    Raises:
-        ConfigError: naming the first key that differs.
-    """
-    found, wanted = (
-        codec.encode(one.portable()) for one in (read_published_config(folder).backbone, backbone)
-    )
-    require_same(folder, "backbone", found, wanted)
 
 
 def _with_pad(vae: PredictiveVAE, weights: Mapping[str, Tensor]) -> LazyTensors:

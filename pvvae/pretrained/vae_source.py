@@ -16,16 +16,10 @@ from pvvae.config.codec import ROOT, find_config
 from pvvae.data.clip_shape import ClipShape
 from pvvae.errors import ConfigError, said_of
 from pvvae.model import PredictiveVAE
-from pvvae.pretrained.box import HUB, vae_path
-from pvvae.pretrained.runs import (
-    check_published,
-    load_published,
-    load_vae,
-    load_vae_file,
-    vae_config,
-)
+from pvvae.pretrained.box import HUB, resolve_vae
+from pvvae.pretrained.runs import check_vae_run, load_published, load_vae, load_vae_file, vae_config
 from pvvae.pretrained.stored_facts import CLASS, header, vae_tensors
-from pvvae.pretrained.vae_folder import WEIGHTS, is_ours, is_published
+from pvvae.pretrained.vae_folder import WEIGHTS, is_ours
 from pvvae.pretrained.weight_files import fill, model_folder
 from pvvae.run.folder import is_run, run_of
 from pvvae.run.run import RunConfig
@@ -205,7 +199,7 @@ def fresh_vae(vae: str | PeerConfig) -> PredictiveVAE:
         with said_of("vae"):
             backbone = vae.untrained().build()
         made = PredictiveVAE(backbone, pad="gaussian")
-    elif is_published(vae_path(vae)):
+    elif resolve_vae(vae)[0] == "export":
         made = load_vae(Path(vae))
     else:
         config, pad = vae_config(Path(vae))
@@ -234,7 +228,7 @@ def check_foreign(backbone: BackboneConfig, path: Path) -> None:
     if not path.is_dir():
         raise ConfigError(f"init: {path}: no such file")
     if is_ours(path):
-        check_published(backbone, path)
+        check_vae_run(backbone, path)
         return
     with said_of("init"):
         backbone.check_pretrained(path)
