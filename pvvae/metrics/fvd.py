@@ -340,8 +340,8 @@ def _within(x: Tensor) -> Tensor:
 # is found by the clip's pixels and by what moves a feature in its last bits: weights, frames seen,
 # and the kernels of this machine.
 
-KEY = "features"
-VERSION = 2
+CACHE_TENSOR = "features"
+CACHE_VERSION = 2
 """Version of what I3D and its preprocessing compute here; raised when any bit of it changes."""
 
 
@@ -368,11 +368,11 @@ class FeatureCache:
             return self._features(clip)
         path = self._folder / f"{self._digest(clip)}.safetensors"
         try:
-            return load_file(path)[KEY]
+            return load_file(path)[CACHE_TENSOR]
         except (OSError, SafetensorError):  # absent or damaged: made anew
             features = self._features(clip)
             if can_write(self._folder):  # another user's cache is only read
-                write_atomic(path, partial(save_file, {KEY: features.contiguous()}), shared=True)
+                write_atomic(path, partial(save_file, {CACHE_TENSOR: features.contiguous()}), shared=True)
             return features
 
     def _digest(self, clip: Tensor) -> str:
@@ -385,7 +385,7 @@ class KnownFeatures(FeatureCache):
 
     def __init__(self, videos: FVD, *, folder: Path | None, device: torch.device) -> None:
         """``videos`` measures what is not in ``folder``, on ``device``."""
-        how = (VERSION, videos.weights_digest(), videos.rule, torch.__version__, *_kernels(device))
+        how = (CACHE_VERSION, videos.weights_digest(), videos.rule, torch.__version__, *_kernels(device))
         words = " ".join(map(str, how if videos.side == SIDE else (*how, videos.side)))
         super().__init__(videos.features_of, how=words, folder=folder)
 

@@ -27,9 +27,9 @@ from pvvae.metrics.weight_catalog import I3D_KINETICS
 # tiles of a clip and the kernel are transformed, multiplied, and transformed back. On a CPU torch
 # has no such algorithm for videos.
 
-POINTS = (0.0, 1.0, -1.0, 0.5, -2.0, 2.0)
+WINOGRAD_POINTS = (0.0, 1.0, -1.0, 0.5, -2.0, 2.0)
 """Where polynomials are evaluated, besides infinity. Ours: small, and exact in binary."""
-AT_ONCE = 56
+TILES_AT_ONCE = 56
 """Tiles that are transformed together. Ours, by timing I3D: they stay in the processor's cache."""
 
 
@@ -58,7 +58,7 @@ class WinogradConv:
         tiles = self._tiles(x, before)
         (t, h, w), (i, j, k) = tiles.shape[3:6], self.tile
         y = x.new_empty(t, i, h, j, w, k, len(self._bias))
-        rows = max(1, AT_ONCE // (t * w))
+        rows = max(1, TILES_AT_ONCE // (t * w))
         for band, out in zip(torch.split(tiles, rows, 4), torch.split(y, rows, 2), strict=True):
             products = _along_axes(self._into, band).flatten(3, 5) @ self._weight
             made = _along_axes(self._back, products)
@@ -81,7 +81,7 @@ class WinogradConv:
 
 def _powers(points: int, terms: int) -> Tensor:
     """Vandermonde matrix (points, terms), float64; its last row is that of infinity."""
-    finite = torch.tensor(POINTS[: points - 1], dtype=torch.float64)
+    finite = torch.tensor(WINOGRAD_POINTS[: points - 1], dtype=torch.float64)
     return torch.cat([finite[:, None] ** torch.arange(terms), torch.eye(terms)[-1:]])
 
 

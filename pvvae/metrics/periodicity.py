@@ -204,7 +204,7 @@ def row_means(array: Floats) -> Floats:
 
 LONGEST_CYCLE = 16
 """Longest period in frames that is tried, unless the VAE's groups are longer."""
-CHANCE = 3e-4
+MAX_P_VALUE = 3e-4
 """Largest p-value of a cycle."""
 
 
@@ -273,7 +273,7 @@ def find_cycle(series: Floats, *, group: int, noise: float) -> Cycle | None:
     best = next(p for p in periods if best % p == 0 and rest[p] - rest[best] <= 0.15 * total)
     ratio = between[best] / (best - 1) / (within(best) / (count - best))
     # The VAE's own group is the one period that was expected beforehand.
-    chance = CHANCE * (10 if best == group else 1)
+    chance = MAX_P_VALUE * (10 if best == group else 1)
     return cycle_at(series, best) if fdtrc(best - 1, count - best, ratio) < chance else None
 
 

@@ -38,7 +38,7 @@ from pvvae.run.progress import Bar, say
 
 # --- A restricted unpickler for numpy arrays: no file can run code.
 
-HOMES = ("numpy.core", "numpy._core")
+NUMPY_CORE_MODULES = ("numpy.core", "numpy._core")
 """Where numpy keeps what arrays are made with: before version 2, and since."""
 
 
@@ -55,7 +55,7 @@ class ArrayUnpickler(pickle.Unpickler):
             ("numpy", "ndarray"): np.ndarray,
             ("_codecs", "encode"): _in_latin1,
         }
-        for home in HOMES:  # wherever this numpy keeps them itself
+        for home in NUMPY_CORE_MODULES:  # wherever this numpy keeps them itself
             self._allowed[f"{home}.multiarray", "_reconstruct"] = array.__reduce__()[0]
             self._allowed[f"{home}.numeric", "_frombuffer"] = array.__reduce_ex__(5)[0]
 
@@ -86,7 +86,7 @@ def _in_latin1(text: str, encoding: str) -> bytes:
 # --- Downloading weights into a cache that several processes share.
 
 CHUNK_BYTES = 2**18
-BUSY = (408, 429)
+BUSY_STATUSES = (408, 429)
 """HTTP statuses below 500 that ask for another try."""
 REMEDY = (
     "; try again, or run `pvvae weights --fetch FOLDER` on a machine with internet and set "
@@ -173,7 +173,7 @@ def _may_pass(error: BaseException) -> bool:
     not wait for that answer.
     """
     if isinstance(error, HTTPError):
-        return error.code >= 500 or error.code in BUSY
+        return error.code >= 500 or error.code in BUSY_STATUSES
     cause = getattr(error, "reason", None)
     broke = ConnectionError | TimeoutError | HTTPException | ssl.SSLEOFError
     return isinstance(error, broke) or isinstance(cause, broke)

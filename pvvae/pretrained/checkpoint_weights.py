@@ -77,7 +77,7 @@ def _file(checkpoint: Path, network: str) -> Path:
 
 # --- Warning of a moving average that still consists largely of the weights that a run began with.
 
-MOST_INITIAL = 0.05
+MAX_INITIAL_SHARE = 0.05
 """Share of initial weights that goes unmentioned. Ours: three time constants of the average."""
 
 
@@ -87,7 +87,7 @@ def say_if_young(run: Path, step: int, *, remedy: str) -> None:
     decay = value_at(plain, "engine.ema_decay")
     if not isinstance(decay, float) or not step or value_at(plain, "engine.ema_warmup"):
         return
-    if (share := decay**step) > MOST_INITIAL:
+    if (share := decay**step) > MAX_INITIAL_SHARE:
         say(
             f"{run}: its averaged weights are still {decay:g}^{step} = {share:.1%} the initial "
             f"ones (engine.ema_decay); {remedy}"

@@ -118,12 +118,12 @@ def latents_of(scale: LatentScale) -> LearnedLatents:
 
 # --- A denoiser as one safetensors file, whose metadata has its facts and says where its VAE is.
 
-KEY = "pvvae_generator"
+METADATA_KEY = "pvvae_generator"
 
 
 @dataclass(frozen=True, kw_only=True)
 class FileRecord:
-    """Everything under ``KEY``."""
+    """Everything under ``METADATA_KEY``."""
 
     facts: GeneratorFacts
     vae: str | PeerConfig | None
@@ -131,7 +131,7 @@ class FileRecord:
 
     def metadata(self) -> dict[str, str]:
         """This record as metadata of a safetensors file."""
-        return {KEY: json.dumps(codec.encode(self) | formats.stamp())}
+        return {METADATA_KEY: json.dumps(codec.encode(self) | formats.stamp())}
 
     def vaes(self, file: Path) -> list[str | PeerConfig]:
         """Candidates for the VAE of the denoiser in ``file``."""
@@ -142,7 +142,7 @@ class FileRecord:
 
 def is_denoiser_file(path: Path) -> bool:
     """Whether ``path`` is such a file."""
-    return path.suffix == ".safetensors" and path.is_file() and KEY in header(path)[1]
+    return path.suffix == ".safetensors" and path.is_file() and METADATA_KEY in header(path)[1]
 
 
 def file_record(path: Path) -> FileRecord:
@@ -152,7 +152,7 @@ def file_record(path: Path) -> FileRecord:
         ConfigError: if it is damaged, or names a network that is not registered.
     """
     with expected_form(path):
-        data = formats.check(parse_json(header(path)[1][KEY], str(path)), path)
+        data = formats.check(parse_json(header(path)[1][METADATA_KEY], str(path)), path)
     return codec.decode(FileRecord, data, str(path))
 
 
@@ -166,7 +166,7 @@ INDEX = "model_index.json"
 DENOISER, VAE = "denoiser", "vae"
 PIPELINE_CLASS, DENOISER_CLASS = "PVPipeline", "DenoiserPV"
 LIBRARY = "pvvae.diffusers"
-PREFIX = "network."
+TENSOR_PREFIX = "network."
 """Of the denoiser's tensors: the attribute under which the diffusers model holds the network."""
 
 
@@ -216,7 +216,7 @@ def write_pipeline(
     Raises:
         ConfigError: if a weight is not finite, or the disk refuses.
     """
-    tensors = {PREFIX + name: tensor.contiguous() for name, tensor in weights.items()}
+    tensors = {TENSOR_PREFIX + name: tensor.contiguous() for name, tensor in weights.items()}
     check_finite(tensors, where=str(folder))
     (folder / INDEX).unlink(missing_ok=True)
     write_folder(folder / VAE, vae, vae_config)
@@ -251,7 +251,7 @@ def pipeline_facts(folder: Path) -> GeneratorFacts:
 
 def pipeline_weights(folder: Path) -> Mapping[str, Tensor]:
     """The weights of an exported denoiser, under the network's own names."""
-    return weight_files.read(folder / DENOISER, None).without_prefix(PREFIX)
+    return weight_files.read(folder / DENOISER, None).without_prefix(TENSOR_PREFIX)
 
 
 def fetch_pipeline(name: str, *, revision: str | None) -> Path:

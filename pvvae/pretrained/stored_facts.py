@@ -23,9 +23,9 @@ from pvvae.pretrained.weight_files import CONFIG, check_finite, open_tensors
 # --- A VAE in one file, ours or Wan's: which network it holds.
 
 ENDINGS = (".safetensors", ".pth")
-NETWORK = "pvvae_network"
+NETWORK_KEY = "pvvae_network"
 """Key in the metadata of an exported file: its backbone and pad."""
-TRUST = "PVVAE_TRUSTED_PICKLE"
+TRUST_VARIABLE = "PVVAE_TRUSTED_PICKLE"
 
 
 def is_single_file(path: Path) -> bool:
@@ -37,10 +37,10 @@ def file_tensors(path: Path) -> Mapping[str, Tensor]:
     """All tensors; those of a .pth only if the user trusts it, with torch's reader for tensors."""
     if path.suffix != ".pth":
         return open_tensors(path)
-    if os.environ.get(TRUST) != "1":
+    if os.environ.get(TRUST_VARIABLE) != "1":
         raise ConfigError(
             f"{path}: a pickle is not opened, because it may run code; name a .safetensors file, "
-            f"or set {TRUST}=1 if you trust it"
+            f"or set {TRUST_VARIABLE}=1 if you trust it"
         )
     with said_of("weights"):
         found = read_weights(path, trusted_pickle=True)
@@ -66,16 +66,16 @@ def file_network(path: Path) -> tuple[BackboneConfig, Pad] | None:
         with said_of("weights"):
             sizes = wan_file.sizes_of_file(shapes, where=path)
         return codec.decode(BackboneConfig, sizes, str(path)), "gaussian"
-    if NETWORK not in metadata:
+    if NETWORK_KEY not in metadata:
         return None
     with expected_form(path):
-        plain: dict[str, Any] = json.loads(metadata[NETWORK])
+        plain: dict[str, Any] = json.loads(metadata[NETWORK_KEY])
         return codec.decode(BackboneConfig, plain["backbone"], str(path)), plain["pad"]
 
 
 def network_metadata(backbone: BackboneConfig, pad: Pad) -> dict[str, str]:
     """What :func:`file_network` reads."""
-    return {NETWORK: json.dumps({"backbone": codec.encode(backbone), "pad": pad})}
+    return {NETWORK_KEY: json.dumps({"backbone": codec.encode(backbone), "pad": pad})}
 
 
 def vae_tensors(path: Path, backbone: BackboneConfig) -> Mapping[str, Tensor]:

@@ -28,7 +28,7 @@ from pvvae.run.run import RunConfig
 
 ConfigT = TypeVar("ConfigT")
 
-SHIPPED = ROOT / "peers"
+PEER_CONFIGS = ROOT / "peers"
 YAML = (".yaml", ".yml")
 
 
@@ -51,7 +51,7 @@ def peer_of(source: str | Path) -> PeerConfig | None:
         return _with_published_weights(_of_file(find_config(path)))
     if path.name != name or ":" in name or path.exists():
         return None
-    if (shipped := SHIPPED / f"{name}.yaml").is_file():
+    if (shipped := PEER_CONFIGS / f"{name}.yaml").is_file():
         return _with_published_weights(_of_file(shipped))
     if name in registry.names(PeerConfig):
         peer = codec.decode(PeerConfig, {"name": name}, "vae")
@@ -61,7 +61,7 @@ def peer_of(source: str | Path) -> PeerConfig | None:
 
 def peer_names() -> list[str]:
     """The names of the shipped peers, which :func:`peer_of` resolves."""
-    return sorted(path.stem for path in SHIPPED.glob("*.yaml"))
+    return sorted(path.stem for path in PEER_CONFIGS.glob("*.yaml"))
 
 
 def with_peers(config: ConfigT) -> ConfigT:
@@ -109,7 +109,7 @@ def _of_file(path: Path) -> PeerConfig:
 
 def _with_published_weights(peer: PeerConfig) -> PeerConfig:
     """Use the publisher's weights on the hub if the shipped config's default folder is absent."""
-    shipped = SHIPPED / f"{peer.name}.yaml"
+    shipped = PEER_CONFIGS / f"{peer.name}.yaml"
     if not (peer.published and peer.weights and shipped.is_file()) or Path(peer.weights).exists():
         return peer
     is_default = peer.weights == codec.read_yaml(shipped)["vae"]["weights"]

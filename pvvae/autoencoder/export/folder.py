@@ -115,7 +115,7 @@ def _listed(tensors: dict[str, Tensor]) -> str:
 
 # --- An exported folder: graphs, ``export.json`` with their shapes, and ``README.md``.
 
-NEEDED = ("onnx", "onnxscript")
+ONNX_PACKAGES = ("onnx", "onnxscript")
 """What torch.onnx imports."""
 
 
@@ -128,11 +128,11 @@ def check_installed(name: str) -> None:
     if name != "onnx":
         return
     try:
-        for package in NEEDED:
+        for package in ONNX_PACKAGES:
             importlib.import_module(package)
     except ImportError as error:
         raise ConfigError(
-            f"--format onnx needs {' and '.join(NEEDED)} ({error}); install the extra 'onnx'"
+            f"--format onnx needs {' and '.join(ONNX_PACKAGES)} ({error}); install the extra 'onnx'"
         ) from None
 
 

@@ -13,7 +13,7 @@ from pvvae import config as codec
 from pvvae.autoencoder import Autoencoder
 from pvvae.errors import ConfigError
 from pvvae.pretrained.runs import load_vae
-from pvvae.pretrained.stored_facts import TRUST
+from pvvae.pretrained.stored_facts import TRUST_VARIABLE
 from pvvae.pretrained.vae_source import check_foreign
 from tests.arch.published_wan import WAN22, theirs
 from tests.tiny import CONFIGS
@@ -65,9 +65,9 @@ def test_a_folder_is_exported_as_a_file_that_loads_the_same(name, tmp_path, monk
     theirs(WAN22).save_pretrained(folder)
     assert cli.main(["export", str(folder), str(file), "--format", "wan"]) == 0
     if file.suffix == ".pth":
-        with pytest.raises(ConfigError, match=TRUST):
+        with pytest.raises(ConfigError, match=TRUST_VARIABLE):
             load_vae(file)
-        monkeypatch.setenv(TRUST, "1")
+        monkeypatch.setenv(TRUST_VARIABLE, "1")
     found = Autoencoder.from_pretrained(file).vae.backbone.state_dict()
     torch.testing.assert_close(dict(found), WAN22.pretrained(folder), rtol=0, atol=0)
 
