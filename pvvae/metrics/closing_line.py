@@ -8,15 +8,16 @@ from pvvae.metrics.results import FILE
 from pvvae.metrics.score_catalog import PLUGIN_PREFIX, SCORES, ScoreEntry, formatted
 from pvvae.run.folder import is_in_overfitting_test, read_metrics
 
-# --- Whether a VAE run was worth it: its held-out PSNR against the PCA baseline and its own start.
-
 LEAST_MOTION = 0.15
 """Motion explained below which a VAE hardly predicts motion. Ours: one that halved its prediction
 error by blurring had 0.11."""
 
 
 def verdict(lines: Sequence[Mapping[str, Any]]) -> str:
-    """One sentence from the lines of metrics.jsonl; empty before a validation after step 0."""
+    """Compare a VAE's held-out PSNR with the PCA baseline and with step 0, in one sentence.
+
+    ``lines`` are those of metrics.jsonl. The result is empty until a later step is validated.
+    """
     scored = [x for x in lines if x["kind"] == "held_out" and isinstance(x.get("psnr"), float)]
     if not scored or scored[-1]["step"] == 0:
         return ""
@@ -44,8 +45,6 @@ def _relation(gain: float) -> str:
         return "nearly equal to"
     return f"{abs(gain):.2f} dB {'BELOW' if gain < 0 else 'above'}"
 
-
-# --- The line that every stage ends with: its result, and where it is.
 
 Line = Mapping[str, Any]
 

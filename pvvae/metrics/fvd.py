@@ -1,4 +1,9 @@
-"""Fréchet and Kernel Video Distance, and the cache of real clips' features."""
+"""Fréchet and Kernel Video Distance, and the cache of real clips' features.
+
+Source: Unterthiner et al., "Towards Accurate Generative Models of Video" (2018), sections 3 and 4.
+Resizing, clip length, the number of clips and even the matrix root change the distance by more than
+methods differ. A result therefore carries its protocol and its counts.
+"""
 
 import hashlib
 from collections.abc import Callable
@@ -20,7 +25,7 @@ from pvvae.metrics.results import Value
 from pvvae.metrics.weight_catalog import I3D_KINETICS
 from pvvae.metrics.weight_loading import weights_digest
 
-# --- Frechet distance between two sets of features.
+# --- The Fréchet distance between sets of features
 
 
 def frechet_distance(a: Tensor, b: Tensor) -> float:
@@ -52,7 +57,7 @@ def _gaussian(features: Tensor) -> tuple[Tensor, Tensor]:
 
 
 def noise_floor(features: Tensor, *, seed: int) -> float:
-    """FVD between two random halves of one set: what no model can be told to beat.
+    """The FVD between two random halves of one set, which is due to sampling alone.
 
     Halves have half the clips, and FVD between equal distributions falls as 1 / N: read it beside
     their number.
@@ -65,10 +70,7 @@ def noise_floor(features: Tensor, *, seed: int) -> float:
     return frechet_distance(features[order[:half]], features[order[half : 2 * half]])
 
 
-# --- Frechet and Kernel Video Distance.
-# Unterthiner et al., "Towards Accurate Generative Models of Video" (2018), sections 3 and 4. The
-# distance alone does not say what was measured: resizing, clip length, number of clips and even the
-# matrix root move it by more than methods differ. So a result carries its protocol and its counts.
+# --- FVD and KVD
 
 FRAMES: dict[str, int | None] = {"all": None, "first16": 16}
 """Leading frames of a clip that I3D sees, by rule. ``all`` is ours, the whole 17; 16 is what most
@@ -91,7 +93,7 @@ class VideoDistance:
     num_floor: int
     """Clips in each of those halves."""
     notes: tuple[str, ...]
-    """What has to be read beside FVD."""
+    """Caveats to show beside the FVD."""
     protocol: dict[str, str | int | list[int]]
 
     def values(self) -> dict[str, Value]:
@@ -256,7 +258,7 @@ class FVD:
         )
 
     def _sorted(self, *, paired: bool) -> tuple[Tensor, Tensor]:
-        """Both sides in an order that does not depend on that of their coming."""
+        """The real and the generated features, sorted so that arrival order has no effect."""
         real, generated = self.collected(real=True), self.collected(real=False)
         if not paired:
             return real[order_of(real)], generated[order_of(generated)]
@@ -299,7 +301,7 @@ def _notes(real: Tensor, generated: Tensor) -> list[str]:
 
 
 def _not_negative(interval: ConfidenceInterval | None) -> ConfidenceInterval | None:
-    """A squared distance is none."""
+    """Clamp the lower end at 0, since a squared distance cannot be negative."""
     return None if interval is None else (max(interval[0], 0.0), interval[1])
 
 
@@ -335,10 +337,7 @@ def _within(x: Tensor) -> Tensor:
     return kernel.sum() - torch.trace(kernel)
 
 
-# --- A cache of I3D features of real clips, shared by runs.
-# Methods are compared against the same real clips, and I3D is most of an evaluation's time. A file
-# is found by the clip's pixels and by what moves a feature in its last bits: weights, frames seen,
-# and the kernels of this machine.
+# --- The cache of real clips' features
 
 CACHE_TENSOR = "features"
 CACHE_VERSION = 2
@@ -346,15 +345,19 @@ CACHE_VERSION = 2
 
 
 class FeatureCache:
-    """A folder with a file for each clip, whole or absent; any number of runs may share it."""
+    """A folder with one atomically written file for each clip, which runs may share.
+
+    Methods are compared against the same real clips, and I3D takes most of an evaluation's time. A
+    file is keyed by the clip's pixels and by everything that can change a feature's last bits: the
+    weights, the frames seen, and this machine's kernels.
+    """
 
     def __init__(
         self, features: Callable[[Tensor], Tensor], *, how: str, folder: Path | None
     ) -> None:
-        """Args:
-        features: measures what is not there.
-        how: names all that its results depend on.
-        folder: made with its first file; None keeps nothing.
+        """Cache the results of ``features`` in ``folder``, or nowhere if that is None.
+
+        ``how`` names all else that they depend on. The folder is created with its first file.
         """
         self._features, self._how, self._folder = features, how, folder
 
@@ -372,7 +375,9 @@ class FeatureCache:
         except (OSError, SafetensorError):  # absent or damaged: made anew
             features = self._features(clip)
             if can_write(self._folder):  # another user's cache is only read
-                write_atomic(path, partial(save_file, {CACHE_TENSOR: features.contiguous()}), shared=True)
+                write_atomic(
+                    path, partial(save_file, {CACHE_TENSOR: features.contiguous()}), shared=True
+                )
             return features
 
     def _digest(self, clip: Tensor) -> str:
@@ -385,13 +390,19 @@ class KnownFeatures(FeatureCache):
 
     def __init__(self, videos: FVD, *, folder: Path | None, device: torch.device) -> None:
         """``videos`` measures what is not in ``folder``, on ``device``."""
-        how = (CACHE_VERSION, videos.weights_digest(), videos.rule, torch.__version__, *_kernels(device))
+        how = (
+            CACHE_VERSION,
+            videos.weights_digest(),
+            videos.rule,
+            torch.__version__,
+            *_kernels(device),
+        )
         words = " ".join(map(str, how if videos.side == SIDE else (*how, videos.side)))
         super().__init__(videos.features_of, how=words, folder=folder)
 
 
 def _kernels(device: torch.device) -> tuple[object, ...]:
-    """What decides in which order a device adds."""
+    """The properties of a device that determine its order of summation."""
     if device.type == "cuda":
         return torch.cuda.get_device_name(), torch.backends.cudnn.version()  # type: ignore[no-untyped-call]
     return device.type, torch.backends.cpu.get_cpu_capability(), torch.get_num_threads()

@@ -22,10 +22,7 @@ from pvvae.errors import ConfigError
 from pvvae.metrics import weight_loading
 from pvvae.metrics.weight_catalog import I3D_KINETICS
 
-# --- Winograd's convolution of videos with fixed weights: an eighth of the multiplications.
-# Lavin and Gray, "Fast Algorithms for Convolutional Neural Networks" (2016), along three axes:
-# tiles of a clip and the kernel are transformed, multiplied, and transformed back. On a CPU torch
-# has no such algorithm for videos.
+# --- Winograd's convolution
 
 WINOGRAD_POINTS = (0.0, 1.0, -1.0, 0.5, -2.0, 2.0)
 """Where polynomials are evaluated, besides infinity. Ours: small, and exact in binary."""
@@ -34,7 +31,12 @@ TILES_AT_ONCE = 56
 
 
 class WinogradConv:
-    """A convolution of stride 1 that keeps the size of its input: torch's, up to rounding."""
+    """A size-preserving convolution of stride 1 with fixed weights: torch's, up to rounding.
+
+    It follows Lavin and Gray, "Fast Algorithms for Convolutional Neural Networks" (2016), along
+    three axes. Tiles of the clip and the kernel are transformed, multiplied and transformed back,
+    which takes an eighth of the multiplications. On a CPU, torch has no such algorithm for videos.
+    """
 
     def __init__(self, weight: Tensor, bias: Tensor, *, tile: tuple[int, int, int]) -> None:
         """Transform the kernel.
@@ -92,7 +94,7 @@ def _along_axes(matrices: Sequence[Tensor], x: Tensor) -> Tensor:
     return x
 
 
-# --- I3D as FVD has it: Kinetics-400 logits of DeepMind's released network, in torch.
+# --- The network
 
 MIN_FRAMES = 9
 """Fewest frames that reach the last pooling: time is divided by 8, rounding up; that pools 2."""

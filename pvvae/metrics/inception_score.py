@@ -1,4 +1,10 @@
-"""The Inception Score of videos, and C3D, the classifier behind it."""
+"""The Inception Score: how sure a classifier is of each clip, and how evenly it uses its classes.
+
+Source: Salimans et al., "Improved Techniques for Training GANs" (2016), section 4. For videos it is
+taken over C3D's 101 classes of UCF101 (Saito et al., TGANv2, 2020). Over other classes it is
+another metric, with another name. How clips are split matters more than methods do: with a perfect
+classifier, 2,048 clips of 101 classes score 98.5 whole and 76.5 in ten parts. So both are given.
+"""
 
 import math
 import zipfile
@@ -16,15 +22,11 @@ from torch.nn import functional as F
 
 from pvvae.config.reading import file_digest
 from pvvae.errors import ConfigError
+from pvvae.metrics import weight_catalog
 from pvvae.metrics.intervals import LEVEL, ConfidenceInterval, jackknife_interval, order_of
 from pvvae.metrics.results import Value
-from pvvae.metrics.weight_catalog import C3D_MEAN, C3D_UCF101, I3D_KINETICS
 
-# --- Inception Score: how sure a classifier is of each clip, and how evenly it uses its classes.
-# Salimans et al., "Improved Techniques for Training GANs" (2016), section 4. For videos it is taken
-# over C3D's 101 classes of UCF101 (Saito et al., TGANv2, 2020). Over other classes it is another
-# metric and has another name here. How clips are split moves it more than methods do: of a perfect
-# classifier, 2,048 clips of 101 classes score 98.5 whole and 76.5 in ten parts. So both are given.
+# --- The score
 
 SPLITS, SHUFFLE = 10, 42
 """StyleGAN-V's, which Latte and those after it took over: ``RandomState(42)`` shuffles, then ten
@@ -33,7 +35,7 @@ parts. TGANv2 takes all clips at once."""
 
 @dataclass(frozen=True, kw_only=True)
 class Classifier:
-    """Whose classes are counted."""
+    """A classifier over whose classes the score is computed."""
 
     metric: str
     """Name of the score of ten splits; that of a single one has ``_one_split`` behind it."""
@@ -48,7 +50,7 @@ I3D_K400 = Classifier(
     metric="is_i3d_k400",
     classes=400,
     logits="400 logits of I3D (tf.hub deepmind/i3d-kinetics-400/1), mean over time",
-    weights={"i3d": I3D_KINETICS.sha256},
+    weights={"i3d": weight_catalog.I3D_KINETICS.sha256},
 )
 C3D_CLASSIFIER = Classifier(
     metric="is_c3d_ucf101",
@@ -162,14 +164,10 @@ def _students(scores: list[float]) -> ConfidenceInterval:
     return max(fmean(scores) - reach, 1.0), fmean(scores) + reach
 
 
-# --- C3D fine-tuned on UCF101, the classifier behind the Inception Score of videos.
-# Tran et al., "Learning Spatiotemporal Features with 3D Convolutional Networks" (2015), Figure 3,
-# as TGANv2 feeds it (Saito et al., 2020; C3DVersion1UCF101). Weights and mean cube are TGANv2's two
-# files. PyTorch ports pad the last pooling instead of letting it reach over the edge, and give
-# other logits. Inference only.
+# --- The classifier C3D
 
 NUM_FRAMES = 16
-"""What it was trained on; of longer clips it sees the first."""
+"""The length of C3D's training clips. Longer clips are cut to it."""
 
 _SIDE = 112
 """Pixels a side of its input."""
@@ -190,7 +188,13 @@ _HEADS = ("fc6", "fc7", "fc8")
 
 
 class C3D(nn.Module):
-    """Clips to 101 logits each. Every width is as the file has it."""
+    """C3D fine-tuned on UCF101, for inference. It gives 101 logits for each clip.
+
+    It follows Tran et al., "Learning Spatiotemporal Features with 3D Convolutional Networks"
+    (2015), Figure 3, with the input of TGANv2's C3DVersion1UCF101. The weights, layer widths and
+    mean cube come from TGANv2's two files. PyTorch ports pad the last pooling instead of letting it
+    reach over the edge, and give other logits.
+    """
 
     def __init__(self, *, file: Path | None = None, mean: Path | None = None) -> None:
         """Load TGANv2's two files, from the cache unless they are named.
@@ -199,7 +203,8 @@ class C3D(nn.Module):
             ConfigError: for files that are missing, no npz of arrays, or another network's.
         """
         super().__init__()
-        weights, cube = C3D_UCF101.named_or_found(file), C3D_MEAN.named_or_found(mean)
+        weights = weight_catalog.C3D_UCF101.named_or_found(file)
+        cube = weight_catalog.C3D_MEAN.named_or_found(mean)
         arrays, averages = _arrays(weights), _arrays(cube)
         for name in (*(name for stage in _CONVOLUTIONS for name in stage), *_HEADS):
             self.register_buffer(f"{name}_weight", _taken(arrays, f"{name}/W", weights))
@@ -280,7 +285,7 @@ def _taken(arrays: dict[str, np.ndarray], name: str, path: Path) -> Tensor:
 
 
 def _check_widths(arrays: dict[str, np.ndarray], path: Path) -> None:
-    """Refuse kernels that do not follow one another."""
+    """Refuse a layer whose input width differs from the previous layer's output width."""
     wide = 3
     for name in (name for stage in _CONVOLUTIONS for name in stage):
         shape = arrays[f"{name}/W"].shape

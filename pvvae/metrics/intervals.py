@@ -1,4 +1,4 @@
-"""Confidence intervals of distances between sets of clips: the delete-block jackknife.
+"""Confidence intervals: the bootstrap for means, and the delete-block jackknife for distances.
 
 Quenouille (1949), Tukey (1958); for blocks, Efron and Tibshirani, "An Introduction to the
 Bootstrap" (1993), chapter 11. FVD and KVD are not means, and a bootstrap draws clips twice, which
@@ -83,14 +83,14 @@ def jackknife_interval(
     by chance, so that variances add up.
 
     Args:
-        value: what the interval is around.
-        statistic: of as many sets of rows, each with two rows at least.
-        sets: rows, one a clip.
+        value: the centre of the interval.
+        statistic: a function of the sets, each of which has at least two rows.
+        sets: tensors with one row for each clip.
         paired: whether row i of every set is of the same clip, and has to stay or go in all.
-        seed: of the blocks.
+        seed: the seed that assigns rows to blocks.
 
     Returns:
-        None with fewer than three clips in a set, since without one of two one is left; or where
+        None with fewer than three clips in a set, since at least two must remain; or where
         some clips alone decide whether there is a value at all.
     """
     blocks = min(BLOCKS, *map(len, sets))

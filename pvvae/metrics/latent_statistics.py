@@ -12,7 +12,7 @@ from torch import Tensor
 
 from pvvae.errors import ConfigError
 
-# --- Latent Temporal Distance: how far latents move as time passes (section 4.3, Figure 5c and d).
+# --- Latent Temporal Distance (LTD; section 4.3, Figure 5c and d)
 
 
 def latent_distance(z: Tensor) -> Tensor:
@@ -102,7 +102,7 @@ class LatentDistance:
         )
 
 
-# --- Effective rank and frequency spectra of latents.
+# --- Effective rank and frequency spectra
 
 Energy = NDArray[np.float64]
 RHOS = (0.25, 0.5)
@@ -212,9 +212,7 @@ def rank_of_scatters(scatters: Tensor) -> float:
     return effective_rank(torch.linalg.eigvalsh(mean).clamp_min(0.0))
 
 
-# --- How much of one VAE's latents a linear map of another's explains.
-# Near 1, the two hold the same information in different bases. The map acts on each cell alone. It
-# is fitted on every second clip and scored on the others.
+# --- Linear similarity of two VAEs' latents
 
 
 def moment_matrices(source: Tensor, target: Tensor) -> Tensor:
@@ -224,7 +222,11 @@ def moment_matrices(source: Tensor, target: Tensor) -> Tensor:
 
 
 def linear_share(moments: Tensor, *, source_channels: int) -> float | None:
-    """The explained share of the median channel's variance; None if no target channel varies.
+    """The share of the median target channel's variance that a linear map of the source explains.
+
+    Near 1, both latents hold the same information in different bases. The map acts on each cell
+    alone. It is fitted on every second clip and scored on the others. The result is None if no
+    target channel varies.
 
     Args:
         moments: (N, n, n) from :func:`moment_matrices`, of at least two clips.

@@ -1,8 +1,7 @@
 """LPIPS: how far apart two frames look to a classifier. Zhang et al., CVPR 2018, version 0.1.
 
 AlexNet is what video autoencoders report (WF-VAE, Open-Sora-Plan, LeanVAE); VGG16 is what they
-train with. The network is the ``lpips`` package's own; its weights come from
-``released_weights``.
+train with. The network is the ``lpips`` package's own; its weights come from ``weight_loading.py``.
 """
 
 import importlib
@@ -22,13 +21,13 @@ from pvvae.metrics.weight_catalog import LPIPS_ALEX, LPIPS_VGG, WeightFile
 
 @dataclass(frozen=True, kw_only=True)
 class LpipsNetwork:
-    """A classifier that LPIPS looks through."""
+    """A classifier whose features LPIPS compares."""
 
     source: WeightFile
     convolutions: str
     """Where its convolutions lie in the packaged tree."""
     min_side: int
-    """Smallest frame, in pixels, that its poolings leave something of."""
+    """The smallest frame side, in pixels, that survives its poolings."""
 
 
 TRUNKS = {

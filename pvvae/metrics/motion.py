@@ -1,4 +1,12 @@
-"""Scores of motion, which compare the optical flow of clips and ignore their appearance."""
+"""Scores of motion, which compare the optical flow of clips and ignore their appearance.
+
+The motion features follow FVMD's histograms of velocity and acceleration, with dense flow in place
+of its point tracker, so they need no weights. Their values are not comparable with FVMD's.
+
+"Motion explained" is 1 - (mean endpoint error) / (mean true length of the flow), over the pixels
+that move in the true clip. A perfect continuation scores 1, a frozen frame 0, and wrong motion less
+than 0. Unlike FVD, it gives flicker no credit.
+"""
 
 import math
 from itertools import pairwise
@@ -11,9 +19,7 @@ from torch import Tensor
 from pvvae.metrics.intervals import jackknife_interval
 from pvvae.metrics.results import Value
 
-# --- Histograms of a clip's optical flow: features that see motion and ignore appearance.
-# They follow FVMD's histograms of velocity and acceleration, with dense flow in place of its point
-# tracker, so they need no weights. Values are not comparable with FVMD's.
+# --- Histograms of optical flow
 
 SIDE = 128
 """Frames are resized to this square, so that speeds are relative to the picture."""
@@ -60,7 +66,7 @@ def _histograms(field: Tensor) -> Tensor:
     return (100 * CELLS**2 * sums / x.numel()).float()
 
 
-# --- A ratio of sums over clips, against the strictest of several references.
+# --- Motion explained
 
 
 def pooled_ratio(rows: Tensor, *, seed: int) -> Value | None:
@@ -81,11 +87,6 @@ def _ratio(rows: Tensor) -> float:
     ours, *references = (math.fsum(column) for column in rows.T.tolist())
     return ours / min(references) if min(references) else math.nan
 
-
-# --- Motion explained: how much of the true optical flow a continuation reproduces.
-# It is 1 - (mean endpoint error) / (mean true length), over the pixels that move in the true clip.
-# A perfect continuation scores 1, a frozen frame 0, and wrong motion less than 0. Unlike FVD, it
-# gives flicker no credit.
 
 FIRST, LAST = 1, 6
 """The flow is measured between these generated frames, counted from 0."""

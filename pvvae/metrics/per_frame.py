@@ -1,4 +1,4 @@
-"""Means over frames and clips that do not depend on batch size."""
+"""Means and curves of per-frame metrics, which do not depend on the batch size."""
 
 import math
 from collections.abc import Callable, Iterable, Sequence
@@ -15,9 +15,7 @@ from pvvae.errors import ConfigError
 from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.results import Value
 
-# --- A metric frame by frame, where a mean over the clip would hide its course.
-# A causal video VAE encodes the first frame alone and later ones in groups. Seams between groups
-# flicker: every first frame of a group is then worse, or better, than those that follow it.
+# --- Curves over frames
 
 GROUP = 4
 """Frames of a group: the paper's stride in time (section 3.1)."""
@@ -25,7 +23,11 @@ GROUP = 4
 
 @dataclass(frozen=True, kw_only=True)
 class Curve:
-    """Means over clips."""
+    """A metric at each frame, averaged over clips. It shows what a mean over frames would hide.
+
+    A causal video VAE encodes the first frame alone and later ones in groups. If the seams between
+    groups flicker, the first frame of each group is worse, or better, than those that follow it.
+    """
 
     frames: list[float]
     """Mean of every frame, over the clips that have it."""
@@ -63,7 +65,7 @@ def curve_of(
     Args:
         clips: (T,) each.
         group: frames of a group after the first frame.
-        larger_is_better: as of PSNR and SSIM, not of LPIPS; says which frame is worst.
+        larger_is_better: true for PSNR and SSIM, false for LPIPS; it decides which frame is worst.
 
     Raises:
         ConfigError: if there are no frames, or groups of none.
@@ -86,7 +88,7 @@ def curve_of(
     )
 
 
-# --- Means over frames and clips that do not depend on batch size.
+# --- Means over frames and clips
 
 FrameMeasure = Callable[[Tensor, Tensor], Tensor]
 """Clips (B, 3, T, H, W) twice to (B, T): ``frame_psnr``, ``frame_ssim`` or an ``LPIPS()``."""

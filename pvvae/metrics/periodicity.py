@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 from scipy import fft
 from scipy.special import fdtrc
 
-# --- The period of a pattern in an image (C, H, W). An axis of length 1 has no period.
+# --- Periodic patterns in an image (C, H, W)
 
 Floats = NDArray[np.floating[Any]]
 Frames = NDArray[np.uint8]
@@ -20,7 +20,7 @@ Frames = NDArray[np.uint8]
 LONGEST_PERIOD = 128
 """Longest whole period in pixels that is tried. A period must also fit twice into the frame."""
 CLEAR_SCORE = 6.0
-"""Least score of a pattern in an image's steps."""
+"""The minimum score of a pattern in the differences between neighbouring pixels."""
 MOST = 0.85
 """A shorter period is preferred if it explains this share of what a multiple of it explains."""
 
@@ -200,7 +200,7 @@ def row_means(array: Floats) -> Floats:
     return np.asarray(np.full((1, array.shape[-2]), 1 / array.shape[-2], array.dtype) @ array)
 
 
-# --- Cycles in a series with one row for each frame.
+# --- Cycles in a series with one row for each frame
 
 LONGEST_CYCLE = 16
 """Longest period in frames that is tried, unless the VAE's groups are longer."""
@@ -277,7 +277,7 @@ def find_cycle(series: Floats, *, group: int, noise: float) -> Cycle | None:
     return cycle_at(series, best) if fdtrc(best - 1, count - best, ratio) < chance else None
 
 
-# --- The artefact measures that are cheap enough for every validation during training.
+# --- Measures that are cheap enough for every validation
 
 ROUNDING = 1 / 12
 """Mean squared error of rounding to whole levels; smaller errors count as this."""

@@ -15,7 +15,7 @@ from pvvae.metrics.intervals import mean_interval
 from pvvae.metrics.per_frame import check_pair
 from pvvae.metrics.results import Value
 
-# --- Peak signal-to-noise ratio.
+# --- Peak signal-to-noise ratio
 
 _LEAST_ERROR = 1e-10
 """Caps PSNR at 100 dB, as the common video metric code does: an exact frame counts finitely."""
@@ -58,7 +58,7 @@ def inflation(psnrs: Sequence[Tensor], flat: Sequence[Tensor], *, seed: int = 0)
     Args:
         psnrs: (T,) of each clip.
         flat: :func:`flat_frames` of each clip's source.
-        seed: of the interval.
+        seed: the seed of the interval.
     """
     clips = [one.cpu() for one in psnrs]
     kept = [one[~skip.cpu() & (one < 99.99)] for one, skip in zip(clips, flat, strict=True)]
@@ -98,9 +98,9 @@ def with_inflation(
     return {name: replace(metrics[name], note=found.note), **rest}
 
 
-# --- Structural similarity. Wang et al., "Image Quality Assessment" (2004), section III-C.
+# --- Structural similarity
 
-_WINDOW, _SIGMA = 11, 1.5  # the 2004 paper's Gaussian
+_WINDOW, _SIGMA = 11, 1.5  # Wang et al., "Image Quality Assessment" (2004), section III-C
 _C1, _C2 = 0.01**2, 0.03**2  # its K1 and K2, for pixels of range 1
 
 _CHUNK = 12
@@ -153,18 +153,19 @@ def _blur(maps: Tensor) -> Tensor:
         size = maps.shape[dim] - _WINDOW + 1
         total = torch.zeros_like(maps.narrow(dim, 0, size))
         for offset, weight in enumerate(weights.tolist()):
-            total.add_(
-                maps.narrow(dim, offset, size), alpha=weight
-            )  # 4x a float64 convolution here
+            # Shifted sums are four times as fast as a float64 convolution here.
+            total.add_(maps.narrow(dim, offset, size), alpha=weight)
         maps = total
     return maps
 
 
-# --- Prediction error: MSE on withheld frames; ours for the "prediction accuracy" of Figure 5a.
+# --- Errors on withheld frames and under a mask
 
 
 def prediction_error(recon: Tensor, x: Tensor, observed: Tensor | int) -> Tensor:
-    """Mean squared error over the frames that were not observed: -> (B,), float64.
+    """Mean squared error (B,), in float64, over the frames that were not observed.
+
+    This is our definition of the "prediction accuracy" of Figure 5a.
 
     Args:
         recon, x: pixels (B, 3, T, H, W) in [0, 1].
@@ -181,9 +182,6 @@ def prediction_error(recon: Tensor, x: Tensor, observed: Tensor | int) -> Tensor
         raise ConfigError(f"observed must be less than {errors.shape[1]} frames, got {observed}")
     predicted = torch.arange(errors.shape[1], device=errors.device) >= seen[:, None]  # (B, T)
     return (errors * predicted).sum(dim=1) / predicted.sum(dim=1)
-
-
-# --- Errors over a mask of pixels, such as moving or still ones.
 
 
 def marked_errors(recon: Tensor, x: Tensor, marked: Tensor) -> Tensor:

@@ -18,7 +18,7 @@ from pvvae.files import write_json
 from pvvae.metrics.weight_catalog import LPIPS_ALEX
 
 LOOKED_AT = "clips/about.json"
-"""Step of the held-out clips that training keeps, and frames that a prediction was shown."""
+"""The file that records the step of a training's saved clips, and their observed frames."""
 FILE = "results.json"
 PACKAGES = ("torch", "numpy", "lpips")
 """Packages whose version can change a value."""
@@ -33,7 +33,7 @@ class Value:
     interval: tuple[float, float] | None = None
     """95%, over clips: of means by a bootstrap, of distances by a jackknife; None with too few."""
     note: str | None = None
-    """What has to be read beside it: a warning about the number of clips, say."""
+    """A caveat to show beside it, such as a warning about the number of clips."""
 
     def plain(self) -> dict[str, Any]:
         """This value as an entry of results.json; what is unknown is left out."""
@@ -51,7 +51,7 @@ class Results:
 
     metrics: Mapping[str, Value]
     protocol: Mapping[str, Any]
-    """Whatever moves a value, but for what was measured: plain values, nested by metric."""
+    """Every setting that affects a value, apart from the model, as plain data nested by metric."""
     counts: Mapping[str, int]
     """Clips of each kind."""
     seeds: Mapping[str, int] = field(default_factory=dict)
@@ -116,8 +116,6 @@ def _shown(value: Any) -> str:
     )
 
 
-# --- The protocol of PSNR, SSIM, LPIPS and prediction error, for result files.
-
 FRAME_PROTOCOL: Mapping[str, Mapping[str, str]] = {
     "psnr": {
         "pixels": "RGB of 8 bits, as [0, 1]",
@@ -135,7 +133,7 @@ FRAME_PROTOCOL: Mapping[str, Mapping[str, str]] = {
         "mean": "over frames, then over clips",
     },
 }
-"""One form wherever they are measured, so that equal protocols have equal hashes."""
+"""The protocols of the per-frame metrics. All evaluations share them, so their hashes agree."""
 
 PREDICTION_PROTOCOL: Mapping[str, str] = {
     "observed": "the first half of the groups, rounded up",

@@ -23,26 +23,26 @@ PLUGIN_PREFIX = "metric_"
 
 @dataclass(frozen=True, kw_only=True)
 class ScoreEntry:
-    """What is said of one score wherever it is shown."""
+    """How a score is labelled and formatted wherever it is shown."""
 
     label: str
     unit: str = ""
     """Unit of the number as tables show it, which is ``scale`` times the stored one."""
     better: Better | None = None
-    """None where neither way is."""
+    """None if neither direction is better."""
     form: str
     """Format specification of the number."""
     printed: str = ""
-    """The paper's, where it prints other digits."""
+    """The format that the paper uses, if it differs from ``form``."""
     scale: float = 1.0
     stored_unit: str = ""
     """Unit of the number as it is stored; needed only where ``scale`` is not 1."""
     group: str = ""
-    """What a table writes above it, which tells it from another of the same label."""
+    """The heading above its column, which distinguishes scores with the same label."""
     in_study: str = ""
     """Label in a study's columns and sentences; empty is group and label."""
     parts: tuple[str, ...] = ()
-    """Metrics' parts of the protocol that it depends on."""
+    """The keys of the protocol that it depends on."""
 
     @property
     def unscaled_unit(self) -> str:
@@ -58,9 +58,9 @@ class ScoreEntry:
 CLOCKED = ("ispeed", "tspeed")
 """Parts of the protocol that all times, speeds and memories depend on."""
 BYTES = ("imem", "tmem", "tmem_cached")
-"""Names under ``times`` that are no times."""
+"""The entries of ``times`` that are memory sizes."""
 CACHED = "Latents cached"
-"""Above TSpeed and TMem of a step without the encoder."""
+"""The column heading for TSpeed and TMem of a step without the encoder."""
 
 _FVD = ScoreEntry(label="FVD", better="lower", form=",.2f", parts=("fvd",))
 _INCEPTION = ScoreEntry(label="IS", better="higher", form=".2f", parts=("is_c3d_ucf101",))
@@ -291,7 +291,7 @@ PROBES: Mapping[str, ScoreEntry] = {
 
 
 def score_entry(value: str, *, held_out: bool = False) -> ScoreEntry | None:
-    """What is declared of a value; None if nothing is.
+    """The catalogue's entry for a score; None if it has none.
 
     Args:
         value: a key of ``SCORES`` or of ``HELD_OUT``, or ``WHO_SCORE`` of a probe.
@@ -308,8 +308,7 @@ def formatted(value: float, form: str) -> str:
     return format(0.0, form) if text == format(-0.0, form) else text
 
 
-# --- The label, unit and direction that a run stores of each metric plugin.
-# Reports and studies read them here, so they need neither the plugin's file nor torch.
+# --- Stored labels of metric plugins
 
 LABELS = "plugin_metrics"
 """The key that holds ``label``, ``unit``, ``better`` and ``source``, by the name of each score."""
@@ -331,7 +330,10 @@ def are_labels(data: Any) -> bool:
 
 
 def plugin_labels(run: Path, *, validation: bool) -> dict[str, dict[str, str]]:
-    """The labels of a run's validation or of its results; ConfigError if they are damaged."""
+    """The labels of a run's validation or of its results; ConfigError if they are damaged.
+
+    Reports and studies read these, so they need neither the plugin's file nor torch.
+    """
     path = run / (VALIDATION_FILE if validation else FILE)
     labels = read_object(path).get(LABELS, {}) if path.is_file() else {}
     if not are_labels(labels):

@@ -66,7 +66,7 @@ class WeightFile:
     """Digest of the file as packaged."""
 
     content_sha256: str
-    """Digest of the converted tensors (``weights.content_digest``), which proves a copy too."""
+    """The ``content_digest`` of the converted tensors, which also verifies a copy."""
 
     network: str = ""
     """"i3d", "alex" or "vgg": its layout, and the word that its files are recognised by."""
@@ -94,7 +94,7 @@ class WeightFile:
 
     @property
     def copy(self) -> Path:
-        """Where ``weights.load`` keeps its converted copy, which serves without the package."""
+        """Where ``weight_loading.load`` keeps its converted copy, which needs no package."""
         return default_cache() / self.copy_name
 
     @property
